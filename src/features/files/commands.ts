@@ -3,26 +3,19 @@ import type { Option } from "commander";
 import { authorNames, replacePeerIds, withMemberNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import {
-  escapeText,
-  humanBytes,
-  humanDuration,
-  isoTime,
-  plural,
-  shortPeerId,
-} from "../../cli/format.ts";
+import { escapeText, humanBytes, isoTime, plural, shortPeerId } from "../../cli/format.ts";
 import { readChunks } from "../../cli/input.ts";
 import { memberNames, type NameOf } from "../../cli/member-names.ts";
 import { choiceOption } from "../../cli/options.ts";
 import { writeChunksToFile } from "../../cli/output-file.ts";
-import { ProgressLine } from "../../cli/output.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { leftOutWarning } from "../../host/data-dir/guard.ts";
 import { pinNotes, removalNotes, unpinNotes } from "./confirmations.ts";
 import { pinColumns, pinText } from "./pins/pin-text.ts";
-import type { AddedShare, FilesProgress, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
+import type { AddedShare, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
 import { serveCommand } from "./serve-command.ts";
+import { showProgress } from "./show-progress.ts";
 import { fileNameProblem } from "../../host/platform/files/file-names.ts";
 
 export function shareCommands(share: Command): void {
@@ -65,11 +58,12 @@ export function shareCommands(share: Command): void {
     .command("get")
     .summary("write a share to a file or folder")
     .description(
-      "The path must not exist yet, unless --replace is given and it has an earlier version of the share without changes. It appears when the share is complete and on disk. Nothing is written outside of it, whatever names the share contains.",
+      "The path must not exist yet, unless --replace is given and it has an earlier version of the share without changes. It appears when the share is complete and on disk. Nothing is written outside of it, whatever names the share contains. With --partial, a folder appears without the files that no member has intact; these are listed, and the exit code is 5.",
     )
     .argument("<name|cid>", shareOrCid)
     .option("-o, --output <path>", "where to write (the share's name, in this folder)")
     .option("--replace", "update an earlier version that has no changes of its own")
+    .option("--partial", "leave out the files that are unavailable, instead of failing")
     .addOption(linksOption())
     .examples(
       "coterie share get photos",
@@ -128,7 +122,9 @@ export function shareCommands(share: Command): void {
   share
     .command("gc")
     .summary("garbage-collect unreferenced blocks")
-    .description("The daemon does this in the background; this command does all of it now.")
+    .description(
+      "The daemon does this in the background; this command does all of it now. It first recounts the references to all blocks, which frees what a damaged share has left behind.",
+    )
     .option("--cache", "also delete cached downloads and delivered results of jobs")
     .examples("coterie share gc", "coterie share gc --cache")
     .run(gc);
@@ -207,18 +203,23 @@ function parseCopies(
   return { copiesMin: Number(min), copiesMax: Number(max ?? Number(min) + 1) };
 }
 
-async function get(
-  call: CommandContext,
-  what: string,
-  options: { readonly output?: string; readonly links?: OutsideLinks; readonly replace?: boolean },
-): Promise<void> {
+type GetOptions = {
+  readonly output?: string;
+  readonly links?: OutsideLinks;
+  readonly replace?: boolean;
+  readonly partial?: boolean;
+};
+
+async function get(call: CommandContext, what: string, options: GetOptions): Promise<number> {
   const { client, out } = call;
-  const { output, links = "refuse", replace = false } = options;
+  const { output, links = "refuse", replace = false, partial } = options;
   const path = resolve(output ?? defaultOutput(what));
-  const query = { path, links, replace };
+  const query = { path, links, replace, ...(partial && { partial }) };
   const progress = client.stream("POST /v1/files/{what}/get", { what, query });
   const got = await showProgress(call, progress);
   await (out.json ? out.printJson(got) : out.printLine(escapeText(got.path)));
+  for (const each of got.missing ?? []) out.noteUnlessJson(`missing: ${each}`);
+  return got.missing === undefined ? exitCodes.ok : exitCodes.partial;
 }
 
 /** Another member chose the name of the share. */
@@ -432,32 +433,4 @@ async function importCar(call: CommandContext, file: string): Promise<void> {
   const { roots } = await showProgress(call, progress);
   if (out.json) await out.printJson({ roots });
   else for (const root of roots) await out.printLine(root);
-}
-
-/** Shows progress, speed and remaining time; resolves with the result. */
-async function showProgress<Result>(
-  call: CommandContext,
-  progress: AsyncIterable<FilesProgress<Result>>,
-): Promise<Result> {
-  const line = new ProgressLine(call.io.stderr);
-  const startedAt = performance.now();
-  try {
-    for await (const { bytes, total, result } of progress) {
-      if (result !== undefined) return result;
-      line.show(() => progressText(bytes, total, performance.now() - startedAt));
-    }
-  } catch (cause) {
-    throw await withMemberNames(call, cause);
-  } finally {
-    line.clear();
-  }
-  throw new CoterieError("UNREACHABLE", "the daemon stopped before the end");
-}
-
-function progressText(bytes: number, total: number | null, elapsedMs: number): string {
-  const perMs = bytes / Math.max(elapsedMs, 1);
-  const done = `${humanBytes(bytes)}, ${humanBytes(Math.round(perMs * 1_000))}/s`;
-  if (total === null || total < bytes || perMs === 0) return done;
-  const left = humanDuration((total - bytes) / perMs);
-  return `${done}, ${Math.floor((100 * bytes) / Math.max(total, 1))} % of ${humanBytes(total)}, ${left} left`;
 }

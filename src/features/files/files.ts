@@ -4,7 +4,7 @@
  */
 import { CID } from "multiformats/cid";
 import { createYielder, settledWithin } from "../../core/concurrency.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, quotePath } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../core/ports.ts";
@@ -16,7 +16,7 @@ import type { BlockStore } from "./blocks/block-store.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
 import { isCid, parseRootCid } from "./blocks/cid.ts";
 import { readCar, writeCar } from "./dag/car.ts";
-import { OfflineDag } from "./dag/dag.ts";
+import { isUnavailable, OfflineDag } from "./dag/dag.ts";
 import { diagnose } from "./diagnose.ts";
 import type { DropProof } from "./copies/drop-copy.ts";
 import { earlierVersionsOf, isReadable, withEarlierVersion } from "./copies/earlier-versions.ts";
@@ -34,6 +34,7 @@ import type {
   EarlierVersion,
   FilesProgress,
   FilesUsage,
+  GetResult,
   OutsideLinks,
   PinView,
   Share,
@@ -81,9 +82,17 @@ export type AddOptions = Omit<Replacement, "root"> & {
   readonly copies?: CopyRange | undefined;
 };
 
+type GetOptions = {
+  readonly links?: OutsideLinks;
+  readonly replace?: boolean;
+  /** Leaves out the files of a folder that are unavailable, instead of failing. */
+  readonly partial?: boolean;
+};
+
 type AddedNode = BuiltNode & Pick<Share, "name" | "kind">;
 
 const defaultCopies: CopyRange = { copiesMin: 2, copiesMax: 3 };
+const missingNamesMax = 5;
 
 export class Files {
   readonly #deps: FilesDeps;
@@ -131,10 +140,15 @@ export class Files {
     nameOrCid: string,
     path: string,
     signal: AbortSignal,
-    { links = "refuse", replace = false }: { links?: OutsideLinks; replace?: boolean } = {},
+    { links = "refuse", replace = false, partial = false }: GetOptions = {},
   ) {
-    return this.#progress(signal, async (progress, inner) => {
+    return this.#progress(signal, async (progress, inner): Promise<GetResult> => {
       refuseDataDir("write", path);
+      if (partial && replace) {
+        throw new CoterieError("BAD_REQUEST", "a partial copy cannot replace an earlier version", {
+          hint: "write it to another path with -o",
+        });
+      }
       const { protection } = this.#deps;
       const checkReplaced = () => protection.checkUnchanged(nameOrCid, path, inner);
       await (replace ? checkReplaced() : checkPathFree(path)); // before a long download
@@ -144,12 +158,18 @@ export class Files {
         signal: AbortSignal.any([inner, failed.signal]),
         bytes: this.#sizeOf(nameOrCid),
       });
+      const missing: string[] = [];
+      const checkMissing = (paths: string[], cause: CoterieError): void => {
+        if (!partial) throw missingFilesError(paths, cause);
+        for (const each of paths) missing.push(each);
+      };
       try {
         await extract(read, root, path, {
           signal: inner,
           random: this.#deps.random,
           outsideLinks: links,
           checkReplaced: replace ? checkReplaced : undefined,
+          checkMissing,
           whole,
           onWritten: (bytes) => void (progress.bytes += bytes),
         });
@@ -159,6 +179,7 @@ export class Files {
         failed.abort();
         await Promise.allSettled([whole]);
       }
+      if (missing.length > 0) return { root: root.toString(), path, missing };
       if (!isCid(nameOrCid)) protection.setKnown(nameOrCid, root.toString());
       return { root: root.toString(), path };
     });
@@ -325,7 +346,7 @@ export class Files {
    */
   verify(signal: AbortSignal) {
     return this.#progress(signal, async (progress, inner): Promise<VerifyResult> => {
-      const { blocks, shares } = this.#deps;
+      const { blocks, held, shares } = this.#deps;
       const result: VerifyResult = { blocks: 0, bytes: 0, damaged: [], incomplete: [] };
       progress.total = blocks.usage().liveBytes;
       for await (const { cid, bytes, intact } of blocks.verify(inner)) {
@@ -336,7 +357,11 @@ export class Files {
       for (const { cid, complete: whole, reasons } of blocks.roots()) {
         // these were complete once, so they are reported until they are complete again
         const isOwn = reasons.includes("shared") || reasons.includes("pinned");
-        if ((!whole && !isOwn) || (await this.#offline.isWhole(cid, inner))) continue;
+        const wasReplica = reasons.includes("kept") && held.has(cid.toString());
+        if (!whole && !isOwn && !wasReplica) continue;
+        // A DAG that cannot be walked must not hide the state of the others.
+        if (await this.#offline.isWhole(cid, inner).catch(() => false)) continue;
+        inner.throwIfAborted();
         result.incomplete.push(cid.toString());
         blocks.markIncomplete(cid);
         await shares.setHeld(cid.toString(), false); // the replicators react to this
@@ -421,7 +446,12 @@ export class Files {
       const writer = new BlockWriter(blocks, hasher);
       const { cid, kind, ...built } = await build(writer);
       await writer.end();
-      const bytes = await this.#offline.sizeOf(cid, signal);
+      const bytes = await this.#offline.sizeOf(cid, signal).catch(async (error: unknown) => {
+        if (!isUnavailable(error)) throw error;
+        // A block was here already, and is damaged. The next attempt writes it, and its damaged neighbours.
+        await blocks.verifySuspects(signal);
+        throw damagedCopyError(cid);
+      });
       const root = cid.toString();
       const name = normalizeName(options.name ?? (built.name || root.slice(-12)));
       checkShareName(name);
@@ -482,4 +512,12 @@ export class Files {
   ): AsyncGenerator<FilesProgress<T>, void> {
     return reportProgress(this.#deps.clock, signal, work);
   }
+}
+
+function missingFilesError(paths: readonly string[], cause: CoterieError): CoterieError {
+  const rest = paths.length - missingNamesMax;
+  const names = paths.slice(0, missingNamesMax).map(quotePath).join(", ");
+  const message = `cannot get ${names}${rest > 0 ? ` and ${rest} more` : ""}: ${cause.message}`;
+  const hint = "write the other files, and list all that are missing, with --partial";
+  return new CoterieError(cause.code, message, { cause, hint });
 }

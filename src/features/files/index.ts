@@ -47,6 +47,8 @@ type FilesApi = ContentStore &
     readonly cache: ContentCache;
     /** True if this node keeps the root only as an earlier version of a share. */
     readonly isEarlierVersion: (root: string) => boolean;
+    /** @internal True while a share or pin on this node is known to be damaged. */
+    readonly hasDamage?: () => boolean;
     /** Absent while the block store cannot be used. */
     readonly blocks?: Pick<BlockStore, "roots" | "usage">;
   };
@@ -167,8 +169,9 @@ async function startFiles(
   const sites = shareSites(() => files, sharedAt.bind(undefined, context));
   const isEarlierVersion = (root: string): boolean => held.has(root) && !catalog.get(root);
   const listShares = () => files.list();
+  const hasDamage = (): boolean => repair.damaged.length > 0;
   return {
-    api: { ...content, ...tools, sites, listShares, cache, isEarlierVersion, blocks },
+    api: { ...content, ...tools, sites, listShares, cache, isEarlierVersion, hasDamage, blocks },
     holdings: () => [
       ...catalog.all().map(({ name, holders }) => ({ kind: "share", name, holders })),
       ...earlierHoldings(copies),

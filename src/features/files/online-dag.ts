@@ -1,11 +1,12 @@
 /** Reads DAGs and fetches what is missing or damaged on this node from other members. */
 import { setMaxListeners } from "node:events";
 import type { CID } from "multiformats/cid";
+import PQueue from "p-queue";
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import type { RetentionReason } from "./blocks/index-rows.ts";
-import { OfflineDag } from "./dag/dag.ts";
+import { isUnavailable, OfflineDag } from "./dag/dag.ts";
 import { freeSpaceOf } from "./copies/free-space.ts";
 import { quotaAdvice } from "./limits.ts";
 import type { ShareState } from "./shares.ts";
@@ -30,6 +31,9 @@ export type OpenDagOptions = {
   readonly holders?: readonly PeerId[];
 };
 
+/** A fetch that has failed, and the block store's count of damaged blocks before it. */
+type FailedFetch = { readonly error: unknown; readonly damagedBlocks: number };
+
 export class OnlineDag {
   readonly #deps: OnlineDagDeps;
   readonly #offline: OfflineDag;
@@ -52,8 +56,11 @@ export class OnlineDag {
       }
       // a cached DAG may have been evicted meanwhile
       if (blocks.root(root)?.complete !== true) {
-        await this.#complete(root, isNeeded, options);
         const wasCached = row?.reasons.includes("cached") === true;
+        await this.#complete(root, isNeeded, options).finally(() => {
+          // Reading a damaged copy must not keep its space after its removal.
+          if (isNeeded && !wasCached) blocks.release(root, "cached");
+        });
         if (reason !== "cached" && !wasCached) blocks.release(root, "cached");
       }
       return this.#repairingReader(root, options);
@@ -63,11 +70,17 @@ export class OnlineDag {
   }
 
   /**
-   * As `open`, with a reader that can be used at once: it waits for blocks that are still being fetched, and rejects if that
-   * fails.
+   * As `open`, with a reader that can be used at once: it waits for blocks that are still being fetched. If some are unavailable,
+   * only their reads fail.
    */
   openEarly(root: CID, options: OpenDagOptions): { read: ReadBlock; whole: Promise<ReadBlock> } {
-    const whole = this.open(root, options);
+    const { damagedBlocks } = this.#deps.blocks;
+    const whole = this.open(root, options).catch((error: unknown) => {
+      if (!isUnavailable(error)) throw error;
+      // A holder that was dropped for a wrong block has checked it by now, and may send the others.
+      const failed = error.code === "CORRUPT" ? undefined : { error, damagedBlocks };
+      return this.#repairingReader(root, options, failed);
+    });
     const ended = new AbortController();
     setMaxListeners(0, ended.signal);
     void Promise.allSettled([whole]).then(() => ended.abort()); // `read` reports a failure
@@ -96,11 +109,25 @@ export class OnlineDag {
     });
   }
 
-  #repairingReader(root: CID, { holders = [] }: OpenDagOptions): ReadBlock {
+  /** One fetch repairs all that is known to be lost. If it fails, only new damage is worth another, since each may take long. */
+  #repairingReader(root: CID, { holders = [] }: OpenDagOptions, failed?: FailedFetch): ReadBlock {
+    const { blocks } = this.#deps;
+    const repairs = new PQueue({ concurrency: 1 });
+    const repair = async (cid: CID, signal: AbortSignal): Promise<void> => {
+      if (blocks.has(cid) || failed?.damagedBlocks === blocks.damagedBlocks) return;
+      // A DAG that was evicted has no room as a whole.
+      if (blocks.root(root) === undefined) return this.#fetch(cid, root, { holders, signal });
+      await blocks.verifySuspects(signal);
+      const { damagedBlocks } = blocks;
+      await this.#fetch(root, root, { holders, signal }).catch((error: unknown) => {
+        failed = { error, damagedBlocks };
+      });
+    };
     return async (cid, signal) => {
-      const bytes = await this.#deps.blocks.get(cid, signal);
+      const bytes = await blocks.get(cid, signal);
       if (bytes !== undefined) return bytes;
-      await this.#fetch(cid, root, { holders, signal });
+      await repairs.add(() => repair(cid, signal));
+      if (failed !== undefined && !blocks.has(cid)) throw failed.error;
       return this.#offline.read(cid, signal);
     };
   }

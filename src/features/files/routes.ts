@@ -50,6 +50,9 @@ const GetQuery = Type.Object(
     replace: Type.Optional(
       Type.Boolean({ description: "replace an earlier version at the path, if it has no changes" }),
     ),
+    partial: Type.Optional(
+      Type.Boolean({ description: "write a folder even if some of its files are unavailable" }),
+    ),
   },
   { additionalProperties: false },
 );

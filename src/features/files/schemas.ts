@@ -135,9 +135,19 @@ export function progressSchema<Result extends TSchema>(result: Result) {
 }
 
 export const GetResult = Type.Object(
-  { root: Type.String(), path: Type.String() },
+  {
+    root: Type.String(),
+    path: Type.String(),
+    missing: Type.Optional(
+      Type.Array(Type.String(), {
+        description:
+          "relative paths that `partial` has left out; that of a directory stands for any of its entries",
+      }),
+    ),
+  },
   { title: "GetResult" },
 );
+export type GetResult = Static<typeof GetResult>;
 export const PinResult = Type.Object({ root: Type.String() }, { title: "PinResult" });
 export const ImportResult = Type.Object(
   { roots: Type.Array(Type.String()) },

@@ -58,6 +58,7 @@ export const advice = {
     `unpin the largest with: coterie share unpin ${largest}; ${thenCollect}`,
   cache: "evicted when files.quota is full, or now with: coterie share gc --cache",
   garbage: "collected over time, or now with: coterie share gc",
+  garbageBesideDamage: `a damaged share keeps what it may need, until it is repaired or you run: coterie share rm NAME --force; ${thenCollect}`,
 
   jobResults: `kept for a week, or removed with: coterie jobs rm --ended; ${thenCollect}`,
   jobInputs: `kept until their job ends, or until you run: coterie jobs cancel JOB; ${thenCollect}`,

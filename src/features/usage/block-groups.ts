@@ -16,7 +16,7 @@ type Purpose = JobContent | "shared" | "pinned" | "replica" | "incomplete" | "ea
 
 export async function blockGroups(survey: Survey): Promise<Group[]> {
   const { meter, paths } = survey;
-  const { blocks } = apiOf(survey, files);
+  const { blocks, hasDamage } = apiOf(survey, files);
   const storage = apiOf(survey, jobs).storage();
   const { bytesOf, largestPin } = await countRoots(survey, blocks?.roots() ?? [], storage);
   const ofShares = [
@@ -48,7 +48,11 @@ export async function blockGroups(survey: Survey): Promise<Group[]> {
   const jobParts = [...ofJobs.map(fit), fitCache(delivered)];
   const restBytes = diskBytes - sumOf([...shareParts, ...jobParts]);
   const rest = usage
-    ? part("garbage and overhead", restBytes, advice.garbage)
+    ? part(
+        "garbage and overhead",
+        restBytes,
+        hasDamage?.() ? advice.garbageBesideDamage : advice.garbage,
+      )
     : part("blocks", restBytes);
   const quotas = usage
     ? [

@@ -3,28 +3,15 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import type { Clock } from "../../../src/core/ports.ts";
-import { Announcer } from "../../../src/features/files/copies/announcer.ts";
-import { createContentStore } from "../../../src/features/files/content.ts";
-import { DropProof } from "../../../src/features/files/copies/drop-copy.ts";
-import { Files } from "../../../src/features/files/files.ts";
-import { HeldVersions } from "../../../src/features/files/copies/held-versions.ts";
-import { LocalCopies } from "../../../src/features/files/copies/local-copies.ts";
-import { PinFetcher } from "../../../src/features/files/pins/pin-fetcher.ts";
-import { openPinFile, pinFileName } from "../../../src/features/files/pins/pin-file.ts";
-import { Pins } from "../../../src/features/files/pins/pins.ts";
-import { ReadRequests } from "../../../src/features/files/copies/read-requests.ts";
-import { Replicator } from "../../../src/features/files/copies/replicator.ts";
-import type { FilesProgress } from "../../../src/features/files/schemas.ts";
-import { ShareCatalog } from "../../../src/features/files/share-catalog.ts";
-import { ShareData } from "../../../src/features/files/copies/share-data.ts";
-import { ShareProtection } from "../../../src/features/files/share-protection.ts";
-import { createMetrics } from "../../../src/host/observability/metrics.ts";
-import { systemClock, systemRandom } from "../../../src/host/system.ts";
+import type { Replicator } from "../../../src/features/files/copies/replicator.ts";
+import { systemClock } from "../../../src/host/system.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
 import { bytesOf, KiB, MiB } from "./fixture.ts";
 import { hasher } from "./hasher-of-test.ts";
+import { startMember } from "./memory-member.ts";
 import type { Network } from "./memory-network.ts";
-import { silentLog } from "../../support/silent-log.ts";
+
+export { done } from "./memory-member.ts";
 
 export const { signal } = new AbortController();
 export const options = { replace: false, links: "refuse" } as const;
@@ -51,75 +38,10 @@ export async function member(
   } = {},
 ) {
   const opened = disk ?? (await blocksOfTest({ quotaBytes: () => quotaBytes, clock }));
-  const { blocks, folder, store } = opened;
-  const pinFile = await openPinFile(join(folder, pinFileName));
-  network.join(peer, blocks);
-  const { providers } = network;
-  const base = {
-    blocks,
-    hasher,
-    shares: network.stateOf(peer),
-    held: new HeldVersions({ store, clock, log: silentLog }),
-    candidates: network.candidatesOf(peer),
-    fetcher: network.fetcherOf(peer),
-    providers,
-    announcer: new Announcer({ blocks, providers, clock, log: silentLog }),
-    clock,
-    random: systemRandom,
-    log: silentLog,
-    metrics: createMetrics(),
-    local: new LocalCopies({ blocks, clock }),
-    askerOf: network.askerOf.bind(network, peer),
-    runsVersionBefore: (other: string) => network.outdated.has(other),
-  };
-  const catalog = new ShareCatalog(base);
-  await catalog.start();
-  const proof = new DropProof({ ...base, catalog, concurrent });
-  const parts = { ...base, catalog, proof };
-  const replicator = new Replicator({ ...parts, concurrent });
-  if (isReplicating) replicator.start();
-  const data = new ShareData({ ...parts, store, replicator }, () => undefined);
-  const reads = new ReadRequests(parts);
-  network.answerers.set(peer, [data.answerer, reads]);
-  const stop = async (): Promise<void> => {
-    network.answerers.delete(peer);
-    catalog.stop();
-    base.local.stop();
-    await Promise.all([proof.stop(), reads.stop(), replicator.stop()]);
-  };
-  onTestFinished(stop);
-  const pins = new Pins(parts, pinFile);
-  const pinFetcher = new PinFetcher({ ...parts, pins, concurrent });
-  const deps = {
-    ...parts,
-    pins,
-    pinFetcher,
-    isDamaged: () => false,
-    releaseUnneeded: async () => (isReplicating ? replicator.releaseUnneeded() : undefined),
-    protection: new ShareProtection({
-      self: peer,
-      store,
-      log: silentLog,
-      hasher,
-      nameOf: (id) => `node-${id}`,
-    }),
-    repairedAt: (root: string) => replicator.repairedAt.get(root),
-  };
-  const files = new Files(deps);
-  const content = createContentStore(deps, files);
-  return {
-    ...parts,
-    files,
-    pins,
-    pinFetcher,
-    replicator,
-    content,
-    store,
-    folder,
-    peer,
-    data,
-    stop,
-  };
+  const given = { disk: opened, clock, hasher, isReplicating, concurrent };
+  const started = await startMember(network, peer, given);
+  onTestFinished(started.stop);
+  return started;
 }
 
 /** Waits until each of the members has scanned all shares that many more times. */
@@ -134,13 +56,6 @@ export async function severalScans(
     network.changed();
     await vi.waitUntil(() => results().every((result) => !before.includes(result)), patience);
   }
-}
-
-export async function done<Result>(
-  progress: AsyncIterable<FilesProgress<Result>>,
-): Promise<Result> {
-  for await (const { result } of progress) if (result !== undefined) return result;
-  throw new Error("no result");
 }
 
 export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {

@@ -1,6 +1,6 @@
 /**
- * Announces this node's complete copies in the DHT, in the background. Every member knows the
- * recorded holders of a share, so only other copies, such as cached ones, are worth a dial.
+ * Announces this node's copies in the DHT, in the background. Every member knows the recorded
+ * holders of a share, so only other copies, such as cached or damaged ones, are worth a dial.
  */
 import type { CID } from "multiformats/cid";
 import { createYielder } from "../../../core/concurrency.ts";
@@ -16,6 +16,7 @@ export type AnnouncerDeps = {
   readonly log: Log;
 };
 
+type Roots = Pick<ReadonlySet<string>, "has">;
 type Announcement = { readonly cid: CID; readonly audience: Audience };
 
 export class Announcer {
@@ -36,18 +37,21 @@ export class Announcer {
     void this.#send(announcement);
   }
 
-  /** Makes the announcements match the block store. `shared` has the roots of all shares. */
-  update(shared: Pick<ReadonlySet<string>, "has">): void {
+  /** Makes the announcements match the block store. `shared` has the roots of all shares, and `fetching` those on their way. */
+  update(shared: Roots, fetching: Roots = new Set()): void {
     const { blocks, providers, clock } = this.#deps;
     const breathe = createYielder(clock);
     const gone = new Map(this.#announcements);
     for (const { cid, complete, reasons } of blocks.roots()) {
-      if (!complete) continue;
       const root = cid.toString();
+      const isRetained = reasons.some((reason) => reason !== "cached");
+      // What is left of a damaged copy or a failed fetch may be all that there is.
+      const isRemnant = isRetained && (gone.has(root) || !fetching.has(root));
+      if (!complete && !isRemnant) continue;
       gone.delete(root);
-      const isHeld = shared.has(root) && reasons.some((reason) => reason !== "cached");
       // A share that is being added is not in `shared` yet.
-      const audience = isHeld || reasons.includes("shared") ? "nobody" : "closest";
+      const isHeld = (shared.has(root) && isRetained) || reasons.includes("shared");
+      const audience = complete && isHeld ? "nobody" : "closest";
       if (this.#announcements.get(root)?.audience === audience) continue;
       const announcement: Announcement = { cid, audience };
       this.#announcements.set(root, announcement);

@@ -1,7 +1,7 @@
 /**
  * Fetches the blocks that this node's shares and pins have lost. It looks for them after a start
- * without a pack seal, and whenever a read has found damage. A damaged copy stays marked as complete,
- * so that its other files stay readable and are not collected: they may exist nowhere else.
+ * without a pack seal, and whenever a read has found damage. A copy that cannot be repaired at once is marked
+ * as incomplete, and no longer reported. It stays retained, since its other files may exist nowhere else.
  */
 import type { CID } from "multiformats/cid";
 import { BackgroundTask } from "../../../core/background-task.ts";
@@ -47,8 +47,11 @@ export class CopyRepair {
 
   start(): void {
     const { blocks } = this.#deps;
+    const runSoon = (): void => this.#task.within(fileLimits.replicatorDelayMs);
+    blocks.onDamage(runSoon);
     blocks.onRootChange((cid) => {
       if (blocks.root(cid)?.complete === false && this.#shouldBeWhole(cid)) this.add(cid);
+      else if (this.has(cid.toString())) runSoon();
     });
     this.#task.within(fileLimits.replicatorIntervalMs);
   }
@@ -102,7 +105,10 @@ export class CopyRepair {
       signal.throwIfAborted();
       if (!this.#shouldBeWhole(cid)) continue;
       if (complete && wholeAt !== undefined) continue;
-      if (!complete || !(await isWholeOnDisk(this.#deps, cid, signal))) this.add(cid);
+      // A copy that cannot be walked is left to its repair, which logs why.
+      const isWhole = complete && (await isWholeOnDisk(this.#deps, cid, signal).catch(() => false));
+      signal.throwIfAborted();
+      if (!isWhole) this.add(cid);
     }
     // A fetch skips the blocks that the index lists, so it must first drop all that are lost.
     if (this.#damaged.size > 0) await blocks.verifySuspects(signal);
@@ -122,21 +128,28 @@ export class CopyRepair {
     try {
       if (concurrent() > 0 && !(await isWhole()))
         await fetcher.fetch(cid, { holders, signal, onProgress() {} });
-      if (!(await isWhole())) return;
-      // The replicator marks shares as complete again, but does not look after pins or earlier versions.
-      if (blocks.root(cid)?.reasons.includes("pinned"))
-        await blocks.retain(cid, "pinned", { whole: true });
-      else if (this.#isEarlier(cid)) await blocks.retain(cid, "kept", { whole: true });
+      if (!(await isWhole())) return await this.#record(cid, false);
       this.#damaged.delete(root);
+      await this.#record(cid, true);
       log.info("repaired a damaged copy", { root });
     } catch (error) {
       signal.throwIfAborted();
+      await this.#record(cid, false);
       if (this.#damaged.get(root) === "failed") return;
       this.#damaged.set(root, "failed");
       log.warn("could not repair a damaged copy", { root, reason: toCoterieError(error).message });
     } finally {
       session.end();
     }
+  }
+
+  /** Marks a copy as complete or not, and tells the other members. The replicator reports earlier versions. */
+  async #record(cid: CID, isWhole: boolean): Promise<void> {
+    const { blocks, catalog, shares } = this.#deps;
+    if (blocks.root(cid)?.complete !== !isWhole) return;
+    if (isWhole) blocks.markComplete(cid);
+    else blocks.markIncomplete(cid);
+    if (catalog.get(cid.toString()) !== undefined) await shares.setHeld(cid.toString(), isWhole);
   }
 
   #isEarlier(cid: CID): boolean {
@@ -147,10 +160,11 @@ export class CopyRepair {
 
   /** False for a cache, a removed share, and a replica that is still being fetched. */
   #shouldBeWhole(cid: CID): boolean {
-    const { blocks, catalog } = this.#deps;
+    const { blocks, catalog, held } = this.#deps;
     const { reasons = [], complete = false } = blocks.root(cid) ?? {};
     if (reasons.includes("pinned") || this.#isEarlier(cid)) return true;
-    const isHeld = reasons.includes("shared") || (complete && reasons.includes("kept"));
+    const wasComplete = complete || held.namesOf(cid.toString()).length > 0;
+    const isHeld = reasons.includes("shared") || (wasComplete && reasons.includes("kept"));
     return isHeld && catalog.get(cid.toString()) !== undefined;
   }
 }

@@ -5,6 +5,7 @@ import type { Holding } from "../../feature.ts";
 import { type AllocationCandidates, presentMembers } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { parseRootCid } from "../blocks/cid.ts";
+import { isUnavailable } from "../dag/dag.ts";
 import type { EarlierVersion } from "../schemas.ts";
 import type { ShareState } from "../shares.ts";
 import { FetchError } from "../transfer/fetcher.ts";
@@ -66,7 +67,7 @@ export function withEarlierVersion(
   cause: unknown,
 ): unknown {
   const { code, message, hint } = toCoterieError(cause);
-  const isUnfetched = cause instanceof FetchError || code === "FILES_QUOTA";
+  const isUnfetched = cause instanceof FetchError || isUnavailable(cause) || code === "FILES_QUOTA";
   const earlier = isUnfetched ? earlierVersionsOf(deps, name).find(isReadable) : undefined;
   if (earlier === undefined) return cause;
   const offer = `get an earlier version with: coterie share get ${earlier.root} -o PATH`;

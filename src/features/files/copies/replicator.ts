@@ -232,7 +232,7 @@ export class Replicator {
       }
       this.#shortShares = shortShares;
       await this.#releaseUnshared(shared, settledMs);
-      this.#deps.announcer.update(shared);
+      this.#deps.announcer.update(shared, this.#fetching);
       await this.#succession.report();
     } finally {
       this.#scanMs = clock.monotonicMs() - startedMs;
@@ -257,9 +257,13 @@ export class Replicator {
     if (allocation === "fetch" || this.#isDamaged(share.root)) this.#startFetch(share);
     if (allocation === "drop")
       void proof.dropReplica(share.root, () => catalog.isSurplus(share.root));
-    const isTooLarge = this.#backoffs.get(share.root)?.tooFewBytes !== undefined;
-    if (allocation === "stay" || isTooLarge) await this.#settle(share.root);
-    return holders.filter((peer) => (members.get(peer)?.status ?? "failed") !== "failed").length;
+    const copies = holders.filter((peer) => (members.get(peer)?.status ?? "failed") !== "failed");
+    const backoff = this.#backoffs.get(share.root);
+    // Without a complete copy anywhere, a partial one may have the last of its files.
+    const mayRelease =
+      allocation === "stay" && (copies.length > 0 || backoff?.code === "FILES_QUOTA");
+    if (mayRelease || backoff?.tooFewBytes !== undefined) await this.#settle(share.root);
+    return copies.length;
   }
 
   #isInFlight(

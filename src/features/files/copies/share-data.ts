@@ -51,11 +51,12 @@ export class ShareData {
     return [...this.#roots.values()].filter((data) => data.isWanted);
   }
 
-  /** The user's own content is listed even when damaged, since the rest of it may be only here. */
+  /** A copy is listed even when damaged, since the rest of it may be only here. */
   #set(cid: CID, row: RootRow | undefined): void {
     const root = cid.toString();
     const isOwn = row?.reasons.some((reason) => reason === "shared" || reason === "pinned");
-    if (row !== undefined && (isOwn || (row.complete && row.reasons.includes("kept"))))
+    const wasComplete = row?.complete || this.#deps.held.has(root);
+    if (row !== undefined && (isOwn || (wasComplete && row.reasons.includes("kept"))))
       this.#roots.set(root, new RootData(this.#deps, root, row));
     else this.#roots.delete(root);
   }

@@ -1,6 +1,6 @@
 /** Walks DAGs and reads them from the blocks on this node. */
 import { CID } from "multiformats/cid";
-import { CoterieError } from "../../../core/errors.ts";
+import { CoterieError, type ErrorCode } from "../../../core/errors.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { isLeaf, keyFromString, keyString, orderedLinks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
@@ -95,6 +95,21 @@ export class OfflineDag {
       bytes += block.bytes.length;
     return bytes;
   }
+}
+
+/** The codes of a fetch for which no member had a block, sent it intact, or answered. */
+const unavailableCodes: readonly ErrorCode[] = [
+  "NOT_FOUND",
+  "CORRUPT",
+  "UNREACHABLE",
+  "TIMEOUT",
+  "REFUSED",
+  "OVERLOADED",
+];
+
+/** True if a read has failed for want of its block, so that other blocks may still be read. */
+export function isUnavailable(error: unknown): error is CoterieError {
+  return error instanceof CoterieError && unavailableCodes.includes(error.code);
 }
 
 function missingBlockError(cid: CID): CoterieError {

@@ -18,7 +18,7 @@ import {
   statfs,
   symlink,
 } from "node:fs/promises";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
 import { decodeUtf8 } from "../../../core/codec.ts";
@@ -27,6 +27,7 @@ import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { Random } from "../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
 import { linkStaysInside } from "./add.ts";
+import { isUnavailable } from "./dag.ts";
 import { fileLimits } from "../limits.ts";
 import type { OutsideLinks } from "../schemas.ts";
 import {
@@ -57,6 +58,12 @@ export type ExtractOptions = {
   readonly whole?: Promise<unknown>;
   /** Called just before what is at the path is replaced; throws to keep it. Without it, the path must not exist. */
   readonly checkReplaced?: (() => Promise<void>) | undefined;
+  /**
+   * Called before a folder appears that lacks entries because their blocks are unavailable; throws to give it up. The paths are
+   * relative, and a directory's path stands for any of its entries. Without it, the first such entry is an error.
+   * @internal
+   */
+  readonly checkMissing?: (paths: string[], cause: CoterieError) => void;
   /** Called with the number of bytes written since the last call. */
   onWritten(bytes: number): void;
 };
@@ -79,6 +86,7 @@ export async function extract(read: ReadBlock, root: CID, path: string, options:
       await writer.folder(node, temporary, 0);
       await writer.links();
     }
+    writer.checkMissing(temporary);
     await writer.settle();
     await options.whole;
     if (checkReplaced !== undefined) {
@@ -102,6 +110,8 @@ class Extractor {
   readonly #files = new PQueue({ concurrency: fileLimits.filesAtOnce });
   readonly #unsynced: (() => Promise<void>)[] = [];
   readonly #links: { readonly path: string; readonly target: string }[] = [];
+  /** The paths that were left out, each with its error. */
+  readonly #missing = new Map<string, CoterieError>();
   #bytesLeft: number;
   #entriesLeft: number = fileLimits.extractEntriesMax;
 
@@ -117,16 +127,22 @@ class Extractor {
     await mkdir(path);
     const files: Promise<void>[] = [];
     try {
-      for await (const { cid, name } of readFolder(this.#read, node, signal)) {
+      for await (const { cid, name } of readFolder(
+        this.#read,
+        node,
+        signal,
+        this.#skipping(path),
+      )) {
         const inner = join(path, checkedName(cid, name));
         if (--this.#entriesLeft < 0) {
           throw badDag(cid, `it has more than ${fileLimits.extractEntriesMax} entries`);
         }
-        const child = await readNode(this.#read, cid, signal);
+        const child = await readNode(this.#read, cid, signal).catch(this.#skipping(inner));
+        if (child === undefined) continue;
         if (child.kind === "symlink") {
           this.#link(cid, child.target, inner, depth);
         } else if (child.kind === "file") {
-          const file = this.#files.add(() => this.file(child, inner));
+          const file = this.#files.add(() => this.#fileOrNothing(child, inner));
           file.catch(() => undefined); // awaited below
           files.push(file);
           await this.#files.onSizeLessThan(1);
@@ -174,6 +190,12 @@ class Extractor {
     await this.#flushLater(() => syncFile(path));
   }
 
+  checkMissing(top: string): void {
+    const [cause] = this.#missing.values();
+    const paths = Array.from(this.#missing.keys(), (path) => relative(top, path) || ".");
+    if (cause !== undefined) this.#options.checkMissing?.(paths.toSorted(), cause);
+  }
+
   /** Creates the symbolic links after all files, so that no file is written through one. */
   async links(): Promise<void> {
     for (const { path, target } of this.#links) {
@@ -210,6 +232,23 @@ class Extractor {
       flushed.done.catch(() => undefined); // awaited below
     }
     await flushed.done;
+  }
+
+  async #fileOrNothing(node: FileNode, path: string): Promise<void> {
+    try {
+      await this.file(node, path);
+    } catch (error) {
+      this.#skipping(path)(error);
+      await rm(path);
+    }
+  }
+
+  /** Returns a handler that leaves the path out if a block is unavailable, and throws any other error. */
+  #skipping(path: string): (error: unknown) => undefined {
+    return (error) => {
+      if (this.#options.checkMissing === undefined || !isUnavailable(error)) throw error;
+      this.#missing.set(path, error);
+    };
   }
 
   async #flushLater(flush: () => Promise<void>): Promise<void> {

@@ -390,6 +390,10 @@ export async function* readFolder(
   read: ReadBlock,
   node: UnixfsNode,
   signal: AbortSignal,
+  /** Gets the error of a shard that cannot be read. Unless it throws, the entries of the other shards follow. */
+  onShardError = (error: unknown): undefined => {
+    throw error;
+  },
 ): AsyncGenerator<FolderEntry> {
   if (node.kind === "folder") {
     yield* node.links;
@@ -404,7 +408,8 @@ export async function* readFolder(
     } else if (link.name.length > top.node.prefixLength) {
       yield { cid: link.cid, name: link.name.slice(top.node.prefixLength) };
     } else {
-      const shard = await readNode(read, link.cid, signal);
+      const shard = await readNode(read, link.cid, signal).catch(onShardError);
+      if (shard === undefined) continue;
       if (shard.kind !== "shard") throw badDag(link.cid, "it is not a shard of a folder");
       stack.push({ node: shard, next: 0 });
       if (stack.length > fileLimits.shardDepthMax) throw tooDeep(fileLimits.shardDepthMax);

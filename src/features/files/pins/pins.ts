@@ -32,8 +32,15 @@ export class Pins {
   async adopt(knownNames: () => ReadonlyMap<string, string>): Promise<void> {
     const { blocks, held, log } = this.#deps;
     const recorded = new Set(this.#pins.map(({ root }) => root));
-    const roots = [...blocks.roots()]
-      .filter(({ cid, reasons }) => reasons.includes("pinned") && !recorded.has(cid.toString()))
+    let unrecorded = [...blocks.roots()].filter(
+      ({ cid, reasons }) => reasons.includes("pinned") && !recorded.has(cid.toString()),
+    );
+    // Only the roots of a rebuilt index have never been used.
+    if (unrecorded.some(({ usedAt }) => usedAt === 0)) {
+      await this.#restoreCopies(recorded);
+      unrecorded = unrecorded.filter(({ cid }) => blocks.root(cid)?.reasons.includes("pinned"));
+    }
+    const roots = unrecorded
       .toSorted((a, b) => a.usedAt - b.usedAt)
       .map(({ cid }) => cid.toString());
     if (roots.length === 0) return;
@@ -47,6 +54,18 @@ export class Pins {
     await this.#file.save(this.#pins).catch((error: unknown) => {
       log.warn("could not save the names of pins", { reason: toCoterieError(error).message });
     });
+  }
+
+  /** A rebuilt index pins whatever nothing links. Copies of shares get their own reason back, or they would outlast their removal. */
+  async #restoreCopies(pinned: ReadonlySet<string>): Promise<void> {
+    const { blocks, candidates, catalog, held } = this.#deps;
+    for (const [root] of held.all()) {
+      const cid = parseRootCid(root);
+      const { owners = [], bytes = 0 } = catalog.get(root) ?? {};
+      const reason = owners.includes(candidates.self) ? "shared" : "kept";
+      await blocks.retain(cid, reason, { whole: true, bytes });
+      if (this.fault === undefined && !pinned.has(root)) blocks.release(cid, "pinned");
+    }
   }
 
   /** The roots of the adopted pins that still lack a name. */

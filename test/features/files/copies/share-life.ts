@@ -142,13 +142,10 @@ export class ShareLife {
     return "is removed";
   }
 
-  /**
-   * Damages a file, and not the directory: the collector cannot free the blocks under a lost one.
-   * No proof can cover damage that follows its read, so those under way end first.
-   */
+  /** Damages the directory or a file. No proof can cover damage that follows its read, so those under way end first. */
   async #damage(machine: Machine): Promise<string> {
     const version = this.#versions.findLast((each) => hasAny(machine, [each]));
-    const block = this.#pick([1, 2, 3]);
+    const block = this.#pick([0, 1, 2, 3]);
     await this.#stop(machine);
     for (const { running } of this.#machines) await running?.proof.settled();
     if (version !== undefined) damageBlock(machine.disk, version.blocks[block]!);
@@ -247,16 +244,7 @@ export class ShareLife {
     expect(keepers.length, story).toBeGreaterThanOrEqual(this.#promise.copies);
     const reader = this.#machines.find(({ running }) => running)?.running;
     if (reader === undefined) return;
-    // A member reports its damaged copy until it is repaired, so `status` may lead there.
-    const hasDamage = this.#machines.some(
-      (machine) =>
-        machine.running &&
-        this.#versions.some(
-          (version) => isComplete(machine, version) && !hasAny(machine, [version]),
-        ),
-    );
     if (
-      !hasDamage &&
       this.#promise.copies > 0 &&
       keepers.some((each) => each.running && this.#keepsPromised(each))
     ) {
@@ -266,6 +254,8 @@ export class ShareLife {
         const sources = this.#machines.filter(
           (machine) => machine.running && hasAny(machine, versions),
         );
+        // `status` cannot know of damage that no read has met. A user who follows it reads the copies.
+        if (sources.length === 0) await this.#serve(versions);
         expect(sources.length, story).toBeGreaterThan(0);
       }, patience);
     }
@@ -279,6 +269,12 @@ export class ShareLife {
     });
     if (current.length > 0 && isConfirmed)
       this.#promise = { serial: this.#versions.at(-1)!.serial, copies: 2 };
+  }
+
+  /** Lets the running members read the blocks of these versions, as they do for a member that gets one. */
+  async #serve(versions: readonly Version[]): Promise<void> {
+    for (const { disk } of this.#machines.filter(({ running }) => running))
+      for (const cid of versions.flatMap(({ blocks }) => blocks)) await disk.blocks.get(cid);
   }
 
   async #checkSpaceReturns(): Promise<void> {
