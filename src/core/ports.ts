@@ -129,6 +129,8 @@ export interface StoreReader {
    * consistent snapshot only inside `transaction`.
    */
   range(options: RangeOptions): Iterable<Row>;
+  /** @internal Fails the store, since its rows contradict each other. The next start repairs it. Throws `STORE_DAMAGED`. */
+  reportInconsistency?(problem: string): never;
 }
 
 export interface StoreWriter extends StoreReader {

@@ -16,7 +16,7 @@ import type {
   SyncItem,
 } from "../core/ports.ts";
 import { emptyIngestResult, type Sieve } from "../state/acceptance.ts";
-import { type BatchRecord, readBatchRecord } from "../state/storage/batch-log.ts";
+import { type BatchRecord, readBatchRecord, reportLostEntry } from "../state/storage/batch-log.ts";
 import { bundleOverheadBytes } from "../state/format/bundle.ts";
 import { decodeEntry } from "../state/format/entry.ts";
 import { findNthItem, rangeFingerprint } from "../state/storage/fingerprints.ts";
@@ -168,7 +168,7 @@ class BundlePacker {
 
   add({ batchNumber, index }: EntryLocator): void {
     const bundle = this.#openBundle(batchNumber);
-    if (bundle === undefined) return;
+    if (bundle === undefined) return reportLostEntry(this.#store, batchNumber);
     const encoded = bundle.record.entry(index);
     const bytes = (encoded?.length ?? 0) + hashBytes;
     this.bytes += bytes;

@@ -2,15 +2,16 @@
  * Reads the rows of the database page by page, without SQLite, which gives up at the first damaged page of a tree. Users' values
  * cannot pass for pages, since an overflow page starts with a page number. Layout: "Database File Format" in SQLite's documentation.
  */
-import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { closeSync, fstatSync, openSync } from "node:fs";
 import { crc32 } from "node:zlib";
 import { reportProgress } from "../data-dir/start-progress.ts";
 import { type FileScan, removeChecksum, type RowVisitor } from "./checksum.ts";
 import { pageBytes } from "./database.ts";
+import { readOrZero } from "./unreadable-pages.ts";
 
 /** Magic, page size, WAL mode, no reserved bytes, and the fixed payload fractions. */
 const fileHeader = Buffer.from("SQLite format 3\0\x10\0\x02\x02\0\x40\x20\x20", "latin1");
-const pageTypes = { indexInterior: 2, indexLeaf: 10, tableLeaf: 13 };
+export const pageTypes = { indexInterior: 2, indexLeaf: 10, tableLeaf: 13 };
 const localBytesMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
 const localBytesMax = {
   table: pageBytes - 35,
@@ -19,6 +20,13 @@ const localBytesMax = {
 /** Serial types below it are NULL (0) and numbers. */
 const firstBlobType = 12;
 const progressPages = 64;
+
+/** How much of a cell's payload is in its page. The rest is in overflow pages. */
+export function localBytesOf(length: number, tree: keyof typeof localBytesMax): number {
+  if (length <= localBytesMax[tree]) return length;
+  const rest = localBytesMin + ((length - localBytesMin) % (pageBytes - 4));
+  return rest <= localBytesMax[tree] ? rest : localBytesMin;
+}
 
 /** Calls `visit` with each row that matches its checksum, in no order. Throws errors of the file system. */
 export function scanDatabaseFile(path: string, visit?: RowVisitor): FileScan {
@@ -74,17 +82,16 @@ class PageScanner {
       if (isLarge) this.#varint(page); // the rowid
       cells.push({
         isLarge,
-        payload: this.#payload(page, length, localBytesMax[isLarge ? "table" : "index"]),
+        payload: this.#payload(page, length, localBytesOf(length, isLarge ? "table" : "index")),
       });
     }
     return cells;
   }
 
   /** Shorter than `length` if its overflow pages are lost. */
-  #payload(page: Buffer, length: number, localMax: number): Buffer {
-    if (length <= localMax) return page.subarray(this.#at, this.#at + length);
-    const rest = localBytesMin + ((length - localBytesMin) % (pageBytes - 4));
-    const end = this.#at + (rest <= localMax ? rest : localBytesMin);
+  #payload(page: Buffer, length: number, localBytes: number): Buffer {
+    const end = this.#at + localBytes;
+    if (localBytes === length) return page.subarray(this.#at, end);
     const parts = [page.subarray(this.#at, end)];
     let next = end + 4 <= pageBytes && length < this.#size ? page.readUInt32BE(end) : 0;
     for (
@@ -136,7 +143,7 @@ class PageScanner {
   }
 
   #read(number: number, page: Buffer): Buffer {
-    readSync(this.#file, page, 0, pageBytes, (number - 1) * pageBytes);
+    if (!readOrZero(this.#file, page, (number - 1) * pageBytes)) this.#found.damagedPages++;
     return page;
   }
 }

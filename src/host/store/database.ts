@@ -6,7 +6,7 @@ import { randomInt } from "node:crypto";
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import { BinaryReader, BinaryWriter, plainBytes } from "../../core/codec.ts";
+import { BinaryReader, BinaryWriter, bytesKey, plainBytes } from "../../core/codec.ts";
 import type { StoreWriter } from "../../core/ports.ts";
 import { openDatabase } from "../sqlite.ts";
 import { addChecksum, removeChecksum } from "./checksum.ts";
@@ -34,20 +34,27 @@ const settings = `PRAGMA busy_timeout = 600000; PRAGMA synchronous = FULL; PRAGM
 
 /**
  * Many rows in one blob, each after its lengths in decimal, since Node takes longer to allocate a blob than SQLite to find it.
+ * A large value is left out. If its key is not in both tables, the row gets a value that is too short for a checksum.
  * With a bare parameter as the limit, SQLite would compile the query again for each call.
  */
-const pageQuery = (order: string): string => `
-  SELECT CAST(group_concat(concat(10000 + length(key), 10000 + ifnull(length(value), 0), key, value), '') AS BLOB) AS bytes
-  FROM (SELECT key, value FROM rows WHERE key >= ? AND key < ? ORDER BY key ${order} LIMIT ? + 0)`;
+const rowsFromKey = (direction: "ASC" | "DESC", limit: string): string => `
+  SELECT CAST(group_concat(concat(10000 + length(key), 10000 + length(value), key, value), '') AS BLOB)
+  FROM (SELECT key, coalesce(value, (SELECT x'' FROM large WHERE key = rows.key), x'00') AS value FROM rows
+    WHERE key ${direction === "ASC" ? ">=" : "<"} ?1 ORDER BY key ${direction} LIMIT ${limit})`;
+/** The rows on both sides of a key: those of a page and one more, and two in the other direction. */
+const pageQuery = (ahead: "ASC" | "DESC", behind: "ASC" | "DESC"): string =>
+  `SELECT (${rowsFromKey(ahead, "?2 + 1")}) AS bytes, (${rowsFromKey(behind, "2")}) AS behind`;
 const lengthDigits = 5;
+const noBytes = Buffer.alloc(0);
 
 const queries = {
   get: "SELECT coalesce(value, (SELECT value FROM large WHERE key = rows.key), x'') AS bytes FROM rows WHERE key = ?",
   valueBytes:
     "SELECT coalesce(length(value), (SELECT length(value) FROM large WHERE key = rows.key), 0) AS bytes FROM rows WHERE key = ?",
   space: "SELECT * FROM pragma_page_count, pragma_freelist_count, pragma_auto_vacuum",
-  ascending: pageQuery("ASC"),
-  descending: pageQuery("DESC"),
+  rootPage: "SELECT rootpage FROM sqlite_schema WHERE name = 'rows'",
+  ascending: pageQuery("ASC", "DESC"),
+  descending: pageQuery("DESC", "ASC"),
   insert: "INSERT OR IGNORE INTO rows VALUES (?, ?)",
   update: "UPDATE rows SET value = ? WHERE key = ?",
   remove: "DELETE FROM rows WHERE key = ?",
@@ -157,7 +164,7 @@ export class Database {
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    const stored = bytesOf(this.#statement("get").get(key));
+    const stored = bytesOf(this.#statement("get").get(key)?.["bytes"]);
     return stored && checked(key, stored);
   }
 
@@ -175,22 +182,23 @@ export class Database {
     };
   }
 
-  /** Up to `limit` rows with `from <= key < to`. */
+  /** The number of the first page of the table `rows`. */
+  get rootPage(): number {
+    return this.#statement("rootPage").get()!["rootpage"] as number;
+  }
+
+  /**
+   * Up to `limit` rows with `from <= key < to`. A search that a damaged key misleads ends next to it, so the rows before and after the
+   * result are checked too. A key that has turned into that of another large value shows only by its order, which takes a second row.
+   */
   page(from: Uint8Array, to: Uint8Array, reverse: boolean, limit: number): PageRow[] {
-    const bytes = bytesOf(
-      this.#statement(reverse ? "descending" : "ascending").get(from, to, limit),
-    );
-    const rows: PageRow[] = [];
-    if (bytes === undefined) return rows;
-    for (let at = 0; at < bytes.length;) {
-      const keyAt = at + 2 * lengthDigits;
-      const valueAt = keyAt + readLength(bytes, at);
-      at = valueAt + readLength(bytes, at + lengthDigits);
-      const key = new Uint8Array(bytes.buffer, bytes.byteOffset + keyAt, valueAt - keyAt);
-      const value = at === valueAt ? undefined : checked(key, bytes.subarray(valueAt, at));
-      rows.push({ name: bytes.toString("latin1", keyAt, valueAt), key, value });
-    }
-    return rows;
+    const [start, end] = reverse ? [to, from] : [from, to];
+    const found = this.#statement(reverse ? "descending" : "ascending").get(start, limit)!;
+    const [startName, endName] = [bytesKey(start), bytesKey(end)];
+    const ahead = rowsBeyond(startName, found["bytes"], reverse, endName);
+    rowsBeyond(startName, found["behind"], !reverse, startName);
+    if (ahead.length > limit) ahead.pop();
+    return ahead;
   }
 
   /** A held snapshot saves each read two system calls for locks, but no checkpoint can finish meanwhile. */
@@ -284,10 +292,34 @@ export function checkStructure(file: string): number | undefined {
   );
 }
 
-function bytesOf(row: Record<string, unknown> | undefined): Buffer | undefined {
-  const bytes = row?.["bytes"] ?? undefined;
+/**
+ * Decodes the result of `rowsFromKey`, and returns the rows before `end`. Those and the next must match their checksums. Each row must
+ * lie beyond the previous one, up to the second after `end`.
+ */
+function rowsBeyond(start: string, found: unknown, reverse: boolean, end: string): PageRow[] {
+  const bytes = bytesOf(found) ?? noBytes;
+  const rows: PageRow[] = [];
+  let previous: string | undefined;
+  for (let at = 0, hasEnded = false; at < bytes.length;) {
+    const keyAt = at + 2 * lengthDigits;
+    const valueAt = keyAt + readLength(bytes, at);
+    at = valueAt + readLength(bytes, at + lengthDigits);
+    const name = bytes.toString("latin1", keyAt, valueAt);
+    if (at > bytes.length || name === previous || name < (previous ?? start) !== reverse)
+      throw damageError("a row is out of place");
+    if (hasEnded) break;
+    const key = new Uint8Array(bytes.buffer, bytes.byteOffset + keyAt, valueAt - keyAt);
+    const value = at === valueAt ? undefined : checked(key, bytes.subarray(valueAt, at));
+    hasEnded = name < end === reverse;
+    if (!hasEnded) rows.push({ name, key, value });
+    previous = name;
+  }
+  return rows;
+}
+
+function bytesOf(bytes: unknown): Buffer | undefined {
   if (bytes instanceof Uint8Array) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (bytes !== undefined) throw damageError("a row has the wrong type");
+  if (bytes !== undefined && bytes !== null) throw damageError("a row has the wrong type");
   return undefined;
 }
 

@@ -2,8 +2,12 @@ import { closeSync, fstatSync } from "node:fs";
 import { join } from "node:path";
 import { checkClaim } from "../data-dir/claim.ts";
 import { checkHeld, type HeldFile, holdFile, lostError } from "../disk/held-file.ts";
-import { Database, databaseFile } from "./database.ts";
+import { Database, databaseFile, pageBytes } from "./database.ts";
 import { listJournals } from "./journal.ts";
+import { readOrZero } from "./unreadable-pages.ts";
+
+/** Each frame of SQLite's log has a header and a page. Bytes 4 to 7 of the header are zero unless the frame commits a transaction. */
+const log = { headerBytes: 32, frameBytes: 24 + pageBytes };
 
 /** The files that a store found when it was opened. Journals that it begins later check themselves. All checks throw `STORE_LOST`. */
 export class HeldStore {
@@ -30,6 +34,20 @@ export class HeldStore {
   checkLogs(): void {
     checkHeld(this.#sqliteLog);
     for (const journal of this.#journals.values()) checkHeld(journal);
+  }
+
+  /** False while SQLite's log ends with a commit, whose pages may be on their way into the database. */
+  get isSettled(): boolean {
+    const { descriptor } = this.#sqliteLog;
+    const lastFrameAt = fstatSync(descriptor).size - log.frameBytes;
+    if (lastFrameAt < log.headerBytes) return true;
+    const header = Buffer.allocUnsafe(8);
+    readOrZero(
+      descriptor,
+      header,
+      lastFrameAt - ((lastFrameAt - log.headerBytes) % log.frameBytes),
+    );
+    return header.readUInt32BE(4) === 0;
   }
 
   /** Finds an older copy that was written into the same file. The store's own connection would answer from its cache. */

@@ -10,21 +10,22 @@ import fs, {
   close,
   closeSync,
   existsSync,
+  fstatSync,
   openSync,
   readdirSync,
-  readFileSync,
-  readSync,
   rmSync,
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
+import { CoterieError } from "../../core/errors.ts";
 import { invariant } from "../../core/invariant.ts";
 import { Memtable } from "./memtable.ts";
 import { syncFolder } from "../platform/files/flush.ts";
 import { renameSync } from "../platform/files/rename.ts";
 import { FolderChanges } from "../disk/folder-changes.ts";
 import { checkHeld, type HeldFile, holdFile, lostError } from "../disk/held-file.ts";
+import { readableChunks, readOrZero } from "./unreadable-pages.ts";
 
 const saltBytes = 4;
 const headerBytes = 16;
@@ -36,6 +37,18 @@ const unflushedSuffix = ".new";
 const padding = new Uint8Array(128 * 1024);
 const paddedRecordBytesMax = 16 * 1024;
 const folderTrustMs = 100;
+
+/** The header of an open journal is damaged. Its memtable still has all of its changes. */
+export class JournalDamage extends CoterieError {
+  constructor(path: string) {
+    super("STORE_DAMAGED", `the store is damaged: ${path} has a bad header`, {
+      hint: "check the disk",
+    });
+  }
+}
+
+const hasValidHeader = (bytes: Buffer): boolean =>
+  bytes.length >= headerBytes && crc32(bytes.subarray(0, 12)) === bytes.readUInt32BE(12);
 
 export class Journal {
   #held: HeldFile;
@@ -97,7 +110,7 @@ export class Journal {
     await syncFolder(dirname(path));
   }
 
-  /** Throws `STORE_LOST`. */
+  /** Throws `STORE_LOST` and `JournalDamage`. */
   checkFile(): void {
     // A `stat` of the journal makes Linux update its times at the next write, which slows a put by a tenth.
     if (this.#folderChanges.mayHaveChanged() || !existsSync(this.#held.path)) checkHeld(this.#held);
@@ -108,8 +121,12 @@ export class Journal {
   #checkHeader(): void {
     invariant(!this.#isClosed, "a closed journal is not read");
     const found = Buffer.allocUnsafe(headerBytes);
-    if (readSync(this.#file, found, 0, headerBytes, 0) < headerBytes || !found.equals(this.#header))
+    readOrZero(this.#file, found, 0);
+    if (found.equals(this.#header)) return;
+    // A disk neither shortens a file nor makes up a valid header.
+    if (hasValidHeader(found) || fstatSync(this.#file).size < this.#end)
       throw lostError(this.#held.path, "was overwritten");
+    throw new JournalDamage(this.#held.path);
   }
 
   /** Asynchronous, since closing a removed file frees its blocks. Never rejects: nothing depends on the file any more. */
@@ -175,9 +192,8 @@ export function readJournals(folder: string, checkpointed: number): Recovery {
   let damagedJournals = 0;
   for (const { path, generation } of listJournals(folder)) {
     if (generation <= checkpointed) continue;
-    const bytes = readFileSync(path);
-    const hasHeader =
-      bytes.length >= headerBytes && crc32(bytes.subarray(0, 12)) === bytes.readUInt32BE(12);
+    const bytes = Buffer.concat([...readableChunks(path)]);
+    const hasHeader = hasValidHeader(bytes);
     const previous = memtables.at(-1);
     const follows =
       hasHeader &&

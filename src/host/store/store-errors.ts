@@ -60,6 +60,8 @@ const diskProblems: readonly DiskProblem[] = [
 
 /** `SQLITE_CORRUPT` and `SQLITE_NOTADB`. */
 const sqliteDamage = [11, 26];
+/** `SQLITE_IOERR_READ` and `SQLITE_IOERR_CORRUPTFS`, which are how a bad sector shows. */
+const sqliteFailedReads = [266, 8_458];
 /** `SQLITE_IOERR_SHMSIZE`. */
 const sqliteIndexCannotGrow = 4_874;
 
@@ -67,7 +69,8 @@ export function storeError(error: unknown, what: string): CoterieError {
   if (error instanceof CoterieError) return error;
   const message = error instanceof Error ? error.message : String(error);
   const { errcode = 0 } = error as { errcode?: number };
-  if (sqliteDamage.includes(errcode & 0xff)) return damageError(message);
+  if (sqliteDamage.includes(errcode & 0xff) || sqliteFailedReads.includes(errcode))
+    return damageError(message);
   const reason = errcode === sqliteIndexCannotGrow ? "no space left" : message;
   const known = diskProblems.find(({ pattern }) => pattern.test(reason));
   if (known !== undefined) {

@@ -23,7 +23,7 @@ import { lmdbDataFile, scanLmdbFile } from "./lmdb-file.ts";
 import type { Memtable } from "./memtable.ts";
 import { schemaMarker } from "./schema-marker.ts";
 import { hasSeal, readSeal, removeSeal, sealedBytesMin, type Verification } from "./seal.ts";
-import { checkWhole, storeError, unmigratedError } from "./store-errors.ts";
+import { checkWhole, damageError, storeError, unmigratedError } from "./store-errors.ts";
 import { renameSync } from "../platform/files/rename.ts";
 import { syncFileNow, syncFolderNow } from "../platform/files/flush.ts";
 
@@ -39,6 +39,9 @@ export type CheckedStore = Verification & {
 const structureCheckMsPerMiB = 4_000;
 
 export const unfinishedDatabaseFile = `${databaseFile}.new`;
+
+/** While this empty file exists, the store counts as damaged, even if all its checksums match. */
+export const inconsistencyMark = (folder: string): string => join(folder, "inconsistent");
 
 export const sizeOf = (path: string): number =>
   statSync(path, { throwIfNoEntry: false })?.size ?? 0;
@@ -143,6 +146,7 @@ export function installDatabase(folder: string, built: string): void {
   renameSync(built, file);
   syncFolderNow(folder);
   renameSync(`${marker}.new`, marker);
+  rmSync(inconsistencyMark(folder), { force: true });
   syncFolderNow(folder);
 }
 
@@ -152,8 +156,9 @@ export function installStore(folder: string, builtFolder: string): void {
   {
     using database = new Database(built);
     // left if the disk was nearly full
-    for (const memtable of readJournals(builtFolder, database.generation).memtables)
-      database.checkpoint(memtable.generation, memtable.changes());
+    const { memtables, damagedJournals } = readJournals(builtFolder, database.generation);
+    if (damagedJournals > 0) throw damageError("a journal of its replacement cannot be read back");
+    for (const memtable of memtables) database.checkpoint(memtable.generation, memtable.changes());
     // the rename then outdates the old journals in the same step
     database.checkpoint(listJournals(folder).at(-1)?.generation ?? 0, []);
   }
@@ -196,7 +201,8 @@ function inspect(folder: string, visit?: RowVisitor): CheckedStore {
   if (isPartial) keys.addAll();
   for (const { key, value } of latest.values())
     if (value !== null) visit?.(Buffer.from(key), Buffer.from(value), false);
-  const damagedPages = scan.damagedPages + damagedJournals + (checkpointed === undefined ? 1 : 0);
+  const isInconsistent = checkpointed === undefined || existsSync(inconsistencyMark(folder));
+  const damagedPages = Math.max(scan.damagedPages, Number(isInconsistent)) + damagedJournals;
   return {
     scan: { ...scan, damagedPages },
     keys,

@@ -5,7 +5,7 @@
  * A full or read-only disk aborts the transaction, and the next one tries again. After damage, a failed flush or the loss of a file the
  * store has failed: `onFailure` is called once, and from then on all reads and writes throw.
  */
-import { statfsSync } from "node:fs";
+import { statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CoterieError } from "../../core/errors.ts";
 import { invariant } from "../../core/invariant.ts";
@@ -18,20 +18,27 @@ import type {
   StoreWriter,
   TransactionOptions,
 } from "../../core/ports.ts";
-import { freeBytesOn } from "../files.ts";
+import { freeBytesOn, unlessFailing } from "../files.ts";
 import { hostLimits } from "../limits.ts";
 import { systemClock } from "../system.ts";
 import { CheckpointThread } from "./checkpoint-thread.ts";
 import { Database, databaseFile, type DatabaseSpace } from "./database.ts";
 import { GroupFlush } from "./group-flush.ts";
-import { Journal, removeJournals } from "./journal.ts";
+import { Journal, JournalDamage, removeJournals } from "./journal.ts";
 import { Layers } from "./layers.ts";
 import { takeBuffer } from "./memtable-buffers.ts";
 import { joinMemtables, Memtable } from "./memtable.ts";
 import { writeSeal } from "./seal.ts";
 import { checkDiskWritable, damageError, failedError, storeError } from "./store-errors.ts";
-import { type CheckedStore, prepareStore, sizeOf, storeBytes } from "./store-folder.ts";
+import {
+  type CheckedStore,
+  inconsistencyMark,
+  prepareStore,
+  sizeOf,
+  storeBytes,
+} from "./store-folder.ts";
 import { VacuumScheduler } from "./vacuum-scheduler.ts";
+import { VerifiedRows } from "./verified-rows.ts";
 import { Verifier } from "./verifier.ts";
 import { claimOn } from "../data-dir/claim.ts";
 import { HeldStore } from "./held-store.ts";
@@ -100,6 +107,7 @@ class DiskStore implements Store {
     range: (options) => this.range(options),
     put: (key, value) => this.#layers.put(key, value),
     remove: (key) => this.#layers.remove(key),
+    reportInconsistency: (problem) => this.reportInconsistency(problem),
   };
   /** The checkpoint or vacuum in progress. Never rejects. */
   #checkpoint: Promise<void> | undefined;
@@ -129,7 +137,8 @@ class DiskStore implements Store {
     this.#database = new Database(this.#file);
     this.#held = new HeldStore(folder);
     this.#thread = new CheckpointThread(this.#held.database);
-    this.#layers = new Layers(this.#database, memtables.toReversed(), keys);
+    const rows = new VerifiedRows(this.#database, this.#held);
+    this.#layers = new Layers(rows, memtables.toReversed(), keys);
     this.#log = log;
     this.#vacuums = new VacuumScheduler({
       file: this.#file,
@@ -170,6 +179,10 @@ class DiskStore implements Store {
     return sizeOf(this.#file) <= quickDatabaseBytesMax;
   }
 
+  get #mayLackJournal(): boolean {
+    return this.#failure?.code === "STORE_LOST" || this.#failure instanceof JournalDamage;
+  }
+
   get(key: Uint8Array): Uint8Array | undefined {
     this.#throwFailure();
     try {
@@ -187,6 +200,16 @@ class DiskStore implements Store {
     } catch (error) {
       throw this.#coded(error, "cannot read the store");
     }
+  }
+
+  reportInconsistency(problem: string): never {
+    this.#throwFailure();
+    // Without the mark, as on a full disk, the next read that meets the problem reports it again.
+    unlessFailing(() => {
+      this.#held.checkDatabase();
+      writeFileSync(inconsistencyMark(this.#folder), "", { mode: 0o600 });
+    });
+    throw this.#fail(damageError(problem));
   }
 
   transaction<T>(work: (tx: StoreWriter) => T, options?: TransactionOptions): T {
@@ -266,9 +289,9 @@ class DiskStore implements Store {
       if (this.#active.length > 0) this.#addMemtable();
       this.#checkpointIfWritable();
     } catch (error) {
-      if (this.#failure?.code !== "STORE_LOST") throw error; // `onFailure` has reported a loss.
+      if (!this.#mayLackJournal) throw error; // `onFailure` has reported it.
     } finally {
-      if (this.#failure?.code === "STORE_LOST") await this.#rescueMemtables();
+      if (this.#mayLackJournal) await this.#rescueMemtables();
       // A vacuum may still find damage, which a closed store does not report.
       const isHealthy = this.#failure === undefined && this.#shrinkStep !== "vacuum";
       this.#verifier.stop();
@@ -293,7 +316,7 @@ class DiskStore implements Store {
     }
   }
 
-  /** If a journal is lost, its memtable may be the last copy. It is saved if the database is still ours. */
+  /** If a journal is lost or damaged, its memtable may be the last copy. It is saved if the database is still ours. */
   async #rescueMemtables(): Promise<void> {
     await this.#checkpoint;
     try {

@@ -100,6 +100,12 @@ export function readBatchRecord(store: StoreReader, batchNumber: number): BatchR
   return lastRecord;
 }
 
+/** Call it when an index names an entry that its batch lacks. A batch that is still being applied has no row yet. */
+export function reportLostEntry(store: StoreReader, batchNumber: number): void {
+  if (batchNumber <= lastBatchNumber(store))
+    store.reportInconsistency?.("a live entry is in no stored batch");
+}
+
 /** Returns the set of live entries of a batch. */
 export function readLiveIndexes(
   store: StoreReader,

@@ -6,9 +6,9 @@
  * checkpoint of a writer contains another, so sorting them by end also sorts them by start: to find the one that contains
  * a timestamp, it is enough to check the first that ends at or after it.
  */
-import { BinaryWriter, concatBytes } from "../../core/codec.ts";
+import { BinaryReader, BinaryWriter, concatBytes } from "../../core/codec.ts";
 import type { StoreReader } from "../../core/ports.ts";
-import { BatchLogReader } from "./batch-log.ts";
+import { BatchLogReader, reportLostEntry } from "./batch-log.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
 import { decodeEntry, mergeClasses, type TimestampRange } from "../format/entry.ts";
 import { supersedesEntry, type VersionedEntry } from "../merge.ts";
@@ -29,16 +29,18 @@ type IncomingBundle = {
 
 /** Reads entries from stored batches, or from the bundle that is being applied. */
 class EntrySource {
+  readonly #store: StoreReader;
   readonly #batches: BatchLogReader;
   readonly #incoming: IncomingBundle | undefined;
 
   constructor(store: StoreReader, incoming?: IncomingBundle) {
+    this.#store = store;
     this.#batches = new BatchLogReader(store);
     this.#incoming = incoming;
   }
 
-  /** Returns undefined if the entry does not live any more. */
-  read({ batchNumber, index, copy }: KeyRow): EntryBytes | undefined {
+  /** Returns undefined if the entry does not live any more. `key` is that of its row. */
+  read(key: Uint8Array, { batchNumber, index, copy }: KeyRow): EntryBytes | undefined {
     if (copy !== undefined) return copy;
     if (batchNumber === this.#incoming?.batchNumber) {
       const { writer, entries } = this.#incoming.signed;
@@ -47,9 +49,11 @@ class EntrySource {
     }
     const batch = this.#batches.get(batchNumber);
     const encoded = batch?.entry(index);
-    return batch === undefined || encoded === undefined
-      ? undefined
-      : { writer: batch.writer, encoded };
+    if (encoded !== undefined) return { writer: batch!.writer, encoded };
+    const row = this.#store.get(key);
+    if (row !== undefined && new BinaryReader(row).u48() === batchNumber)
+      reportLostEntry(this.#store, batchNumber);
+    return undefined;
   }
 }
 
@@ -84,7 +88,7 @@ export class LiveEntry {
   }
 
   #read(): EntryBytes {
-    this.#bytes ??= required(this.#source.read(this.#row));
+    this.#bytes ??= required(this.#source.read(this.key, this.#row));
     return this.#bytes;
   }
 
@@ -156,7 +160,7 @@ function* entriesOf(store: StoreReader, keyRef: KeyRef, source: EntrySource): Ge
     const value = store.get(prefix);
     if (value === undefined) return;
     const row = decodeKeyRow(keyRef, prefix.length, prefix, value);
-    yield new LiveEntry(keyRef, prefix, row, source, source.read(row));
+    yield new LiveEntry(keyRef, prefix, row, source, source.read(prefix, row));
     return;
   }
   yield* filteredEntries(store, keyRef, source, { rows: "items" });
@@ -175,7 +179,7 @@ export function* liveEntriesBetween(
   for (const { key, value } of store.range(range)) {
     const keyRef = keyRefOf(key);
     const row = decodeKeyRow(keyRef, key.length, key, value);
-    const bytes = source.read(row);
+    const bytes = source.read(key, row);
     if (bytes !== undefined) yield new LiveEntry(keyRef, key, row, source, bytes);
   }
 }
@@ -314,7 +318,7 @@ function* filteredEntries(
   for (const { key, value } of store.range({ ...range, ...order })) {
     const row = decodeKeyRow(keyRef, base.length, key, value);
     // undefined if the entry was superseded since, while the reader waited between two entries
-    const bytes = source.read(row);
+    const bytes = source.read(key, row);
     if (bytes !== undefined) yield new LiveEntry(keyRef, key, row, source, bytes);
   }
 }

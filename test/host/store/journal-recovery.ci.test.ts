@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
+import { badSector } from "../../../sim/rot/bad-sector.ts";
 import { readJournals } from "../../../src/host/store/journal.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -64,4 +65,16 @@ test.for(cases)("a start tells torn journals from damaged ones: %s", ([, files, 
   const { memtables, damagedJournals } = readJournals(folder, 4);
   const keys = memtables.flatMap((each) => Array.from(each.changes(), ({ key }) => key));
   expect([Buffer.concat(keys).toString(), damagedJournals]).toEqual(expected);
+});
+
+test.for([
+  ["flushed records", 4_096, 1],
+  ["the padding after them", 3 * 4_096, 0],
+] as const)("a start reads around a bad sector in %s", ([, at, damaged]) => {
+  const path = join(temporaryFolder(), "journal-5");
+  writeFileSync(path, Buffer.concat([journal(`A${"B".repeat(500)}C`)], 4 * 4_096));
+  using _ = badSector(path, at);
+  const { memtables, damagedJournals } = readJournals(join(path, ".."), 4);
+  const keys = Array.from(memtables[0]!.changes(), ({ key }) => key);
+  expect([Buffer.concat(keys).toString(), damagedJournals]).toEqual(["ABC", damaged]);
 });

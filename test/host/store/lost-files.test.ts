@@ -75,6 +75,17 @@ test.for(["data.db", "journal-*"])("an older %s is noticed in the same file", as
     .toMatchObject(lost);
 });
 
+test.for<[string, string, (bytes: Buffer) => Buffer]>([
+  ["zeroed", "STORE_DAMAGED", (bytes) => bytes.fill(0, 0, 4_096)],
+  ["emptied", "STORE_LOST", (bytes) => bytes.subarray(0, 0)],
+])("a journal that is %s fails with %s, and its writes are saved", async ([, code, change]) => {
+  const { folder, store, path } = await written("journal-*");
+  writeFileSync(path, change(readFileSync(path)));
+  await expect(store.flushed()).rejects.toMatchObject({ code });
+  await store.close();
+  expect(open(folder).get(key)).toEqual(Uint8Array.of(1));
+});
+
 test("touching a database raises no alarm", async () => {
   const { store, path } = await written("data.db");
   utimesSync(path, 1, 1);

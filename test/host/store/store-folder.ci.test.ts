@@ -12,6 +12,7 @@ import {
 } from "../../../src/host/store/store-folder.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { rowsOf } from "../../migrations/stored-rows.ts";
+import { codedError } from "../../support/coded-error.ts";
 import { replaceBuiltins } from "../../support/replace-builtins.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -75,4 +76,12 @@ test.for<[string, (folder: string) => void]>([
   installDatabase(folder, buildDatabase(folder));
   expect(listJournals(folder)).toEqual([]);
   expect(readFileSync(join(folder, "data.mdb")).equals(marker)).toBe(true);
+});
+
+test("a replacement whose journal is damaged is not installed", async () => {
+  const [folder, built] = [await killedStore("old"), await killedStore("new")];
+  const { path } = listJournals(built)[0]!;
+  writeFileSync(path, readFileSync(path, "latin1").replace("new", "now"), "latin1");
+  await codedError(() => installStore(folder, built), "STORE_DAMAGED");
+  expect(keysIn(folder)).toEqual(["old"]);
 });
