@@ -5,6 +5,8 @@
  * Other members restore the rest. The new store has no version vector, so it vouches for nothing that it may have lost, and it counts as
  * outdated (reconciliation/recency.ts).
  */
+import { BinaryReader } from "../core/codec.ts";
+import { systemNamespaces } from "../core/ids.ts";
 import type { Row } from "../core/ports.ts";
 import type { FileScan, RowVisitor } from "../host/store/checksum.ts";
 import { updateLearned } from "../membership/learned-statements.ts";
@@ -23,6 +25,8 @@ import {
 import {
   batchNumberOf,
   decodeKeyRow,
+  isValueRow,
+  keyRefOfRow,
   metaKey,
   tables,
   typePrefix,
@@ -41,13 +45,13 @@ const bundlesAtOnce = 64;
 /** The wall clock for kept entries, later than any timestamp, so that none is quarantined. */
 const wallMsMax = 2 ** 48;
 
-/** Returns the damage, and the number of entries that were kept. The caller flushes the new store. */
+/** Returns the damage, and how many entries were kept and how many keys have lost a value. The caller flushes the new store. */
 export function rebuildStore(
   scanRows: RowScanner,
   target: Pick<StateDeps, "store" | "identity" | "network" | "random">,
-): { readonly scan: FileScan; readonly entries: number } {
+): { readonly scan: FileScan; readonly entries: number; readonly lostKeys: number } {
   const { store, identity, network } = target;
-  const { scan, live, rows } = readSmallRows(scanRows);
+  const { scan, batches, live, rows } = readSmallRows(scanRows);
   store.transaction((tx) => {
     for (const { key, value } of rows) tx.put(key, value);
   });
@@ -55,6 +59,7 @@ export function rebuildStore(
   let bundles: Uint8Array[] = [];
   let entries = 0;
   const statements: Statement[] = [];
+  const lostKeys = new Set<string>();
   const ingest = (): void => {
     for (const { applied } of state.ingestAll(bundles, identity.peer, wallMsMax))
       entries += applied;
@@ -63,6 +68,8 @@ export function rebuildStore(
   scanRows((key, value, isStray) => {
     const statement = isStray ? undefined : statementIn(key, value, network);
     if (statement !== undefined) statements.push(statement);
+    const lostKey = key[0] === tables.keys ? keyOfLostValue({ key, value }, batches) : undefined;
+    if (lostKey !== undefined) lostKeys.add(lostKey);
     if (key[0] !== tables.batches) return;
     bundles.push(liveBundle(new Uint8Array(value), live.get(batchNumberOf(key))));
     if (bundles.length === bundlesAtOnce) ingest();
@@ -71,11 +78,13 @@ export function rebuildStore(
   // Without a lost grant, other members would refuse the entries of its subject.
   updateLearned(store, state, statements);
   saveRecency(store, { lastSync: "unknown" });
-  return { scan, entries };
+  return { scan, entries, lostKeys: lostKeys.size };
 }
 
 type SmallRows = {
   readonly scan: FileScan;
+  /** The numbers of the batches that can be read. */
+  readonly batches: ReadonlySet<number>;
   /** The live entries of batches that also have others, by batch number. */
   readonly live: ReadonlyMap<number, Uint8Array>;
   /** Metadata, and the rows of features if all of them can be read. */
@@ -83,10 +92,12 @@ type SmallRows = {
 };
 
 function readSmallRows(scanRows: RowScanner): SmallRows {
+  const batches = new Set<number>();
   const live = new Map<number, Uint8Array>();
   const metadata: Row[] = [];
   const features: Row[] = [];
   const scan = scanRows((key, value, isStray) => {
+    if (key[0] === tables.batches) batches.add(batchNumberOf(key));
     if (isStray) return; // batches are signed, all else could be forged
     const [table = 0] = key;
     if (table === tables.live) live.set(batchNumberOf(key), new Uint8Array(value));
@@ -96,7 +107,14 @@ function readSmallRows(scanRows: RowScanner): SmallRows {
     (table === tables.meta ? metadata : features).push(row);
   });
   const areFeaturesWhole = scan.damagedPages === 0 && [...scan.damagedTables].every(isStateTable);
-  return { scan, live, rows: areFeaturesWhole ? [...metadata, ...features] : metadata };
+  return { scan, batches, live, rows: areFeaturesWhole ? [...metadata, ...features] : metadata };
+}
+
+/** Names the user's key in a row of the keys table, if the batch with its value is lost. */
+function keyOfLostValue(row: Row, batches: ReadonlySet<number>): string | undefined {
+  if (batches.has(new BinaryReader(row.value).u48()) || !isValueRow(row)) return undefined;
+  const keyRef = keyRefOfRow(row.key);
+  return systemNamespaces.includes(keyRef.namespace) ? undefined : JSON.stringify(keyRef);
 }
 
 /** Returns the copy of a statement in a row of the keys table, if it has a valid one. */

@@ -1,5 +1,5 @@
 /** Replaces the damaged stores of a node by rebuilt ones (rebuild-store.ts), and keeps the damaged files. */
-import { copyFile, link, readdir, rm } from "node:fs/promises";
+import { link, readdir, rm, writeFile } from "node:fs/promises";
 import { basename, extname, join } from "node:path";
 import { toCoterieError } from "../core/errors.ts";
 import { fromHex } from "../core/hex.ts";
@@ -21,6 +21,7 @@ import {
 } from "../host/store/store-folder.ts";
 import { removeSeal } from "../host/store/seal.ts";
 import { openStore } from "../host/store/store.ts";
+import { readableChunks } from "../host/store/unreadable-pages.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";
 import { systemClock, systemRandom } from "../host/system.ts";
 import { openState } from "./open-state.ts";
@@ -32,11 +33,16 @@ type StoredNode = Pick<LoadedNode, "paths" | "identity" | "network">;
 export type StateRepair = {
   /** Number of entries that were kept. */
   readonly entries: number;
+  /** Number of keys that are known to have lost a value. A lost page or journal may have held more. */
+  readonly lostKeys: number;
   readonly damagedRows: number;
   readonly damagedPages: number;
   /** The damaged file. */
   readonly keptIn: string;
 };
+
+/** `endsVotes`: the public store was among them, which holds the promises of a voter. */
+type NodeRepair = StateRepair & { readonly endsVotes: boolean };
 
 /** Damaged stores that stay until somebody deletes them: the first, and the latest. */
 const keptFilesMax = 3;
@@ -45,12 +51,13 @@ const keptFilesMax = 3;
  * Repairs the stores of a stopped node, and returns the sums. Returns undefined if none is damaged. Throws `NOT_INITIALISED`, `ALREADY_RUNNING` and
  * `STORE_VERSION`.
  */
-export async function repairNode(dataDir: string): Promise<StateRepair | undefined> {
+export async function repairNode(dataDir: string): Promise<NodeRepair | undefined> {
   const node = await loadNode(dataDir);
   const lock = await acquireLock(dataDir);
   try {
-    const [first, ...others] = [(await repairState(node)) ?? [], await repairScopes(node)].flat();
-    return first && others.reduce(addRepairs, first);
+    const main = await repairState(node);
+    const [first, ...others] = [main ?? [], await repairScopes(node)].flat();
+    return first && { ...others.reduce(addRepairs, first), endsVotes: main !== undefined };
   } finally {
     lock.release();
   }
@@ -59,6 +66,7 @@ export async function repairNode(dataDir: string): Promise<StateRepair | undefin
 function addRepairs(a: StateRepair, b: StateRepair): StateRepair {
   return {
     entries: a.entries + b.entries,
+    lostKeys: a.lostKeys + b.lostKeys,
     damagedRows: a.damagedRows + b.damagedRows,
     damagedPages: a.damagedPages + b.damagedPages,
     keptIn: a.keptIn,
@@ -109,13 +117,13 @@ export async function repairState(
     }
     removeSeal(folder);
     await rm(newFolder, { recursive: true, force: true });
-    const { scan, entries } = await rebuild(node, newFolder);
+    const { scan, ...counts } = await rebuild(node, newFolder);
     const keptIn = await keepFiles(folder, `${damagedStorePrefix}${time}`);
     const bytes = await keptBytes(folder, basename(keptIn));
     invariant(bytes >= storeBytes(folder), "a damaged store is kept before it is replaced");
     installStore(folder, newFolder);
     await limitKeptFiles(folder, basename(keptIn));
-    return { entries, damagedRows: scan.damagedRows, damagedPages: scan.damagedPages, keptIn };
+    return { ...counts, damagedRows: scan.damagedRows, damagedPages: scan.damagedPages, keptIn };
   } catch (error) {
     throw fileError("repair", folder, error);
   } finally {
@@ -129,7 +137,8 @@ async function keepFiles(folder: string, stem: string): Promise<string> {
   const name = stem + extname(files[0]!);
   for (const [index, path] of files.entries()) {
     const kept = index === 0 ? join(folder, name) : `${path}.${name}`;
-    await link(path, kept).catch(() => copyFile(path, kept)); // some file systems have no links
+    // Some file systems have no links, and a plain copy would fail at a bad sector.
+    await link(path, kept).catch(() => writeFile(kept, readableChunks(path), { mode: 0o600 }));
   }
   return join(folder, name);
 }

@@ -2,7 +2,8 @@
 import fs, { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { registerEntry } from "../../src/crdt/register.ts";
+import { badSector } from "../../sim/rot/bad-sector.ts";
+import { getRegister, registerEntry } from "../../src/crdt/register.ts";
 import { openState } from "../../src/daemon/open-state.ts";
 import { openRepairedState, repairState } from "../../src/daemon/repair-state.ts";
 import { settleReplacement, writePrevious } from "../../src/daemon/replace-node.ts";
@@ -57,6 +58,28 @@ test("a repair keeps its damaged store and journals, even after the clock was se
   const journals = fs.globSync("journal-*.damaged-*", { cwd: node.paths.store }).toSorted();
   const staying = kept.toSpliced(1, 1).map((path) => `journal-1.${basename(path)}`);
   expect(journals).toEqual(staying.toSorted());
+});
+
+test("a bad sector is repaired around, even where the store can only be kept by a copy", async () => {
+  const node = await newNode();
+  const { state, store } = openState(node);
+  const values = { lost: "an unreadable value".repeat(1_000), kept: "readable" };
+  for (const [key, value] of Object.entries(values)) {
+    const entry = registerEntry(key, { kind: "text", bytes: Buffer.from(value) });
+    state.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
+  }
+  await store.close();
+  const file = join(node.paths.store, "data.db");
+  const bytes = readFileSync(file);
+  const at = bytes.indexOf("an unreadable value".repeat(200));
+  replaceBuiltins(fs.promises, { link: () => Promise.reject(new Error("EPERM")) });
+  using _ = badSector(file, at);
+  const { keptIn, lostKeys } = (await repairState(node))!;
+  bytes.fill(0, at & ~4_095, (at & ~4_095) + 4_096);
+  expect([lostKeys, readFileSync(keptIn).equals(bytes)]).toEqual([1, true]);
+  const repaired = openState(node);
+  expect(getRegister(repaired.state, "default", "kept")).toBeDefined();
+  await repaired.store.close();
 });
 
 test("only damage starts a repair", async () => {
