@@ -14,22 +14,21 @@ export const folderPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/audit/surveyor.ts",
     from: "await surveyHistory(this.#deps, rereading)",
     to: "[]",
-    found: found(1, /^trusted: sync succeeds without a late write/),
+    found: found(50, /^trusted: sync succeeds without a late write/),
   },
   /** A wrong block ends the transfer of its whole batch. */
   "wrong-block-drops-source": {
     file: "src/features/folders/block-exchange.ts",
     from: "forgivesWrongBlocks: true,",
     to: "",
-    found: found(2, /^stalled: an intact file does not arrive/),
+    found: found(210, /^stalled: an intact file does not arrive/),
   },
   /** A holder never checks a block that it is asked for again. */
   "holder-not-told": {
     file: "src/features/folders/engine/local-blocks.ts",
     from: " && !again ?",
     to: " ?",
-    found: found(
-      3,
+    found: found(15,
       /^(?:unrepaired: the holder does not name|trusted: a damaged copy is confirmed)/,
     ),
   },
@@ -38,7 +37,7 @@ export const folderPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/store/path-notices.ts",
     from: "if (next?.isSuspect)",
     to: "if (false)",
-    found: found(4, /^spread: an intact copy was replaced unnoticed/),
+    found: found(5, /^spread: an intact copy was replaced unnoticed/),
   },
   /** The version from before a suspect change expires. */
   "earlier-version-expires": {
@@ -52,20 +51,20 @@ export const folderPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/engine/scanner.ts",
     from: "this.#watcher.check?.();",
     to: "",
-    found: found(6, /^stalled: .* after its watches were lost/),
+    found: found(30, /^stalled: .* after its watches were lost/),
   },
   /** A save that was never reported renews no watch. */
   "silence-unnoticed": {
     file: "src/features/folders/engine/scanner.ts",
     from: "this.#missed.onChanged(found.stat);",
     to: ";",
-    found: found(7, /^stalled: .* after its watches were lost/),
+    found: found(15, /^stalled: .* after its watches were lost/),
   },
   /** Only examples of what is not covered can be listed. */
   "uncovered-list-cut": {
     file: "src/features/folders/audit/left-out.ts",
     from: "this.#ignored.toSorted()",
     to: "this.#ignored.slice(0, 3)",
-    found: found(8, /^trusted: the list of what is not covered is cut/),
+    found: found(40, /^trusted: the list of what is not covered is cut/),
   },
 };
