@@ -3,14 +3,9 @@ import { describe, expect, test, vi } from "vitest";
 import { chunkBytes } from "../../../sim/folders/machine.ts";
 import { restoreOn } from "../../../sim/folders/restores.ts";
 import { move, remove, save, treeOf } from "../../../sim/folders/user.ts";
-import { simulateFolderRot } from "../../../sim/rot/folders.ts";
 import { hashOf } from "../../../src/features/folders/model/content.ts";
 import { damagedOn, failCalls, historyOn, noticesOn, rot, rotGroup } from "./rot-of-test.ts";
 import { problemsOf } from "./sim-of-test.ts";
-
-test.each([5, 10])("seed %i keeps damage where it happened", async (seed) => {
-  expect((await simulateFolderRot(seed)).violations).toEqual([]);
-});
 
 /** Bob knows that `x` is damaged, and ann is away. */
 async function damaged(files = { x: "good" }) {

@@ -3,6 +3,7 @@ import { simulatePackSeals } from "../../../sim/folders/pack-seals.ts";
 import { simulateFolder } from "../../../sim/folders/simulation.ts";
 import { simulateStoreSeals } from "../../../sim/folders/store-seals.ts";
 import { simulateWorkdays } from "../../../sim/folders/workdays.ts";
+import { simulateFolderRot } from "../../../sim/rot/folders.ts";
 import { bySuite } from "../../support/suite.ts";
 
 test.each(bySuite([2], [1, 2, 3, 4, 5, 6, 7, 8]))("seed %i keeps the invariants", async (seed) => {
@@ -19,6 +20,10 @@ test.each([91229123, 91230367, 88310195, 88320376, 79600740, 79611440, 79620801]
 
 test.each([79510148, 79500355, 79610578])("seed %i loses nothing in a collection", async (seed) => {
   expect((await simulateFolder(seed)).violations).toEqual([]);
+});
+
+test.each(bySuite([5], [5, 10, 15, 30, 40, 50]))("seed %i keeps damage where it happened", async (seed) => {
+  expect((await simulateFolderRot(seed)).violations).toEqual([]);
 });
 
 test("a seed takes the same course twice", async () => {
