@@ -82,12 +82,12 @@ export class RottenFiles extends FolderStory {
     const running = nas.running!;
     await world.run(settleMs);
     const expected = this.#damagedOnNas().filter((path) => !this.#isTold(nas, path));
-    const deps = { ...running, engine: () => running.engine, onDamage: () => undefined };
+    const deps = { ...running, engine: () => running.engine };
     const { signal } = new AbortController();
     const { findings } = await world.during(
       verifyFolder(deps, repair, { bytes: 0, total: 0 }, signal),
     );
-    const listed = findings.map(({ path }) => path);
+    const listed = findings.map(({ path }) => path).toSorted();
     this.check(
       listed.join() === expected.toSorted().join(),
       `trusted: verify lists [${listed}], not [${expected}]`,

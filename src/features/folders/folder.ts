@@ -123,13 +123,17 @@ export class Folder {
 
   /** Also works while it is paused. Throws its `obstacle` if there is no copy. */
   open(): Opened {
-    const { clock, disks, identity, node } = this.#context;
+    const { clock, disks, identity, log, node } = this.#context;
     const { store, state } = this.held?.current ?? raise(this.obstacle);
     const { path, only = [] } = this.settings;
     if (this.#opened?.state === state && this.#opened.path === path) return this.#opened;
     const { chunkBytes } = folderLimits;
     const index = new FolderIndex(store, clock, chunkBytes);
     index.onBase(() => node.durability.onChange());
+    index.rot.onFound = (file) => {
+      log.child(this.name).warn("a file is damaged", { path: file });
+      this.retract();
+    };
     const disk = disks.diskOf(path);
     const writeBack = new WriteBack(clock, disk);
     const data = new FolderData({
@@ -298,7 +302,6 @@ export class Folder {
       onJoined: this.#onJoined,
       onPass: () => data.headStart.onPass(),
       onFailure: () => this.retract(),
-      onDamage: () => this.retract(),
     };
     const engine = new Engine(deps, isNew);
     return {

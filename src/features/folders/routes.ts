@@ -85,7 +85,6 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
           clock: context.clock,
           chunkBytes: folderLimits.chunkBytes,
           engine: () => folder.engine,
-          onDamage: () => folder.retract(),
         };
         const events = reportProgress(context.clock, signal, (progress, until) =>
           verifyFolder(deps, repair, progress, until),

@@ -2,7 +2,7 @@
 import { createYielder } from "../../core/concurrency.ts";
 import type { ProgressCount } from "../files/progress.ts";
 import type { Cause } from "./disk/causes.ts";
-import { type FileStat, isSameFile, isSameStat } from "./disk/file-system.ts";
+import { type FileStat, isSameFile } from "./disk/file-system.ts";
 import type { Found } from "./disk/listings.ts";
 import { hashFiles } from "./disk/hash-files.ts";
 import type { Engine } from "./engine/engine.ts";
@@ -20,7 +20,6 @@ export type VerifyDeps = Pick<EngineDeps, "chunkBytes" | "clock" | "disk" | "ind
   engine():
     | Pick<Engine, "afterPass" | "failure" | "isRepairing" | "problemOf" | "retryNow">
     | undefined;
-  onDamage(): void;
 };
 
 type File = {
@@ -60,12 +59,10 @@ export async function verifyFolder(
   }
   // The files of a disk that has gone meanwhile would look deleted.
   await checkMarker(deps);
-  if (findings.some(({ kind }) => kind === "damaged")) deps.onDamage();
-  const sorted = findings.toSorted((a, b) => (a.path < b.path ? -1 : 1));
   return {
     files,
     bytes: progress.bytes,
-    findings: repair ? await awaitRepairs(deps, sorted, signal) : sorted,
+    findings: repair ? await withRepairs(deps, findings, signal) : findings,
   };
 }
 
@@ -137,7 +134,7 @@ async function examine(
   if (content !== undefined && !isDamaged(deps, file, content)) return edited;
   const rot: Rot = {
     id: base.id,
-    stat: isSameStat(base.stat, found.stat) ? base.stat : found.stat,
+    stat: found.stat,
     found: content,
     action: repair ? "repair" : (known?.action ?? "hold"),
   };
@@ -158,7 +155,7 @@ function isDamaged(
 }
 
 /** Waits until each damaged file is replaced, or the attempt has failed. */
-async function awaitRepairs(
+async function withRepairs(
   deps: VerifyDeps,
   findings: readonly Finding[],
   signal: AbortSignal,

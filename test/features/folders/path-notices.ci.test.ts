@@ -5,6 +5,7 @@ import { restoreOn } from "../../../sim/folders/restores.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
 import { makeDirectories, move, remove, save, treeOf } from "../../../sim/folders/user.ts";
 import { hashOf } from "../../../src/features/folders/model/content.ts";
+import { indexOfTest } from "./index-of-test.ts";
 import { historyOn, noticesOn, rot, rotGroup } from "./rot-of-test.ts";
 import { notifyInOrder, problemsOf } from "./sim-of-test.ts";
 
@@ -107,6 +108,8 @@ describe("other bytes under the same size and time", () => {
     await settle();
     await passMonth();
     expect([noticesOn(ann), historyOn(ann)]).toEqual([["suspect d/x"], ["good"]]);
+    const unchanged = ann.running!.index.lastAt(from === "d" ? "e/y" : "d/y")!;
+    expect(unchanged.isSuspect).toBeUndefined();
   });
 
   test("are reported on FAT, although the inode number has changed", async () => {
@@ -137,6 +140,28 @@ test("two saves within one tick of FAT's clock are not reported", async () => {
   save(bob, "x", "two!");
   await settle();
   expect([treeOf(ann), [ann, bob].flatMap(noticesOn)]).toEqual([{ x: "two!" }, []]);
+});
+
+test("a notice is about a file's other bytes, and lasts until those return", () => {
+  const { index, put } = indexOfTest();
+  const paths = () => index.notices.list().map(({ path }) => path);
+  const renamed = (from: string) => ({ isSuspect: true as const, formerPaths: [from] });
+  for (const [path, text] of Object.entries({ d: "/", same: "a", old: "a" })) put(path, text);
+  put("d", "b", { isSuspect: true });
+  put("same 2", "a", renamed("same"));
+  put("new", "b", renamed("old"));
+  put("old", "a");
+  expect(paths()).toEqual(["old"]);
+});
+
+test("a directory is no longer left behind once a member has made it again", () => {
+  const { index, put } = indexOfTest();
+  put("d", "/");
+  index.notices.add({ kind: "leftBehind", path: "d" });
+  put("d", "/");
+  expect(index.notices.list()).toHaveLength(1);
+  put("d", "/", { atMs: 1 });
+  expect(index.notices.list()).toEqual([]);
 });
 
 test("a database with a write-ahead log is reported until it leaves the folder", async () => {

@@ -153,3 +153,24 @@ describe("a deleted file beside an equal one", () => {
   test("returns if that was there first, as a hard link can be", () =>
     expectPlan(planned({}, true), restored));
 });
+
+test.each([
+  [1_000, {}],
+  [100_000, { "d/e": "/" }],
+])(
+  "a directory that goes %i ms after its last file was renamed returns only if it stood empty",
+  async (ms, restored) => {
+    const { index, pass, put } = indexOfTest();
+    for (const path of ["d", "d/e"]) put(path, "/");
+    const { stat } = put("d/e/x", "a");
+    await pass(1_000);
+    put("y", "a", { stat, formerPaths: ["d/e/x"] });
+    index.setBase("d/e/x", undefined);
+    await pass(ms);
+    index.setBase("d/e", undefined);
+    await expectPlan(planRestore(index, new Set(), top), {
+      "d/e/x": "it was renamed",
+      ...restored,
+    });
+  },
+);

@@ -16,7 +16,7 @@ export async function rotGroup(files: Tree, options: MachineOptions = {}) {
   const { world } = all;
   const sync = async (machine: Machine) => (await world.during(machine.sync())).outcome;
   const verify = async ({ running }: Machine, repair = false) => {
-    const deps = { ...running!, engine: () => running!.engine, onDamage: () => undefined };
+    const deps = { ...running!, engine: () => running!.engine };
     const work = verifyFolder(deps, repair, { bytes: 0, total: 0 }, AbortSignal.any([]));
     const { findings } = await world.during(work);
     return Object.fromEntries(findings.map(({ path, kind }) => [path, kind]));

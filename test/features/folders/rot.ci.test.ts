@@ -1,14 +1,27 @@
 /** Files that a disk has damaged, in virtual time. */
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { chunkBytes } from "../../../sim/folders/machine.ts";
 import { restoreOn } from "../../../sim/folders/restores.ts";
+import { fail } from "../../../sim/folders/sim-files.ts";
 import { move, remove, save, treeOf } from "../../../sim/folders/user.ts";
-import { hashOf } from "../../../src/features/folders/model/content.ts";
-import { damagedOn, failCalls, historyOn, noticesOn, rot, rotGroup } from "./rot-of-test.ts";
+import { Gaps } from "../../../src/features/folders/audit/gaps.ts";
+import { isSilentChange, judgeRot, withRepair } from "../../../src/features/folders/engine/rot.ts";
+import { hashOf, stateId } from "../../../src/features/folders/model/content.ts";
+import { partsOf } from "./parts-of-test.ts";
+import {
+  damagedOn,
+  failCalls,
+  historyOn,
+  hourMs,
+  noticesOn,
+  rot,
+  rotGroup,
+} from "./rot-of-test.ts";
 import { problemsOf } from "./sim-of-test.ts";
+import { contentOf, versionOf } from "./versions-of-test.ts";
 
 /** Bob knows that `x` is damaged, and ann is away. */
-async function damaged(files = { x: "good" }) {
+async function damaged(files: Record<string, string> = { x: "good" }) {
   const all = await rotGroup(files);
   all.ann.side = 1;
   rot(all.bob, "x", "evil");
@@ -159,14 +172,76 @@ test.each([
   ]);
 });
 
-test("a single failed read replaces nothing", async () => {
-  const { bob, settle } = await rotGroup({ x: "good" });
-  const heal = failCalls(bob, "x", ["read"]);
-  const doubt = vi.spyOn(bob.running!.index.rot, "doubt").mockImplementationOnce(heal);
+test("a single failed read, or a doubt about an intact file, replaces nothing", async () => {
+  const { bob, settle } = await rotGroup({ x: "good", y: "fine" });
+  const reads: unknown[] = [];
+  bob.beforeCall = (call, [path]) =>
+    void (call === "read" && reads.push(path) === 1 && fail("EIO"));
   bob.files.chmod("x", 0o664);
   await settle();
-  expect(doubt).toHaveBeenCalled();
+  bob.running!.index.rot.doubt("y");
+  await settle();
+  expect(reads.slice(0, 2)).toEqual(["x", "x"]);
+  expect(reads).toContain("y");
   expect([historyOn(bob), problemsOf(bob)]).toEqual([[], {}]);
+});
+
+test("a doubt outlasts an examination that has not read the file, but not its deletion", async () => {
+  const { bob, world } = await rotGroup({ x: "good" });
+  const parts = await partsOf(world, bob);
+  const base = parts.index.base("x")!;
+  parts.index.rot.doubt("x");
+  await judgeRot(parts, "x", base, { content: base.content, stat: base.stat! });
+  expect(parts.index.rot.distrusted).toEqual(["x"]);
+  await judgeRot(parts, "x", base, { content: contentOf("-") });
+  expect(parts.index.rot.distrusted).toEqual([]);
+});
+
+test("damage that is found between two searches for gaps is not confirmed", async () => {
+  const { bob, world } = await rotGroup({ x: "good" });
+  const { index } = await partsOf(world, bob);
+  const gaps = new Gaps({ ...bob.running!, engine: () => undefined, isPaused: () => true });
+  await world.run(hourMs);
+  await world.during(gaps.update());
+  const { id, content, stat, vector } = index.base("x")!;
+  const verdict = () => gaps.find({ path: "x", id: stateId(content), vector }).verdict;
+  expect(verdict()).toBe("has");
+  index.rot.report("x", { id, stat: stat!, action: "hold" });
+  expect(verdict()).toBe("due");
+});
+
+test.each([
+  ["repair", "apply", "theirs", false, "replace"],
+  ["repair", "apply", "good*", false, "repair"],
+  ["repair", "resolve", "theirs", false, "repair"],
+  ["hold", "apply", "theirs", false, "hold"],
+  ["hold", "apply", "earlier", true, "replace"],
+] as const)(
+  "with the action %s, the step %s to %s (a restore: %s) has the cure %s",
+  (action, step, winner, isRestore, cure) => {
+    const deps = { backlog: { reportIncoming: () => undefined } };
+    const seen = { content: contentOf("good") };
+    const task = { path: "x", step, seen, winner: contentOf(winner), isRestore };
+    expect(withRepair(deps as never, task as never, { action } as never, seen)).toMatchObject({
+      step: "apply",
+      winner: cure === "replace" ? task.winner : seen.content,
+      damage: { cure },
+    });
+  },
+);
+
+test.each([
+  ["good", "evil", 1, true],
+  ["good", "evil", 2, false],
+  ["good", "good*", 1, false],
+  ["/", "evil", 1, false],
+  ["good", "/", 1, false],
+])("from %s to %s with inode %i is a silent change: %s", (before, after, ino, expected) => {
+  const stat = { ino: 1, size: 4, mtimeMs: 0, ctimeMs: 0 };
+  const base = { ...versionOf(before), id: 1, stat };
+  expect(isSilentChange(base, { content: contentOf(after), stat: { ...stat, ino } }, true)).toBe(
+    expected,
+  );
 });
 
 test.each([
@@ -218,8 +293,38 @@ describe("verify", () => {
     const heal = failCalls(bob, "x", ["read"]);
     expect(await verify(bob)).toEqual({ x: "damaged" });
     await settle();
+    expect(problemsOf(bob)).toEqual({ x: "it is damaged: the disk cannot read it" });
     heal();
     expect([await verify(bob), damagedOn(bob)]).toEqual([{}, []]);
+  });
+
+  test("takes no edit for damage, even of a file that is damaged or cannot be read", async () => {
+    const { bob, verify } = await damaged({ x: "good", y: "fine", z: "well" });
+    bob.eventLoss = 1;
+    for (const path of ["x", "y"]) save(bob, path, "mine");
+    failCalls(bob, "y", ["read"]);
+    failCalls(bob, "z", ["stat"]);
+    expect(await verify(bob)).toEqual({ x: "changed", y: "unreadable", z: "unreadable" });
+  });
+
+  test.each([
+    ["edited", 2, { x: "changed" }],
+    ["published anew", 2, { x: "changed" }],
+    ["forgotten", 1, {}],
+    ["replaced by a directory", 1, {}],
+  ])("leaves a file alone that is %s during reading %i", async (what, reading, findings) => {
+    const { bob, verify, world } = await rotGroup({ x: "good" });
+    const { index } = await partsOf(world, bob);
+    const base = index.base("x")!;
+    rot(bob, "x", "evil");
+    let reads = 0;
+    bob.beforeCall = (call) => {
+      if (call !== "read" || ++reads !== reading) return;
+      const content = contentOf(what === "published anew" ? "next" : "/");
+      if (what === "edited") save(bob, "x", "mine");
+      else index.setBase("x", what === "forgotten" ? undefined : { ...base, content });
+    };
+    expect([await verify(bob), damagedOn(bob)]).toEqual([findings, []]);
   });
 
   test("refuses a disk that is not mounted", async () => {

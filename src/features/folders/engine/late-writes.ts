@@ -34,7 +34,7 @@ export class LateWrites {
         const [, past] = entry;
         const isUnknown = found[at]!.kind === "unknown";
         if (isUnknown || hasChanged(found[at]!, past)) changed.add(entry);
-        this.#note(past.file!, isUnknown || (changed.has(entry) && !(await this.#rescue(entry))));
+        this.#note(past.file!, changed.has(entry) && !(await this.#rescue(entry)));
       }
     }
     return changed;

@@ -245,9 +245,14 @@ export class Observer {
   ): void {
     const { index } = this.#deps;
     const base = index.base(path);
-    if (cause === "ioError" && base !== undefined && isSameFile(base.stat, stat)) {
+    if (cause === "ioError" && isSameFile(base?.stat, stat)) {
       if (index.rot.distrusts(path))
-        return void seen.set(path, { content: base.content, stat, blocks: [], isUnreadable: true });
+        return void seen.set(path, {
+          content: base!.content,
+          stat,
+          blocks: [],
+          isUnreadable: true,
+        });
       index.rot.doubt(path);
     }
     this.#backlog.report(path, "error", reason, cause);

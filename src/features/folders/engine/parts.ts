@@ -55,8 +55,6 @@ export type EngineDeps = {
   /** Called once the index knows the directory. */
   onJoined(): void;
   onFailure?(): void;
-  /** Called when a file that may have been confirmed turns out to be damaged. */
-  readonly onDamage?: () => void;
   /** Called after each pass, even one that fails. */
   onPass?(): void;
 };

@@ -40,15 +40,11 @@ export async function judgeRot(
   base: Base | undefined,
   seen: Seen,
 ): Promise<Rot | undefined> {
-  const { index, log, onDamage } = deps;
+  const { index } = deps;
   // A doubt that has come up since the file was observed needs another examination.
   if (seen.content.kind === "file" && seen.blocks === undefined) return undefined;
-  const known = index.rot.all.get(path);
-  const rot = base && (await rotOf(deps, base, seen, known));
+  const rot = base && (await rotOf(deps, base, seen, index.rot.all.get(path)));
   index.rot.set(path, rot);
-  if (rot === undefined || known !== undefined) return rot;
-  log.warn("a file is damaged, and will be fetched again", { path });
-  onDamage?.();
   return rot;
 }
 
@@ -68,7 +64,7 @@ async function rotOf(
   if (!isDamaged) return undefined;
   return {
     id: base.id,
-    stat: isUntouched ? base.stat! : stat!,
+    stat: stat!,
     found: isUnreadable ? undefined : content,
     action: known?.action ?? "repair",
   };

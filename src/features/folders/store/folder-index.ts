@@ -314,7 +314,9 @@ export class FolderIndex {
   /** @internal Records that a damaged file has gone to history. Its empty vector keeps merges from taking it for an ancestor. */
   rememberDamaged(path: string, file: string, blocks: readonly HeldBlock[]): PastVersion {
     const base = this.base(path)!;
-    const { found: content = base.content, stat } = this.rot.all.get(path)!;
+    const { found: content = base.content, stat: seen } = this.rot.all.get(path)!;
+    // A settled file is not read again, which spares a failing disk.
+    const stat = isSameStat(base.stat, seen) ? base.stat : seen;
     const id = this.#nextId(path, base);
     const version = { ...base, content, stat, vector: {}, isRacy: false };
     const past = { ...version, id, untilMs: id, file, isDamaged: true } as const;

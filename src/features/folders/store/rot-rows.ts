@@ -17,6 +17,8 @@ export type Rot = {
 const prefix = "rot1\0";
 
 export class RotRows {
+  /** Called when a file that may have been confirmed turns out to be damaged. */
+  onFound: (path: string) => void = () => undefined;
   readonly #index: FolderIndex;
   readonly #rows: JsonTable<Rot>;
   readonly #doubted = new Set<string>();
@@ -63,10 +65,12 @@ export class RotRows {
   /** Ends any doubt about the path. On a full disk, the result lasts only until the next start. */
   set(path: string, rot: Rot | undefined): void {
     this.#doubted.delete(path);
-    if (JSON.stringify(rot) === JSON.stringify(this.all.get(path))) return;
+    const known = this.all.get(path);
+    if (JSON.stringify(rot) === JSON.stringify(known)) return;
     if (rot === undefined) this.#all!.delete(path);
     else this.#all!.set(path, rot);
     writeUnlessFull(this.#index.store, () => this.#rows.set(prefix + path, rot));
+    if (known === undefined) this.onFound(path);
   }
 
   /** Calls `listener` after `doubt` and `report`. The returned function unsubscribes. */
