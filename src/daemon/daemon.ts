@@ -40,6 +40,7 @@ import {
   prepareDataDir,
   removeControlSocket,
 } from "../host/data-dir/data-dir.ts";
+import { completeChecksums } from "../host/data-dir/file-checksums.ts";
 import { removeTemporaryFiles } from "../host/files.ts";
 import { acquireLock, type DataDirLock } from "../host/data-dir/lock.ts";
 import { recordProgress } from "../host/data-dir/start-progress.ts";
@@ -201,6 +202,7 @@ class RunningNode {
   async #startAll(): Promise<void> {
     this.#settings = await readConfig(this.#options.dataDir, this.#options.settings);
     using _ = this.#startLog(this.#settings);
+    completeChecksums(this.#node.paths);
     const { store, state, roster } = await this.#startStorage();
     const admission = this.#startAdmission(roster);
     const machine = this.#startMachineMonitor();

@@ -12,7 +12,8 @@ import { invariant } from "../core/invariant.ts";
 import { parseObject } from "../core/network-file.ts";
 import type { PreviousNetwork } from "../features/admin/join-schema.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
-import { fileError, readTextFile, writeFileAtomic } from "../host/files.ts";
+import { checkIntact, writeCheckedFile } from "../host/data-dir/file-checksums.ts";
+import { fileError, readTextFile } from "../host/files.ts";
 import { syncFolder } from "../host/platform/files/flush.ts";
 import { rename } from "../host/platform/files/rename.ts";
 import { leftFolderName, moveNode, nodeFiles } from "./leave.ts";
@@ -22,6 +23,7 @@ export async function readPrevious(
   paths: DataDirPaths,
   file = paths.joined,
 ): Promise<PreviousNetwork | undefined> {
+  checkIntact(file, "BAD_DATA_DIR", "remove it");
   const text = await readTextFile(file, { code: "BAD_DATA_DIR" });
   if (text === undefined) return undefined;
   try {
@@ -34,7 +36,7 @@ export async function readPrevious(
 
 export function writePrevious(file: string, { left, ...rest }: PreviousNetwork): Promise<void> {
   const stored = { ...rest, left: { ...left, keptIn: basename(left.keptIn) } };
-  return writeFileAtomic(file, `${JSON.stringify(stored, undefined, 2)}\n`);
+  return writeCheckedFile(file, `${JSON.stringify(stored, undefined, 2)}\n`);
 }
 
 /** `name` is that of the old network. The caller holds the lock. */

@@ -27,7 +27,8 @@ import type { NetworkKeys } from "../core/ports.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
 import { hasRemains, isUnused, moveNode } from "./leave.ts";
 import { isHalfReplaced, settleReplacement } from "./replace-node.ts";
-import { readTextFile, removeTemporaryFiles, writeFileAtomic } from "../host/files.ts";
+import { checkIntact, damageOf, writeCheckedFile } from "../host/data-dir/file-checksums.ts";
+import { readTextFile, removeTemporaryFiles } from "../host/files.ts";
 import { acquireLock, withLockFile } from "../host/data-dir/lock.ts";
 import {
   ensureIdentity,
@@ -197,14 +198,17 @@ export async function loadNode(dataDir: string): Promise<LoadedNode> {
   prepareDataDir(dataDir);
   const identity = await requireIdentity(paths);
   const grant = readGrant(paths, record);
+  // A member runs without these two files, and `status` names their damage.
+  const skipsRootKey = damageOf(paths.rootKey) !== undefined;
+  const skipsBootstrap = record.invitation === undefined && damageOf(paths.bootstrap) !== undefined;
   return {
     paths,
     identity,
     network: record.keys,
     grant,
     invitation: record.invitation,
-    rootKey: await readNetworkRootKey(paths, grant && originOf(grant)),
-    bootstrap: await readBootstrap(paths),
+    rootKey: skipsRootKey ? undefined : await readNetworkRootKey(paths, grant && originOf(grant)),
+    bootstrap: skipsBootstrap ? [] : await readBootstrap(paths),
   };
 }
 
@@ -295,11 +299,12 @@ async function changeConfig(dataDir: string, change: (file: TomlFile) => string)
   await withLockFile(paths.configLock, async () => {
     const known = await readConfigFile(paths);
     const text = change(known ?? { path: paths.config, text: defaultConfigText() });
-    await writeFileAtomic(paths.config, text);
+    await writeCheckedFile(paths.config, text);
   });
 }
 
 async function readConfigFile(paths: DataDirPaths): Promise<TomlFile | undefined> {
+  checkIntact(paths.config, "BAD_CONFIG");
   const text = await readTextFile(paths.config, { code: "BAD_CONFIG" });
   return text === undefined ? undefined : { path: paths.config, text };
 }
@@ -311,7 +316,7 @@ export function ensureConfig(paths: DataDirPaths, name: string | undefined): Pro
     const file = known ?? { path: paths.config, text: defaultConfigText() };
     const text = name === undefined ? file.text : setConfigValue(file, "node.name", name);
     const { config } = loadConfig({ file: { ...file, text }, env: process.env });
-    if (text !== known?.text) await writeFileAtomic(paths.config, text);
+    if (text !== known?.text) await writeCheckedFile(paths.config, text);
     return config.node.name;
   });
 }

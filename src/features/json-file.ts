@@ -2,17 +2,19 @@
 import { basename } from "node:path";
 import type { Static, TSchema } from "typebox";
 import { validate } from "../api/validate.ts";
-import { readTextFile, writeFileAtomic } from "../host/files.ts";
+import { checkIntact, writeCheckedFile } from "../host/data-dir/file-checksums.ts";
+import { readTextFile } from "../host/files.ts";
 
 /**
- * Resolves with undefined if the file does not exist. Rejects if it is unreadable or invalid, or if
- * it is `secret` and other users can read it. Schema errors call the file `name`.
+ * Resolves with undefined if the file does not exist. Rejects if it is unreadable, damaged or invalid,
+ * or if it is `secret` and other users can read it. Schema errors call the file `name`.
  */
 export async function readJsonFile<Schema extends TSchema>(
   path: string,
   schema: Schema,
   { secret = true, name = basename(path) } = {},
 ): Promise<Static<Schema> | undefined> {
+  checkIntact(path, "BAD_DATA_DIR");
   const text = await readTextFile(path, { code: "BAD_DATA_DIR", secret });
   if (text === undefined) return undefined;
   const content: unknown = JSON.parse(text);
@@ -22,5 +24,5 @@ export async function readJsonFile<Schema extends TSchema>(
 
 /** Replaces the file atomically. The text is indented, so that a person can repair it. */
 export function writeJsonFile(path: string, content: object): Promise<void> {
-  return writeFileAtomic(path, `${JSON.stringify(content, undefined, 2)}\n`);
+  return writeCheckedFile(path, `${JSON.stringify(content, undefined, 2)}\n`);
 }

@@ -16,7 +16,7 @@ import { checkClaim } from "./data-dir/claim.ts";
 const privateMode = 0o600;
 const temporaryNamePattern = /^\..+\.[0-9a-f-]+\.tmp$/;
 /** More than any such file needs. */
-const fileBytesMax = 8 * 1024 * 1024;
+export const fileBytesMax = 8 * 1024 * 1024;
 
 /** Creates or replaces a file (0600). Throws `STORE_FULL`, `STORE_READ_ONLY` or `BAD_DATA_DIR`. */
 export async function writeFileAtomic(path: string, content: string | Uint8Array): Promise<void> {

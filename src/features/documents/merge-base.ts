@@ -8,7 +8,8 @@ import { followLinks } from "../../cli/output-file.ts";
 import type { PinnedNamespace } from "../pin-namespace.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { hunksBetween } from "../../crdt/merge-text.ts";
-import { writeFileAtomic } from "../../host/files.ts";
+import { parseChecked, stringifyChecked } from "../../host/data-dir/checked-json.ts";
+import { errnoOf, fileProblem, writeFileAtomic } from "../../host/files.ts";
 
 /** The folder in the data directory. */
 export const mergeBaseFolder = "edits";
@@ -78,7 +79,7 @@ export async function openMergeBase(dataDir: string, pair: Pair): Promise<MergeB
       };
       await mkdir(folder, { recursive: true, mode: 0o700 });
       const isNew = !existsSync(recordOf(path));
-      await writeFileAtomic(recordOf(path), `${JSON.stringify(record)}\n`);
+      await writeFileAtomic(recordOf(path), `${stringifyChecked(record)}\n`);
       if (moved !== undefined && !existsSync(moved.path))
         await rm(recordOf(moved.path), { force: true });
       if (!isNew) return;
@@ -98,7 +99,10 @@ async function recordsOf(folder: string, { namespace, key }: Pair): Promise<Base
   const records: { record: BaseRecord; savedMs: number }[] = [];
   for (const name of existsSync(folder) ? await readdir(folder) : []) {
     const path = join(folder, name);
-    const record = name.endsWith(".json") ? await readRecord(path) : undefined;
+    // A damaged record stops only the exchanges of its own file.
+    const record = name.endsWith(".json")
+      ? await readRecord(path).catch(() => undefined)
+      : undefined;
     if (record?.namespace !== namespace || record.key !== key) continue;
     records.push({ record, savedMs: statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0 });
   }
@@ -138,12 +142,20 @@ function isSameFile({ identity }: BaseRecord, path: string): boolean {
   return identity !== undefined && identity === identityOf(path);
 }
 
+/** Throws `BAD_DATA_DIR` if it is damaged: a merge from a wrong base would undo edits. */
 async function readRecord(path: string): Promise<BaseRecord | undefined> {
-  const text = await readFile(path, "utf8").catch((error: NodeJS.ErrnoException) => {
-    if (error.code === "ENOENT") return undefined;
-    throw inputFileError(path, "read", error);
+  const damaged = (reason: string): CoterieError =>
+    new CoterieError("BAD_DATA_DIR", `${path}, the record of the last exchange, ${reason}`, {
+      hint: "check the disk; then remove that record, and run the command again",
+    });
+  const text = await readFile(path, "utf8").catch((error: unknown) => {
+    if (errnoOf(error) === "ENOENT") return undefined;
+    throw damaged(`cannot be read (${fileProblem(error)})`);
   });
-  return text === undefined ? undefined : (JSON.parse(text) as BaseRecord);
+  if (text === undefined) return undefined;
+  const record = parseChecked(text);
+  if (record === undefined) throw damaged("is damaged");
+  return record as BaseRecord;
 }
 
 /** Of a file that need not exist yet, in a folder that does. */

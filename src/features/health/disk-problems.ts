@@ -3,6 +3,7 @@ import { existsSync, statfsSync } from "node:fs";
 import { basename } from "node:path";
 import { damagedStores } from "../../host/data-dir/damaged-stores.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
+import { damagedFileFix, damageOf, lastingFiles } from "../../host/data-dir/file-checksums.ts";
 import { fileProblem, reportedFreeBytesOn } from "../../host/files.ts";
 import { failure, type Problem, published, warning } from "../problem.ts";
 import { healthLimits } from "./limits.ts";
@@ -32,10 +33,20 @@ export function lostFileProblems({ lock, identity, network }: DataDirPaths): Pro
   return [published(failure("FILES_LOST", message, fix))];
 }
 
+/** A running node has these files in memory, and would otherwise learn of their damage only at its next start. */
+export function damagedFileProblems(paths: DataDirPaths): Problem[] {
+  return lastingFiles(paths).flatMap((path) => {
+    const damage = damageOf(path);
+    if (damage === undefined) return [];
+    return failure("DATA_FILE_DAMAGED", `${path} ${damage}`, damagedFileFix);
+  });
+}
+
 export function diskProblems(paths: DataDirPaths): Problem[] {
   const found: Problem[] = [];
   try {
-    if (reportedFreeBytesOn(statfsSync(paths.root)) < healthLimits.freeBytesMin) found.push(nearlyFull);
+    if (reportedFreeBytesOn(statfsSync(paths.root)) < healthLimits.freeBytesMin)
+      found.push(nearlyFull);
     if (damagedStores(paths).length > 0) found.push(repaired);
   } catch (error) {
     const message = `cannot examine the data directory: ${fileProblem(error)}`;

@@ -12,7 +12,7 @@ import { memberName } from "../namespace-errors.ts";
 import type { Problem } from "../problem.ts";
 import { absenceProblems } from "./absence-problems.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
-import { diskProblems, lostFileProblems } from "./disk-problems.ts";
+import { damagedFileProblems, diskProblems, lostFileProblems } from "./disk-problems.ts";
 import { faultProblems } from "./fault-problems.ts";
 import { forkProblems } from "./fork-problems.ts";
 import { invariantProblems } from "./invariant-problems.ts";
@@ -35,7 +35,9 @@ export async function currentHealth(context: FeatureContext): Promise<Health> {
 
 /** For polling. It needs no audits, since who has what never makes a node unhealthy. */
 export function isHealthy(context: FeatureContext): boolean {
-  if (lostFileProblems(context.paths).length > 0 || invariantProblems().length > 0) return false;
+  const { paths } = context;
+  if ([lostFileProblems(paths), damagedFileProblems(paths), invariantProblems()].flat().length > 0)
+    return false;
   return !allProblems(nodeFacts(context, featureProblems(context))).some(isError);
 }
 
@@ -43,6 +45,7 @@ export function isHealthy(context: FeatureContext): boolean {
 export function nodeProblems(context: FeatureContext): Problem[] {
   return allProblems(
     nodeFacts(context, [
+      ...damagedFileProblems(context.paths),
       ...stateWarnings(context),
       ...faultProblems(context),
       ...forkProblems(context),
@@ -56,6 +59,7 @@ export function healthFacts(context: FeatureContext, reports: readonly DataRepor
   return {
     ...nodeFacts(context, [
       ...lostFileProblems(context.paths),
+      ...damagedFileProblems(context.paths),
       ...featureProblems(context),
       ...stateWarnings(context),
       ...faultProblems(context),

@@ -5,7 +5,7 @@ import { Type } from "typebox";
 import { humanCount } from "../../cli/format.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
-import { writeFileAtomic } from "../../host/files.ts";
+import { writeCheckedFile } from "../../host/data-dir/file-checksums.ts";
 import { readJsonFile } from "../json-file.ts";
 import { quickCheck } from "./access-losses.ts";
 import type { LossContext } from "./holder-losses.ts";
@@ -35,7 +35,7 @@ export function saveLosses(paths: DataDirPaths, all: readonly Loss[]): Promise<v
   const losses = all.slice(0, farewellLimits.savedMax);
   const rest = all.length - losses.length;
   if (rest > 0) losses.push(unchecked(`${humanCount(rest)} more at risk, but not recorded`));
-  return writeFileAtomic(paths.losses, JSON.stringify({ version: 1, losses }));
+  return writeCheckedFile(paths.losses, JSON.stringify({ version: 1, losses }));
 }
 
 /** Never rejects: a damaged node can leave too. */

@@ -3,7 +3,7 @@ import { Type } from "typebox";
 import { BackgroundTask } from "../../core/background-task.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Receipt } from "../../durability/receipts.ts";
-import { writeFileAtomic } from "../../host/files.ts";
+import { writeCheckedFile } from "../../host/data-dir/file-checksums.ts";
 import type { FeatureContext } from "../feature.ts";
 import { readJsonFile } from "../json-file.ts";
 import { Lack } from "./schema.ts";
@@ -72,6 +72,6 @@ export class ReceiptsFile {
       .toSorted((a, b) => b.at - a.at)
       .slice(0, savedMax)
       .map((receipt) => ({ ...receipt, lack: lackView(receipt.lack) }));
-    return writeFileAtomic(paths.receipts, JSON.stringify({ version: 1, receipts }));
+    return writeCheckedFile(paths.receipts, JSON.stringify({ version: 1, receipts }));
   }
 }

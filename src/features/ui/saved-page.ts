@@ -3,7 +3,7 @@
  */
 import { Type } from "typebox";
 import type { Clock } from "../../core/ports.ts";
-import { writeFileAtomic } from "../../host/files.ts";
+import { writeCheckedFile } from "../../host/data-dir/file-checksums.ts";
 import type { SavedPage } from "../../pages/page-server.ts";
 import { readJsonFile } from "../json-file.ts";
 
@@ -21,7 +21,7 @@ export function savePage(
   clock: Pick<Clock, "wallMs">,
 ): Promise<void> {
   const file = { version: 2, savedAt: clock.wallMs(), ...page };
-  return writeFileAtomic(path, `${JSON.stringify(file)}\n`);
+  return writeCheckedFile(path, `${JSON.stringify(file)}\n`);
 }
 
 /** Undefined if there is none. Throws `BAD_DATA_DIR` or `BAD_REQUEST` for a damaged file. */

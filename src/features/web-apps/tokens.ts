@@ -2,7 +2,7 @@
 import { timingSafeEqual } from "node:crypto";
 import { type Static, Type } from "typebox";
 import { encodeUtf8 } from "../../core/codec.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { fromHex, toHex } from "../../core/hex.ts";
@@ -73,6 +73,8 @@ type TokensDeps = {
 export class Tokens {
   readonly #deps: TokensDeps;
   #tokens: readonly StoredToken[] = [];
+  /** Why the file could not be loaded. It is then left as it is. */
+  #problem: string | undefined;
   /** Changes are made one at a time, so that none is lost to another. */
   readonly #changes = new Semaphore(1);
 
@@ -80,9 +82,12 @@ export class Tokens {
     this.#deps = deps;
   }
 
-  /** Throws if the file cannot be read or is invalid; then there are no tokens. */
+  /** Throws if the file cannot be read or is invalid; then there are no tokens, and none can be created. */
   async load(): Promise<void> {
-    const file = await readJsonFile(this.#deps.path, TokensFile);
+    const file = await readJsonFile(this.#deps.path, TokensFile).catch((error: unknown) => {
+      this.#problem = `tokens.json cannot be used: ${toCoterieError(error).message}`;
+      throw error;
+    });
     this.#tokens = file?.tokens ?? [];
   }
 
@@ -90,7 +95,7 @@ export class Tokens {
     return this.#tokens.map(({ sha256: _hash, namespaceId: _id, ...info }) => info);
   }
 
-  /** Returns the token, which is stored nowhere. Throws `BAD_REQUEST`, `BAD_NAMESPACE` or `CONFLICT`. */
+  /** Returns the token, which is stored nowhere. Throws `BAD_REQUEST`, `BAD_NAMESPACE`, `CONFLICT` or `BAD_DATA_DIR`. */
   create(name: string, terms: TokenTerms): Promise<{ secret: string; info: TokenInfo }> {
     const { clock, random } = this.#deps;
     const createdAt = clock.wallMs();
@@ -165,6 +170,10 @@ export class Tokens {
   }
 
   async #save(tokens: readonly StoredToken[]): Promise<void> {
+    if (this.#problem !== undefined) {
+      const hint = "repair or remove the file, and restart the daemon";
+      throw new CoterieError("BAD_DATA_DIR", this.#problem, { hint });
+    }
     await writeJsonFile(this.#deps.path, { version: 1, tokens });
     this.#tokens = tokens;
   }

@@ -302,7 +302,8 @@ function readSocketPointer(real: string): string | undefined {
     const path = readFileSync(pointer, "utf8").trimEnd();
     return /^\/.*\/coterie-\w{6}\/control\.sock$/.test(path) ? path : undefined;
   } catch (error) {
-    if (errnoOf(error) === "ENOENT") return undefined;
+    // The daemon replaces a pointer that the disk has lost.
+    if (errnoOf(error) === "ENOENT" || errnoOf(error) === "EIO") return undefined;
     throw fileError("read", pointer, error);
   }
 }

@@ -18,7 +18,8 @@ import {
 import { isTicketAddress } from "../../core/ticket.ts";
 import { hostLimits } from "../limits.ts";
 import type { DataDirPaths } from "./data-dir.ts";
-import { createFileAtomic, writeFileAtomic } from "../files.ts";
+import { writeCheckedFile } from "./file-checksums.ts";
+import { createFileAtomic } from "../files.ts";
 import { readSecretFile, secretFileContent } from "./passphrase.ts";
 import { systemRandom } from "../system.ts";
 import { parseJson } from "../../core/value.ts";
@@ -27,7 +28,7 @@ type FileKind<T> = { readonly code: ErrorCode; readonly remedy: string; parse(te
 
 /** Returns the parsed content, or undefined if there is no such file. Errors name the path and a remedy. */
 async function readParsed<T>(path: string, kind: FileKind<T>): Promise<T | undefined> {
-  const text = await readSecretFile(path, { code: kind.code, secret: true });
+  const text = await readSecretFile(path, { code: kind.code, secret: true, remedy: kind.remedy });
   if (text === undefined) return undefined;
   try {
     return kind.parse(text);
@@ -60,9 +61,13 @@ function readRootKey(paths: DataDirPaths): Promise<Identity | undefined> {
 }
 
 function readKey(kind: KeyKind, path: string): Promise<Identity | undefined> {
+  const otherwise =
+    kind === "root"
+      ? "remove it to run without the root key"
+      : "start over with another --data-dir";
   return readParsed(path, {
     code: "BAD_IDENTITY",
-    remedy: `restore ${path} from a backup; without one, start over with another --data-dir`,
+    remedy: `restore ${path} from a backup; without one, ${otherwise}`,
     parse: (text) => identityFromSeed(parseKeyFile(kind, text)),
   });
 }
@@ -99,7 +104,7 @@ export function readNetwork(paths: DataDirPaths): Promise<NetworkRecord | undefi
 
 export async function writeNetwork(paths: DataDirPaths, record: NetworkRecord): Promise<void> {
   const content = await secretFileContent(paths.network, formatNetworkFile(record));
-  await writeFileAtomic(paths.network, content);
+  await writeCheckedFile(paths.network, content);
 }
 
 /** Addresses from tickets, the newest first, for the time before the address book has any. */
@@ -133,7 +138,7 @@ export async function writeBootstrap(
   addresses: readonly string[],
 ): Promise<void> {
   const kept = [...new Set(addresses)].slice(0, hostLimits.bootstrapAddressesMax);
-  await writeFileAtomic(paths.bootstrap, `${JSON.stringify(kept, undefined, 2)}\n`);
+  await writeCheckedFile(paths.bootstrap, `${JSON.stringify(kept, undefined, 2)}\n`);
 }
 
 /** Returns the root key if it is still here. Throws `BAD_IDENTITY` if it belongs to another network. */

@@ -17,7 +17,8 @@ import { fromHex, toHex } from "../../core/hex.ts";
 import { bareLine } from "../../core/text-file.ts";
 import { decrypt, encrypt } from "../aes-gcm.ts";
 import { type DataDirPaths, dataDirPaths } from "./data-dir.ts";
-import { readTextFile, writeFileAtomic } from "../files.ts";
+import { checkIntact, writeCheckedFile } from "./file-checksums.ts";
+import { readTextFile } from "../files.ts";
 import { systemRandom } from "../system.ts";
 
 const fileLabel = "coterie-encrypted-v1";
@@ -51,6 +52,7 @@ async function deriveKey(passphrase: string, salt: Uint8Array): Promise<Uint8Arr
 
 /** Lets this process read the files of a node that has a passphrase. Throws `BAD_PASSPHRASE` if it is another one. */
 export async function unlock(paths: DataDirPaths, passphrase: string): Promise<void> {
+  checkIntact(paths.passphrase, "BAD_DATA_DIR", `restore ${paths.passphrase} from a backup`);
   const text = await readTextFile(paths.passphrase, { code: "BAD_DATA_DIR", secret: true });
   unlockedKeys.set(paths.passphrase, await unwrapKey(paths.passphrase, text, passphrase));
 }
@@ -94,11 +96,12 @@ async function keyOf(paths: DataDirPaths): Promise<Uint8Array> {
   });
 }
 
-/** As `readTextFile`, for a file that may be encrypted. */
+/** As `readTextFile`, for a file that may be encrypted. `remedy` is the hint if the disk has damaged it. */
 export async function readSecretFile(
   path: string,
-  options: { readonly code: ErrorCode; readonly secret?: boolean },
+  options: { readonly code: ErrorCode; readonly secret?: boolean; readonly remedy?: string },
 ): Promise<string | undefined> {
+  checkIntact(path, options.code, options.remedy);
   const text = await readTextFile(path, options);
   if (!text?.startsWith(`${fileLabel} `)) return text;
   const key = await keyOf(dataDirPaths(dirname(path)));
@@ -140,14 +143,14 @@ export async function setPassphrase(paths: DataDirPaths, passphrase: string): Pr
   const key = hasPassphrase(paths) ? await keyOf(paths) : systemRandom.bytes(keyBytes);
   const salt = systemRandom.bytes(saltBytes);
   const encrypted = encrypt(await deriveKey(passphrase, salt), key, encodeUtf8(passphraseLabel));
-  await writeFileAtomic(
+  await writeCheckedFile(
     paths.passphrase,
     `${passphraseLabel} ${toHex(salt)} ${toHex(encrypted)}\n`,
   );
   unlockedKeys.set(paths.passphrase, key);
   for (const path of secretFiles(paths)) {
     const text = await readSecretFile(path, { code: "BAD_DATA_DIR", secret: true });
-    if (text !== undefined) await writeFileAtomic(path, await secretFileContent(path, text));
+    if (text !== undefined) await writeCheckedFile(path, await secretFileContent(path, text));
   }
 }
 
@@ -155,7 +158,7 @@ export async function setPassphrase(paths: DataDirPaths, passphrase: string): Pr
 export async function removePassphrase(paths: DataDirPaths): Promise<void> {
   for (const path of secretFiles(paths)) {
     const text = await readSecretFile(path, { code: "BAD_DATA_DIR", secret: true });
-    if (text !== undefined) await writeFileAtomic(path, text);
+    if (text !== undefined) await writeCheckedFile(path, text);
   }
   await rm(paths.passphrase, { force: true });
   unlockedKeys.delete(paths.passphrase);

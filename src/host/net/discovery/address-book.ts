@@ -14,7 +14,8 @@ import { setBounded } from "../../../core/bounded-map.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { isPeerId } from "../../../core/ids.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
-import { readTextFile, writeFileAtomic } from "../../files.ts";
+import { checkIntact, writeCheckedFile } from "../../data-dir/file-checksums.ts";
+import { readTextFile } from "../../files.ts";
 import { directAddress } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
 import { rename } from "../../platform/files/rename.ts";
@@ -111,7 +112,7 @@ export class AddressBookFile {
     this.#cancelWrite = undefined;
     const content = JSON.stringify({ version: 1, peers: this.book.entries() });
     this.#writing = this.#writing
-      .then(() => writeFileAtomic(this.#deps.path, content))
+      .then(() => writeCheckedFile(this.#deps.path, content))
       .catch((error: unknown) => {
         this.#deps.metrics.count("net.book_write_failed");
         this.#deps.log.warn("cannot write the address book", {
@@ -125,6 +126,7 @@ async function loadAddressBook(deps: AddressBookFileDeps): Promise<BookPeer[]> {
   try {
     const size = await sizeOf(deps.path);
     if (size > netLimits.addressBookFileBytesMax) throw damaged("too large");
+    checkIntact(deps.path, "BAD_FORMAT");
     const text = await readTextFile(deps.path, { code: "BAD_FORMAT" });
     return text === undefined ? [] : parseAddressBook(text);
   } catch (error) {
