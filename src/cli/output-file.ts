@@ -1,7 +1,8 @@
 /** Output files. A file gets its name only when it is complete and on disk; pipes and devices are written in place. */
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { open, readlink, realpath, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { CoterieError } from "../core/errors.ts";
 import type { CommandContext } from "./context.ts";
 import { escapeJson, humanBytes } from "./format.ts";
 import { inputFileError } from "./input.ts";
@@ -37,11 +38,18 @@ export async function followLinks(path: string): Promise<string> {
   }
 }
 
-/** Throws a coded error that names the file; so do the sink's methods. `mode`: of a new file, if not the usual one. */
-export async function openOutputFile(path: string, mode?: number): Promise<OutputFile> {
+/**
+ * Throws a coded error that names the file; so do the sink's methods. `mode`: of a new file, if not the usual one. `beforeReplacing` gets
+ * the path of the complete new file if there is an old one, which stays if it rejects.
+ */
+export async function openOutputFile(
+  path: string,
+  mode?: number,
+  beforeReplacing?: (written: string) => Promise<unknown>,
+): Promise<OutputFile> {
   const guarded = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: unknown) => {
-      throw inputFileError(path, "write", error);
+      throw error instanceof CoterieError ? error : inputFileError(path, "write", error);
     });
   const inPlace = await guarded(isSpecialFile(path));
   const final = inPlace ? path : await guarded(followLinks(path));
@@ -57,9 +65,10 @@ export async function openOutputFile(path: string, mode?: number): Promise<Outpu
   if (mode !== undefined && !inPlace) await guarded(file.chmod(mode));
   if (mode === 0o600 && !inPlace && !hasModes) makePrivate(target);
   const finish = async () => {
-    process.off("SIGINT", interrupted);
     if (!inPlace) await file.sync();
     await file.close();
+    if (!inPlace && existsSync(final)) await beforeReplacing?.(target);
+    process.off("SIGINT", interrupted);
     if (!inPlace) await rename(target, final);
   };
   const abandon = async () => {

@@ -4,25 +4,25 @@ import { pipe } from "it-pipe";
 import type { Decryption } from "../../cli/age/decrypt.ts";
 import type { NamespaceDigest } from "../../compat/namespace-digests.ts";
 import { badFormat } from "../../core/codec.ts";
-import { fromHex, toHex } from "../../core/hex.ts";
+import { fromHex } from "../../core/hex.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { type Identity, identityFromSeed, parseKeyFile } from "../../core/identity.ts";
-import { parseNetworkFile } from "../../core/network-file.ts";
+import type { Identity } from "../../core/identity.ts";
 import { decryptFile, passphraseOfEnvironment, unwrapKey } from "../../host/data-dir/passphrase.ts";
 import { errnoOf, fileError } from "../../host/files.ts";
 import { fromSchema2 } from "../../migrations/schema-2/step.ts";
 import type { MigrationStep } from "../../migrations/step.ts";
-import { verifyBundle } from "../../state/format/bundle.ts";
 import type { StateHash } from "../../state/storage/fingerprints.ts";
-import { rosterNamespace } from "../../state/format/statements.ts";
 import {
   type BackupInfo,
   BackupReader,
   type BackupRecord,
   namespacesFile,
   namespacesIn,
+  type ScopeSums,
+  scopeSumsIn,
   secretFiles,
 } from "./format.ts";
+import { checkIdentityFiles } from "./small-files.ts";
 
 /** Called with the number of bytes read so far, and the size of the file. */
 export type OnProgress = (progress: { readonly bytes: number; readonly of: number }) => void;
@@ -133,6 +133,7 @@ export class BackupFile {
 export type StoredContent = VerifiedFile & {
   readonly info: BackupInfo;
   readonly sum: StateHash;
+  readonly scopeSums: ScopeSums;
   readonly files: ReadonlyMap<string, string>;
   readonly namespaces: readonly NamespaceDigest[] | undefined;
   /** For a backup of an earlier release. `files` have passed through it. */
@@ -160,8 +161,9 @@ export async function readBackupContent(backup: BackupFile): Promise<StoredConte
     else if (record.kind === "file") stored.set(record.name, record.text);
     else if (record.kind === "end") found.end = record;
   });
-  stored.delete(namespacesFile);
   try {
+    const scopeSums = scopeSumsIn(stored.get(namespacesFile));
+    stored.delete(namespacesFile);
     const { info = badFormat("no info"), end: { sum, ofSchema2 } = badFormat("no end") } = found;
     const step = ofSchema2 && fromSchema2;
     const files = step?.migrateFiles(stored) ?? stored;
@@ -169,6 +171,7 @@ export async function readBackupContent(backup: BackupFile): Promise<StoredConte
       ...sound,
       info,
       sum,
+      scopeSums,
       namespaces,
       step,
       files,
@@ -205,36 +208,4 @@ export async function unlockContent(
   } catch (error) {
     throw backup.withFileName(error);
   }
-}
-
-/** Checks the signatures of all entries. Throws `BAD_BACKUP`. */
-export async function checkSignatures(
-  backup: BackupFile,
-  { networkId, step }: StoredContent,
-): Promise<void> {
-  await backup.read((record) => {
-    if (record.kind !== "bundles" && record.kind !== "scope") return;
-    const signedFor = record.kind === "scope" ? fromHex(record.scope) : networkId;
-    for (const bundle of record.bundles) {
-      const {
-        header,
-        refusals: [refusal],
-      } = verifyBundle(bundle, signedFor);
-      const isMoved = step !== undefined && header.namespace === rosterNamespace;
-      if (refusal !== undefined && !isMoved) badFormat(refusal);
-    }
-  });
-}
-
-/** The identity in the files. Throws unless identity and network are those that the info names. */
-function checkIdentityFiles(
-  files: ReadonlyMap<string, string>,
-  { peerId, network }: BackupInfo,
-): Identity {
-  const textOf = (name: string): string => files.get(name) ?? badFormat(`no ${name}`);
-  const identity = identityFromSeed(parseKeyFile("identity", textOf("identity.key")));
-  if (identity.peer !== peerId) badFormat("identity.key belongs to another node");
-  const { keys } = parseNetworkFile(textOf("network.json"));
-  if (toHex(keys.id) !== network.id) badFormat("network.json belongs to another network");
-  return identity;
 }

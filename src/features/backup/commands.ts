@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { copyFile, link } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Decryption, decryptionOf } from "../../cli/age/decrypt.ts";
 import { type Encryption, encryptionOf } from "../../cli/age/encrypt.ts";
@@ -20,7 +22,7 @@ import {
 } from "../../cli/format.ts";
 import { readPassphrase } from "../../cli/input.ts";
 import { countTo, parseLifetimeOption } from "../../cli/options.ts";
-import { openOutputFile, stdoutSink } from "../../cli/output-file.ts";
+import { followLinks, openOutputFile, stdoutSink } from "../../cli/output-file.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
@@ -40,7 +42,7 @@ const keepMax = 10_000;
 export function backupCommand(command: Command): void {
   withDecryptOptions(withEncryptOptions(command))
     .description(
-      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless it is encrypted or the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete. The command names what it lacks, such as the contents of folders and shares.\n\nWith --verify, an existing file is checked instead, including signatures. This needs no daemon.\n\nWith --to, the backup is written to a folder under a generated name, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
+      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless it is encrypted or the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete. The command names what it lacks, such as the contents of folders and shares.\n\nWith --verify, an existing file is checked instead, by restoring it into a temporary folder. This needs no daemon. A new backup has to pass that check before it replaces or removes an earlier one.\n\nWith --to, the backup is written to a folder under a generated name, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
     )
     .argument("[file]", "where to write; - is stdout")
     .option("--verify", "check an existing backup and show what it contains")
@@ -163,6 +165,13 @@ async function receiveBackup(
       progress.show(() => `${humanBytes(reader.bytes)}, ${plural(entries, "entry", "entries")}`);
     }
     reader.finish();
+  } catch (cause) {
+    // A stream of bytes cannot carry the reason.
+    if (!(cause instanceof CoterieError) || cause.code !== "UNREACHABLE") throw cause;
+    throw new CoterieError(cause.code, "the backup is incomplete: the daemon broke it off", {
+      hint: "try again; a daemon that has found damage repairs its store first; for the reason, run: coterie logs",
+      cause,
+    });
   } finally {
     progress.clear();
   }
@@ -178,7 +187,11 @@ async function writeFile(
   file: string,
   encryption?: Encryption,
 ): Promise<WrittenBackup> {
-  const output = file === "-" ? stdoutSink(call.out) : await openOutputFile(file, privateMode);
+  const check = async (written: string): Promise<void> => {
+    if ((await readBack(call, written, encryption)).unsynced) await keepSynced(call, file);
+  };
+  const output =
+    file === "-" ? stdoutSink(call.out) : await openOutputFile(file, privateMode, check);
   const sink = encryption?.wrap(output) ?? output;
   try {
     const written = await receiveBackup(call, (chunk) => sink.write(chunk));
@@ -188,6 +201,16 @@ async function writeFile(
     await sink.abort();
     throw error;
   }
+}
+
+/** A node that lacks data, as after a repair, must not overwrite its last whole backup. Later backups leave that copy alone. */
+async function keepSynced({ out }: CommandContext, file: string): Promise<void> {
+  const kept = `${file}.synced`;
+  if (!existsSync(kept))
+    await link(await followLinks(file), kept).catch(() => copyFile(file, kept));
+  out.noteUnlessJson(
+    `this node has yet to get data from other members, so an earlier backup stays as ${kept}; delete it once the node has synced`,
+  );
 }
 
 async function backupToFile(
@@ -217,7 +240,7 @@ async function backupToFolder(
   let report: BackupReport | undefined;
   const write = async (file: string): Promise<BackupReport> => {
     await writeFile(call, file, encryption);
-    report = await readReport(call, file, encryption && new Decryption(file, encryption.unwrap));
+    report = await readBack(call, file, encryption);
     return report;
   };
   const { file, removed } = await addBackup({
@@ -306,9 +329,27 @@ async function readReport(
   const progress = new ProgressLine(call.io.stderr);
   try {
     const onProgress = twoPassProgress(progress, "read", "checked");
-    return await verifyBackup({ file, onProgress, decryption });
+    return await verifyBackup({ file, dataDir: call.dataDir, onProgress, decryption });
   } finally {
     progress.clear();
+  }
+}
+
+/** Verifies a backup that was just written. */
+async function readBack(
+  call: CommandContext,
+  file: string,
+  encryption: Encryption | undefined,
+): Promise<BackupReport> {
+  try {
+    return await readReport(call, file, encryption && new Decryption(file, encryption.unwrap));
+  } catch (cause) {
+    if (!(cause instanceof CoterieError) || cause.code !== "BAD_BACKUP") throw cause;
+    const message = `the new backup has failed its check, so it is discarded and earlier ones stay: ${cause.message}`;
+    throw new CoterieError("BAD_BACKUP", message, {
+      hint: "check the disk that it was written to; if that is sound, stop the daemon and run: coterie repair",
+      cause,
+    });
   }
 }
 
@@ -318,8 +359,10 @@ async function verifyFile(call: CommandContext, file: string, options: AgeOption
       hint: "name the file's key with --identity FILE",
     });
   const report = await readReport(call, file, decryptionOf(call.io, file, options));
-  if (call.out.json) await call.out.printJson(report);
-  else await printBackupReport(call, `${file} is complete and valid`, report);
+  if (call.out.json) return call.out.printJson(report);
+  await printBackupReport(call, `${file} is complete and valid`, report);
+  if (report.encrypted)
+    call.out.note("its keys are encrypted with the node's passphrase, which only a restore checks");
 }
 
 const identityNotes = {

@@ -245,13 +245,21 @@ function startsWithMagic(bytes: Uint8Array): boolean {
   return length > 0 && equals(bytes.subarray(0, length), backupMagic.subarray(0, length));
 }
 
-/** A file record that is not restored. It has the deprecated `namespaces` of reports. */
+/** A file record that is not restored. It has the deprecated `namespaces` of reports, and the digests of private namespaces. */
 export const namespacesFile = "namespaces.json";
 
 export function namespacesIn(record: BackupRecord): readonly NamespaceDigest[] | undefined {
   if (record.kind === "end") return record.ofSchema2;
   if (record.kind !== "file" || record.name !== namespacesFile) return undefined;
   return parseObject(record.text)["namespaces"] as NamespaceDigest[];
+}
+
+/** By the ids of the private namespaces. Releases up to 0.7.0 wrote none. */
+export type ScopeSums = Readonly<Record<string, StateHash>>;
+
+/** `text` is that of `namespacesFile`. */
+export function scopeSumsIn(text = "{}"): ScopeSums {
+  return (parseObject(text)["scopes"] ?? {}) as ScopeSums;
 }
 
 /** True for the name of a file that a backup may hold: one directly in the data directory. */

@@ -6,22 +6,28 @@
 import { join } from "node:path";
 import { equals } from "uint8arrays/equals";
 import { namespaceDigests } from "../../compat/namespace-digests.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { badFormat } from "../../core/codec.ts";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
+import { parseNetworkFile } from "../../core/network-file.ts";
+import { damagedFileFix } from "../../host/data-dir/file-checksums.ts";
 import { readNetwork } from "../../host/data-dir/node-files.ts";
 import {
   hasPassphrase,
   readSecretFile,
   secretFileContent,
 } from "../../host/data-dir/passphrase.ts";
+import { damageError } from "../../host/store/store-errors.ts";
 import { version } from "../../host/system.ts";
 import { encodeLastSync, readRecency } from "../../reconciliation/last-sync.ts";
 import type { Scopes } from "../../scopes/scopes.ts";
-import { stateHash } from "../../state/storage/fingerprints.ts";
+import type { State } from "../../state/state.ts";
+import { stateHash, type StateHash } from "../../state/storage/fingerprints.ts";
 import { decodeGrant, ranks } from "../../trust/statement.ts";
 import type { DaemonControl, FeatureContext } from "../feature.ts";
-import { type BackupRecord, namespacesFile, secretFiles } from "./format.ts";
+import { type BackupInfo, type BackupRecord, namespacesFile, secretFiles } from "./format.ts";
+import { checkIdentityFiles, malformedIn } from "./small-files.ts";
 
 export type BackupContext = Pick<
   FeatureContext,
@@ -41,8 +47,9 @@ const nodeFiles = [
   "passphrase.key",
 ];
 
+/** Throws instead of ending a backup that could not be restored. */
 export async function* backupRecords(context: BackupContext): AsyncGenerator<BackupRecord, void> {
-  const { clock, config, daemon, identity, network, paths, state } = context;
+  const { clock, config, identity, network, paths, state } = context;
   const scopes = context.node.scopes.held();
   for (const held of scopes) held.mayBeInBackup = true;
   const { lastSync } = readRecency(state.signed);
@@ -57,28 +64,44 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
     ...(scopes.length > 0 && { privateNamespaces: scopes.length }),
   };
   const unsynced = lastSync === "unknown" || scopes.some(({ current }) => !current.isReady);
+  // A stream of bytes can carry an error only until its first record.
+  const files = await readFiles(context, info);
   yield { kind: "info", info: { ...info, ...(unsynced && { unsynced }) } };
-  const featureFiles = [...daemon.features().values()].flatMap(
-    ({ backupFiles = [] }) => backupFiles,
-  );
-  for (const name of [...nodeFiles, ...featureFiles]) {
-    const path = join(paths.root, name);
-    const plain = await readSecretFile(path, { code: "BAD_DATA_DIR" });
-    if (plain === undefined) continue;
-    const text = secretFiles.includes(name) ? await secretFileContent(path, plain) : plain;
+  for (const [name, plain] of files) {
+    const isSecret = secretFiles.includes(name);
+    const text = isSecret ? await secretFileContent(join(paths.root, name), plain) : plain;
     yield { kind: "file", name, text };
   }
+  const scopeSums: Record<string, StateHash> = {};
   // before the public state, which then has their policies
   for (const { id: scope, current } of scopes) {
     yield { kind: "scope", scope, bundles: [] };
-    for (const batches of current.state.batchSlices(limits.backupSliceBytes)) {
-      yield { kind: "scope", scope, bundles: batches.map(({ bundle }) => bundle) };
-    }
+    scopeSums[scope] = yield* stateRecords(current.state, ({ bundles }) => ({
+      kind: "scope",
+      scope,
+      bundles,
+    }));
   }
+  const sum = yield* stateRecords(state, (slice) => ({ kind: "bundles", ...slice }));
+  const digests = { namespaces: namespaceDigests(state), scopes: scopeSums };
+  yield { kind: "file", name: namespacesFile, text: JSON.stringify(digests) };
+  yield { kind: "end", sum };
+}
+
+type Slice = { readonly entries: number; readonly bundles: readonly Uint8Array[] };
+
+/** Yields the batches of a state, and returns its digest. If the two disagree, the store fails, which starts its repair. */
+function* stateRecords(
+  state: State,
+  recordOf: (slice: Slice) => BackupRecord,
+): Generator<BackupRecord, StateHash> {
   const { storeId } = state;
+  const [before, revision] = [stateHash(state), state.revision()];
+  let written = 0;
   for (const batches of state.batchSlices(limits.backupSliceBytes)) {
     const entries = batches.reduce((sum, batch) => sum + batch.entries, 0);
-    yield { kind: "bundles", entries, bundles: batches.map(({ bundle }) => bundle) };
+    written += entries;
+    yield recordOf({ entries, bundles: batches.map(({ bundle }) => bundle) });
   }
   if (!equals(storeId, state.storeId)) {
     throw new CoterieError("OVERLOADED", "values were removed while the backup was written", {
@@ -86,12 +109,43 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
     });
   }
   const sum = stateHash(state);
-  yield {
-    kind: "file",
-    name: namespacesFile,
-    text: JSON.stringify({ namespaces: namespaceDigests(state) }),
-  };
-  yield { kind: "end", sum };
+  // Entries that were overwritten or collected meanwhile are written, but no longer counted.
+  const hasChanged = revision !== state.revision() || before.digest !== sum.digest;
+  if (hasChanged ? written >= sum.entries : written === sum.entries) return sum;
+  const problem = `a backup found ${written} of its ${sum.entries} entries`;
+  state.signed.reportInconsistency?.(problem);
+  throw damageError(problem);
+}
+
+/** Resolves with the decrypted texts. Rejects with `BAD_DATA_DIR` if a file is damaged, since the backup might displace a good one. */
+async function readFiles(
+  { daemon, network, paths }: BackupContext,
+  info: Pick<BackupInfo, "peerId" | "network">,
+): Promise<Map<string, string>> {
+  const featureFiles = [...daemon.features().values()].flatMap(
+    ({ backupFiles = [] }) => backupFiles,
+  );
+  const files = new Map<string, string>();
+  for (const name of [...nodeFiles, ...featureFiles]) {
+    const path = join(paths.root, name);
+    const text = await readSecretFile(path, { code: "BAD_DATA_DIR" }).catch((error: unknown) => {
+      if (path !== paths.addresses) throw error; // The node learns the addresses again.
+      return undefined;
+    });
+    if (text !== undefined) files.set(name, text);
+  }
+  try {
+    const [malformed] = malformedIn(files);
+    if (malformed !== undefined) badFormat(`${malformed} is invalid`);
+    checkIdentityFiles(files, info);
+    const { keys } = parseNetworkFile(files.get("network.json")!);
+    if (!equals(keys.secret, network.secret) || keys.epoch !== network.epoch)
+      badFormat("network.json has other keys than the running node");
+    return files;
+  } catch (cause) {
+    const message = `cannot back up ${paths.root}: ${toCoterieError(cause).message}`;
+    throw new CoterieError("BAD_DATA_DIR", message, { hint: damagedFileFix, cause });
+  }
 }
 
 async function isOwner({ network, paths }: BackupContext): Promise<boolean> {

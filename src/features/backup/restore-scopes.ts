@@ -7,13 +7,15 @@ import { scopeStores } from "../../host/store/scope-stores.ts";
 import { systemRandom } from "../../host/system.ts";
 import { verifyBundle } from "../../state/format/bundle.ts";
 import { State } from "../../state/state.ts";
+import type { ScopeSums } from "./format.ts";
+import { matchDigest } from "./restore-state.ts";
 
 /** Writes the private namespaces of a backup into new stores. They are not ready, since the backup may be old. */
 export class ScopeRestorer {
   readonly #paths: DataDirPaths;
   readonly #identity: Identity;
   readonly #states = new Map<string, State>();
-  readonly #stores: Store[] = [];
+  readonly #stores = new Map<string, Store>();
 
   constructor(paths: DataDirPaths, identity: Identity) {
     this.#paths = paths;
@@ -28,7 +30,7 @@ export class ScopeRestorer {
     if (refusal !== undefined) badFormat(refusal);
     if (!this.#states.has(scope)) {
       const opened = scopeStores(this.#paths).open(scope, 1);
-      this.#stores.push(opened.store);
+      this.#stores.set(scope, opened.store);
       this.#states.set(
         scope,
         new State({ ...opened, identity: this.#identity, network, random: systemRandom }),
@@ -37,8 +39,18 @@ export class ScopeRestorer {
     this.#states.get(scope)!.apply(verified);
   }
 
+  /** Returns why a namespace is not the one that was backed up, if so. */
+  finish(sums: ScopeSums): string | undefined {
+    for (const [scope, sum] of Object.entries(sums)) {
+      const state = this.#states.get(scope);
+      const problem = state ? matchDigest(this.#stores.get(scope)!, state, sum) : "it is missing";
+      if (problem !== undefined) return `private namespace ${scope.slice(0, 8)}: ${problem}`;
+    }
+    return undefined;
+  }
+
   /** Flushes the stores too. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#stores.map((store) => store.close()));
+    await Promise.all(Array.from(this.#stores.values(), (store) => store.close()));
   }
 }

@@ -60,12 +60,9 @@ export class StateRestorer {
       const values = plural(surplus, "deleted value");
       return { notes: [`up to ${values} may be visible until the node has synced with a member`] };
     }
-    this.#removeCollected(surplus);
+    const problem = matchDigest(this.#store, this.#state, sum);
     saveRecency(this.#store, { lastSync: this.#lastSync() });
-    const { digest, entries } = stateHash(this.#state);
-    if (digest === sum.digest) return { notes: [] };
-    const problem = `its entries (${entries}) do not match its digest (of ${sum.entries} entries)`;
-    return { problem, notes: [] };
+    return problem === undefined ? { notes: [] } : { problem, notes: [] };
   }
 
   /** The node may have been out of touch long before the backup, and must pass neither for recent nor for new. */
@@ -75,12 +72,20 @@ export class StateRestorer {
     if (recorded === "never") return createdAt;
     return recorded === "unknown" ? recorded : Math.min(recorded, createdAt);
   }
+}
 
-  /** Removes deletions that the node collected after they were written to the backup. It collects the oldest first. */
-  #removeCollected(count: number): void {
-    for (let left = count; left > 0; left -= removedAtOnce) {
-      const oldest = oldestDeletions(this.#store, Math.min(left, removedAtOnce));
-      if (this.#state.remove(oldest) === 0) return;
-    }
+/** Brings a restored state to the digest of its backup. Returns why it cannot, if so. */
+export function matchDigest(store: Store, state: State, sum: StateHash): string | undefined {
+  removeCollected(store, state, stateHash(state).entries - sum.entries);
+  const { digest, entries } = stateHash(state);
+  if (digest === sum.digest) return undefined;
+  return `its entries (${entries}) do not match its digest (of ${sum.entries} entries)`;
+}
+
+/** Removes deletions that the node collected after they were written to the backup. It collects the oldest first. */
+function removeCollected(store: Store, state: State, count: number): void {
+  for (let left = count; left > 0; left -= removedAtOnce) {
+    const oldest = oldestDeletions(store, Math.min(left, removedAtOnce));
+    if (state.remove(oldest) === 0) return;
   }
 }

@@ -4,8 +4,9 @@
  * `network.json` has the name `network.json.restoring`, so an interrupted restore is not mistaken for a node or for an
  * empty directory, and running it again starts over.
  */
-import { existsSync } from "node:fs";
+import { accessSync, constants, existsSync, statfsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Decryption } from "../../cli/age/decrypt.ts";
 import { digestOf } from "../../compat/namespace-digests.ts";
@@ -17,7 +18,12 @@ import { formatNetworkFile, parseNetworkFile } from "../../core/network-file.ts"
 import type { Store } from "../../core/ports.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { encryptFile } from "../../host/data-dir/passphrase.ts";
-import { removeTemporaryFiles, writeFileAtomic } from "../../host/files.ts";
+import {
+  freeBytesOn,
+  removeTemporaryFiles,
+  unlessFailing,
+  writeFileAtomic,
+} from "../../host/files.ts";
 import { openStore } from "../../host/store/store.ts";
 import { storeOrigin } from "../../host/store/store-origin.ts";
 import { acquireLock } from "../../host/data-dir/lock.ts";
@@ -31,7 +37,6 @@ import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../tr
 import {
   type BackupContent,
   BackupFile,
-  checkSignatures,
   type OnProgress,
   readBackupContent,
   type StoredContent,
@@ -40,6 +45,8 @@ import {
 import { type BackupInfo, type BackupRecord, isBackupFile } from "./format.ts";
 import { ScopeRestorer } from "./restore-scopes.ts";
 import { StateRestorer } from "./restore-state.ts";
+import { explainFull, scratchFolder } from "./scratch-folder.ts";
+import { malformedIn } from "./small-files.ts";
 import { syncFolder } from "../../host/platform/files/flush.ts";
 import { rename } from "../../host/platform/files/rename.ts";
 
@@ -62,15 +69,27 @@ export type RestoreReport = BackupReport & {
   readonly needsTicket: boolean;
   /** How far the newest restored timestamp is ahead of this machine's clock. */
   readonly leadMs: number;
-  /** What the user should know about a backup of an earlier release. */
+  /** What the user should know, as about a backup of an earlier release. */
   readonly notes: readonly string[];
 };
 
 type Restored = Pick<RestoreReport, "leadMs" | "notes">;
 
-/** Checks a backup, signatures included, without restoring it or asking for a passphrase. Throws `BAD_BACKUP` or `STORE_VERSION`. */
+/** A store of tiny entries, with its indexes and journals, is up to this many times as large as its backup. */
+const unpackedGrowthMax = 16;
+const spareBytes = 256 * 1024 * 1024;
+
+/** A state needs an identity, even if it signs nothing. */
+export const reader = identityFromSeed(systemRandom.bytes(32));
+
+/**
+ * Checks a backup by restoring its stores into a scratch folder, so that the check is as strong as a restore. It asks for no passphrase.
+ * Throws `BAD_BACKUP`, `STORE_VERSION` or `STORE_FULL`.
+ */
 export async function verifyBackup(options: {
   readonly file: string;
+  /** The scratch folder is put here if this is a node with enough room, and otherwise into the temporary directory. */
+  readonly dataDir?: string;
   readonly onProgress?: OnProgress;
   readonly decryption?: Decryption | undefined;
 }): Promise<BackupReport> {
@@ -78,11 +97,43 @@ export async function verifyBackup(options: {
   try {
     const content = await readBackupContent(backup);
     if (!content.info.encrypted) await unlockContent(backup, content);
-    await checkSignatures(backup, content);
-    return reportOf(backup, content);
+    const parent = scratchParent(options.dataDir, content);
+    using folder = await scratchFolder(parent);
+    await unpack(backup, content, folder.path).catch((error: unknown) =>
+      explainFull(parent, error),
+    );
+    const malformed = malformedIn(content.files).join(", ");
+    if (malformed === "") return reportOf(backup, content);
+    throw new CoterieError("BAD_BACKUP", `${backup.path}: it has a damaged ${malformed}`, {
+      hint: "its data is whole; if you have no other backup, restore it and correct that file",
+    });
   } finally {
     await backup.close();
   }
+}
+
+/** The data directory already has such data in clear text, and the temporary one is often small. The daemon must not run out of space. */
+function scratchParent(dataDir: string | undefined, { bytes }: StoredContent): string {
+  if (dataDir === undefined) return tmpdir();
+  const { network } = dataDirPaths(dataDir);
+  const freeBytes = unlessFailing(() => {
+    accessSync(dataDir, constants.W_OK);
+    return freeBytesOn(statfsSync(network));
+  });
+  return (freeBytes ?? 0) > unpackedGrowthMax * bytes + spareBytes ? dataDir : tmpdir();
+}
+
+/** Writes the stores of a backup into a folder that gets none of the node's keys. It needs no passphrase. */
+export async function unpack(
+  backup: BackupFile,
+  stored: StoredContent,
+  folder: string,
+): Promise<void> {
+  // Only a migration signs as the node, and backups that old are not encrypted.
+  const content = stored.step
+    ? await unlockContent(backup, stored)
+    : { ...stored, identity: reader, fileKey: undefined };
+  await restoreStores(dataDirPaths(folder), backup, content, reader);
 }
 
 /**
@@ -112,6 +163,9 @@ export async function restoreBackup(options: {
     const identity = newIdentity ? identityFromSeed(systemRandom.bytes(32)) : content.identity;
     const restored = await restoreInto(paths, backup, content, identity);
     const report = reportOf(backup, content);
+    const damaged = malformedIn(content.files).map(
+      (name) => `${name} is damaged in this backup; correct or remove it in ${dataDir}`,
+    );
     return {
       ...report,
       peerId: identity.peer,
@@ -119,6 +173,7 @@ export async function restoreBackup(options: {
       identity: newIdentity ? "new" : "same",
       needsTicket: newIdentity && issuerIn(content) === undefined,
       ...restored,
+      notes: [...restored.notes, ...damaged],
     };
   } finally {
     await backup.close();
@@ -230,7 +285,7 @@ async function removeRestored(paths: DataDirPaths): Promise<void> {
 type Filled = ReturnType<StoreMigration["finish"]>;
 
 /** Writes the state and the private namespaces into new stores, and closes them. */
-export async function restoreStores(
+async function restoreStores(
   paths: DataDirPaths,
   backup: BackupFile,
   content: BackupContent,
@@ -242,6 +297,8 @@ export async function restoreStores(
     await readRecords(backup, content, (record) => {
       if (record.kind === "scope") scopes.add(record.scope, record.bundles);
     });
+    const problem = scopes.finish(content.scopeSums);
+    if (problem !== undefined) throw backup.badBackup(problem);
   }
   return restored;
 }

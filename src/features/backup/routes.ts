@@ -7,6 +7,9 @@ import { encodeBackup } from "./format.ts";
 import { omissionsOf } from "./omissions.ts";
 import { backupRecords, type BackupContext } from "./records.ts";
 
+/** The headers wait this long for the small files, so that an error in one gets a status and a message. */
+const filesReadMsMax = 5_000;
+
 export function backupRoutes(context: BackupContext & LossContext) {
   return [
     defineRoute("GET /v1/backup", {
@@ -16,6 +19,7 @@ export function backupRoutes(context: BackupContext & LossContext) {
         kind: "stream",
         type: "application/octet-stream",
         chunks: pipe(backupRecords(context), encodeBackup),
+        firstWithinMs: filesReadMsMax,
       }),
     }),
     defineRoute("GET /v1/backup/losses", {

@@ -1,6 +1,5 @@
 import type { Decryption } from "../../cli/age/decrypt.ts";
 import { fromHex } from "../../core/hex.ts";
-import { identityFromSeed } from "../../core/identity.ts";
 import type { Store } from "../../core/ports.ts";
 import { getRegister, registerKeys } from "../../crdt/register.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
@@ -10,9 +9,9 @@ import { systemRandom } from "../../host/system.ts";
 import { genesisOf, type ScopeId } from "../../scopes/genesis.ts";
 import { parseFields } from "../../scopes/policies.ts";
 import { State } from "../../state/state.ts";
-import { BackupFile, type OnProgress, readBackupContent, unlockContent } from "./backup-file.ts";
+import { BackupFile, type OnProgress, readBackupContent } from "./backup-file.ts";
 import type { BackupInfo } from "./format.ts";
-import { restoreStores } from "./restore.ts";
+import { reader, unpack } from "./restore.ts";
 
 /** The states of a backup, for reading. They are restored into a folder that gets none of the node's keys. */
 export class UnpackedBackup {
@@ -32,11 +31,7 @@ export class UnpackedBackup {
     const backup = await BackupFile.open(file, onProgress, decryption);
     try {
       const stored = await readBackupContent(backup);
-      // only a migration signs as the node, and backups that old are not encrypted
-      const content = stored.step
-        ? await unlockContent(backup, stored)
-        : { ...stored, identity: reader, fileKey: undefined };
-      await restoreStores(dataDirPaths(folder), backup, content, reader);
+      await unpack(backup, stored, folder);
       return new UnpackedBackup(stored.info, folder);
     } finally {
       await backup.close();
@@ -76,6 +71,3 @@ export class UnpackedBackup {
     await Promise.all(this.#stores.map((store) => store.close()));
   }
 }
-
-/** A state needs an identity, even if it signs nothing. */
-const reader = identityFromSeed(systemRandom.bytes(32));

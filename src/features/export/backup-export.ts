@@ -1,17 +1,14 @@
 /** Exports a backup in this process, from a copy of its state in a temporary folder. */
-import { rmSync } from "node:fs";
-import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { Decryption } from "../../cli/age/decrypt.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { fileError } from "../../host/files.ts";
 import { createLog } from "../../host/observability/log.ts";
 import { createMetrics } from "../../host/observability/metrics.ts";
 import { systemClock, systemRandom } from "../../host/system.ts";
 import { nameWithId, scopeNamespace } from "../../scopes/genesis.ts";
 import type { State } from "../../state/state.ts";
 import type { OnProgress } from "../backup/backup-file.ts";
+import { explainFull, scratchFolder } from "../backup/scratch-folder.ts";
 import { UnpackedBackup } from "../backup/unpacked-backup.ts";
 import { Documents } from "../documents/documents.ts";
 import { createDocWorker } from "../documents/worker-client.ts";
@@ -25,9 +22,9 @@ export async function* exportBackup(
   selection: Selection,
   onProgress: OnProgress,
 ): AsyncGenerator<Uint8Array, void> {
-  using folder = await temporaryFolder();
+  using folder = await scratchFolder(tmpdir());
   await using backup = await UnpackedBackup.open(file, folder.path, onProgress, decryption).catch(
-    explainFull,
+    (error: unknown) => explainFull(tmpdir(), error),
   );
   const { info, state, scopes } = backup;
   const documents = readOnlyDocuments(state);
@@ -63,27 +60,6 @@ export async function* exportBackup(
   } finally {
     await documents.stop();
   }
-}
-
-/** Also removed if the process exits, as it does when its output is closed. */
-async function temporaryFolder(): Promise<Disposable & { readonly path: string }> {
-  const path = await mkdtemp(join(tmpdir(), "coterie-export-")).catch((error: unknown) => {
-    throw fileError("write", tmpdir(), error);
-  });
-  const remove = (): void => {
-    process.off("exit", remove);
-    rmSync(path, { recursive: true, force: true });
-  };
-  process.on("exit", remove);
-  return { path, [Symbol.dispose]: remove };
-}
-
-function explainFull(cause: unknown): never {
-  if (!(cause instanceof CoterieError) || cause.code !== "STORE_FULL") throw cause;
-  throw new CoterieError("STORE_FULL", `${tmpdir()} has no room to unpack the backup`, {
-    hint: "set TMPDIR, or TEMP on Windows, to a folder on another disk",
-    cause,
-  });
 }
 
 const noWrites = {

@@ -1,8 +1,11 @@
 /** A node with entries and a backup of it, without a daemon. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { formatKeyFile } from "../../../src/core/identity.ts";
+import { formatNetworkFile } from "../../../src/core/network-file.ts";
 import { encodeBackup } from "../../../src/features/backup/format.ts";
 import { backupRecords } from "../../../src/features/backup/records.ts";
+import type { FeatureContext } from "../../../src/features/feature.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { initNode, type LoadedNode, loadNode, readConfig } from "../../../src/daemon/setup.ts";
@@ -10,6 +13,13 @@ import { stateHash, type StateHash } from "../../../src/state/storage/fingerprin
 import { State } from "../../../src/state/state.ts";
 import { register } from "../../state/fixture.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
+
+/** Writes the two files without which a test's context cannot be backed up. */
+export function writeKeyFiles({ identity, network, paths }: FeatureContext): void {
+  const record = { keys: network, grant: undefined, invitation: undefined };
+  writeFileSync(paths.identity, formatKeyFile("identity", identity.seed), { mode: 0o600 });
+  writeFileSync(paths.network, formatNetworkFile(record), { mode: 0o600 });
+}
 
 /** Opens what a data directory holds, for `work`. */
 export async function withState<T>(

@@ -1,6 +1,14 @@
 /** Backups whose checksum holds, but whose parts do not belong together. */
 import { createHash } from "node:crypto";
-import { copyFileSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import fs, {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { fromHex } from "../../../src/core/hex.ts";
@@ -13,6 +21,8 @@ import { restoreBackup, verifyBackup } from "../../../src/features/backup/restor
 import { unpack } from "../../releases/fixture.ts";
 import { makeBatch, register, testWriter } from "../../state/fixture.ts";
 import { codedError } from "../../support/coded-error.ts";
+import { nodeOfTest } from "../../support/node-of-test.ts";
+import { replaceBuiltins } from "../../support/replace-builtins.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { backedUp } from "./fixture.ts";
 
@@ -71,14 +81,62 @@ test("the entries of a private namespace are valid under its own id", async () =
   expect(await verifyBackup({ file })).toMatchObject({ entries: 1 });
 });
 
-test("a backup that lacks a batch is not restored", async () => {
+test("a backup that lacks a batch is neither valid nor restored", async () => {
   const { file, records } = await newBackup();
   writeFileSync(file, await encoded(records.filter(({ kind }) => kind !== "bundles")));
-  const { message } = await codedError(
-    () => restoreBackup({ file, dataDir: newDir() }),
-    "BAD_BACKUP",
-  );
-  expect(message).toContain("do not match its digest");
+  await expectRefused(file, "do not match its digest");
+});
+
+test("a backup that lacks a batch of a private namespace, or all of it, is neither valid nor restored", async () => {
+  const { node, at } = await nodeOfTest();
+  const file = at("node.backup");
+  await node.run("namespace create @pay");
+  await node.run("kv put salary 100 -n @pay");
+  await node.run("backup", file);
+  await verifyBackup({ file });
+  const records = new BackupReader().push(readFileSync(file));
+  const last = records.findLastIndex(({ kind }) => kind === "scope");
+  writeFileSync(file, await encoded(records.toSpliced(last, 1)));
+  await expectRefused(file, "its entries (0) do not match");
+  writeFileSync(file, await encoded(records.filter(({ kind }) => kind !== "scope")));
+  await expectRefused(file, "it is missing");
+});
+
+test.for([
+  ["folders.json", '{"version":1,"folders":[\0\0'],
+  ["config.toml", "\0\0"],
+  ["passphrase.key", "coterie-passphrase-v1 0g\n"],
+])("a backup with a damaged %s is not valid, but its data is restored", async ([name, text]) => {
+  const { file, records } = await newBackup();
+  const damaged: BackupRecord = { kind: "file", name: name!, text: text! };
+  writeFileSync(file, await encoded(records.toSpliced(-1, 0, damaged)));
+  expect((await codedError(() => verifyBackup({ file }), "BAD_BACKUP")).message).toContain(name);
+  const { notes, entries } = await restoreBackup({ file, dataDir: newDir() });
+  expect([entries, notes]).toEqual([1, [expect.stringContaining(`${name} is damaged`)]]);
+});
+
+test("a check unpacks into the data directory if it has room, and removes what killed ones have left", async () => {
+  const { file, node } = await backedUp(1);
+  const dataDir = node.paths.root;
+  const unpacked = (): string[] => readdirSync(dataDir).filter((name) => name.includes("unpacked"));
+  const mostAtOnce = async (): Promise<number> => {
+    let most = 0;
+    const onProgress = (): void => void (most = Math.max(most, unpacked().length));
+    await verifyBackup({ file, dataDir, onProgress });
+    return most;
+  };
+  const ofRunning = `coterie-unpacked-${process.pid}-abcdef`;
+  for (const name of [ofRunning, "coterie-unpacked-99999999-abcdef"])
+    mkdirSync(join(dataDir, name));
+  expect([await mostAtOnce(), unpacked()]).toEqual([2, [ofRunning]]);
+  const { statfsSync } = fs;
+  replaceBuiltins(fs, {
+    statfsSync: (path: string) => ({
+      ...statfsSync(path),
+      ...(path.startsWith(dataDir) && { bavail: 1 }),
+    }),
+  });
+  expect(await mostAtOnce()).toBe(1);
 });
 
 test("a backup with the keys of another node or network is neither valid nor restored", async () => {
@@ -89,6 +147,17 @@ test("a backup with the keys of another node or network is neither valid nor res
     writeFileSync(file, await encoded(mixed));
     await expectRefused(file, `${name} belongs to another`);
   }
+});
+
+test("a backup whose grant is damaged is neither valid nor restored", async () => {
+  const { file, records } = await newBackup();
+  const damaged = records.map((record) =>
+    record.kind === "file" && record.name === "network.json"
+      ? { ...record, text: record.text.replace(/(?<="grant": "\w*)\w{16}"/, `${"0".repeat(16)}"`) }
+      : record,
+  );
+  writeFileSync(file, await encoded(damaged));
+  await expectRefused(file, "it is invalid");
 });
 
 test("a backup that is overwritten after its check is not restored", async () => {
@@ -137,14 +206,10 @@ test("in a backup of the first release, only the roster may have refused entries
   await expectRefused(file, "it is invalid");
 });
 
-test("a backup of the first release is restored only if its namespaces match their digests", async () => {
+test("a backup of the first release is valid only if its namespaces match their digests", async () => {
   const { file, body, rewrite } = firstLayout();
   await restoreBackup({ file, dataDir: newDir() });
   body[body.lastIndexOf("default") + 20]! ^= 1;
   rewrite(body);
-  const { message } = await codedError(
-    () => restoreBackup({ file, dataDir: newDir() }),
-    "BAD_BACKUP",
-  );
-  expect(message).toContain("namespace default do not match");
+  await expectRefused(file, "namespace default do not match");
 });

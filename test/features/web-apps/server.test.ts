@@ -14,6 +14,7 @@ import { collect, type Fixture, startFixture } from "../../support/api-server.ts
 import { until } from "../../support/daemon-process.ts";
 import { createFeatureContext } from "../../support/feature-context.ts";
 import { systemClock } from "../../../src/host/system.ts";
+import { writeKeyFiles } from "../backup/fixture.ts";
 import { slowTest } from "../../support/suite.ts";
 
 const page = "http://localhost:5173";
@@ -137,6 +138,7 @@ test("a token cannot read the usage, which names other namespaces and folders", 
 });
 
 test("a restored node knows its tokens", async () => {
+  writeKeyFiles(fixture.context);
   const reader = new BackupReader();
   const chunks = await collect(fixture.client.streamBytes("GET /v1/backup"));
   const records = chunks.flatMap((chunk) => reader.push(chunk));
