@@ -62,7 +62,7 @@ function countsText({ written, unchanged, skipped, failed }: ImportReport): stri
 
 /** Throws the main problem, and prints the others. */
 function throwProblems(call: CommandContext, file: string, report: ImportReport): void {
-  const { written, unchanged, removed, errors, fileError } = report;
+  const { written, unchanged, removed, errors, failedLines, fileError } = report;
   if (removed > 0) {
     call.out.noteUnlessJson(`warning: ${file} lacks ${plural(removed, "line")} of the export`);
   }
@@ -76,6 +76,8 @@ function throwProblems(call: CommandContext, file: string, report: ImportReport)
   if (main === undefined) return;
   for (const { message, hint } of ofLines)
     call.out.noteUnlessJson(hint === undefined ? message : `${message}; ${call.runnable(hint)}`);
+  if (failedLines !== undefined && written + unchanged > 0)
+    call.out.noteUnlessJson(`all refused lines: ${failedLines}`);
   const code = written + unchanged > 0 || !isErrorCode(main.code) ? "PARTIAL" : main.code;
   const { hint } = main;
   throw new CoterieError(code, `${file}: ${main.message}`, hint === undefined ? {} : { hint });

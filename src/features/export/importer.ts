@@ -19,6 +19,10 @@ export class Importer {
   /** Lines since the header. */
   #entries = 0;
   #at: "start" | "items" | "end" = "start";
+  /** A first line that cannot be read. It was the header if an item follows. */
+  #unreadStart: { readonly line: number; readonly refusal: CoterieError } | undefined;
+  /** The last line of the first export that has no end. */
+  #truncatedAfter: number | undefined;
 
   constructor(deps: ItemWriterDeps, selection: Selection, report: ImportReport) {
     this.#selection = selection;
@@ -32,8 +36,10 @@ export class Importer {
     for await (const lines of this.#lines.read(chunks)) await this.#addLines(lines);
     await this.#writer.flush();
     if (this.#lines.stopped !== undefined) throw this.#lines.stopped;
-    if (this.#at === "start") throw new CoterieError("BAD_FORMAT", "it is empty");
-    if (this.#at === "items") throw truncated(this.#line);
+    if (this.#at === "start")
+      throw this.#unreadStart?.refusal ?? new CoterieError("BAD_FORMAT", "it is empty");
+    if (this.#at === "items") this.#truncatedAfter ??= this.#line;
+    if (this.#truncatedAfter !== undefined) throw truncated(this.#truncatedAfter);
   }
 
   async #addLines(lines: readonly ImportLine[]): Promise<void> {
@@ -61,15 +67,29 @@ export class Importer {
     } catch (error) {
       if (this.#at !== "start") addFailure(this.#report, this.#line, error);
     }
-    if (this.#at === "start" && line?.kind !== "header") throw notAnExport(bytes, line);
+    if (this.#at === "start") this.#checkStart(bytes, line);
     if (line === undefined || line.kind === "item") this.#entries++;
     return line;
+  }
+
+  /** Throws `BAD_FORMAT` unless the file begins with a header, or with a damaged line and then an item. */
+  #checkStart(bytes: LineBytes, line: ParsedLine | undefined): void {
+    const unread = this.#unreadStart;
+    if (unread === undefined) {
+      if (line?.kind === "header") return;
+      if (line !== undefined) throw notAnExport(bytes, line);
+      this.#unreadStart = { line: this.#line, refusal: notAnExport(bytes, line) };
+      return;
+    }
+    if (line?.kind !== "item") throw unread.refusal;
+    addFailure(this.#report, unread.line, new CoterieError("BAD_FORMAT", "the header is damaged"));
+    this.#at = "items";
   }
 
   /** A file may hold several exports, one after the other. */
   async #begin(version: unknown): Promise<void> {
     await this.#writer.flush();
-    if (this.#at === "items") throw truncated(this.#line - 1);
+    if (this.#at === "items") this.#truncatedAfter ??= this.#line - 1;
     checkVersion(version);
     this.#writer.forgetLogs();
     this.#at = "items";

@@ -8,7 +8,7 @@ import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as logs } from "../logs/index.ts";
 import { DocumentTexts } from "./document-texts.ts";
 import { exportLines } from "./exporter.ts";
-import { emptyReport, ImportReport } from "./import-report.ts";
+import { emptyReport, ImportReport, nameFailedLines } from "./import-report.ts";
 import { Importer } from "./importer.ts";
 import { exportLimits } from "./limits.ts";
 import { nodeSources } from "./node-sources.ts";
@@ -97,6 +97,7 @@ async function* reportLines(
 ): AsyncGenerator<string, void> {
   while (!report.done) {
     report.done = await settledWithin(clock, exportLimits.progressMs, finished);
+    if (report.done) nameFailedLines(report);
     yield `${JSON.stringify(report)}\n`;
   }
 }

@@ -184,6 +184,8 @@ async function importLines(
     if (last.expired) out.note(`skipped ${plural(last.expired, "expired key")}`);
     for (const { line, code, message } of last.errors)
       out.note(`line ${line}: ${message} (${code})`);
+    if (last.failedLines !== undefined && last.written > 0)
+      out.note(`all refused lines: ${last.failedLines}`);
   }
   if (atomic && last.failed > 0) throw atomicFailure(last, advice);
   if (last.stopped !== undefined) {

@@ -56,7 +56,7 @@ export async function openImportFile(
         hint: "read it with: coterie import FILE",
       });
     }
-    if (format === "jsonl" && !head.startsWith("[")) return { lines: file.all() };
+    if (format === "jsonl" && !/^\[(?!"key":)/.test(head)) return { lines: file.all() };
     if (format === undefined && isEntry(first)) {
       const complete = head.split("\n", kvLimits.importHeadLines).map(tryJson).filter(isObject);
       return { lines: file.all(), warnings: base64Warnings(complete) };
@@ -105,7 +105,8 @@ function isEntry(line: unknown): boolean {
 /** JSON lines remain JSON lines if the first one is bad: the daemon reports it, and writes the others. */
 function hasBadFirstLine(text: string, path: string): boolean {
   const start = text.trimStart();
-  if (/^(?:\[|\{[ \t\r]*\n)/.test(start) || formatOfName(path) !== undefined) return false;
+  if (/^(?:\[(?!"key":)|\{[ \t\r]*\n)/.test(start) || formatOfName(path) !== undefined)
+    return false;
   let tried = 0;
   for (const [line] of text.matchAll(/^[ \t]*\{[^\n]*/gm)) {
     if (++tried > limits.importInvalidLinesMax) break;

@@ -104,7 +104,7 @@ async function* importLines(
   while (!(await settledWithin(clock, kvLimits.importProgressMs, finished)))
     yield stats.progressLine(false);
   await finished;
-  yield stats.progressLine(true, input.stopped);
+  yield stats.resultLine(input.stopped);
 }
 
 function parseLines(input: ImportLines, stats: ImportStats, place: LifetimePlace) {
@@ -147,10 +147,10 @@ function lineParser(place: LifetimePlace): (line: ImportLine) => Entry | undefin
   };
 }
 
-/** An array, or an object over several lines. */
+/** An array, or an object over several lines. No array begins with `["key":`, but a line with a flipped bit does. */
 function otherFormatError(firstLine: Uint8Array): CoterieError | undefined {
   const start = Buffer.from(firstLine.subarray(0, 64)).toString().trim();
-  const filter = start.startsWith("[") ? "'.[]'" : start === "{" ? "." : undefined;
+  const filter = /^\[(?!"key":)/.test(start) ? "'.[]'" : start === "{" ? "." : undefined;
   if (filter === undefined) return undefined;
   const message = `JSON lines are expected: one object per line; coterie kv import reads other formats, such as Consul's. Convert plain keys and values with: jq -c ${filter}`;
   return new CoterieError("BAD_FORMAT", message);
