@@ -1,3 +1,8 @@
+import type { ErrorCode } from "../../core/errors.ts";
+
+/** The errors of content that is damaged here, and that no member has. */
+export const lostContentCodes: readonly ErrorCode[] = ["CORRUPT", "NOT_FOUND", "UNREACHABLE"];
+
 const minuteMs = 60_000;
 const dayMs = 1_440 * minuteMs;
 const MiB = 2 ** 20;

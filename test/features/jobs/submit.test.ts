@@ -38,14 +38,30 @@ function submitter() {
   return { added, kept, submit, time, uses };
 }
 
-test("if an input is missing, no job runs and nothing is kept", async () => {
+test("if a common input or that of a single job is missing, no job runs and nothing is kept", async () => {
   const { added, kept, submit, time } = submitter();
-  await expect(submit([["/a", "/b"], ["/missing"]]).next()).rejects.toMatchObject({
-    code: "BAD_FILE",
-  });
+  for (const paths of [
+    [
+      ["/a", "/missing"],
+      ["/b", "/missing"],
+    ],
+    [["/a", "/missing"]],
+  ])
+    await expect(submit(paths).next()).rejects.toMatchObject({ code: "BAD_FILE" });
   await time.runUntil(5_000);
   expect(added).toEqual([]);
   expect([...kept]).toEqual([]);
+});
+
+test("a job whose own input is missing, or has the name of another, fails alone", async () => {
+  const { submit } = submitter();
+  const jobs = await Array.fromAsync(submit([["/a"], ["/missing"], ["/b", "/c/b"], ["/d"]]));
+  expect(jobs.map(({ state, problem }) => [state, problem])).toEqual([
+    ["queued", null],
+    ["failed", "there is no such file"],
+    ["failed", "two inputs of a job have the same name"],
+    ["queued", null],
+  ]);
 });
 
 test("an input that jobs have in common stays while the last of them are submitted", async () => {

@@ -15,7 +15,9 @@ import {
   statSync,
 } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
-import { writeFileAtomic } from "../../../host/files.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import { parseChecked, stringifyChecked } from "../../../host/data-dir/checked-json.ts";
+import { fileProblem, writeFileAtomic } from "../../../host/files.ts";
 import { hashOf } from "./job-keys.ts";
 
 /** The hashes of files, by their paths in the folder. */
@@ -65,7 +67,7 @@ export class BatchRecord {
   readonly #pathsByName = new Map<string | null, Set<string>>();
   #lines = 0;
 
-  /** The folder must exist. */
+  /** The folder must exist. Rejects with `BAD_DATA_DIR` if its record cannot be read. */
   static async open(dataDir: string, folder: string, nowMs: number): Promise<BatchRecord> {
     const record = new BatchRecord(join(dataDir, recordsFolder), realpathSync(folder));
     removeUnused(join(dataDir, recordsFolder), nowMs);
@@ -93,9 +95,8 @@ export class BatchRecord {
     const records = dirname(this.#path);
     const paths = readdirSync(records).map((name) => join(records, name));
     for (const path of paths.toSorted((a, b) => changedAtMs(b) - changedAtMs(a))) {
-      const [head] = readLines(path);
-      if (head !== undefined && "folder" in head && head.folder !== this.folder)
-        yield new BatchRecord(records, head.folder);
+      const folder = folderOf(path);
+      if (folder !== undefined && folder !== this.folder) yield new BatchRecord(records, folder);
     }
   }
 
@@ -216,27 +217,51 @@ function changedAtMs(path: string): number {
 }
 
 function textOf(lines: readonly Line[]): string {
-  return lines.map((line) => JSON.stringify(line)).join("\n");
+  return lines.map(stringifyChecked).join("\n");
 }
 
-/** A line that cannot be read is skipped, which at worst makes a job run again. */
+/**
+ * A damaged line is skipped, which makes a job run again. It may also have said that a file is not the batch's to remove, so that is
+ * assumed of all files before it.
+ */
 function readLines(path: string): Line[] {
-  const texts = existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
-  return texts.flatMap((text) => {
-    try {
-      return text.startsWith("{") ? (JSON.parse(text) as Line) : [];
-    } catch {
-      return [];
-    }
-  });
+  const texts = readRecord(path).split("\n");
+  const lines = texts
+    .filter((text) => text !== "")
+    .map((text) => parseChecked(text) as Line | undefined);
+  const lastDamaged = lines.lastIndexOf(undefined);
+  return lines.flatMap((line, index) =>
+    line !== undefined && "placed" in line && index < lastDamaged
+      ? { ...line, isShared: true }
+      : (line ?? []),
+  );
+}
+
+function readRecord(path: string): string {
+  try {
+    return existsSync(path) ? readFileSync(path, "utf8") : "";
+  } catch (cause) {
+    const message = `${path}, the record of earlier jobs, cannot be read (${fileProblem(cause)})`;
+    const hint = "check the disk; then remove that record, which makes all its jobs run again";
+    throw new CoterieError("BAD_DATA_DIR", message, { hint, cause });
+  }
+}
+
+/** Undefined if the record is damaged, which must not stop the batches of other folders. */
+function folderOf(path: string): string | undefined {
+  try {
+    const [head] = readLines(path);
+    return head !== undefined && "folder" in head ? head.folder : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 function removeUnused(records: string, nowMs: number): void {
   for (const name of readdirSync(records)) {
     const path = join(records, name);
     const { mtimeMs = nowMs } = statSync(path, { throwIfNoEntry: false }) ?? {};
-    const [head] = nowMs - mtimeMs > unusedMsMax ? readLines(path) : [];
-    if (head !== undefined && "folder" in head && !existsSync(head.folder))
-      rmSync(path, { force: true });
+    const folder = nowMs - mtimeMs > unusedMsMax ? folderOf(path) : undefined;
+    if (folder !== undefined && !existsSync(folder)) rmSync(path, { force: true });
   }
 }

@@ -79,6 +79,14 @@ export class Batch {
     this.#parts.source.add(lines);
   }
 
+  /** Forgets which job was submitted for an input, so that `--resume` runs it again instead of collecting the lost result. */
+  onLost({ name }: JobView): void {
+    this.onSubmitting(
+      "",
+      this.requests.filter((request) => request.name === name),
+    );
+  }
+
   onDelivered({ name }: JobView, files: Hashes): void {
     const { source, target, tasks } = this.#parts;
     const delivered = this.#deliveryKey(this.#keys.get(name!)!);

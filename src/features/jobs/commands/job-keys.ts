@@ -32,12 +32,15 @@ export function taskOf({ command, inputs = [] }: JobRequest, folder: string): st
 /** A batch's results are no part of its keys, even if their folder is inside an input. Paths are real ones. */
 type OwnResults = { readonly folder: string; readonly isResult: (path: string) => boolean };
 
-/** Inputs that several jobs have in common are read once. Throws `BAD_FILE`. */
+/**
+ * Inputs that several jobs have in common are read once, and throw `BAD_FILE` if that fails. A job whose own file, the first, cannot be
+ * read has no key.
+ */
 export async function keysOf(
   client: Client,
   requests: readonly JobRequest[],
   own: OwnResults,
-): Promise<string[]> {
+): Promise<(string | undefined)[]> {
   const guard = new DataDirGuard();
   const known = new Map<string, string>();
   const hashOfInput = async (input: NonNullable<JobRequest["inputs"]>[number]): Promise<string> => {
@@ -50,15 +53,15 @@ export async function keysOf(
     const { shares } = await client.request("GET /v1/shares/{name}", { name: input.share });
     return hashOf([input.share, shares.map(({ root }) => root)]);
   };
-  const keys: string[] = [];
-  for (const { command, inputs = [] } of requests) {
-    const hashes: string[] = [];
-    for (const input of inputs) {
+  const keys: (string | undefined)[] = [];
+  for (const { command, inputs: [first, ...common] = [] } of requests) {
+    const hashes = [await hashOfInput(first!).catch(() => undefined)];
+    for (const input of common) {
       const id = JSON.stringify(input);
       if (!known.has(id)) known.set(id, await hashOfInput(input));
-      hashes.push(known.get(id)!);
+      hashes.push(known.get(id));
     }
-    keys.push(hashOf([command, hashes]));
+    keys.push(hashes[0] && hashOf([command, hashes]));
   }
   return keys;
 }

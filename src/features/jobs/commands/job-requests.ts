@@ -96,12 +96,15 @@ function whySkipped(entry: Dirent, path: string): string | undefined {
   return fileManagerFiles.test(entry.name) ? "files of file managers" : undefined;
 }
 
-/** One job, or one for each file of a folder. Throws `USAGE`, `BAD_FILE` or `NOT_FOUND`. */
+/** `refused` counts the files that got no job. Each has been named. */
+type Requests = { readonly requests: JobRequest[]; readonly refused: number };
+
+/** One job, or one for each file of a folder. Throws `USAGE`, `BAD_REQUEST`, `BAD_FILE` or `NOT_FOUND`. */
 export async function requestsOf(
   call: CommandContext,
   words: readonly string[],
   { cpus, each, in: inputs = [], memory, on, retries, stdin }: RequestOptions & StdinPath,
-): Promise<JobRequest[]> {
+): Promise<Requests> {
   const { timeout } = call.options;
   const common = {
     inputs: await Promise.all(inputs.map((input) => inputOf(call, input, stdin))),
@@ -111,7 +114,7 @@ export async function requestsOf(
     ...(retries === undefined ? {} : { retries }),
     ...(timeout === undefined ? {} : { timeoutMs: timeout }),
   };
-  if (each === undefined) return [{ ...common, command: [...words] }];
+  if (each === undefined) return { requests: [{ ...common, command: [...words] }], refused: 0 };
   if (!words.some(hasPlaceholder)) {
     throw new CoterieError("USAGE", "with --each, the command needs {} for the name of the file");
   }
@@ -132,10 +135,22 @@ export async function requestsOf(
   for (const [why, paths] of Object.entries(skipped))
     call.out.note(`warning: skipping ${why}: ${pathsText(paths)}`);
   if (names.length === 0) throw new CoterieError("BAD_REQUEST", `there are no files in ${each}`);
-  return names.toSorted().map((name) => ({
-    ...common,
-    name,
-    command: commandFor(words, name),
-    inputs: [{ path: resolve(each, name) }, ...common.inputs],
-  }));
+  const requests: JobRequest[] = [];
+  const refusals: CoterieError[] = [];
+  for (const name of names.toSorted()) {
+    try {
+      const own = { path: resolve(each, name) };
+      requests.push({
+        ...common,
+        name,
+        command: commandFor(words, name),
+        inputs: [own, ...common.inputs],
+      });
+    } catch (error) {
+      refusals.push(toCoterieError(error));
+    }
+  }
+  if (requests.length === 0) throw refusals[0]!;
+  for (const { message, hint } of refusals) call.out.note(`error: ${message}; ${hint}`);
+  return { requests, refused: refusals.length };
 }

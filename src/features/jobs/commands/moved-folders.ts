@@ -16,7 +16,8 @@ export async function recogniseResults(
     const files = record.allPlaced();
     if (!files.some(({ name }) => name !== null && names.has(name))) continue;
     for (const { placed } of files)
-      if (!contents.has(placed)) contents.set(placed, await contentOf(join(target.folder, placed)));
+      if (!contents.has(placed))
+        contents.set(placed, await contentOf(join(target.folder, placed)).catch(() => undefined));
     const matches = files.flatMap(
       ({ placed }) => record.originOf(placed, contents.get(placed) ?? "") ?? [],
     );

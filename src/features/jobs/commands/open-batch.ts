@@ -6,7 +6,7 @@ import { quotePath } from "../../../core/errors.ts";
 import type { JobRequest } from "../submitter/submit.ts";
 import { Batch } from "./batch.ts";
 import { BatchRecord } from "./batch-record.ts";
-import { keysOf, taskOf } from "./job-keys.ts";
+import { hashOf, keysOf, taskOf } from "./job-keys.ts";
 import { pathsText } from "./job-requests.ts";
 import { recogniseInputs, recogniseResults } from "./moved-folders.ts";
 
@@ -37,7 +37,10 @@ export async function openBatch(
   const isInput = ({ name }: JobRequest): boolean =>
     !resume || target === undefined || !isBesideItsInput(name!, tasks.get(name!)!, source, target);
   const candidates = all.filter(isInput);
-  const found = await keysOf(client, candidates, { folder, isResult });
+  // A file that cannot be read matches no earlier result. Its job is submitted, and fails by itself.
+  const found = (await keysOf(client, candidates, { folder, isResult })).map(
+    (key, index) => key ?? hashOf([nowMs, index]),
+  );
   const keys = new Map(candidates.map(({ name }, index) => [name!, found[index]!]));
   const own = { submitted: new Set(found), task: new Set(tasks.values()) };
   if (resume) noteMove(await recogniseInputs(source, target, own));

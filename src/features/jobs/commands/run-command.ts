@@ -22,7 +22,7 @@ import { BatchRecord } from "./batch-record.ts";
 import { type RequestOptions, requestsOf, saveStdin } from "./job-requests.ts";
 import { openBatch } from "./open-batch.ts";
 import { type OutFolder, removeLeftovers } from "./place-files.ts";
-import { type Delivery, Waiter } from "./waiter.ts";
+import { batchExitCode, type Delivery, Waiter } from "./waiter.ts";
 import type { JobView } from "../submitter/routes.ts";
 import type { JobRequest } from "../submitter/submit.ts";
 
@@ -70,7 +70,7 @@ async function run(
 ): Promise<number> {
   checkOptions(options);
   await using stdin = await saveStdin(call, options.in ?? []);
-  const requests = await requestsOf(call, words, { ...options, stdin: stdin.path });
+  const { requests, refused } = await requestsOf(call, words, { ...options, stdin: stdin.path });
   const folder = await openOutFolder(call, options); // before anything runs
   if (options.each === undefined)
     return await runJobs(call, requests, { ...options, folder, batch: undefined });
@@ -87,7 +87,7 @@ async function run(
         "--resume prints only the remaining output; append it to a file with >>",
       );
   };
-  const code = await runJobs(call, batch.requests, { ...options, folder, batch }).catch(
+  const code = await runJobs(call, batch.requests, { ...options, folder, batch, refused }).catch(
     (cause: unknown) => {
       const { code: reason, message, hint } = toCoterieError(call.errorToReport(cause));
       adviseAppending();
@@ -206,7 +206,10 @@ async function runJobs(
   if (options.detach === true) {
     if (out.json) await out.printJson({ jobs });
     else for (const { id } of jobs) await out.printLine(id);
-    return exitCodes.ok;
+    const failed = jobs.filter(({ state }) => state === "failed");
+    for (const { name, problem } of failed) out.note(`error: ${name}: ${problem}`);
+    const { refused = 0 } = options;
+    return batchExitCode(failed.length + refused, all.length + refused);
   }
   const waiter = new Waiter(
     call,

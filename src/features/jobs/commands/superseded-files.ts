@@ -25,7 +25,7 @@ export async function removeSuperseded(
   for (const { placed, task: lastTask, isShared } of record.placedFor(name)) {
     if (Object.hasOwn(files, placed) || (!isResumed && (lastTask !== task || isShared))) continue;
     const path = join(record.folder, placed);
-    const content = await contentOf(path);
+    const content = await contentOf(path).catch(() => "unreadable");
     if (content === undefined) continue;
     const origin = record.originOf(placed, content);
     const isSpared = !isResumed && origin?.isGood === true;

@@ -5,6 +5,7 @@ import { plural } from "../../../cli/format.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
+import { lostContentCodes } from "../limits.ts";
 import type { JobView } from "../submitter/routes.ts";
 import type { Batch } from "./batch.ts";
 import type { Hashes } from "./batch-record.ts";
@@ -20,7 +21,14 @@ export type Delivery = {
   readonly folder: OutFolder | undefined;
   readonly label?: boolean;
   readonly keepOrder?: boolean;
+  /** How many files of the batch got no job. */
+  readonly refused?: number;
 };
+
+export function batchExitCode(failures: number, count: number): number {
+  if (failures === 0) return exitCodes.ok;
+  return failures < count ? exitCodes.partial : exitCodes.error;
+}
 
 /** Resolves with false if what was written has not left this process, as when the reader of a pipe has gone. */
 function isFlushed(stream: NodeJS.WriteStream): Promise<boolean> {
@@ -38,7 +46,7 @@ export class Waiter {
   readonly #undelivered: Set<string>;
   readonly #progress: ProgressLine;
   readonly #reports: DeliveryReports;
-  /** Jobs that failed, or whose files could not be put into the folder. */
+  /** Jobs that failed, or whose results could not be delivered. */
   #failures = 0;
   /** What a single job writes is printed at once on a terminal. */
   #live: Promise<void> | undefined;
@@ -96,10 +104,10 @@ export class Waiter {
         if (job.state === "succeeded") this.#delivery.batch?.onDelivered(job, {});
     }
     if (this.#delivery.batch === undefined) return jobs[0]?.outcome?.exitCode || this.#failures;
-    if (this.#failures === 0) return exitCodes.ok;
-    const count = jobs.length + doneBefore;
-    out.note(`${this.#failures} of ${plural(count, "job")} failed`);
-    return this.#failures < count ? exitCodes.partial : exitCodes.error;
+    const { refused = 0 } = this.#delivery;
+    const [failures, count] = [this.#failures + refused, jobs.length + doneBefore + refused];
+    if (failures > 0) out.note(`${failures} of ${plural(count, "job")} failed`);
+    return batchExitCode(failures, count);
   }
 
   /** The group of an earlier command may have other jobs besides the awaited ones. */
@@ -133,23 +141,42 @@ export class Waiter {
 
   async #deliver(job: JobView): Promise<void> {
     const { io, out } = this.#call;
-    const { batch, label } = this.#delivery;
+    const { batch } = this.#delivery;
     this.#progress.clear();
-    if (this.#live !== undefined) await this.#live;
-    else if (!out.json) await printOutput(this.#call, job, label ? job.name! : undefined);
+    const isWhole = await this.#print(job);
     const files = await this.#place(job);
     if (job.state === "succeeded" && files !== undefined) await this.#supersede(job, files);
-    const isPrinted = this.#live !== undefined || !out.json;
+    const isPrinted = isWhole && (this.#live !== undefined || !out.json);
     const hasArrived = {
       files: this.#delivery.folder !== undefined && files !== undefined,
       stdout: isPrinted && (await isFlushed(io.stdout)) && !out.readerGone,
       stderr: isPrinted && (await isFlushed(io.stderr)),
     };
-    if (job.state !== "succeeded" || files === undefined) this.#failures++;
+    if (job.state !== "succeeded" || files === undefined || !isWhole) this.#failures++;
     else if (hasArrived.stdout || this.#delivery.folder !== undefined)
       batch?.onDelivered(job, files);
     await this.#reports.add(job, (part) => hasArrived[part]);
     if (job.state !== "succeeded") await this.#sayWhyFailed(job);
+  }
+
+  /** Resolves with false if the output of a batch's job is lost. */
+  async #print(job: JobView): Promise<boolean> {
+    const { client, out } = this.#call;
+    const { batch, label } = this.#delivery;
+    try {
+      if (this.#live !== undefined) await this.#live;
+      else if (!out.json) await printOutput(this.#call, job, label ? job.name! : undefined);
+      return true;
+    } catch (error) {
+      if (batch === undefined) throw error;
+      // A stream of bytes breaks off in the same way if the daemon has stopped. Then this throws.
+      await client.request("GET /v1/id");
+      out.note(
+        `error: ${prefixOf(job)}its output is incomplete, since the stored copy cannot be read`,
+      );
+      batch.onLost(job);
+      return false;
+    }
   }
 
   /** Resolves with the files that are in the folder now, or with undefined if not all are. */
@@ -165,6 +192,11 @@ export class Waiter {
     }
     return placeFiles(client, job, folder, batch?.provenanceOf(job)).catch((error: unknown) => {
       const { code, message } = toCoterieError(error);
+      if (batch !== undefined && lostContentCodes.includes(code)) {
+        out.note(`error: ${prefixOf(job)}the stored copy of its files cannot be read: ${message}`);
+        batch.onLost(job);
+        return undefined;
+      }
       const isKeptOut = job.state !== "succeeded" && code === "BAD_FILE";
       const problem = isKeptOut ? `${message}, and a failed job replaces nothing` : message;
       out.note(`error: ${prefixOf(job)}${problem}; get its files with: ${command}`);
@@ -192,7 +224,8 @@ export class Waiter {
   async #sayWhyFailed(job: JobView): Promise<void> {
     const accepted = job.attempts.findLast(({ state }) => state === "accepted");
     // the program's own last words are above
-    const problem = accepted?.problem?.replace(/^(exit code \d+): .*/s, "$1") ?? job.state;
+    const problem =
+      accepted?.problem?.replace(/^(exit code \d+): .*/s, "$1") ?? job.problem ?? job.state;
     const where = accepted === undefined ? "" : ` on ${await this.#workerOf(accepted)}`;
     const advice = limitAdvice(accepted?.problem);
     this.#call.out.note(`error: ${prefixOf(job)}${problem}${where}${advice ? `; ${advice}` : ""}`);

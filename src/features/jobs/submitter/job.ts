@@ -53,7 +53,7 @@ export const Job = Type.Object(
       description: "of the latest attempt whose result is here",
     }),
     problem: Type.Union([Type.String(), Type.Null()], {
-      description: "why its result could not be fetched yet",
+      description: "why its result could not be fetched yet, or why it failed without one",
     }),
     delivered: Type.Optional({
       ...ResultParts,

@@ -18,6 +18,7 @@ import {
   storedParts,
   undeliveredParts,
 } from "./job.ts";
+import { InputChecks } from "./input-checks.ts";
 import { JsonRows, type RowWriter } from "../json-rows.ts";
 import type { Lenders } from "../lenders.ts";
 import { jobLimits } from "../limits.ts";
@@ -50,6 +51,7 @@ export class Jobs {
   /** By age. */
   readonly #jobs = new Map<string, Job>();
   readonly #results: Results;
+  readonly #inputChecks: InputChecks;
   readonly #scheduler: Scheduler;
   readonly #links: WorkerLinks;
   readonly #collecting = new Semaphore(jobLimits.collectedAtOnce);
@@ -74,6 +76,7 @@ export class Jobs {
     const { clock, net, random, rows } = deps;
     this.#rows = new JsonRows(rows, "job");
     this.#results = new Results(deps);
+    this.#inputChecks = new InputChecks(deps);
     this.#scheduler = new Scheduler({
       clock,
       newId: () => toHex(random.bytes(16)),
@@ -82,6 +85,7 @@ export class Jobs {
       },
       changed: (job) => this.#changed(job),
       collect: (job, attempt, outcome) => void this.#collect(job, attempt, outcome),
+      checkInputs: (job) => void this.#checkInputs(job),
       isWanted: (job, peer) => this.isWanted(job, peer),
       hasContent: (peer, cid) => peer === net.self || deps.content.holders(cid).includes(peer),
       roundTripMs: (peer) => net.roundTripMs(peer),
@@ -153,7 +157,7 @@ export class Jobs {
       uses.add(job.spec.inputs);
       this.#jobs.set(job.id, job);
       this.#rows.put(job.id, job);
-      this.#scheduler.add(job); // already now, so that it can be cancelled
+      if (job.endedAt === null) this.#scheduler.add(job); // already now, so that it can be cancelled
     }
     try {
       await rows.saved();
@@ -318,6 +322,13 @@ export class Jobs {
       this.#unsureAbout.delete(peer);
       this.#scheduler.gone(peer, lostReasons[status]);
     } else this.#unsureAbout.set(peer, doubt);
+  }
+
+  async #checkInputs(job: Job): Promise<void> {
+    const { signal } = this.#stopping;
+    const name = await this.#inputChecks.findLost(job, signal);
+    if (name !== undefined && !signal.aborted)
+      this.#scheduler.fail(job, `the stored copy of its input ${name} is damaged`);
   }
 
   #changed(job: Job): void {

@@ -31,6 +31,8 @@ export type SchedulerDeps = {
   changed(job: Job): void;
   /** Fetches the result, and then calls `collected` or `notCollected`. */
   collect(job: Job, attempt: Attempt, outcome: Outcome): void;
+  /** @internal A worker could not get the inputs of the job. Calls `fail` if nobody can. */
+  checkInputs?(job: Job): void;
   /** Whether a job may run on a member, by `Job.on`. */
   isWanted(job: Job, peer: PeerId): boolean;
   /** Whether a member is known to have this content. */
@@ -97,6 +99,14 @@ export class Scheduler {
     return true;
   }
 
+  /** @internal Ends a job that cannot run anywhere, unless it has begun to run after all. */
+  fail(job: Job, problem: string): void {
+    const hasBegun = job.attempts.some(({ state }) =>
+      ["running", "paused", "ended"].includes(state),
+    );
+    if (this.#jobs.has(job.id) && !hasBegun) this.#end(job, "failed", problem);
+  }
+
   /** A worker was connected, and told which attempts of this node it knows. It reports each of them next. */
   connected(peer: PeerId, attempts: readonly string[]): void {
     this.#workers.set(peer, new Worker());
@@ -136,6 +146,7 @@ export class Scheduler {
       // before the program began, the job is more likely to blame, such as for an input that nobody has
       const key = attempt.state === "preparing" ? job.id : placementOf(job, peer);
       this.#rests.begin(key);
+      if (key === job.id) this.#deps.checkInputs?.(job);
       // Another submitter was faster, and the worker's offers will say when it has room.
       if (reason === busyReason) this.#rests.shorten(key);
       this.#giveUp(job, attempt, reason);
@@ -339,13 +350,13 @@ export class Scheduler {
   }
 
   /** The accepted attempt is forgotten by its worker once the job is saved. */
-  #end(job: Job, state: "succeeded" | "failed" | "cancelled"): void {
+  #end(job: Job, state: "succeeded" | "failed" | "cancelled", problem: string | null = null): void {
     this.#jobs.delete(job.id);
     this.#rests.reset(job.id);
     this.#waiting.delete(job);
     job.state = state;
     job.endedAt = this.#deps.clock.wallMs();
-    job.problem = null;
+    job.problem = problem;
     for (const attempt of job.attempts) {
       this.#byAttempt.delete(attempt.id);
       this.#uncollected.delete(attempt.id);

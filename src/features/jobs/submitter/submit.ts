@@ -1,9 +1,11 @@
 /** Makes jobs of what a user asks for, and stores their inputs. */
+import { stat } from "node:fs/promises";
 import { basename, isAbsolute } from "node:path";
 import { type Static, Type } from "typebox";
 import { encodeJsonLine } from "../../../api/json-lines.ts";
-import { CoterieError, quotePath } from "../../../core/errors.ts";
+import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
+import { parseByteSize } from "../../../core/units.ts";
 import { allowRuleText, resolveAllowRule } from "../../../membership/access.ts";
 import type { FeatureContext } from "../../feature.ts";
 import type { Content } from "../../content-store.ts";
@@ -55,13 +57,14 @@ export const SubmitRequest = Type.Object(
 );
 export type SubmitRequest = Static<typeof SubmitRequest>;
 
-type SubmitDeps = Pick<JobsDeps, "clock" | "content" | "members" | "random" | "uses"> & {
+type SubmitDeps = Pick<JobsDeps, "clock" | "config" | "content" | "members" | "random" | "uses"> & {
   add(jobs: readonly Job[]): Promise<void>;
 };
+type Input = NonNullable<JobRequest["inputs"]>[number];
 
 /**
  * Yields the jobs once they are on the disk. Inputs that several jobs have in common are stored once, and what is left out of them is
- * reported once.
+ * reported once. A job of a batch whose own file cannot be stored has failed from the start, and the others run.
  */
 export async function* submitJobs(
   deps: SubmitDeps,
@@ -72,6 +75,7 @@ export async function* submitJobs(
   const onLeftOut = (path: string): void => void leftOut.push(path);
   const stored = new Map<string, Promise<Content>>();
   const targets = jobs.map(({ on = "any" }) => targetOf(on, deps));
+  const ownPaths = ownPathsOf(jobs);
   const store = async (path: string): Promise<Content> => {
     if (!isAbsolute(path) || path.includes("\0")) {
       throw new CoterieError("BAD_REQUEST", `${quotePath(path)} is not an absolute path`);
@@ -84,22 +88,48 @@ export async function* submitJobs(
     deps.uses.add([content]);
     return content;
   };
-  const inputOf = async (input: NonNullable<JobRequest["inputs"]>[number]) => {
-    if ("share" in input) {
-      return { name: input.name ?? defaultName(input.share), ...deps.content.resolve(input.share) };
+  const contentOf = (path: string): Promise<Content> => {
+    if (!stored.has(path)) stored.set(path, store(path));
+    return stored.get(path)!;
+  };
+  const inputOf = async (input: Input) => {
+    const content =
+      "share" in input ? deps.content.resolve(input.share) : await contentOf(input.path);
+    return { name: nameOf(input), ...content };
+  };
+  /** A file that was too large may have taken the room of those beside it, so each gets a second try, alone. */
+  const problemOf = async (path: string): Promise<string | undefined> => {
+    try {
+      await contentOf(path).catch(() => {
+        stored.delete(path);
+        return contentOf(path);
+      });
+      return undefined;
+    } catch (thrown) {
+      const error = toCoterieError(thrown);
+      if (!ownPaths.has(path) || !(await isFaultOfFile(error, path, deps))) throw error;
+      return error.message;
     }
-    const { path } = input;
-    const content = stored.get(path) ?? store(path);
-    stored.set(path, content);
-    return { name: input.name ?? defaultName(path), ...(await content) };
+  };
+  const jobFor = async (request: JobRequest, on: string): Promise<Job> => {
+    const { inputs = [] } = request;
+    const isInBatch = jobs.length > 1 || request.name !== undefined;
+    let problem = new Set(inputs.map(nameOf)).size < inputs.length ? sameNames : undefined;
+    if (problem !== undefined && !isInBatch) throw new CoterieError("BAD_REQUEST", problem);
+    if (isInBatch) for (const path of pathsOf(request)) problem ??= await problemOf(path);
+    const ready = problem === undefined ? await Promise.all(inputs.map(inputOf)) : [];
+    const job = jobOf(request, { group, inputs: ready, on }, deps);
+    return problem === undefined
+      ? job
+      : { ...job, state: "failed", endedAt: job.submittedAt, problem };
   };
   try {
     for (let at = 0; at < jobs.length; at += jobLimits.storedAtOnce) {
-      const batch = jobs.slice(at, at + jobLimits.storedAtOnce).map(async (request, index) => {
-        const inputs = await Promise.all((request.inputs ?? []).map(inputOf));
-        return jobOf(request, { group, inputs, on: targets[at + index]! }, deps);
-      });
-      const made = await Promise.all(batch);
+      const requests = jobs.slice(at, at + jobLimits.storedAtOnce);
+      await Promise.allSettled(requests.flatMap(pathsOf).map(contentOf));
+      const made: Job[] = [];
+      for (const [index, request] of requests.entries())
+        made.push(await jobFor(request, targets[at + index]!));
       signal.throwIfAborted();
       await deps.add(made);
       for (const job of made)
@@ -116,12 +146,35 @@ export async function* submitJobs(
   }
 }
 
+const sameNames = "two inputs of a job have the same name";
+
+function pathsOf({ inputs = [] }: JobRequest): string[] {
+  return inputs.flatMap((input) => ("path" in input ? input.path : []));
+}
+
+/** Returns the paths that only one of the jobs needs. */
+function ownPathsOf(jobs: readonly JobRequest[]): Set<string> {
+  const uses = Map.groupBy(jobs.flatMap(pathsOf), (path) => path);
+  return new Set([...uses].flatMap(([path, { length }]) => (length === 1 ? path : [])));
+}
+
+/** A small file that finds no room shows that the node is full. Then no result would fit either. */
+async function isFaultOfFile(
+  { code }: CoterieError,
+  path: string,
+  { config }: Pick<SubmitDeps, "config">,
+): Promise<boolean> {
+  if (code !== "FILES_QUOTA") return code === "BAD_FILE" || code === "FILE_CHANGED";
+  const found = await stat(path).catch(() => undefined);
+  return (found?.size ?? 0) > (parseByteSize(config().files.quota) ?? 0) / 2;
+}
+
 function targetOf(on: string, { members }: Pick<FeatureContext, "members">): string {
   return on === "any" ? on : allowRuleText(resolveAllowRule(on, { members }));
 }
 
-function defaultName(path: string): string {
-  return basename(path) || "input";
+function nameOf(input: Input): string {
+  return input.name ?? (basename("share" in input ? input.share : input.path) || "input");
 }
 
 function jobOf(
@@ -129,10 +182,6 @@ function jobOf(
   { group, inputs, on }: Pick<Job, "group" | "on"> & Pick<JobSpec, "inputs">,
   { clock, random }: Pick<FeatureContext, "clock" | "random">,
 ): Job {
-  const names = new Set(inputs.map((input) => input.name));
-  if (names.size < inputs.length) {
-    throw new CoterieError("BAD_REQUEST", "two inputs of a job have the same name");
-  }
   const spec: JobSpec = {
     command: request.command,
     inputs,
