@@ -18,7 +18,7 @@ export type SmallFile = {
   readonly change?: (round: number, directory: string) => Words;
 };
 
-/** `page.json` is missing, since the page needs a build. */
+/** `page.json` needs a build, and `advertised.json` a public address, so they are missing. */
 export const smallFiles: Readonly<Record<string, SmallFile>> = {
   "config.toml": {
     role: "essential",
@@ -64,7 +64,6 @@ export const smallFiles: Readonly<Record<string, SmallFile>> = {
     change: (round) => [`token create t${round} --namespace board`],
   },
   "addresses.json": { role: "cache" },
-  "advertised.json": { role: "cache" },
   "receipts.json": { role: "cache" },
   "losses.json": { role: "cache" },
   "notices.json": { role: "cache" },

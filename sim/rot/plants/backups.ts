@@ -49,34 +49,34 @@ export const backupPlants: Readonly<Record<string, Plant>> = {
     file: "src/host/data-dir/file-checksums.ts",
     from: "recorded === found?.checksum",
     to: "true",
-    found: foundBy(109, /^unrepaired: status does not name/),
+    found: foundBy(394, /^unrepaired: status does not name/),
   },
   /** Status leaves out damaged small files. */
   "small-file-unnamed": {
     file: "src/features/health/disk-problems.ts",
     from: "if (damage === undefined) return [];",
     to: "return [];",
-    found: foundBy(109, /^unrepaired: status does not name/),
+    found: foundBy(339, /^unrepaired: status does not name/),
   },
   /** A new token replaces a `tokens.json` that could not be read. */
   "tokens-overwritten": {
     file: "src/features/web-apps/tokens.ts",
     from: "this.#problem !== undefined",
     to: "false",
-    found: foundBy(109, /^spread: a damaged tokens.json/),
+    found: foundBy(339, /^spread: a damaged tokens.json/),
   },
   /** A member does not start without the addresses of its ticket. */
   "bootstrap-needed": {
     file: "src/daemon/setup.ts",
     from: "skipsBootstrap ? []",
     to: "false ? []",
-    found: foundBy(194, /^stalled: bootstrap.json prevents a start/),
+    found: foundBy(99, /^stalled: bootstrap.json prevents a start/),
   },
   /** One damaged record of `doc edit` stops the exchanges of new files. */
   "edit-record-stops-all": {
     file: "src/features/documents/merge-base.ts",
     from: "readRecord(path).catch(() => undefined)",
     to: "readRecord(path)",
-    found: foundBy(39, /^stalled: another doc edit/),
+    found: foundBy(134, /^stalled: another doc edit/),
   },
 };

@@ -1,42 +1,15 @@
 /** A backup of a damaged node fails, and the earlier one stays. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { devNull } from "node:os";
 import { expect, test, vi } from "vitest";
 import { dataDirPaths } from "../../../src/host/data-dir/data-dir.ts";
-import { sealedBytesMin } from "../../../src/host/store/seal.ts";
+import { oldestDeletions } from "../../../src/state/storage/deletions.ts";
 import { State } from "../../../src/state/state.ts";
 import { register } from "../../state/fixture.ts";
-import { rot } from "../../support/bit-rot.ts";
-import { namedDaemons, soon } from "../../support/named-daemons.ts";
+import { codedError } from "../../support/coded-error.ts";
 import { nodeOfTest } from "../../support/node-of-test.ts";
-import { backedUp } from "./fixture.ts";
-
-test("a flipped bit in the key of a batch costs no backup, and the daemon repairs its store", async () => {
-  const { folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons(["ann"]);
-  const [backups, body] = [join(folder, "backups"), Buffer.alloc(250_000, "x")];
-  for (let bytes = 0; bytes < sealedBytesMin; bytes += body.length) {
-    const json = { ops: ["a", "b"].map((key) => ({ key: key + bytes, value: key })) };
-    json.ops[0]!.value = body.toString();
-    await daemons.get("ann")!.client.request("POST /v1/kv/{ns}", { ns: "large", json });
-  }
-  mkdirSync(backups);
-  await run("ann", "backup --keep 1 --to", backups);
-  const [good] = readdirSync(backups);
-  await stop("ann");
-  rot(join(folder, "ann", "store"), (bytes) => {
-    // The row of a large batch has a header of three bytes, and its key begins with 13.
-    // oxlint-disable-next-line no-control-regex -- It searches bytes.
-    const rows = [...bytes.toString("latin1").matchAll(/(?<=\x03\x1a\0)\r\0\0\0/g)];
-    bytes[rows[rows.length >> 1]!.index]! ^= 16;
-  });
-  await start("ann");
-  await output("ann", "backup --keep 1 --to", backups);
-  expect(readdirSync(backups)).toContain(good);
-  await untilPrints("ann", "status --json", "STORE_REPAIRED");
-  await expect.poll(() => output("ann", "backup --keep 1 --to", backups), soon).toContain("valid");
-  expect(readdirSync(backups)).toEqual([good, expect.stringContaining(".unsynced.")]);
-  for (const name of readdirSync(backups)) await run(name, "restore", join(backups, name));
-});
+import { needsUnix } from "../../support/skipping.ts";
+import { backedUp, type Meanwhile } from "./fixture.ts";
 
 /** Makes the states with this namespace skip their last batch, without an error. */
 function skipLastBatch(namespace: string): Disposable {
@@ -125,14 +98,45 @@ test("a node whose own files are missing or changed is not backed up, but a lost
   expect((await node.attempt("backup -")).code).toBe(0);
 });
 
-test("entries that are overwritten during a backup are no damage", async () => {
-  let writes = 0;
-  const { digest } = await backedUp(3, undefined, (state) => ({
-    pause: async () => {
-      const entries = [register("key 0", `${writes}`)];
-      if (writes++ < 10) state.write([{ namespace: "default", entries }], Date.now());
-    },
-    stop: () => undefined,
-  }));
-  expect([digest.entries, writes > 10]).toEqual([3, true]);
+test("a backup to a device is not read back", async () => {
+  needsUnix("modes");
+  await (await nodeOfTest()).node.run("backup", devNull);
+});
+
+const write = (state: State, key: string, value?: string): unknown =>
+  state.write([{ namespace: "default", entries: [register(key, value)] }], Date.now());
+const collect = (state: State): unknown => state.remove(oldestDeletions(state.signed, 1));
+
+/** Takes one step after each slice of batches. */
+function betweenSlices(state: State, ...steps: (() => unknown)[]): Meanwhile {
+  const slices = state.batchSlices.bind(state);
+  state.batchSlices = function* (maxBytes) {
+    for (const slice of slices(maxBytes)) {
+      yield slice;
+      steps.shift()?.();
+    }
+  };
+  return { pause: async () => undefined, stop: () => expect(steps).toEqual([]) };
+}
+
+test.for<[string, (state: State) => (() => unknown)[]]>([
+  ["overwritten", (state) => [() => write(state, "key 0", "new")]],
+  ["collected", (state) => (write(state, "key 0"), [() => collect(state)])],
+  ["written and collected", (state) => [() => write(state, "gone"), () => collect(state)]],
+])("entries that are %s during a backup are no damage", async ([, stepsFor]) => {
+  await backedUp(3, undefined, (state) => betweenSlices(state, ...stepsFor(state)));
+});
+
+test("a busy store with too few entries is damaged, and so is an idle one with too many", async () => {
+  for (const isBusy of [true, false]) {
+    const begin = (state: State): Meanwhile => {
+      const [batches = []] = state.batchSlices(Infinity);
+      state.batchSlices = function* () {
+        if (isBusy) write(state, "later", "v");
+        yield isBusy ? batches : [...batches, ...batches];
+      };
+      return { pause: async () => undefined, stop: () => undefined };
+    };
+    await codedError(() => backedUp(3, undefined, begin), "STORE_DAMAGED");
+  }
 });

@@ -129,6 +129,7 @@ test("a check unpacks into the data directory if it has room, and removes what k
   for (const name of [ofRunning, "coterie-unpacked-99999999-abcdef"])
     mkdirSync(join(dataDir, name));
   expect([await mostAtOnce(), unpacked()]).toEqual([2, [ofRunning]]);
+  expect(existsSync(node.paths.store)).toBe(true);
   const { statfsSync } = fs;
   replaceBuiltins(fs, {
     statfsSync: (path: string) => ({

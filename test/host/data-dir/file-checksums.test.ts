@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import fs, { mkdirSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Prng } from "../../../sim/engine/prng.ts";
@@ -11,7 +11,9 @@ import {
   damageOf,
   writeCheckedFile,
 } from "../../../src/host/data-dir/file-checksums.ts";
+import { fileBytesMax } from "../../../src/host/files.ts";
 import { codedError } from "../../support/coded-error.ts";
+import { replaceBuiltins } from "../../support/replace-builtins.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const text = "[state]\nhistoryDays = 30\n";
@@ -51,6 +53,25 @@ test("a file that the node writes is protected at once", async () => {
   expect(damageOf(file)).toBeUndefined();
   rewriteUnnoticed(file, flipDigit);
   expect(damageOf(file)).toContain("is damaged");
+});
+
+test("a file that is too large for its reader is written, but not examined", async () => {
+  const { file } = started();
+  await writeCheckedFile(file, text.padEnd(fileBytesMax + 1));
+  rewriteUnnoticed(file, flipDigit);
+  expect(damageOf(file)).toBeUndefined();
+});
+
+test("an edit while the file is being read is no damage", () => {
+  const { file } = started();
+  const { readFileSync: read } = fs;
+  replaceBuiltins(fs, {
+    readFileSync: (from, options) => {
+      if (typeof from === "number") writeFileSync(file, "edited");
+      return read(from, options);
+    },
+  });
+  expect(damageOf(file)).toBeUndefined();
 });
 
 test("damage to a checksum is never blamed on its file", () => {
