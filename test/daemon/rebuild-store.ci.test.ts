@@ -71,3 +71,35 @@ test("of rows that are in no tree, a repair takes only the signed batches", () =
     grants: 0,
   });
 });
+
+test("only users' keys whose value was in a lost batch count as lost", () => {
+  const damaged = memoryStore();
+  const before = openState(damaged);
+  const write = (namespace: string, ...entries: ReturnType<typeof register>[]) =>
+    before.write([{ namespace, entries }], wallMs);
+  write("default", register("a", "v"), register("b", "v"), register("deleted"));
+  write("sys", register("internal", "v"));
+  write("default", register("kept", "v"));
+  const rows = [...damaged.range({ from: Uint8Array.of(0), to: Uint8Array.of(99) })];
+  const lost = rows.filter(({ key }) => key[0] === tables.batches).slice(0, 2);
+  const { lostKeys } = rebuildStore(
+    (visit) => {
+      for (const row of rows)
+        if (!lost.includes(row)) visit(Buffer.from(row.key), Buffer.from(row.value), false);
+      return {
+        isTruncated: false,
+        rows: 1,
+        damagedRows: 2,
+        damagedPages: 0,
+        damagedTables: new Set(),
+      };
+    },
+    {
+      store: memoryStore(),
+      identity: testWriter("here").identity,
+      network,
+      random: seededRandom(2),
+    },
+  );
+  expect(lostKeys).toBe(2);
+});

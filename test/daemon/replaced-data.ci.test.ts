@@ -82,6 +82,15 @@ test("a bad sector is repaired around, even where the store can only be kept by 
   await repaired.store.close();
 });
 
+test("a store that has reported an inconsistency is repaired once", async () => {
+  const node = await newNode();
+  const { store } = openState(node);
+  await codedError(() => store.reportInconsistency!("planted"), "STORE_DAMAGED");
+  await store.close();
+  expect(await repairState(node)).toMatchObject({ damagedRows: 0, damagedPages: 1 });
+  expect(await repairState(node)).toBeUndefined();
+});
+
 test("only damage starts a repair", async () => {
   const node = await newNode();
   expect(await repairState(node)).toBeUndefined();

@@ -59,74 +59,6 @@ function databaseOf(keys: readonly string[]) {
   return { file, open, change, whole };
 }
 
-type Read = { readonly ask: (rows: VerifiedRows) => unknown; readonly truth: unknown };
-
-/** Each read is tried alone, since the first damage that a store reports ends its reads. */
-function readsAround(index: number): Read[] {
-  const page = (from: number, to: number, reverse: boolean, limit: number): Read => {
-    const [first, end] = [Math.max(from, 0), Math.min(to, names.length)];
-    const inRange = names.slice(first, end);
-    const [low, high] = [keyBytes(nameOf(first)), keyBytes(nameOf(end))];
-    return {
-      ask: (rows) => rows.page(low, high, reverse, limit).map(({ name }) => name),
-      truth: (reverse ? inRange.toReversed() : inRange).slice(0, limit),
-    };
-  };
-  return [
-    { ask: (rows) => rows.get(keyBytes(names[index]!)) !== undefined, truth: true },
-    ...[false, true].flatMap((reverse) => [
-      page(index, index + 1, reverse, 4),
-      page(index - 2, index + 3, reverse, 3),
-      page(index - 20, index + 20, reverse, 128),
-    ]),
-  ];
-}
-
-test("no flipped bit makes a row look absent", () => {
-  const { open, change, whole } = databaseOf(names);
-  const cells = cellsOf(whole);
-  const { float } = seededRandom(1);
-  const rows = cells.filter(({ key }) => key !== "");
-  const pages = new Set(cells.map(({ pageAt }) => pageAt));
-  const spots = rows.flatMap(
-    ({ key, pageAt, pointerAt, cellAt, keyAt, isInner, isLast }, index) => [
-      ...(isLast && (isInner || float() < 0.2) ? [0, 4] : []).map((at) => ({
-        index,
-        at: pageAt + at,
-      })),
-      ...(isLast && isInner ? [{ index: index + 1, at: pageAt + 11 }] : []),
-      ...(isInner && float() < 0.3 ? [{ index: index - 1, at: cellAt + 3 }] : []),
-      ...[
-        pointerAt,
-        pointerAt + 1,
-        keyAt - 2,
-        keyAt - 3,
-        keyAt,
-        keyAt + key.length - 1,
-        keyAt + key.length - 1,
-      ]
-        .filter(() => float() < 0.025)
-        .map((at) => ({ index, at })),
-    ],
-  );
-  const lies: string[] = [];
-  let reports = 0;
-  for (const { index, at } of spots)
-    for (let bit = 0; bit < 8; bit++) {
-      change((bytes) => (bytes[at]! ^= 1 << bit));
-      using opened = open();
-      for (const [number, { ask, truth }] of readsAround(index).entries())
-        try {
-          if (String(ask(opened.rows)) !== String(truth)) lies.push(`${at}:${bit} read ${number}`);
-        } catch (error) {
-          if (storeError(error, "").code !== "STORE_DAMAGED") throw error;
-          reports++;
-        }
-    }
-  expect(lies).toEqual([]);
-  expect([pages.size > 20, reports > 1_000]).toEqual([true, true]);
-});
-
 const damaged = "STORE_DAMAGED";
 const everything = [Uint8Array.of(0), Uint8Array.of(255), false, 1_000] as const;
 const pageOf = ({ pageAt }: { pageAt: number }): number => pageAt / 4_096 + 1;
@@ -243,4 +175,93 @@ test("SQLite is asked about an alarm once the file is settled, and seldom about 
     return checks.mock.calls.length;
   });
   expect(counts).toEqual([0, 1, 1, 2]);
+});
+
+test("a key that has turned into that of the next large value is found", async () => {
+  const { open, change, whole } = databaseOf(names);
+  const cells = cellsOf(whole);
+  const inLeaf = (index: number): boolean =>
+    cells.some(({ key, isInner }) => key === names[index] && !isInner);
+  const index = names.findIndex(
+    (_, at) => at % 8 === 4 && [-1, 0, 1, 2].every((by) => inLeaf(at + by)),
+  );
+  const { key, keyAt } = cells.find((cell) => cell.key === names[index])!;
+  change((bytes) => (bytes[keyAt + key.length - 1]! ^= 1));
+  using opened = open();
+  await codedError(() => opened.rows.get(keyBytes(key)), damaged);
+});
+
+test("a key that is found needs no check of its gap", () => {
+  const { rows } = openDatabase();
+  using pages = vi.spyOn(Database.prototype, "page");
+  expect(rows.get(keyBytes(names[7]!))).toBeDefined();
+  expect(pages).not.toHaveBeenCalled();
+});
+
+type Read = { readonly ask: (rows: VerifiedRows) => unknown; readonly truth: unknown };
+
+/** Each read is tried alone, since the first damage that a store reports ends its reads. */
+function readsAround(index: number): Read[] {
+  const page = (from: number, to: number, reverse: boolean, limit: number): Read => {
+    const [first, end] = [Math.max(from, 0), Math.min(to, names.length)];
+    const inRange = names.slice(first, end);
+    const [low, high] = [keyBytes(nameOf(first)), keyBytes(nameOf(end))];
+    return {
+      ask: (rows) => rows.page(low, high, reverse, limit).map(({ name }) => name),
+      truth: (reverse ? inRange.toReversed() : inRange).slice(0, limit),
+    };
+  };
+  return [
+    { ask: (rows) => rows.get(keyBytes(names[index]!)) !== undefined, truth: true },
+    ...[false, true].flatMap((reverse) => [
+      page(index, index + 1, reverse, 4),
+      page(index - 2, index + 3, reverse, 3),
+      page(index - 20, index + 20, reverse, 128),
+    ]),
+  ];
+}
+
+test("no flipped bit makes a row look absent", () => {
+  const { open, change, whole } = databaseOf(names);
+  const cells = cellsOf(whole);
+  const { float } = seededRandom(1);
+  const rows = cells.filter(({ key }) => key !== "");
+  const pages = new Set(cells.map(({ pageAt }) => pageAt));
+  const spots = rows.flatMap(
+    ({ key, pageAt, pointerAt, cellAt, keyAt, isInner, isLast }, index) => [
+      ...(isLast && (isInner || float() < 0.2) ? [0, 4] : []).map((at) => ({
+        index,
+        at: pageAt + at,
+      })),
+      ...(isLast && isInner ? [{ index: index + 1, at: pageAt + 11 }] : []),
+      ...(isInner && float() < 0.3 ? [{ index: index - 1, at: cellAt + 3 }] : []),
+      ...[
+        pointerAt,
+        pointerAt + 1,
+        keyAt - 2,
+        keyAt - 3,
+        keyAt,
+        keyAt + key.length - 1,
+        keyAt + key.length - 1,
+      ]
+        .filter(() => float() < 0.025)
+        .map((at) => ({ index, at })),
+    ],
+  );
+  const lies: string[] = [];
+  let reports = 0;
+  for (const { index, at } of spots)
+    for (let bit = 0; bit < 8; bit++) {
+      change((bytes) => (bytes[at]! ^= 1 << bit));
+      using opened = open();
+      for (const [number, { ask, truth }] of readsAround(index).entries())
+        try {
+          if (String(ask(opened.rows)) !== String(truth)) lies.push(`${at}:${bit} read ${number}`);
+        } catch (error) {
+          if (storeError(error, "").code !== "STORE_DAMAGED") throw error;
+          reports++;
+        }
+    }
+  expect(lies).toEqual([]);
+  expect([pages.size > 20, reports > 1_000]).toEqual([true, true]);
 });
