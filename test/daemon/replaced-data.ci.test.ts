@@ -87,6 +87,8 @@ test("a store that has reported an inconsistency is repaired once", async () => 
   const { store } = openState(node);
   await codedError(() => store.reportInconsistency!("planted"), "STORE_DAMAGED");
   await store.close();
+  // A checkpoint could erase the traces of the damage.
+  expect(fs.globSync("journal-*", { cwd: node.paths.store })).toHaveLength(1);
   expect(await repairState(node)).toMatchObject({ damagedRows: 0, damagedPages: 1 });
   expect(await repairState(node)).toBeUndefined();
 });

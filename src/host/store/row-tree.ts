@@ -45,17 +45,17 @@ export class RowTree {
 
   #walk(first: string, last: string): boolean {
     /** The names in the page must lie between those of the cells that surround its pointer. */
-    const visit = (number: number, depth: number, low?: string, high?: string): boolean => {
+    const visit = (number: number, depth: number, low?: string, high = lastName): boolean => {
       const page = (this.#path[depth] ??= new TreePage(this.#file));
       if (page.number !== number && !page.load(number)) return false;
       if (low !== undefined && page.name(0) <= low) return false;
-      if (high !== undefined && page.name(page.cells - 1) >= high) return false;
+      if (page.name(page.cells - 1) >= high) return false;
       if (page.isLeaf) return (this.#leafDepth ??= depth) === depth;
       for (let index = page.firstCellFrom(first); ; index++) {
         const before = index === 0 ? low : page.name(index - 1);
         const after = index === page.cells ? high : page.name(index);
         if (!visit(page.child(index), depth + 1, before, after)) return false;
-        if (index === page.cells || after! > last) return true;
+        if (index === page.cells || after > last) return true;
       }
     };
     try {
@@ -69,7 +69,7 @@ export class RowTree {
 
 /** A page of an index tree, which is how SQLite stores a table without row ids. */
 class TreePage {
-  /** Undefined unless `load` has found the page whole. */
+  /** Undefined if the page must be read again. */
   number: number | undefined;
   cells = 0;
   isLeaf = true;
@@ -86,7 +86,7 @@ class TreePage {
   /** Returns true if the page's cells and free blocks add up to its content area, so that it has lost none. */
   load(number: number): boolean {
     const bytes = this.#bytes;
-    this.number = undefined;
+    this.number = number;
     this.#names = [];
     readOrZero(this.#file, bytes, (number - 1) * pageBytes);
     this.isLeaf = bytes[0] === pageTypes.indexLeaf;
@@ -102,7 +102,6 @@ class TreePage {
       end += bytes.readUInt16BE(at + 2);
       last = at;
     }
-    if (end === pageBytes) this.number = number;
     return end === pageBytes;
   }
 

@@ -14,6 +14,7 @@ import type { Store } from "../../../src/core/ports.ts";
 import { PackFiles } from "../../../src/features/files/blocks/pack-files.ts";
 import { checkHeld, holdFile } from "../../../src/host/disk/held-file.ts";
 import { openStore } from "../../../src/host/store/store.ts";
+import { breakStore } from "../../support/break-store.ts";
 import { needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
@@ -84,6 +85,13 @@ test.for<[string, string, (bytes: Buffer) => Buffer]>([
   await expect(store.flushed()).rejects.toMatchObject({ code });
   await store.close();
   expect(open(folder).get(key)).toEqual(Uint8Array.of(1));
+});
+
+test("a flush that fails during a stop is no loss, and fails the stop", async () => {
+  const store = openStore(temporaryFolder());
+  store.transaction((tx) => tx.put(key, key));
+  const mend = breakStore();
+  await expect(store.close().finally(mend)).rejects.toMatchObject({ code: "STORE_FAILED" });
 });
 
 test("touching a database raises no alarm", async () => {

@@ -1,6 +1,6 @@
 /** Whichever bit of the tree of rows has flipped, a read tells the truth or reports damage. */
 import fs, { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { cellsOf } from "../../../sim/rot/store-places.ts";
 import { keyBytes } from "../../../src/core/codec.ts";
@@ -9,6 +9,8 @@ import { Database } from "../../../src/host/store/database.ts";
 import { HeldStore } from "../../../src/host/store/held-store.ts";
 import { pathValidMs, RowTree } from "../../../src/host/store/row-tree.ts";
 import { storeError } from "../../../src/host/store/store-errors.ts";
+import { scanStore } from "../../../src/host/store/store-folder.ts";
+import { readOrZero } from "../../../src/host/store/unreadable-pages.ts";
 import { VerifiedRows } from "../../../src/host/store/verified-rows.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { codedError } from "../../support/coded-error.ts";
@@ -116,8 +118,9 @@ function openDatabase() {
 }
 
 test("a row that is lost while the database is open is missed", async () => {
-  const { lose, rows, last } = openDatabase();
+  const { file, lose, rows, last } = openDatabase();
   lose();
+  expect(scanStore(dirname(file))).toMatchObject({ damagedRows: 0, damagedPages: 1 });
   await codedError(() => rows.get(keyBytes(`${last.key}?`)), damaged);
 });
 
@@ -133,6 +136,10 @@ test("a read checks only the pages on its way, and shares them with the next", (
   // Both ends of the tree, and at most two paths to a key that an inner page has.
   expect(read.mock.calls.length).toBeGreaterThan(5);
   expect(read.mock.calls.length).toBeLessThan(14);
+  rows.get(keyBytes(`${names[7]}?`));
+  read.mockClear();
+  rows.get(keyBytes(`${names[7]}?`));
+  expect(read).not.toHaveBeenCalled();
 });
 
 test("pages from before a checkpoint raise no alarm", () => {
@@ -189,6 +196,46 @@ test("a key that has turned into that of the next large value is found", async (
   change((bytes) => (bytes[keyAt + key.length - 1]! ^= 1));
   using opened = open();
   await codedError(() => opened.rows.get(keyBytes(key)), damaged);
+});
+
+test("a damaged key that stays in order is found", async () => {
+  const { open, change, whole } = databaseOf(["a", "m", "z"]);
+  change((bytes) => (bytes[cellsOf(whole)[2]!.keyAt]! ^= 1));
+  using opened = open();
+  await codedError(() => opened.rows.get(keyBytes("m")), damaged);
+});
+
+test("a lost row is found among keys that need overflow pages", async () => {
+  const keys = names.map((_, index) => nameOf(index, 1_100));
+  const { open, change, whole } = databaseOf(keys);
+  const cells = cellsOf(whole).slice(1);
+  const index = cells.findIndex(({ isLast, isInner }, at) => at > 100 && isLast && !isInner);
+  change((bytes) => bytes[cells[index]!.pageAt + 4]!--);
+  using opened = open();
+  await codedError(() => opened.rows.get(keyBytes(keys[index]!)), damaged);
+});
+
+test("a pointer that skips a level is found at the end of the tree too", async () => {
+  const { open, change, whole } = databaseOf(names);
+  const cells = cellsOf(whole);
+  change((bytes) => bytes.writeUInt32BE(pageOf(cells.at(-1)!), 2 * 4_096 + 8));
+  const hidden = cells[cells.findLastIndex((cell) => pageOf(cell) === 3) + 1]!;
+  using opened = open();
+  await codedError(() => opened.rows.get(keyBytes(hidden.key)), damaged);
+});
+
+test("an error other than a bad sector is not taken for damage", () => {
+  const { readAll, wait } = openDatabase();
+  wait(pathValidMs);
+  replaceBuiltins(fs, { readSync: () => expect.unreachable("out of memory") });
+  expect(readAll).toThrow("out of memory");
+});
+
+test("a page after the end of the file reads as zeros", () => {
+  const { held, file } = openDatabase();
+  const page = Buffer.alloc(8, 1);
+  readOrZero(held.database.descriptor, page, fs.statSync(file).size);
+  expect(page).toEqual(Buffer.alloc(8));
 });
 
 test("a key that is found needs no check of its gap", () => {
