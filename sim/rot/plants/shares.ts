@@ -71,7 +71,7 @@ export const sharePlants: Readonly<Record<string, Plant>> = {
     file: "src/features/files/transfer/transfer.ts",
     from: "failsLast: true,",
     to: "",
-    found: found(12, /^stalled: /),
+    found: found(67, /^stalled: /),
   },
   /** A holder never learns that its block is refused. */
   "refused-block-unchecked": {

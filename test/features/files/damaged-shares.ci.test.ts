@@ -134,9 +134,45 @@ test("a damaged replica is named and not reported, until its repair", async () =
   await expect.poll(state, patience).toMatchObject([[], ["ann", "nas"], { complete: true }]);
 });
 
+test.each(["a pin without a share", "a copy that was released meanwhile"])(
+  "the repair of %s reports no copy",
+  async (what) => {
+    const { join: joinAs, share } = idleGroup();
+    const nas = await joinAs("nas");
+    await nas.blocks.retain(v1.cid, "pinned");
+    if (what !== "a pin without a share") share("photos", [v1]);
+    const session = nas.blocks.session();
+    vi.spyOn(nas.fetcher, "fetch").mockImplementation(async () => {
+      await nas.blocks.putMany(v1.blocks);
+      if (what !== "a pin without a share") nas.blocks.release(v1.cid, "pinned");
+    });
+    const repair = new CopyRepair({ ...nas, concurrent: () => 1 });
+    repair.add(v1.cid);
+    await vi.waitUntil(() => !repair.has(v1.root), patience);
+    await repair.stop();
+    session.end();
+    expect(nas.shares.holders(v1.root)).toEqual([]);
+  },
+);
+
+test("a partial copy that does not fit is released, even if no member has a complete one", async () => {
+  const { join: joinAs, network, share } = idleGroup();
+  const nas = await joinAs("nas");
+  share("photos", [v1]);
+  const fetch = vi.spyOn(nas.fetcher, "fetch").mockImplementation(async () => {
+    network.members.get("nas")!.freeBytes = 0;
+    network.changed(v1.root);
+    throw new CoterieError("FILES_QUOTA", "full");
+  });
+  nas.replicator.start();
+  await vi.waitUntil(() => fetch.mock.calls.length > 0 && nas.reasonsOf(v1) === "", patience);
+});
+
 test("a partial copy stays, and is announced, while no member has a complete one", async () => {
   const { join: joinAs, network, share } = idleGroup();
   const [ann, nas] = [await joinAs("ann"), await joinAs("nas")];
+  await ann.hold(v1, "shared");
+  network.setStatus("ann", "failed");
   await nas.blocks.retain(v1.cid, "kept");
   share("photos", [v1]);
   network.members.get("nas")!.freeBytes = 0;
@@ -144,7 +180,8 @@ test("a partial copy stays, and is announced, while no member has a complete one
   nas.replicator.start();
   await severalScans(network, [nas], 2);
   expect([nas.reasonsOf(v1), provide.mock.calls[0]?.[2]]).toEqual(["kept", "closest"]);
-  await ann.hold(v1, "shared");
+  network.setStatus("ann", "alive");
+  network.changed(v1.root);
   await expect.poll(() => nas.reasonsOf(v1), patience).toBe("");
 });
 
@@ -164,6 +201,7 @@ test.each([
     await ann.hold(version, "pinned");
     ann.held.add(version.root, version.root.slice(-8));
   }
+  await ann.hold(tree, "cached");
   share("photos", [v1]);
   const pins = new Pins(ann, {
     saved: [{ name: null, root: v3.root, follows: false }],

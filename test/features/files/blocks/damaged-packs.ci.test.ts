@@ -43,7 +43,7 @@ describe("a block whose read has failed", () => {
     for (let round = 0; round < 2; round++) {
       await Array.fromAsync(blocks.verify(signal));
       await blocks.collect(signal);
-      expect([blocks.has(a.cid), blocks.usage().liveBytes]).toEqual([false, 0]);
+      expect([blocks.has(a.cid), blocks.damagedBlocks]).toEqual([false, 1]);
     }
     badSectors.clear();
     expect(await Array.fromAsync(blocks.verify(signal))).toMatchObject([{ intact: true }]);

@@ -18,7 +18,7 @@ import { type Block, KiB, leaf, MiB, node } from "../fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
 
 const { signal } = new AbortController();
-const patience = { timeout: 20_000 };
+const patience = { timeout: 10_000 };
 const keyOf = ({ cid }: Block): Uint8Array => keyFromCid(cid);
 const [a, b, c] = [leaf(1, 100 * KiB), leaf(2), leaf(3)] as const;
 const inner = node([a]);
@@ -195,6 +195,7 @@ test("no count is ever too low, whatever happens during a recount, and a finishe
       () => write(block),
       () => write(block),
       () => move(),
+      () => packs.touch(keyOf(block), 1),
       () => lose(block),
       () => packs.commit(),
       () => retain(block, prng.chance(0.3)),
@@ -222,6 +223,15 @@ test("a count that is too low is raised, even while none may be lowered", async 
   miscount({ store }, c.cid, -1);
   await recount(packs, async () => undefined);
   expect(everything.map(excessOf).join("")).toBe("0000000");
+});
+
+test("a lost block that is released during a recount leaves no row", async () => {
+  const { packs, write, lose, retain } = await checkedPacks();
+  await write(inner);
+  retain(inner, true);
+  await lose(inner);
+  await recount(packs, async () => retain(inner, false));
+  expect([...packs.index.blocks()]).toEqual([]);
 });
 
 test("a recount that is interrupted is due again", async () => {

@@ -2,7 +2,9 @@
 import fs, { mkdirSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
+import type { CID } from "multiformats/cid";
 import { afterEach, expect, test, vi } from "vitest";
+import { CoterieError } from "../../../../src/core/errors.ts";
 import { extract, type ExtractOptions } from "../../../../src/features/files/dag/extract.ts";
 import { systemRandom } from "../../../../src/host/system.ts";
 import { codedError } from "../../../support/coded-error.ts";
@@ -58,6 +60,20 @@ test.each(pairs)("a %s does not replace a %s that appears meanwhile", async (fre
   const onWritten = (): void => void plant(folder, present, "mine");
   await codedError(() => get(folder, fresh, { onWritten }), "BAD_FILE");
   expect(treeOf(folder)).toEqual(plant(temporaryFolder(), present, "mine"));
+});
+
+test("a folder that lacks a block is not written, unless the caller accepts that", async () => {
+  const folder = temporaryFolder();
+  const read = async (cid: CID): Promise<Uint8Array> => {
+    if (cid.equals(file.cid)) throw new CoterieError("NOT_FOUND", "no member has it");
+    return roots.folder.bytes;
+  };
+  const options = { signal, random: systemRandom, onWritten() {} };
+  await codedError(
+    () => extract(read, roots.folder.cid, join(folder, "out"), options),
+    "NOT_FOUND",
+  );
+  expect(treeOf(folder)).toEqual({});
 });
 
 test("a file is written on a disk without hard links", async () => {
