@@ -72,7 +72,7 @@ test("a file is not replaced by a backup that the daemon took for whole", async 
     const [all = []] = batchSlices.call(this, Infinity);
     yield all.map((batch) => ({ ...batch, bundle: all[0]!.bundle }));
   });
-  await expectFailure("has failed its check");
+  await expectFailure('"BAD_BACKUP","message":"the new backup has failed its check');
   expect(node.hasFailed).toBe(false);
 });
 
@@ -84,6 +84,7 @@ test("a node whose own files are missing or changed is not backed up, but a lost
   const good = new Map([identity, network].map((path) => [path, readFileSync(path)]));
   for (const [path, text, reason] of [
     [hooks, "{", "hooks.json is invalid"],
+    [hooks, Buffer.of(0xc3), "hooks.json"],
     [network, edited(/(?<="secret": ")\w{16}/, "0".repeat(16)), "other keys"],
     [network, edited(/"epoch": 1/, '"epoch": 3'), "other keys"],
     [identity, undefined, "no identity.key"],
@@ -98,9 +99,11 @@ test("a node whose own files are missing or changed is not backed up, but a lost
   expect((await node.attempt("backup -")).code).toBe(0);
 });
 
-test("a backup to a device is not read back", async () => {
+test("a backup to a device is not read back, and a missing folder is named", async () => {
   needsUnix("modes");
-  await (await nodeOfTest()).node.run("backup", devNull);
+  const { node, at } = await nodeOfTest();
+  await node.run("backup", devNull);
+  expect((await node.attempt("backup", at("none", "file"))).err).toContain("no such folder");
 });
 
 const write = (state: State, key: string, value?: string): unknown =>

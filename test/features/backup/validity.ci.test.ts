@@ -150,6 +150,11 @@ test("a backup with the keys of another node or network is neither valid nor res
   }
 });
 
+test("a backup of a node with a passphrase is checked without it", async () => {
+  const file = join(import.meta.dirname, "encrypted.backup");
+  expect(await verifyBackup({ file })).toHaveProperty("encrypted");
+});
+
 test("a backup whose grant is damaged is neither valid nor restored", async () => {
   const { file, records } = await newBackup();
   const damaged = records.map((record) =>

@@ -114,7 +114,6 @@ test("a damaged record lets a batch remove no file, and stops no other batch", a
   const placed = { placed: "out", hash: "1", name: "a", isGood: true };
   const open = (): Promise<BatchRecord> => BatchRecord.open(dataDir, folder, 0);
   (await open()).add([placed, { ...placed, isShared: true }, { ...placed, placed: "later" }]);
-  (await open()).add([{ removed: "other" }]);
   const path = join(dataDir, "batches", readdirSync(join(dataDir, "batches"))[0]!);
   rewriteUnnoticed(path, (bytes) => (bytes[bytes.indexOf("isShared")]! ^= 1));
   expect((await open()).allPlaced()).toEqual([

@@ -226,9 +226,7 @@ function textOf(lines: readonly Line[]): string {
  */
 function readLines(path: string): Line[] {
   const texts = readRecord(path).split("\n");
-  const lines = texts
-    .filter((text) => text !== "")
-    .map((text) => parseChecked(text) as Line | undefined);
+  const lines = texts.map((text) => parseChecked(text) as Line | undefined);
   const lastDamaged = lines.lastIndexOf(undefined);
   return lines.flatMap((line, index) =>
     line !== undefined && "placed" in line && index < lastDamaged
