@@ -1,5 +1,5 @@
 /** What users can still do with a share that has lost blocks. */
-import { existsSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
@@ -87,6 +87,8 @@ describe("a get", () => {
     const { get, path } = await alone();
     await codedError(() => get({ partial: true, replace: true }), "BAD_REQUEST");
     expect(await get({ partial: true })).toEqual({ root: tree.root, path });
+    rmSync(path, { recursive: true });
+    expect(await get()).toEqual({ root: tree.root, path });
   });
 });
 
@@ -154,6 +156,18 @@ test.each(["a pin without a share", "a copy that was released meanwhile"])(
     expect(nas.shares.holders(v1.root)).toEqual([]);
   },
 );
+
+test("a partial copy stays between the attempts to complete it", async () => {
+  const { join: joinAs, network, share } = idleGroup();
+  const [ann, nas] = [await joinAs("ann"), await joinAs("nas")];
+  await ann.hold(v1, "shared");
+  share("photos", [v1]);
+  damageBlock(ann, v1.blocks[1]!.cid);
+  nas.replicator.start();
+  await vi.waitUntil(() => nas.replicator.failedFetches.length > 0, patience);
+  await severalScans(network, [nas], 2);
+  expect(nas.reasonsOf(v1)).toBe("kept");
+});
 
 test("a partial copy that does not fit is released, even if no member has a complete one", async () => {
   const { join: joinAs, network, share } = idleGroup();
