@@ -63,7 +63,7 @@ function harmPack({ machine, part, damage, blocks, badSectors, prng }: Harm): Se
   if (part === "a record's header") at = from + prng.below(recordHeaderBytes);
   if (part === "the start of a pack") at = prng.below(recordHeaderBytes);
   const before = readFileSync(path);
-  const after = Buffer.from(before);
+  const after = new Uint8Array(before);
   if (damage === "failed read") {
     const page = at - (at % pageBytes);
     const range = { path, from: page, to: Math.min(page + pageBytes, before.length) };

@@ -254,8 +254,8 @@ export class ShareLife {
         const sources = this.#machines.filter(
           (machine) => machine.running && hasAny(machine, versions),
         );
-        // `status` cannot know of damage that no read has met. A user who follows it reads the copies.
-        if (sources.length === 0) await this.#serve(versions);
+        // `status` cannot know of damage that no read has met.
+        if (sources.length === 0) await this.#readAll();
         expect(sources.length, story).toBeGreaterThan(0);
       }, patience);
     }
@@ -271,10 +271,10 @@ export class ShareLife {
       this.#promise = { serial: this.#versions.at(-1)!.serial, copies: 2 };
   }
 
-  /** Lets the running members read the blocks of these versions, as they do for a member that gets one. */
-  async #serve(versions: readonly Version[]): Promise<void> {
+  /** Lets the running members read their blocks from disk. Their caches outlast a restart here, and would hide damage. */
+  async #readAll(): Promise<void> {
     for (const { disk } of this.#machines.filter(({ running }) => running))
-      for (const cid of versions.flatMap(({ blocks }) => blocks)) await disk.blocks.get(cid);
+      await Array.fromAsync(disk.blocks.verify(signal));
   }
 
   async #checkSpaceReturns(): Promise<void> {
