@@ -175,6 +175,8 @@ test.each([
 test("a single failed read, or a doubt about an intact file, replaces nothing", async () => {
   const { bob, settle } = await rotGroup({ x: "good", y: "fine" });
   const reads: unknown[] = [];
+  const found: string[] = [];
+  bob.running!.index.rot.onFound = (path) => void found.push(path);
   bob.beforeCall = (call, [path]) =>
     void (call === "read" && reads.push(path) === 1 && fail("EIO"));
   bob.files.chmod("x", 0o664);
@@ -182,7 +184,7 @@ test("a single failed read, or a doubt about an intact file, replaces nothing", 
   bob.running!.index.rot.doubt("y");
   await settle();
   expect(reads.slice(0, 2)).toEqual(["x", "x"]);
-  expect(reads).toContain("y");
+  expect([reads.includes("y"), found]).toEqual([true, []]);
   expect([historyOn(bob), problemsOf(bob)]).toEqual([[], {}]);
 });
 
