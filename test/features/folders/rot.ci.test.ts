@@ -7,6 +7,9 @@ import { move, remove, save, treeOf } from "../../../sim/folders/user.ts";
 import { Gaps } from "../../../src/features/folders/audit/gaps.ts";
 import { isSilentChange, judgeRot, withRepair } from "../../../src/features/folders/engine/rot.ts";
 import { hashOf, stateId } from "../../../src/features/folders/model/content.ts";
+import { FolderIndex } from "../../../src/features/folders/store/folder-index.ts";
+import { JsonTable } from "../../../src/features/folders/store/json-table.ts";
+import { indexOfTest } from "./index-of-test.ts";
 import { partsOf } from "./parts-of-test.ts";
 import {
   damagedOn,
@@ -347,4 +350,24 @@ test("a download that cannot be looked at stops no other", async () => {
   remove(ann, "bad");
   await settle();
   expect(bob.running!.engine.failure).toBeUndefined();
+});
+
+test("the rows of damage and of notices in format 1 are read", () => {
+  const { clock, index, put } = indexOfTest();
+  const { id } = put("x", "good");
+  const content = { kind: "file", hash: "ab".repeat(32), size: 4, isExecutable: false };
+  const stat = { ino: 1, size: 4, mtimeMs: 0, ctimeMs: 0 };
+  const rows = {
+    "rot1\0x": { id, stat, found: content, action: "hold" },
+    "rot1\0replaced by an earlier release": { id, stat, action: "repair" },
+    "notice1\0suspect\0x": { kind: "suspect", path: "x", kept: { id: 7, content } },
+    "notice1\0database\0y": { kind: "database", path: "y", isDismissed: true },
+  };
+  for (const [key, row] of Object.entries(rows)) new JsonTable(index.store, 32).set(key, row);
+  const { notices, rot: damage } = new FolderIndex(index.store, clock, 64);
+  expect([[...damage.all], notices.list()]).toEqual([
+    [["x", rows["rot1\0x"]]],
+    [rows["notice1\0suspect\0x"]],
+  ]);
+  expect(notices.keeps("x", 7)).toBe(true);
 });
