@@ -49,6 +49,9 @@ import { HeldStore } from "./held-store.ts";
  */
 const databaseBytesPerMemtable = 16 * 1024 * 1024;
 const waitingMemtablesMax = 6;
+/** For the same reason, a checkpoint of a large database waits for so many memtables, but only briefly. */
+const gatheredMemtablesMax = 3;
+const gatheringMs = 10_000;
 /** With so many, a transaction writes them itself: memory stays bounded under writers that never wait, such as a repair. */
 const memtablesMax = 16;
 /** A vacuum holds the write lock, for which no transaction may wait. With so many memtables, it fails instead. */
@@ -114,6 +117,7 @@ class DiskStore implements Store {
   /** The generation of the active memtable from which on writers wait for it. */
   #congestedAt = 0;
   #retryMs = 0;
+  #cancelGathering: (() => void) | undefined;
   /** While it is set, only `#shrink` uses the thread. */
   #shrinkStep: "checkpoint" | "vacuum" | undefined;
   #inTransaction = false;
@@ -295,6 +299,7 @@ class DiskStore implements Store {
       // A vacuum may still find damage, which a closed store does not report.
       const isHealthy = this.#failure === undefined && this.#shrinkStep !== "vacuum";
       this.#verifier.stop();
+      this.#cancelGathering?.();
       this.#failure ??= new CoterieError("STORE_FAILED", "the store is closed");
       if (this.#shrinkStep === "vacuum") await this.#checkpoint; // SQLite cannot be interrupted
       await this.#thread.stop();
@@ -394,7 +399,17 @@ class DiskStore implements Store {
       this.#layers.skipped > skippedTombstonesMax && this.#layers.memtables.length === 1;
     if (length === 0 || (length < this.#memtableBytes && !slowsReads)) return;
     this.#addMemtable();
-    this.#startCheckpoint();
+    if (slowsReads) this.#startCheckpoint();
+    else this.#gatherCheckpoint();
+  }
+
+  /** Starts a checkpoint once it is large enough for the database, or has waited long enough for that. */
+  #gatherCheckpoint(): void {
+    if (this.#checkpoint ?? this.#closing ?? this.#failure) return;
+    const full = this.#layers.memtables.length - 1;
+    const wanted = Math.min(sizeOf(this.#file) / databaseBytesPerMemtable, gatheredMemtablesMax);
+    if (full === 0 || full >= Math.floor(wanted)) return this.#startCheckpoint();
+    this.#cancelGathering ??= systemClock.after(gatheringMs, () => this.#startCheckpoint());
   }
 
   #addMemtable(generation = this.#active.generation + 1): void {
@@ -403,6 +418,8 @@ class DiskStore implements Store {
   }
 
   #startCheckpoint(): void {
+    this.#cancelGathering?.();
+    this.#cancelGathering = undefined;
     if (this.#checkpoint ?? this.#shrinkStep ?? this.#closing ?? this.#failure) return;
     const [, newest] = this.#layers.memtables;
     this.#database.holdSnapshot(newest === undefined);
@@ -421,7 +438,8 @@ class DiskStore implements Store {
       this.#retryMs = Math.min(2 * this.#retryMs || checkpointRetryMs.first, checkpointRetryMs.max);
     }
     this.#checkpoint = undefined;
-    systemClock.after(this.#retryMs, () => this.#startCheckpoint());
+    if (this.#retryMs > 0) systemClock.after(this.#retryMs, () => this.#startCheckpoint());
+    else systemClock.after(0, () => this.#gatherCheckpoint());
   }
 
   async #writeInThread(generation: number): Promise<number> {
