@@ -3,27 +3,12 @@
  * for `early-flush` of the simulated disk. The files in `src` stay as they are.
  */
 import { registerHooks } from "node:module";
-import type { ModeFlag } from "./modes.ts";
-import type { OperationKind } from "./plan.ts";
+import type { Plant } from "./plant.ts";
 import { backupPlants } from "./rot/plants/backups.ts";
 import { folderPlants } from "./rot/plants/folders.ts";
 import { sharePlants } from "./rot/plants/shares.ts";
 import { storePlants } from "./rot/plants/stores.ts";
 import { regressions } from "./years/regressions.ts";
-
-/** How test/sim/planted-bugs.slow.test.ts finds a bug, with `--nodes 3`. */
-export type Detection = {
-  readonly mode: readonly `--${ModeFlag}`[];
-  readonly seed: number;
-  /** How many seeds to try from `seed` on, since changes shift schedules. */
-  readonly seedsMax: number;
-  readonly violation: RegExp;
-  /** A rare operation that the bug depends on. Seeds whose plans lack it are not run. */
-  readonly needs?: OperationKind;
-};
-
-type Edit = { readonly file: string; readonly from: string; readonly to: string };
-export type Plant = (Edit | { readonly file?: undefined }) & { readonly found: Detection };
 
 const divergence = /^no agreement .*: digests/;
 const lostWrite = /^lost: an acknowledged write/;

@@ -20,6 +20,7 @@ const lasting: readonly ReasonCode[] = [
   "rulesRefused",
   "unignored",
   "unknownDirectory",
+  "unlisted",
   "unsupported",
 ];
 

@@ -52,6 +52,12 @@ export const problemRegistry = {
     meaning: "The daemon cannot examine its data directory.",
     fix: "Check the disk, then run `coterie doctor`.",
   },
+  DATA_FILE_DAMAGED: {
+    severity: "error",
+    meaning:
+      "The disk has damaged a file with this node's settings, keys or lists. Backups fail, and the next start does not use the file.",
+    fix: "Check the disk. Then replace the file from a backup, or correct it in an editor and save it.",
+  },
   DISK_NEARLY_FULL: {
     severity: "warning",
     meaning: "The disk of the data directory has less than 64 MiB free.",

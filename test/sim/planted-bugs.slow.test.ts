@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { simulateMode } from "../../sim/modes.ts";
 import { drawPlan } from "../../sim/plan.ts";
-import { type Detection, plantNames, plants } from "../../sim/planted-bugs.ts";
+import type { Detection } from "../../sim/plant.ts";
+import { plantNames, plants } from "../../sim/planted-bugs.ts";
 
 type SeedResult = { readonly seed: number; readonly violations: readonly string[] };
 

@@ -1,7 +1,7 @@
 /**
- * `npm run bench -- compare many-files --tree DIR [--tenth] [--steps A,B] [--systems current,65b09879,syncthing]`: a day with a copy of a
- * real tree, such as Debian's `linux-source`. A system is this build, a release, or the name or path of a Syncthing program. The two
- * directories are compared after each step.
+ * `npm run bench -- compare many-files --tree DIR [--tenth] [--steps A,B] [--systems current,65b09879,syncthing] [--rounds N]`: a day with a copy of a
+ * real tree, such as Debian's `linux-source`. A system is this build, a release, a built checkout, or the name or path of a Syncthing program. The two
+ * directories are compared after each step. With several rounds, the systems take turns at each step, and the table has medians.
  */
 import { execFile, execFileSync } from "node:child_process";
 import fs from "node:fs";
@@ -16,18 +16,19 @@ import { timed } from "../../speed/runs.ts";
 import { printRow } from "../comparison.ts";
 import { coteriePair, type Pair, syncthingPair } from "../folder-pairs.ts";
 import { type Cost, costOf } from "./cost.ts";
-import { firstSync, laterSteps } from "./steps.ts";
+import { type Day, firstSync, laterSteps } from "./steps.ts";
 
 export const treeOptions = {
   tree: { type: "string" },
   tenth: { type: "boolean", default: false },
   steps: { type: "string", default: laterSteps.map(({ name }) => name).join() },
   systems: { type: "string", default: "current,65b09879,syncthing" },
+  rounds: { type: "string", default: "1" },
   renamed: { type: "string", default: "fs" },
   deleted: { type: "string", default: "arch" },
 } as const;
 
-type Options = Record<"tree" | "steps" | "systems" | "renamed" | "deleted", string> & {
+type Options = Record<"tree" | "steps" | "systems" | "rounds" | "renamed" | "deleted", string> & {
   readonly tenth: boolean;
 };
 
@@ -49,9 +50,10 @@ export async function compareTree(options: Options): Promise<void> {
   printRow(...titles);
   printRow(...titles.map(() => "---"));
   const first = new Map<string, Partial<Cost>>();
-  for (const system of options.systems.split(",")) {
+  const systems = options.systems.split(",");
+  for (const group of Number(options.rounds) > 1 ? [systems] : systems.map((each) => [each])) {
     await withTemporaryFolder(async (folder) => {
-      for await (const [step, cost] of runDay(system, folder, options)) {
+      for await (const [system, step, cost] of runDays(group, folder, options)) {
         printRow(system, step, ...cellsOf(cost, first.get(step)));
         if (!first.has(step)) first.set(step, cost);
       }
@@ -72,31 +74,70 @@ function cellsOf(cost: Partial<Cost>, first: Partial<Cost> = {}): string[] {
 function startPair(system: string, folder: string, stack: AsyncDisposableStack): Promise<Pair> {
   if (system === "current") return coteriePair(folder, stack);
   if (recordedReleases().includes(system)) return coteriePair(folder, stack, buildRelease(system));
+  if (fs.existsSync(join(system, "bin/coterie.js"))) return coteriePair(folder, stack, system);
   return syncthingPair(folder, stack, system);
 }
 
-async function* runDay(
-  system: string,
+async function* runDays(
+  systems: readonly string[],
   folder: string,
   options: Options,
-): AsyncGenerator<[step: string, cost: Partial<Cost>]> {
+): AsyncGenerator<[system: string, step: string, cost: Partial<Cost>]> {
   await using stack = new AsyncDisposableStack();
-  const from = join(folder, "from");
-  const to = join(folder, "to");
-  const paths = copyTree(options, from);
-  fs.mkdirSync(to);
-  const pair = await startPair(system, folder, stack);
   const wanted = options.steps.split(",");
-  if (wanted.includes("restart")) yield ["empty start", { seconds: await emptyStartSeconds(pair) }];
-  const day = { ...options, pair, from, to, paths };
-  for (const step of [firstSync, ...laterSteps.filter(({ name }) => wanted.includes(name))]) {
-    if (step.needsCommands && pair.command === undefined) continue;
-    await step.prepare?.(day);
-    const cost = await costOf(pair, () => step.run(day), step.isProbed ?? false);
-    const words = ["-rq", "--no-dereference", "-x", ".coterie", "-x", ".stfolder", from, to];
-    await promisify(execFile)("diff", words);
-    yield [step.name, cost];
+  const days: (Day & { readonly system: string })[] = [];
+  for (const system of systems) {
+    const home = fs.mkdtempSync(join(folder, "day-"));
+    const [from, to] = [join(home, "from"), join(home, "to")];
+    const paths = copyTree(options, from);
+    fs.mkdirSync(to);
+    const pair = await startPair(system, home, stack);
+    if (wanted.includes("restart"))
+      yield [system, "empty start", { seconds: await emptyStartSeconds(pair) }];
+    days.push({ ...options, system, pair, from, to, paths });
   }
+  for (const step of [firstSync, ...laterSteps.filter(({ name }) => wanted.includes(name))]) {
+    const able = days.filter(({ pair, system }) =>
+      step.isNew ? system === "current" : !step.needsCommands || pair.command !== undefined,
+    );
+    const costs = able.map((): Cost[] => []);
+    for (let left = step.isOnce ? 1 : Number(options.rounds); left > 0; left--) {
+      for (const [at, day] of able.entries()) {
+        await step.prepare?.(day);
+        costs[at]!.push(await costOf(day.pair, () => step.run(day), step.isProbed ?? false));
+      }
+    }
+    for (const [at, day] of able.entries()) {
+      const words = [
+        "-rq",
+        "--no-dereference",
+        "-x",
+        ".coterie",
+        "-x",
+        ".stfolder",
+        day.from,
+        day.to,
+      ];
+      await promisify(execFile)("diff", words);
+      yield [day.system, step.name, mediansOf(costs[at]!)];
+      if (step.name === "verify") yield ["sha256sum", step.name, await hashingCost(day)];
+    }
+  }
+}
+
+function mediansOf(costs: readonly Cost[]): Partial<Cost> {
+  const keys = (Object.keys(columns) as (keyof Cost)[]).filter(
+    (key) => costs[0]![key] !== undefined,
+  );
+  return Object.fromEntries(keys.map((key) => [key, median(costs.map((cost) => cost[key]!))]));
+}
+
+async function hashingCost({ from, paths }: Day): Promise<Partial<Cost>> {
+  const options = { cwd: from, input: paths.join("\0"), maxBuffer: Infinity };
+  return {
+    seconds:
+      (await timed(async () => execFileSync("xargs", ["-0", "sha256sum", "--"], options))) / 1_000,
+  };
 }
 
 async function emptyStartSeconds(pair: Pair): Promise<number> {

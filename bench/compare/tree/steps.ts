@@ -22,6 +22,10 @@ export type Step = {
   readonly name: string;
   readonly needsCommands?: true;
   readonly isProbed?: true;
+  /** No release has it. */
+  readonly isNew?: true;
+  /** It cannot be repeated. */
+  readonly isOnce?: true;
   /** Is not measured. */
   prepare?(day: Day): Promise<unknown>;
   run(day: Day): Promise<unknown>;
@@ -60,6 +64,7 @@ async function deleteDirectory({ pair, from, to, deleted }: Day): Promise<void> 
 
 export const firstSync: Step = {
   name: "first-sync",
+  isOnce: true,
   isProbed: true,
   async run({ pair, from, to, paths }) {
     await pair.share(from, to, 1);
@@ -87,11 +92,13 @@ export const laterSteps: readonly Step[] = [
     },
   },
   { name: "later-sync", needsCommands: true, isProbed: true, prepare: scanBoth, run: saveAndSync },
+  { name: "verify", isNew: true, run: ({ pair }) => pair.command!("folder", "verify") },
   // Threads end and memory is returned in the first minute. The wait for rest completes the second.
   { name: "idle", prepare: () => sleep(60_000), run: () => sleep(57_000) },
   { name: "restart", prepare: ({ pair }) => pair.stop(), run: ({ pair }) => pair.start() },
   {
     name: "rename",
+    isOnce: true,
     isProbed: true,
     async run(day) {
       const { from, to, renamed } = day;
@@ -103,9 +110,10 @@ export const laterSteps: readonly Step[] = [
       await untilAll(to, [renamed], false);
     },
   },
-  { name: "delete", isProbed: true, run: deleteDirectory },
+  { name: "delete", isOnce: true, isProbed: true, run: deleteDirectory },
   {
     name: "restore",
+    isOnce: true,
     needsCommands: true,
     isProbed: true,
     async prepare(day) {
@@ -127,6 +135,7 @@ export const laterSteps: readonly Step[] = [
   },
   {
     name: "crowded-save",
+    isOnce: true,
     async prepare({ pair, from, to }) {
       const paths = Array.from({ length: crowdFiles }, (_, at) => `crowd/IMG_${at}.dat`);
       fs.mkdirSync(join(from, "crowd"));

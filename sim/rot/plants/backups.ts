@@ -1,5 +1,5 @@
 /** Each of these plants takes one fix out, so that `--rot` must find the fault again. */
-import type { Plant } from "../../planted-bugs.ts";
+import type { Plant } from "../../plant.ts";
 
 const foundBy = (seed: number, violation: RegExp): Plant["found"] => ({
   mode: ["--rot"],
@@ -78,5 +78,12 @@ export const backupPlants: Readonly<Record<string, Plant>> = {
     from: "readRecord(path).catch(() => undefined)",
     to: "readRecord(path)",
     found: foundBy(134, /^stalled: another doc edit/),
+  },
+  /** `sync` overlooks the folders of a list that cannot be read. */
+  "unlisted-folders-confirmed": {
+    file: "src/features/folders/index.ts",
+    from: ", ...unlisted(folders)]",
+    to: "]",
+    found: foundBy(369, /^trusted: sync confirms/),
   },
 };

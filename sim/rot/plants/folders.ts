@@ -1,5 +1,5 @@
 /** Each of these plants takes one fix out, so that `--rot` must find the fault again. */
-import type { Plant } from "../../planted-bugs.ts";
+import type { Plant } from "../../plant.ts";
 
 const found = (seed: number, violation: RegExp): Plant["found"] => ({
   mode: ["--rot"],
@@ -25,10 +25,11 @@ export const folderPlants: Readonly<Record<string, Plant>> = {
   },
   /** A holder never checks a block that it is asked for again. */
   "holder-not-told": {
-    file: "src/features/folders/engine/local-blocks.ts",
-    from: " && !again ?",
-    to: " ?",
-    found: found(15,
+    file: "src/features/folders/block-exchange.ts",
+    from: "get, isIntact }",
+    to: "get }",
+    found: found(
+      15,
       /^(?:unrepaired: the holder does not name|trusted: a damaged copy is confirmed)/,
     ),
   },

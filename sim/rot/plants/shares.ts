@@ -1,5 +1,5 @@
 /** Each of these plants takes one fix out, so that `--rot` must find the fault again. */
-import type { Plant } from "../../planted-bugs.ts";
+import type { Plant } from "../../plant.ts";
 
 /** Some faults depend on how the members' steps interleave, so later seeds are tried too. */
 const found = (seed: number, violation: RegExp): Plant["found"] => ({
@@ -75,7 +75,7 @@ export const sharePlants: Readonly<Record<string, Plant>> = {
   },
   /** A holder never learns that its block is refused. */
   "refused-block-unchecked": {
-    file: "src/features/files/blocks/repeated-wants.ts",
+    file: "src/features/files/transfer/server.ts",
     from: "await blocks.isIntact?.(cid);",
     to: ";",
     found: found(57, /^(stalled|trusted): /),

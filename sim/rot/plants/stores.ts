@@ -1,5 +1,5 @@
 /** Each of these plants takes one fix out, so that `--rot` must find the fault again. */
-import type { Detection, Plant } from "../../planted-bugs.ts";
+import type { Detection, Plant } from "../../plant.ts";
 
 const found = (seed: number, violation: RegExp): Detection => ({
   mode: ["--rot"],

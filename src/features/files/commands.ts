@@ -8,6 +8,7 @@ import { readChunks } from "../../cli/input.ts";
 import { memberNames, type NameOf } from "../../cli/member-names.ts";
 import { choiceOption } from "../../cli/options.ts";
 import { writeChunksToFile } from "../../cli/output-file.ts";
+import { showProgress } from "../../cli/stream-progress.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { leftOutWarning } from "../../host/data-dir/guard.ts";
@@ -15,7 +16,6 @@ import { pinNotes, removalNotes, unpinNotes } from "./confirmations.ts";
 import { pinColumns, pinText } from "./pins/pin-text.ts";
 import type { AddedShare, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
 import { serveCommand } from "./serve-command.ts";
-import { showProgress } from "./show-progress.ts";
 import { fileNameProblem } from "../../host/platform/files/file-names.ts";
 
 export function shareCommands(share: Command): void {

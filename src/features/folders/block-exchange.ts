@@ -1,23 +1,16 @@
-/**
- * Both ends of a transfer of a folder's blocks. A holder does not hash what it sends, since the receiver does. A receiver that gets a
- * wrong block asks for it once more, and a holder that is asked twice checks the block, and then the file.
- */
-import { crc32 } from "node:zlib";
+/** Both ends of a transfer of a folder's blocks, apart from who may take part. */
 import type { CID } from "multiformats/cid";
-import QuickLRU from "quick-lru";
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { blockCodecs, type Blocks, cidFromKey, discardingBlocks } from "../files/blocks/cid.ts";
 import { Fetcher, type FetcherDeps } from "../files/transfer/fetcher.ts";
 import { BlockServer, type BlockServerDeps } from "../files/transfer/server.ts";
-import { locateBlock, readLocalBlocks } from "./engine/local-blocks.ts";
+import { checkBlock, locateBlock, readLocalBlocks } from "./engine/local-blocks.ts";
 import type { BlockSource, EngineDeps } from "./engine/parts.ts";
 import type { SourceSearch } from "./source-search.ts";
 
 /** For less, the round trips of a new socket cost more than libp2p's stream does. */
 const socketBytesMin = 64 * 1024;
-/** Several times as many as a receiver can have pending. */
-const rememberedBlocks = 4_096;
 
 const hashOf = ({ multihash }: CID): string => Buffer.from(multihash.digest).toString("hex");
 const cidOf = (hash: string): CID =>
@@ -71,26 +64,19 @@ export function blockServer(
   recipient: "writer" | "reader",
   onServed: () => void,
 ): BlockServer {
-  const served = new QuickLRU<number, true>({ maxSize: rememberedBlocks });
-  const read = batched((wants: { hash: string; isRepeat: boolean }[]) => {
+  const read = batched((hashes: string[]) => {
     onServed();
-    const hashes = wants.map(({ hash }) => hash);
-    const again = new Set(hashes.filter((_, at) => wants[at]!.isRepeat));
-    return readLocalBlocks(folder, hashes, recipient, again);
+    return readLocalBlocks(folder, hashes, recipient);
   });
-  const getFor = async (peer: PeerId, cid: CID): Promise<Uint8Array | undefined> => {
-    const hash = hashOf(cid);
-    // A collision only costs a needless check.
-    const key = crc32(peer + hash) >> 1;
-    const isRepeat = served.has(key);
-    served.set(key, true);
-    const bytes = await read({ hash, isRepeat });
-    const places = bytes ? [] : (locateBlock(folder, hash, recipient)?.places ?? []);
+  const get = async (cid: CID): Promise<Uint8Array | undefined> => {
+    const bytes = await read(hashOf(cid));
+    const places = bytes ? [] : (locateBlock(folder, hashOf(cid), recipient)?.places ?? []);
     if (places.some(({ path }) => folder.index.rot.all.has(path)))
       throw new CoterieError("CORRUPT", "its file is damaged");
     return bytes;
   };
-  return new BlockServer({ ...deps, blocks: discardingBlocks, getFor });
+  const isIntact = (cid: CID): Promise<boolean> => checkBlock(folder, hashOf(cid));
+  return new BlockServer({ ...deps, blocks: { ...discardingBlocks, get, isIntact } });
 }
 
 /** Calls that are made together become one request to the disk thread. */

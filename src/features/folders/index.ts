@@ -1,6 +1,9 @@
 /** Synchronized folders: directories that stay the same on several members. Design: docs/internals/folders.md. */
 import type { FolderSummary } from "../../api/schema.ts";
 import { plural } from "../../cli/format.ts";
+import type { DataSet } from "../../durability/data-set.ts";
+import { because } from "../../durability/reasons.ts";
+import { strandedData } from "../../durability/stranded-data.ts";
 import type { KnownSizes } from "../../host/disk/disk-meter.ts";
 import { apiOf, type Feature, type Gauge } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
@@ -61,7 +64,7 @@ export const feature: Feature<FoldersApi> = {
           ? []
           : checksOf("folders", problems, plural(length, "folder"));
       },
-      dataSets: () => folders.list().map((folder) => folder.dataSet()),
+      dataSets: () => [...folders.list().map((folder) => folder.dataSet()), ...unlisted(folders)],
       gauges: () => gauges(list()),
       backupFiles: ["folders.json"],
       stop: async () => {
@@ -71,6 +74,12 @@ export const feature: Feature<FoldersApi> = {
     };
   },
 };
+
+/** Without its list, the node cannot know what its directories hold, so nothing may confirm them. */
+function unlisted({ problem }: Folders): DataSet[] {
+  const names = { id: "folders.json", name: "folders.json", kind: "folder" };
+  return problem === undefined ? [] : [strandedData(names, because("unlisted"))];
+}
 
 function problemsOf(folders: Folders): Problem[] {
   const all = folders.list().flatMap(namedProblemsOf);

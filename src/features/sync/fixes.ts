@@ -21,8 +21,9 @@ export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): s
     if (fix !== undefined)
       lines.push(`on ${namesText(group.map(({ peer }) => nameOf(peer)))}, ${fix}`);
   }
-  // Where a share is withheld, or the namespace is gone, the reason explains the lack of holders.
-  const isExplained = kind === "share" ? !isNothing(withheld) : withheld.code === "orphaned";
+  // Where a share is withheld, or the namespace or list of a folder is gone, the reason explains the lack of holders.
+  const isStranded = withheld.code === "orphaned" || withheld.code === "unlisted";
+  const isExplained = kind === "share" ? !isNothing(withheld) : isStranded;
   if (members.length >= copiesWanted || isExplained) return lines;
   const fewer = members.length === 0 ? "" : `; or settle for --copies ${members.length}`;
   if (kind === "state") lines.push(`${onThisMachine}add a member with: coterie invite${fewer}`);
@@ -62,6 +63,7 @@ function fixesByCode({ kind, name }: DataProgress): Fixes {
     stopped: status,
     orphaned: `run: ${folder("leave")}, and join it again`,
     unknownDirectory: `mount the folder's disk, or merge what is there now with: ${folder("confirm")} --rejoin`,
+    unlisted: doctor,
     rulesRefused: `correct .coterieignore; ${status}`,
     deletionsHeld: held,
     deletionsInReview: held,

@@ -62,6 +62,16 @@ test("a holder learns of a wrong block even though another source has the right 
   expect(treeOf(bob)).toEqual({ x: chunks.join("") });
 });
 
+test("a rotten file is found although an equal one can serve its blocks", async () => {
+  const { ann, bob, settle, world } = await rotGroup({ x: "good", y: "good" });
+  ann.side = 1;
+  rot(bob, bob.running!.index.blocks.find(hashOf("good"))[0]!.path, "evil");
+  const carl = world.add("carl");
+  world.start(carl);
+  await settle();
+  expect([bob, carl].map(treeOf)).toEqual([treeOf(ann), treeOf(ann)]);
+});
+
 describe("a damaged file", () => {
   test("is not confirmed, even after a restart", async () => {
     const { ann, bob, meet, restart, sync, world } = await damaged();

@@ -1,8 +1,12 @@
 /**
  * Serves blocks to other members. Answers wants in order and reads the next group from disk while one is being sent. The
  * number of channels is limited per peer and in total, and each channel reads ahead a limited number of bytes.
+ *
+ * Blocks are not hashed before they are sent, since the receiver does that. It asks again for one that is wrong, which is then checked.
  */
+import { crc32 } from "node:zlib";
 import type { CID } from "multiformats/cid";
+import QuickLRU from "quick-lru";
 import { concatBytes } from "../../../core/codec.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
@@ -30,8 +34,6 @@ import {
 
 export type BlockServerDeps = {
   readonly blocks: Blocks;
-  /** @internal Takes the place of `blocks.get` where it matters who asks. */
-  readonly getFor?: (peer: PeerId, cid: CID) => Promise<Uint8Array | undefined>;
   /** Throws if the peer may not read. Called before each group of blocks, so that a transfer ends with the access. */
   readonly authorize?: (peer: PeerId) => void;
   readonly rateLimiter: RateLimiter;
@@ -43,6 +45,11 @@ export type BlockServerDeps = {
 
 type LoadedAnswer = { readonly kind: AnswerKind; readonly bytes: Uint8Array };
 
+/** Checksums of peers and CIDs. A collision only costs a needless check. */
+type RecentWants = QuickLRU<number, true>;
+
+/** Several times as many as a receiver can have pending. */
+const recentWantsMax = 4_096;
 const noBytes = new Uint8Array(0);
 /** Smaller pieces are joined for one write. */
 const pieceBytes = 64 * 1024;
@@ -56,6 +63,7 @@ export class BlockServer implements BulkHandler {
     burst: fileLimits.absentWantsBurst,
     perSecond: fileLimits.absentWantsPerSecond,
   });
+  readonly #recentWants: RecentWants = new QuickLRU({ maxSize: recentWantsMax });
 
   constructor(deps: BlockServerDeps) {
     this.#deps = deps;
@@ -74,11 +82,13 @@ export class BlockServer implements BulkHandler {
     const { peer } = channel;
     this.#open++;
     channel.onClose(() => void this.#open--);
-    new ServedChannel(channel, this.#deps, this.#absentWants).run().catch((error: unknown) => {
-      const failure = toCoterieError(error);
-      this.#deps.log.debug("a transfer failed", { peer, reason: failure.message });
-      channel.abort(failure);
-    });
+    new ServedChannel(channel, this.#deps, this.#absentWants, this.#recentWants)
+      .run()
+      .catch((error: unknown) => {
+        const failure = toCoterieError(error);
+        this.#deps.log.debug("a transfer failed", { peer, reason: failure.message });
+        channel.abort(failure);
+      });
   }
 }
 
@@ -87,6 +97,7 @@ class ServedChannel {
   readonly #channel: BulkChannel;
   readonly #deps: BlockServerDeps;
   readonly #absentWants: TokenBuckets;
+  readonly #recentWants: RecentWants;
   readonly #reader: ByteReader;
   readonly #closed = new AbortController();
   readonly #wants: CID[] = [];
@@ -96,10 +107,16 @@ class ServedChannel {
   #activeAtMs: number;
   #wake: (() => void)[] = [];
 
-  constructor(channel: BulkChannel, deps: BlockServerDeps, absentWants: TokenBuckets) {
+  constructor(
+    channel: BulkChannel,
+    deps: BlockServerDeps,
+    absentWants: TokenBuckets,
+    recentWants: RecentWants,
+  ) {
     this.#channel = channel;
     this.#deps = deps;
     this.#absentWants = absentWants;
+    this.#recentWants = recentWants;
     this.#reader = new ByteReader(channel, deps.clock);
     this.#breathe = createYielder(deps.clock);
     this.#activeAtMs = deps.clock.monotonicMs();
@@ -172,10 +189,10 @@ class ServedChannel {
   }
 
   async #get(cid: CID): Promise<LoadedAnswer> {
-    const { blocks, getFor, metrics, log } = this.#deps;
+    const { blocks, metrics, log } = this.#deps;
     try {
-      const bytes = await (getFor?.(this.#channel.peer, cid) ??
-        blocks.get(cid, this.#closed.signal));
+      if (this.#isRepeat(cid)) await blocks.isIntact?.(cid);
+      const bytes = await blocks.get(cid, this.#closed.signal);
       if (bytes !== undefined) return { kind: "block", bytes };
       metrics.count("files.wants_absent");
       return { kind: "absent", bytes: noBytes };
@@ -190,6 +207,13 @@ class ServedChannel {
       });
       return { kind: "damaged", bytes: noBytes };
     }
+  }
+
+  #isRepeat(cid: CID): boolean {
+    const want = crc32(cid.bytes, crc32(this.#channel.peer)) | 0;
+    const isRepeat = this.#recentWants.has(want);
+    this.#recentWants.set(want, true);
+    return isRepeat;
   }
 
   async #send(group: readonly LoadedAnswer[]): Promise<void> {

@@ -7,7 +7,6 @@ import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket
 import { parseRateLimit } from "../../../core/units.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
-import { checkingRepeatedWants } from "../blocks/repeated-wants.ts";
 import { fileLimits } from "../limits.ts";
 import type { ShareState } from "../shares.ts";
 import { downloadHasher } from "./download-hasher.ts";
@@ -104,8 +103,7 @@ export function startTransfers(deps: TransfersDeps): Transfers {
     penalize: (peer: PeerId, reason: string) => node.penalize(peer, { code: "CORRUPT", reason }),
   };
   const fetcher = new Fetcher(fetcherDeps);
-  const getFor = checkingRepeatedWants(deps.blocks);
-  const server = new BlockServer({ ...deps, getFor, rateLimiter: upload });
+  const server = new BlockServer({ ...deps, rateLimiter: upload });
   const prober = new Fetcher({ ...fetcherDeps, blocks: discardingBlocks });
   const fetch: DagFetcher["fetch"] = async (root, { only, holders, signal, onProgress }) => {
     const done = new AbortController();

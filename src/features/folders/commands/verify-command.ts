@@ -1,7 +1,7 @@
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanBytes, plural } from "../../../cli/format.ts";
+import { showProgress } from "../../../cli/stream-progress.ts";
 import { exitCodes } from "../../../core/errors.ts";
-import { showProgress } from "../../files/show-progress.ts";
 import type { Verification } from "../schema.ts";
 import { findFolders } from "./find-folder.ts";
 

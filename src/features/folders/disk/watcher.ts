@@ -1,12 +1,12 @@
 /** Notifications from the file system. They only say where to look, and some get lost. */
 import fs, { type FSWatcher } from "node:fs";
 import { basename, isAbsolute, join } from "node:path";
+import { countNotification, onOverflow } from "../../../host/disk/watch-overflows.ts";
 import { errnoOf, unlessFailing } from "../../../host/files.ts";
 import { portableLinkTarget } from "../../../host/platform/files/file-names.ts";
 import { isNetworkMount } from "../../../host/platform/files/network-mounts.ts";
 import { isMacOs, isWindows } from "../../../host/platform/os.ts";
 import { childOf } from "../model/paths.ts";
-import { countNotification, onOverflow } from "./overflows.ts";
 
 export type WatchListener = {
   /** `isNew`: something was created, removed or renamed there. The empty path stands for anywhere. */

@@ -7,7 +7,7 @@ type LocalBlock = BlockRequest & { readonly bytes: Uint8Array | undefined };
 
 /**
  * Who reads. Only writers get history, since a deletion tells the hash of what it removed. Other members verify what they get, so it is
- * hashed here only if its file may have changed or is in doubt, or if they ask for it `again`.
+ * hashed here only if its file may have changed or is in doubt.
  */
 type Recipient = "self" | "writer" | "reader";
 
@@ -15,7 +15,6 @@ export function locateBlock(
   { index }: Pick<EngineDeps, "index">,
   hash: string,
   recipient: Recipient = "self",
-  again = false,
 ): LocalBlock | undefined {
   const places: LocalBlock["places"][number][] = [];
   let length = 0;
@@ -26,7 +25,7 @@ export function locateBlock(
     if (block.bytes !== undefined) return { ...block, bytes: block.bytes, places: [] };
     const file = isCurrent ? path : index.pastVersion(path, id)?.file;
     const isTrusted = isCurrent && !base.isRacy && !index.rot.distrusts(path);
-    const stat = isTrusted && recipient !== "self" && !again ? base.stat : undefined;
+    const stat = isTrusted && recipient !== "self" ? base.stat : undefined;
     if (file !== undefined) places.push({ path: file, offset: block.offset, stat });
     length = block.length;
     if (places.length === holdersMax) break;
@@ -39,17 +38,33 @@ export function doubtPlaces({ index }: Pick<EngineDeps, "index">, { places }: Bl
   for (const { path } of places) if (index.base(path) !== undefined) index.rot.doubt(path);
 }
 
+/** Hashes the block in each of its places, and resolves with true if all have it. */
+export async function checkBlock(
+  deps: Pick<EngineDeps, "index" | "disk">,
+  hash: string,
+): Promise<boolean> {
+  const { length = 0, places = [] } = locateBlock(deps, hash) ?? {};
+  const requests = places.map((place) => ({ hash, length, places: [place] }));
+  return (await readOrDoubt(deps, requests)).every((bytes) => bytes !== undefined);
+}
+
 export async function readLocalBlocks(
   deps: Pick<EngineDeps, "index" | "disk">,
   hashes: readonly string[],
   recipient: Recipient = "self",
-  again: ReadonlySet<string> = new Set(),
 ): Promise<(Uint8Array | undefined)[]> {
-  const located = hashes.map((hash) => locateBlock(deps, hash, recipient, again.has(hash)));
+  const located = hashes.map((hash) => locateBlock(deps, hash, recipient));
   const onDisk = located.flatMap((block) => (block && block.bytes === undefined ? block : []));
-  const results = onDisk.length === 0 ? [] : await deps.disk.readBlocks(onDisk);
-  for (const [at, bytes] of results.entries())
-    if (bytes === undefined) doubtPlaces(deps, onDisk[at]!);
-  const read = results.values();
+  const read = (await readOrDoubt(deps, onDisk)).values();
   return located.map((block) => block && (block.bytes ?? read.next().value));
+}
+
+async function readOrDoubt(
+  deps: Pick<EngineDeps, "index" | "disk">,
+  requests: readonly BlockRequest[],
+): Promise<(Uint8Array | undefined)[]> {
+  const results = requests.length === 0 ? [] : await deps.disk.readBlocks(requests);
+  for (const [at, bytes] of results.entries())
+    if (bytes === undefined) doubtPlaces(deps, requests[at]!);
+  return results;
 }

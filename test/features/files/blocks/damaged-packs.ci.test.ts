@@ -8,7 +8,6 @@ import {
   encodeRecordHeader,
   recordHeaderBytes,
 } from "../../../../src/features/files/blocks/pack-files.ts";
-import { checkingRepeatedWants } from "../../../../src/features/files/blocks/repeated-wants.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
 import { BadSectors } from "../bad-sectors.ts";
@@ -112,13 +111,10 @@ describe("wrong bytes under a valid checksum", () => {
     return { ...disk, onDamage };
   }
 
-  test("are found when a member asks for them again, and leave the cache", async () => {
+  test("are found by a check, and leave the cache", async () => {
     const { blocks, onDamage } = await withWrong(a);
-    const getFor = checkingRepeatedWants(blocks);
-    const served: boolean[] = [];
-    for (const peer of ["ann", "bob", "ann", "carl"])
-      served.push((await getFor(peer, a.cid)) !== undefined);
-    expect(served).toEqual([true, true, false, false]);
+    expect(await blocks.get(a.cid)).toBeDefined();
+    expect([await blocks.isIntact(a.cid), await blocks.get(a.cid)]).toEqual([false, undefined]);
     expect(onDamage).toHaveBeenCalledOnce();
   });
 

@@ -3,7 +3,7 @@
  * its notifications. A full queue is read in one turn of the event loop, which gives it away.
  */
 import fs from "node:fs";
-import { unlessFailing } from "../../../host/files.ts";
+import { unlessFailing } from "../files.ts";
 
 const defaultQueueLength = 16_384;
 const listeners = new Set<() => void>();

@@ -1,14 +1,20 @@
 /** Shows the progress of a long operation on the terminal. */
-import { withMemberNames } from "../../cli/author-names.ts";
-import type { CommandContext } from "../../cli/context.ts";
-import { humanBytes, humanDuration } from "../../cli/format.ts";
-import { ProgressLine } from "../../cli/output.ts";
-import { CoterieError } from "../../core/errors.ts";
-import type { FilesProgress } from "./schemas.ts";
+import { withMemberNames } from "./author-names.ts";
+import type { CommandContext } from "./context.ts";
+import { humanBytes, humanDuration } from "./format.ts";
+import { ProgressLine } from "./output.ts";
+import { CoterieError } from "../core/errors.ts";
+
+/** The last event has the result. */
+type Progress<Result> = {
+  readonly bytes: number;
+  readonly total: number | null;
+  readonly result?: Result;
+};
 
 export async function showProgress<Result>(
   call: CommandContext,
-  progress: AsyncIterable<FilesProgress<Result>>,
+  progress: AsyncIterable<Progress<Result>>,
 ): Promise<Result> {
   const line = new ProgressLine(call.io.stderr);
   const startedAt = performance.now();
