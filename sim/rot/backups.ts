@@ -152,7 +152,10 @@ class BackupStory {
     const { batchSlices } = State.prototype;
     State.prototype.batchSlices = function* (this: State, maxBytes) {
       const isVictim = this.namespaces().includes("default") !== isPrivate;
-      if (!isVictim) return yield* batchSlices.call(this, maxBytes);
+      if (!isVictim) {
+        yield* batchSlices.call(this, maxBytes);
+        return;
+      }
       const [whole = []] = batchSlices.call(this, Infinity);
       const lost = whole.findLast(({ entries }) => entries > 1);
       yield whole.filter((batch) => batch !== lost);

@@ -28,7 +28,7 @@ export class RottenFiles extends FolderStory {
       for (const path of this.#victims) this.#ambiguous.add(path);
     const actions = [
       () => this.#join(),
-      () => this.#touch(damage !== "failed read"),
+      async () => this.#touch(damage !== "failed read"),
       () => this.#verify(false),
       () => this.#restart(),
     ];
@@ -90,7 +90,7 @@ export class RottenFiles extends FolderStory {
     const listed = findings.map(({ path }) => path).toSorted();
     this.check(
       listed.join() === expected.toSorted().join(),
-      `trusted: verify lists [${listed}], not [${expected}]`,
+      `trusted: verify lists [${listed.join()}], not [${expected.join()}]`,
     );
     const isRight = ({ kind }: (typeof findings)[number]): boolean =>
       kind === (repair ? "repaired" : "damaged");
@@ -192,6 +192,9 @@ export class RottenFiles extends FolderStory {
     await world.run(settleMs);
     await this.passMonth();
     const left = [historyDirectory, tempDirectory].flatMap((path) => nas.files.list(path));
-    this.check(left.length + Object.keys(treeOf(nas)).length === 0, `leaked: nas keeps [${left}]`);
+    this.check(
+      left.length + Object.keys(treeOf(nas)).length === 0,
+      `leaked: nas keeps [${left.join()}]`,
+    );
   }
 }

@@ -132,10 +132,8 @@ test("a check unpacks into the data directory if it has room, and removes what k
   expect(existsSync(node.paths.store)).toBe(true);
   const { statfsSync } = fs;
   replaceBuiltins(fs, {
-    statfsSync: (path: string) => ({
-      ...statfsSync(path),
-      ...(path.startsWith(dataDir) && { bavail: 1 }),
-    }),
+    statfsSync: (path: string) =>
+      Object.assign(statfsSync(path), path.startsWith(dataDir) && { bavail: 1 }),
   });
   expect(await mostAtOnce()).toBe(1);
 });
