@@ -19,5 +19,5 @@ export function spoil(
 ): void {
   const page = at - (at % pageBytes);
   if (damage === "flipped bit") bytes[at]! ^= 1 << prng.below(8);
-  else bytes.fill(0, page, page + pageBytes);
+  else bytes.fill(0, page, Math.min(bytes.length, page + pageBytes));
 }
