@@ -144,6 +144,8 @@ export type RangeOptions = {
   readonly to: Uint8Array;
   readonly reverse?: boolean;
   readonly limit?: number;
+  /** @internal True if damage may hide rows from this ascending read, which makes it cheaper. No write or confirmation may rest on it. */
+  readonly mayMiss?: boolean;
 };
 
 /** A libp2p peer id in base58btc (`12D3Koo...`), which contains the Ed25519 public key. */

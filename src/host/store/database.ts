@@ -32,13 +32,15 @@ const step = { cacheKiB: 128, logBytes: 384 * 1024, vacuumPages: 96 };
 const settings = `PRAGMA busy_timeout = 600000; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON;
   PRAGMA wal_autocheckpoint = 0; PRAGMA cell_size_check = ON`;
 
+const joinedRows =
+  "CAST(group_concat(concat(10000 + length(key), 10000 + length(value), key, value), '') AS BLOB)";
 /**
  * Many rows in one blob, each after its lengths in decimal, since Node takes longer to allocate a blob than SQLite to find it.
  * A large value is left out. If its key is not in both tables, the row gets a value that is too short for a checksum.
  * With a bare parameter as the limit, SQLite would compile the query again for each call.
  */
 const rowsFromKey = (direction: "ASC" | "DESC", limit: string): string => `
-  SELECT CAST(group_concat(concat(10000 + length(key), 10000 + length(value), key, value), '') AS BLOB)
+  SELECT ${joinedRows}
   FROM (SELECT key, coalesce(value, (SELECT x'' FROM large WHERE key = rows.key), x'00') AS value FROM rows
     WHERE key ${direction === "ASC" ? ">=" : "<"} ?1 ORDER BY key ${direction} LIMIT ${limit})`;
 /** The rows on both sides of a key: those of a page and one more, and two in the other direction. */
@@ -55,6 +57,8 @@ const queries = {
   rootPage: "SELECT rootpage FROM sqlite_schema WHERE name = 'rows'",
   ascending: pageQuery("ASC", "DESC"),
   descending: pageQuery("DESC", "ASC"),
+  unchecked: `SELECT ${joinedRows} AS bytes
+    FROM (SELECT key, ifnull(value, x'') AS value FROM rows WHERE key >= ? AND key < ? ORDER BY key LIMIT ? + 0)`,
   insert: "INSERT OR IGNORE INTO rows VALUES (?, ?)",
   update: "UPDATE rows SET value = ? WHERE key = ?",
   remove: "DELETE FROM rows WHERE key = ?",
@@ -199,6 +203,12 @@ export class Database {
     rowsBeyond(startName, found["behind"], !reverse, startName);
     if (ahead.length > limit) ahead.pop();
     return ahead;
+  }
+
+  /** As an ascending `page`, without a look at the rows around the result. */
+  uncheckedPage(from: Uint8Array, to: Uint8Array, limit: number): PageRow[] {
+    const { bytes } = this.#statement("unchecked").get(from, to, limit)!;
+    return rowsBeyond(bytesKey(from), bytes, false, bytesKey(to));
   }
 
   /** A held snapshot saves each read two system calls for locks, but no checkpoint can finish meanwhile. */

@@ -10,7 +10,7 @@ import { damageError } from "./store-errors.ts";
 const largeRowBytes = 4_096;
 const shortPagesMax = 4_096;
 
-type StoredRows = Pick<Database, "get" | "page" | "valueBytes">;
+type StoredRows = Pick<Database, "get" | "page" | "uncheckedPage" | "valueBytes">;
 /** A name, and the newest memtable that has it. */
 type ChangedName = { readonly name: string; readonly memtable: Memtable };
 
@@ -83,7 +83,8 @@ export class Layers implements StoreWriter {
    */
   *range(options: RangeOptions): Generator<Row> {
     const unread = new UnreadRange(options);
-    const pages = new PageCursor(this.#page, options.limit);
+    const isUnchecked = options.mayMiss === true && !unread.reverse;
+    const pages = new PageCursor(isUnchecked ? this.#uncheckedPage : this.#page, options.limit);
     let left = options.limit ?? Infinity;
     while (left > 0 && !unread.isEmpty) {
       const stored = pages.peek(unread, this.memtables);
@@ -133,6 +134,9 @@ export class Layers implements StoreWriter {
     if (rows.length <= 1 && rows.length < limit) this.#shortPages.set(from, { to, rows });
     return rows;
   };
+
+  readonly #uncheckedPage: PageReader = ({ from, to }, limit) =>
+    this.#database.uncheckedPage(keyBytes(from), keyBytes(to), limit);
 
   #changed(name: string, first: number): Uint8Array | null | undefined {
     for (let index = first; index < this.memtables.length; index++) {

@@ -43,6 +43,10 @@ export class VerifiedRows {
     return rows;
   }
 
+  uncheckedPage(from: Uint8Array, to: Uint8Array, limit: number): PageRow[] {
+    return this.#database.uncheckedPage(from, to, limit);
+  }
+
   /** The tree is read past SQLite, and a checkpoint may be rewriting it. So SQLite has the last word on what looks damaged. */
   #checkPages(first: string, last: string): void {
     const looksDamaged = (): boolean => !this.#tree.isWhole(first, last) && this.#held.isSettled;

@@ -220,3 +220,22 @@ test("a store that cannot be flushed says so once, and never reads as empty", as
   expect(again.get(keyOf(1))).toEqual(new TextEncoder().encode("value"));
   await again.close();
 });
+
+test("a read that may miss rows returns the same as a checked one", async () => {
+  const folder = temporaryFolder();
+  const first = openStore(folder);
+  first.transaction((tx) => {
+    for (let at = 0; at < 200; at++) tx.put(Buffer.of(at), Buffer.alloc((at % 3) * 3_000, at));
+  });
+  await first.close();
+  const store = openStore(folder);
+  store.transaction((tx) => tx.remove(Buffer.of(50)));
+  for (const more of [{}, { limit: 3 }, { reverse: true }]) {
+    const range = { from: Buffer.of(10), to: Buffer.of(190), ...more };
+    const read = (mayMiss: boolean) =>
+      Array.from(store.range({ ...range, mayMiss }), ({ key, value }) => [key[0], value.length]);
+    expect(read(true)).toEqual(read(false));
+    expect(read(true)).toHaveLength(more.limit ?? 179);
+  }
+  await store.close();
+});

@@ -22,19 +22,21 @@ type Options = {
   readonly skips: Trust | undefined;
   /** Paths that are never left out, by directory. */
   readonly doubts?: ReadonlyMap<string, readonly string[]>;
+  /** True for a scan that only says where to look, and confirms nothing. See `RangeOptions`. */
+  readonly mayMiss?: boolean;
 };
 
 export async function* scanDirectories(
   { clock, disk, index }: Pick<EngineDeps, "clock" | "disk" | "index">,
   directories: readonly ScanRequest[],
-  { rules, skips, doubts }: Options,
+  { rules, skips, doubts, mayMiss }: Options,
 ): AsyncGenerator<Comparison> {
   const breathe = createYielder(clock);
   const requests: ScanRequest[] = [];
   for (const { path, seen } of directories) {
     if (skips === undefined) requests.push({ path, seen });
     else {
-      const stats = await index.stats.read(path, rules, breathe);
+      const stats = await index.stats.read(path, rules, breathe, mayMiss);
       const changed = [...stats.changed, ...(doubts?.get(path) ?? []).map(nameOf)];
       requests.push({ path, seen, known: { lists: stats.lists, changed, skips } });
     }

@@ -104,7 +104,7 @@ export class Scanner {
     this.#scannedMs = this.#deps.clock.monotonicMs();
     this.watchProblem = undefined;
     this.#hasOverflowed = false;
-    this.#parents = this.#deps.index.parents();
+    this.#parents = this.#deps.index.parents(true);
     this.add("", "");
   }
 
@@ -162,7 +162,7 @@ export class Scanner {
       }
       if (present.length === 0) continue;
       doubts ??= await this.#doubtsByDirectory(breathe);
-      const options = { rules: rules(), skips: "unsettled", doubts } as const;
+      const options = { rules: rules(), skips: "unsettled", doubts, mayMiss: true } as const;
       for await (const each of scanDirectories(this.#deps, present, options))
         await this.#compare(each, breathe);
     }

@@ -103,7 +103,7 @@ export class Verifier {
     };
     const { readsAll } = await doubtsOf(this.#deps, effort);
     const rows: Row[] = [];
-    for (const parent of index.parents()) {
+    for (const parent of index.parents(true)) {
       const bases = readsAll
         ? index.readChildren(parent, breathe)
         : this.#unsettledIn(parent, breathe);
@@ -130,7 +130,7 @@ export class Verifier {
   async #unsettledIn(directory: string, breathe: () => Promise<void>): Promise<Map<string, Base>> {
     const { index, rules } = this.#deps;
     const bases = new Map<string, Base>();
-    const known = await index.stats.read(directory, rules.current, breathe);
+    const known = await index.stats.read(directory, rules.current, breathe, true);
     for (const name of new StatReader(known, "settled").untrusted()) {
       const path = childOf(directory, name);
       const base = index.base(path);

@@ -214,12 +214,12 @@ export class FolderIndex {
     }
   }
 
-  /** The directories that have a child with a base. */
-  *parents(): Generator<string> {
-    for (let key = this.#bases.seek(""); key !== undefined;) {
+  /** The directories that have a child with a base. See `RangeOptions` for `mayMiss`. */
+  *parents(mayMiss = false): Generator<string> {
+    for (let key = this.#bases.seek("", mayMiss); key !== undefined;) {
       const parent = key.slice(0, key.indexOf("\0"));
       yield parent;
-      key = this.#bases.seek(`${parent}\u0001`);
+      key = this.#bases.seek(`${parent}\u0001`, mayMiss);
     }
   }
 

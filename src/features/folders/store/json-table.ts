@@ -50,9 +50,9 @@ export class JsonTable<Value> {
     });
   }
 
-  /** The first key that is not before this one. */
-  seek(key: string): string | undefined {
-    const range = { from: this.#keyOf(key), to: prefixEnd(this.#keyOf("")), limit: 1 };
+  /** The first key that is not before this one. See `RangeOptions` for `mayMiss`. */
+  seek(key: string, mayMiss = false): string | undefined {
+    const range = { from: this.#keyOf(key), to: prefixEnd(this.#keyOf("")), limit: 1, mayMiss };
     const [row] = this.#store.range(range);
     return row && decodeUtf8(row.key.subarray(1));
   }

@@ -47,25 +47,27 @@ export class StatCache {
     });
   }
 
+  /** See `RangeOptions` for `mayMiss`. */
   async read(
     directory: string,
     rules: IgnoreRules,
     breathe: () => Promise<void>,
+    mayMiss = false,
   ): Promise<KnownStats> {
     const stamp = `${format} ${this.#index.epoch} ${rules.id}`;
     const build = (): Promise<KnownStats> => this.#build(directory, stamp, rules, breathe);
     return (
-      this.#load(directory, stamp) ??
+      this.#load(directory, stamp, mayMiss) ??
       this.#builds.run(async () => this.#load(directory, stamp) ?? build())
     );
   }
 
-  #load(directory: string, stamp: string): KnownStats | undefined {
+  #load(directory: string, stamp: string, mayMiss = false): KnownStats | undefined {
     const from = prefixOf(directory).finish();
     const lists: Uint8Array[] = [];
     const changed: string[] = [];
     let marksMax = 0;
-    for (const { key, value } of this.#index.store.range({ from, to: prefixEnd(from) })) {
+    for (const { key, value } of this.#index.store.range({ from, to: prefixEnd(from), mayMiss })) {
       const kind = key[from.length];
       if (kind === rowKinds.stamp && decodeUtf8(value) !== stamp) return undefined;
       if (kind === rowKinds.mark) changed.push(decodeUtf8(key.subarray(from.length + 1)));
