@@ -252,9 +252,9 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--folders`: a write to a file that was just replaced stays in history. */
   "late-writes-lost": {
-    file: "src/features/folders/engine/history.ts",
-    from: "await this.#rescue(entry);",
-    to: "",
+    file: "src/features/folders/engine/late-writes.ts",
+    from: "await this.#rescue(entry)",
+    to: "true",
     found: { mode: ["--folders"], seed: 10, seedsMax: 40, violation: lostContent },
   },
   /** With `--folders`: a path takes its base back, but also leaves it on the shelf. */
