@@ -205,6 +205,7 @@ export class State {
       store: options.store,
       clock: this.clock,
       history: this.history,
+      onShared: (tx) => this.#forgetFormerWriters(tx),
       seal: () => this.seal(),
       signer: () => this.#signer(),
       openWriter: (tx) => this.#openWriter(tx),
@@ -213,8 +214,10 @@ export class State {
     unlessReadOnly(() => {
       if (!options.keepsSchema) noteRestart(this.#store, this.clock.last);
       if (!options.keepsSchema) completeValueIndex(this.#store);
-      this.#store.transaction((tx) => this.#skipBatchNumbers(tx));
-      if (!this.unshared.exist) forgetFormerWriters(this.#store, this.#own);
+      this.#store.transaction((tx) => {
+        this.#skipBatchNumbers(tx);
+        if (!this.unshared.exist) this.#forgetFormerWriters(tx);
+      });
     });
     options.roster?.add([...storedStatements(this.#store, options.network)]);
   }
@@ -374,6 +377,10 @@ export class State {
       });
       const made = parts.flatMap((part) => part.made ?? []);
       this.unshared.record(tx, made, isShared);
+      const beginsRun = made.some(({ signed: { header, writer } }) => {
+        return header.seq === 1n && this.runWriter.isCurrent(writer);
+      });
+      if (beginsRun && !this.unshared.exist) this.#forgetFormerWriters(tx);
       return {
         written: parts.map(({ batch }) => batch),
         signed: made.map((one) => one.signed),
@@ -614,6 +621,13 @@ export class State {
       if (keepsHistory) this.history.record(tx, entry, stamp);
       if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
       for (const listener of this.#overwriteListeners) listener(entry);
+    });
+  }
+
+  /** Call this only without unshared writes, which a former writer may have to sign again. */
+  #forgetFormerWriters(tx: StoreWriter): void {
+    forgetFormerWriters(tx, this.#own.author, (writer) => {
+      return this.#own.isCurrent(writer) || this.runWriter.isCurrent(writer);
     });
   }
 

@@ -7,7 +7,7 @@ import { fromHex, toHex } from "../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import type { Identity } from "../../core/identity.ts";
 import { authorBytes, hashBytes } from "../../core/ids.ts";
-import type { Store, StoreReader, StoreWriter } from "../../core/ports.ts";
+import type { StoreReader, StoreWriter } from "../../core/ports.ts";
 import { encodeBundle, type SignedHeader, type VerifiedBundle } from "../format/bundle.ts";
 import type { Entry } from "../format/entry.ts";
 import { headersAtSeq, keepHeader, removeKeptHeaders } from "./header-index.ts";
@@ -167,23 +167,22 @@ function chainKey(namespace: string, nonce: Uint8Array): Uint8Array {
   return metaKey(`${chainPrefix}${toHex(nonce)}/${namespace}`);
 }
 
-/** Removes what was kept for former writers of this node, which retired or whose store was moved. */
-export function forgetFormerWriters(store: Store, own: LocalWriter): void {
+/** Removes what was kept for former writers of this node: those that retired, whose store was moved, or whose run has ended. */
+export function forgetFormerWriters(
+  tx: StoreWriter,
+  author: Uint8Array,
+  isInUse: (writer: Uint8Array) => boolean,
+): void {
   const from = metaKey(chainPrefix);
-  const former = [...store.range({ from, to: prefixEnd(from) })].flatMap(({ key }) => {
+  const keys = Array.from(tx.range({ from, to: prefixEnd(from) }), ({ key }) => key.slice());
+  for (const key of keys) {
     const [nonceText = "", namespace = ""] = decodeUtf8(key.subarray(from.length)).split("/");
     const nonce = fromHex(nonceText);
-    return equals(nonce, own.nonce) ? [] : [{ key: key.slice(), nonce, namespace }];
-  });
-  if (former.length === 0) return;
-  store.transaction((tx) => {
-    for (const { key, nonce, namespace } of former) {
-      const { seq } = readChain(tx, namespace, nonce);
-      const writer = concatBytes(own.author, nonce);
-      removeKeptHeaders(tx, namespace, writer, seq);
-      tx.remove(key);
-    }
-  });
+    const writer = concatBytes(author, nonce);
+    if (isInUse(writer)) continue;
+    removeKeptHeaders(tx, namespace, writer, readChain(tx, namespace, nonce).seq);
+    tx.remove(key);
+  }
 }
 
 function encodeChain(signed: SignedHeader): Uint8Array {

@@ -31,8 +31,12 @@ export class RunWriter {
     return this.#writer;
   }
 
+  isCurrent(writer: Uint8Array): boolean {
+    return this.#writer !== undefined && equals(writer, this.#writer);
+  }
+
   /** Ends the run if the clock has jumped. Call this every minute or so, and before an edit. */
-  checkClock(clock: Clock): void {
+  checkClock(clock: Pick<Clock, "wallMs" | "monotonicMs">): void {
     const now = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
     if (this.#checked !== undefined && hasJumped(this.#checked, now)) this.#writer = undefined;
     this.#checked = now;
@@ -40,7 +44,7 @@ export class RunWriter {
 
   /** Call this with the writer of new entries from a peer. If it is this one, a clone shares it, and the run ends. */
   onReceived(writer: Uint8Array): void {
-    if (this.#writer !== undefined && equals(writer, this.#writer)) this.#writer = undefined;
+    if (this.isCurrent(writer)) this.#writer = undefined;
   }
 
   /** The time goes into the nonce, because a snapshot also restores the random generator. */

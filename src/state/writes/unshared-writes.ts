@@ -47,6 +47,8 @@ type UnsharedWritesDeps = {
   readonly history: History;
   /** @internal */
   readonly spans: OwnSpans;
+  /** @internal Runs in the transaction after which no write is signed again. */
+  readonly onShared: (tx: StoreWriter) => void;
   readonly seal: () => void;
   readonly signer: () => Signer;
   readonly openWriter: (tx: StoreWriter) => LiveEntriesWriter;
@@ -65,6 +67,8 @@ export class UnsharedWrites {
   #exist: boolean;
   /** True at first: the clock may have been set since the last run. */
   #isClockChanged = true;
+  /** @internal How often timestamps were moved. The change feed does not show that the earlier entries are gone. */
+  moveCount = 0;
 
   constructor(deps: UnsharedWritesDeps) {
     this.#deps = deps;
@@ -124,6 +128,7 @@ export class UnsharedWrites {
       spans.onMoved(tx);
       return [...shardsOf(tx)].flatMap((shard) => this.#moveIn(tx, shard, moves, correction.nowMs));
     });
+    this.moveCount++;
     clock.moveBack(clock.last - last);
     if (keys.length > 0) changed(keys);
     return moves;
@@ -134,6 +139,7 @@ export class UnsharedWrites {
     this.#deps.store.transaction((tx) => {
       tx.remove(unsharedKey);
       this.#deps.spans.onShared(tx, lastSettledStamp(tx));
+      this.#deps.onShared(tx);
     });
     this.#exist = false;
   }

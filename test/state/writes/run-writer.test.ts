@@ -5,6 +5,7 @@ import { systemClock } from "../../../src/host/system.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import type { State } from "../../../src/state/state.ts";
 import type { Write } from "../../../src/state/write.ts";
+import { metaKey, prefixEnd, tables } from "../../../src/state/storage/tables.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { openState, register, somePeer, testWriter, wallMs } from "../fixture.ts";
 
@@ -52,6 +53,27 @@ test("an edit or a checkpoint from before a document's deletion is not written",
   write(ann, docDelete("doc"));
   expect(edit(ann, basis).entries).toBe(0);
   expect(write(ann, docCheckpoint("doc", basis, { from: stamp, to: stamp }, [])).entries).toBe(0);
+});
+
+function rowsUnder({ signed }: State, from: Uint8Array): number {
+  return [...signed.range({ from, to: prefixEnd(from) })].length;
+}
+
+test("runs that have ended leave rows only until their edits are shared, and none in the version vector", () => {
+  const ann = clone();
+  const run = (number: number, isShared: boolean): number => {
+    checkClock(ann, wallMs + number * 2 * stateLimits.runClockStepMsMax, 0);
+    const entries = [docAppend("doc", basisOf(ann), Uint8Array.of(1), () => undefined)];
+    ann.write([{ namespace: "default", entries }], wallMs, isShared);
+    return rowsUnder(ann, metaKey("chain/"));
+  };
+  write(ann, register("key", "v"));
+  expect([true, true, false, false].map((isShared, at) => run(at, isShared))).toEqual([2, 2, 3, 4]);
+  ann.unshared.share();
+  expect(rowsUnder(ann, metaKey("chain/"))).toBe(2);
+  edit(ann);
+  write(ann, register("key", "w"));
+  expect([ann.forks, rowsUnder(ann, Uint8Array.of(tables.versions))]).toEqual([0, 1]);
 });
 
 const { runClockStepMsMax: stepMs, runUncheckedMsMax: uncheckedMs } = stateLimits;
