@@ -1,8 +1,9 @@
 /** Writes of every class and type, as the daemon's control API makes them. */
 import { encodeUtf8 } from "../src/core/codec.ts";
 import type { Value } from "../src/core/value.ts";
+import { readUpdateRow } from "../src/features/documents/updates.ts";
 import { YjsText } from "../src/features/documents/yjs-text.ts";
-import { mergeClasses, decodeEntry, type Entry } from "../src/state/format/entry.ts";
+import { mergeClasses, type Entry } from "../src/state/format/entry.ts";
 import type { WriteOptions } from "../src/state/writes/local-writes.ts";
 import type { State } from "../src/state/state.ts";
 import type { Write } from "../src/state/write.ts";
@@ -19,7 +20,6 @@ import {
   docDelete,
   docKeyRef,
   type DocPiece,
-  piecesOf,
 } from "../src/crdt/text.ts";
 import { keysPerOperation, namespacesPerOperation, type Operation, putsPerStream } from "./plan.ts";
 
@@ -173,20 +173,20 @@ export function readDoc(
   state: State,
   namespace: string,
   key: string,
-): { readonly view: YjsText; readonly epoch: bigint } {
-  const pieces: DocPiece[] = [];
+): { view: YjsText; epoch: bigint; pieces: DocPiece[]; partly: number } {
+  const all: DocPiece[] = [];
   let epoch = 0n;
   for (const row of state.live(docKeyRef(namespace, key))) {
-    epoch = decodeEntry(row.encoded).epoch ?? 0n;
-    pieces.push(...piecesOf(row));
+    const read = readUpdateRow(row);
+    epoch = read.epoch;
+    all.push(...(read.found ?? []));
   }
   const view = new YjsText();
-  view.apply(
-    pieces.toSorted(comparePieces).map(({ writer, update }) => {
-      return { client: docClientId(writer, key), update };
-    }),
+  const pieces = all.toSorted(comparePieces);
+  const outcomes = view.apply(
+    pieces.map(({ writer, update }) => ({ client: docClientId(writer, key), update })),
   );
-  return { view, epoch };
+  return { view, epoch, pieces, partly: outcomes.filter((each) => each === "partly").length };
 }
 
 /** Puts the operation's token somewhere between others. */

@@ -255,7 +255,7 @@ export function comparePieces(a: DocPiece, b: DocPiece): number {
 }
 
 /** A live entry, or an object with the same fields. */
-type DocEntry = EntryMetadata & { readonly encoded: Uint8Array };
+export type DocEntry = EntryMetadata & { readonly encoded: Uint8Array };
 
 /** Returns the updates of a live entry; none for a deletion. Throws `BAD_FORMAT` for a malformed checkpoint. */
 export function piecesOf(row: DocEntry): DocPiece[] {

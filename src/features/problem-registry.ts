@@ -63,6 +63,12 @@ export const problemRegistry = {
     meaning: "The disk of the data directory has less than 64 MiB free.",
     fix: "Free space before the node has to refuse writes.",
   },
+  DOCUMENT_FILLING: {
+    severity: "warning",
+    meaning:
+      "A document keeps all its edits, and has 50,000 entries or is a quarter full. A full one can be read, but not edited.",
+    fix: "Continue in a new document: `coterie doc export KEY -o FILE`, then `coterie doc edit NEW-KEY FILE`.",
+  },
   ENTRIES_HELD_BACK: {
     severity: "warning",
     meaning: "Some writes are dated in the future, so this node has not applied them yet.",

@@ -11,11 +11,14 @@ import {
   docClientId,
   docClientsMax,
   docDelete,
+  docKeyRef,
   isClientOf,
 } from "../../crdt/text.ts";
 import type { FeatureContext } from "../feature.ts";
+import { type DocLoad, fullDocumentFix, fullnessOf } from "./document-load.ts";
+import { DocumentLog } from "./document-log.ts";
 import { documentLimits } from "./limits.ts";
-import { type DocUpdates, planCheckpoints, readDocUpdates } from "./updates.ts";
+import { type DocUpdates, planCheckpoints } from "./updates.ts";
 import type { DocChanges } from "./yjs-text.ts";
 import {
   type DocAnswers,
@@ -32,6 +35,8 @@ export type DocumentDeps = Pick<
   readonly thread: WorkerThread;
   /** For a private namespace: all of these have the same name in their states. */
   readonly storeName?: string;
+  /** The namespace as users know it, if that differs. */
+  readonly shownAs?: string | undefined;
 };
 
 export type DocumentState = DocChanges & { readonly client: number };
@@ -55,15 +60,24 @@ type PendingEdit = {
 /** A write is repeated when another member deletes the document meanwhile. */
 const writeAttemptsMax = 3;
 
+/** It is an outcome, since a thrown `TOO_LARGE` would also pause the reads. */
+const full: EditOutcome = {
+  code: "TOO_LARGE",
+  message: "this document is full, since it keeps all the edits that were ever made",
+  hint: fullDocumentFix,
+};
+
 export class OpenDocument {
   readonly workerDocument: WorkerDocument;
   readonly #deps: DocumentDeps;
   readonly #namespace: string;
   readonly #key: string;
+  readonly #onLoad: (load: DocLoad) => void;
   /** Settles after the last operation in the queue. */
   #last: Promise<unknown> = Promise.resolve();
   #operations = 0;
-  #bytes = 0;
+  #log: DocumentLog | undefined;
+  #load: DocLoad = { entries: 0, bytes: 0, memoryBytes: 0 };
   #reading: Promise<DocumentSnapshot> | undefined;
   #waiting: PendingEdit[] = [];
   #pausedUntilMs = 0;
@@ -72,7 +86,9 @@ export class OpenDocument {
   /** Set while a compaction waits for a pause in the edits. */
   #cancelIdleTimer: (() => void) | undefined;
 
-  constructor(deps: DocumentDeps, namespace: string, key: string) {
+  /** `onLoad` is called after each read of the store, before the thread gets the updates. */
+  constructor(deps: DocumentDeps, namespace: string, key: string, onLoad: (load: DocLoad) => void) {
+    this.#onLoad = onLoad;
     this.#deps = deps;
     this.#namespace = namespace;
     this.#key = key;
@@ -88,9 +104,8 @@ export class OpenDocument {
     return this.#operations === 0;
   }
 
-  /** Size of its updates in memory. */
-  get bytes(): number {
-    return this.#bytes;
+  get load(): DocLoad {
+    return this.#load;
   }
 
   /** Concurrent readers share one read. */
@@ -104,10 +119,10 @@ export class OpenDocument {
   }
 
   /**
-   * What an editor lacks that has everything up to the state vector `known`, and a client id for it to write under: `kept` if it
+   * What an editor lacks that has `known`, an earlier result or a state vector, and a client id for it to write under: `kept` if it
    * is one, otherwise the next. Two editors with one id would use its clocks twice.
    */
-  state(kept?: number, known?: Uint8Array): Promise<DocumentState> {
+  state(kept?: number, known?: DocChanges | Uint8Array): Promise<DocumentState> {
     return this.#enqueue(async () => {
       const { writer } = await this.#synced();
       const docClient = docClientId(writer, this.#key);
@@ -147,10 +162,8 @@ export class OpenDocument {
     if (this.#cancelIdleTimer === undefined) return;
     this.#cancelIdleTimer();
     this.#cancelIdleTimer = undefined;
-    const { state, clock } = this.#deps;
     await this.#enqueue(async () => {
-      const log = await readDocUpdates(state, clock, this.#namespace, this.#key);
-      await this.#compact(log, documentLimits.docIdleItemsKept);
+      await this.#compact(await this.#readLog(), documentLimits.docIdleItemsKept);
     }).catch((error: unknown) => this.#onCompactionError(error));
   }
 
@@ -178,15 +191,28 @@ export class OpenDocument {
   }
 
   async #synced(): Promise<DocUpdates> {
-    const { state, clock } = this.#deps;
-    if (clock.monotonicMs() < this.#pausedUntilMs) {
+    if (this.#deps.clock.monotonicMs() < this.#pausedUntilMs) {
       throw new CoterieError("TOO_LARGE", "this document needs too much time or memory", {
         hint: "see who wrote to it: coterie explain KEY",
       });
     }
-    const log = await readDocUpdates(state, clock, this.#namespace, this.#key);
-    this.#bytes = log.bytes;
-    await this.workerDocument.sync(log);
+    const log = await this.#readLog();
+    if (!(await this.workerDocument.sync(log))) {
+      this.#log = undefined;
+      return this.#synced();
+    }
+    this.workerDocument.trim(this.#log!.trim());
+    return log;
+  }
+
+  async #readLog(): Promise<DocUpdates> {
+    const { state, clock } = this.#deps;
+    this.#log = await (this.#log?.update() ??
+      DocumentLog.open(state, clock, docKeyRef(this.#namespace, this.#key)));
+    state.runWriter.checkClock(clock);
+    const log = this.#log.view(state.runWriter.bytes);
+    this.#load = { entries: log.entries, bytes: log.bytes, memoryBytes: log.memoryBytes };
+    this.#onLoad(this.#load);
     return log;
   }
 
@@ -219,6 +245,7 @@ export class OpenDocument {
   }> {
     const { node } = this.#deps;
     const log = await this.#synced();
+    if (fullnessOf(log) >= 1) return { log, stamp: undefined, outcomes: edits.map(() => full) };
     const basis = { epoch: log.epoch, writer: log.writer };
     const client = docClientId(basis.writer, this.#key);
     const { updates, outcomes } = await this.workerDocument.edit(client, edits, log);

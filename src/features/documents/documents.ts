@@ -5,6 +5,8 @@ import { liveKeys } from "../../state/storage/list-keys.ts";
 import { followChanges } from "../../state/change-feed.ts";
 import { isSameKey } from "../../state/storage/tables.ts";
 import { docKeyRef, docType } from "../../crdt/text.ts";
+import { type Problem, warning } from "../problem.ts";
+import { type DocLoad, fullDocumentFix, fullnessOf, isFilling } from "./document-load.ts";
 import {
   type DocumentDeps,
   type DocumentState,
@@ -37,25 +39,38 @@ export type DocumentSummary = {
   readonly stamp: bigint;
 };
 
+type Filling = { readonly load: DocLoad; readonly usedAtMs: number };
+
 /**
- * The documents of a node. Those in use are kept in memory by a worker thread, within `docsInMemoryMax` and
- * `docsInMemoryBytesMax`; the least recently used are evicted. Callers have validated namespaces and keys.
+ * The documents of a node. Those in use are kept in memory by a worker thread, within `docsInMemoryMax`,
+ * `docsInMemoryBytesMax` and `docMemoryBytesMax`; the least recently used are evicted. Callers have validated namespaces and keys.
  */
 export class Documents {
   readonly #deps: DocumentDeps;
   /** Least recently used first. */
   readonly #open: Map<string, OpenDocument>;
+  /** The documents that `status` warns of, by their names for users. */
+  readonly #filling: Map<string, Filling>;
 
-  constructor(deps: DocumentDeps, open = new Map<string, OpenDocument>()) {
+  constructor(
+    deps: DocumentDeps,
+    open = new Map<string, OpenDocument>(),
+    filling = new Map<string, Filling>(),
+  ) {
+    this.#filling = filling;
     this.#deps = deps;
     this.#open = open;
   }
 
   /** Those of another state, which share the thread and the limits. */
-  of({ state, node }: Pick<DocumentDeps, "state" | "node">): Documents {
+  of({ state, node, shownAs }: Pick<DocumentDeps, "state" | "node" | "shownAs">): Documents {
     if (state === this.#deps.state) return this;
     const storeName = `@${toHex(state.storeId)}`;
-    return new Documents({ ...this.#deps, state, node, storeName }, this.#open);
+    return new Documents(
+      { ...this.#deps, state, node, storeName, shownAs },
+      this.#open,
+      this.#filling,
+    );
   }
 
   /** Undefined when it does not exist. Throws `TOO_LARGE` or `TIMEOUT` when the document exceeds the limits. */
@@ -124,14 +139,27 @@ export class Documents {
     yield last;
     for await (const page of changes) {
       if (!page.some((change) => isSameKey(change.keyRef, keyRef))) continue;
-      last = await this.state(namespace, key, last.client, last.vector);
+      last = await this.#document(namespace, key).state(last.client, last);
       yield last;
     }
   }
 
   /** Resolves with the timestamp of the deletion. */
-  delete(namespace: string, key: string): Promise<bigint> {
-    return this.#document(namespace, key).delete();
+  async delete(namespace: string, key: string): Promise<bigint> {
+    const stamp = await this.#document(namespace, key).delete();
+    this.#filling.delete(this.#shownName(namespace, key));
+    return stamp;
+  }
+
+  /** Warns of the documents that are filling up, among those that this node has used lately. */
+  problems(): Problem[] {
+    const sinceMs = this.#deps.clock.wallMs() - documentLimits.docWarningMs;
+    const used = [...this.#filling].filter(([, { usedAtMs }]) => usedAtMs > sinceMs);
+    return used.map(([name, { load }]) => {
+      const percent = Math.min(100, Math.floor(100 * fullnessOf(load)));
+      const message = `document ${name} is ${percent}% full, and its ${load.entries} entries of past edits make it slow to open`;
+      return warning("DOCUMENT_FILLING", message, fullDocumentFix);
+    });
   }
 
   async stop(): Promise<void> {
@@ -141,22 +169,38 @@ export class Documents {
 
   #document(namespace: string, key: string): OpenDocument {
     const name = `${this.#deps.storeName ?? namespace}\0${key}`;
-    const document = this.#open.get(name) ?? new OpenDocument(this.#deps, namespace, key);
+    const onLoad = (load: DocLoad): void => this.#onLoad(namespace, key, load);
+    const document = this.#open.get(name) ?? new OpenDocument(this.#deps, namespace, key, onLoad);
     this.#open.delete(name);
-    this.#evictUnused();
+    this.#evictUnused(documentLimits.docsInMemoryMax - 1);
     this.#open.set(name, document);
     return document;
   }
 
-  #evictUnused(): void {
-    let bytes = [...this.#open.values()].reduce((sum, document) => sum + document.bytes, 0);
+  #shownName(namespace: string, key: string): string {
+    return `${JSON.stringify(key)} in ${this.#deps.shownAs ?? namespace}`;
+  }
+
+  #onLoad(namespace: string, key: string, load: DocLoad): void {
+    const name = this.#shownName(namespace, key);
+    if (isFilling(load)) this.#filling.set(name, { load, usedAtMs: this.#deps.clock.wallMs() });
+    else this.#filling.delete(name);
+    this.#evictUnused(documentLimits.docsInMemoryMax);
+  }
+
+  #evictUnused(documentsMax: number): void {
+    const loads = Array.from(this.#open.values(), ({ load }) => load);
+    let bytes = loads.reduce((sum, load) => sum + load.bytes, 0);
+    let memoryBytes = loads.reduce((sum, load) => sum + load.memoryBytes, 0);
     for (const [name, document] of this.#open) {
       const fits =
-        this.#open.size < documentLimits.docsInMemoryMax &&
-        bytes <= documentLimits.docsInMemoryBytesMax;
+        this.#open.size <= documentsMax &&
+        bytes <= documentLimits.docsInMemoryBytesMax &&
+        memoryBytes <= documentLimits.docMemoryBytesMax;
       if (fits) return;
       if (!document.isIdle) continue;
-      bytes -= document.bytes;
+      bytes -= document.load.bytes;
+      memoryBytes -= document.load.memoryBytes;
       this.#open.delete(name);
       document.drop().catch(() => undefined); // the thread has ended, and the document with it
     }

@@ -14,6 +14,7 @@ export const feature: Feature<Documents> = {
     return {
       api: documents,
       routes: documentRoutes(documents, context),
+      problems: () => documents.problems(),
       stop: () => documents.stop(),
     };
   },

@@ -4,8 +4,19 @@ const MiB = 1024 * KiB;
 export const documentLimits = {
   /** Length of the text of a document after a local edit, in UTF-16 units. */
   docUnitsMax: 4 * MiB,
-  /** Live updates of a document that this node reads: far more than a text of that length needs. */
+  /** A document is full, and takes no more edits, at this size of its updates or this estimate of its memory (document-load.ts). */
   docBytesMax: 64 * MiB,
+  docMemoryBytesMax: 768 * MiB,
+  /** How full a document is when `status` begins to warn, and when it is no longer read. */
+  docFullnessWarned: 0.25,
+  docFullnessReadMax: 1.25,
+  /** It also warns at this many entries, when opening or deleting the document takes seconds. */
+  docEntriesWarned: 50_000,
+  /** The warning ends this long after the document's last use. */
+  docWarningMs: 86_400_000,
+  /** A late update or a checkpoint among the last updates is applied without reading the document again. */
+  docRecentUpdatesMax: 2_048,
+  docRecentBytesMax: 512 * KiB,
   /** A writer with more items in a document writes checkpoints. */
   docItemsKept: 128,
   /** No later run can compact this one's items. So in a document with many entries, even this few get a checkpoint once editing pauses. */
@@ -14,7 +25,7 @@ export const documentLimits = {
   /** Documents cached in the worker thread, and the size of their updates. */
   docsInMemoryMax: 64,
   docsInMemoryBytesMax: 128 * MiB,
-  docHeapMiBMax: 512,
+  docHeapMiBMax: 1_280,
   docYoungMiBMax: 32,
   /** One step of work on a document: applying some updates, editing, or reading the text. */
   docStepMsMax: 10_000,

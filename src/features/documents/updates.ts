@@ -1,6 +1,5 @@
 /**
- * Reads the updates of a document from the store in the order in which they apply, and plans checkpoints, which replace
- * many small updates of a writer by a few large ones.
+ * Reads the updates in a document's entries, and plans checkpoints, which replace many small updates of a writer by a few large ones.
  *
  * Consecutive updates of the same writer can be joined at the position of the first: everything they build on comes
  * before it, and everything that builds on them comes after. A checkpoint also replaces earlier checkpoints that are no
@@ -8,32 +7,31 @@
  */
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../../core/codec.ts";
+import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { invariant } from "../../core/invariant.ts";
 import type { Clock } from "../../core/ports.ts";
 import { decodeEntry, type TimestampRange } from "../../state/format/entry.ts";
 import { authorOfWriter } from "../../state/format/fork-proof.ts";
-import type { LiveEntry } from "../../state/storage/live-entries.ts";
 import type { State } from "../../state/state.ts";
-import type { KeyRef } from "../../state/storage/tables.ts";
 import {
   clientOfUpdate,
-  comparePieces,
   docKeyRef,
+  type DocEntry,
   type DocPiece,
   piecesOf,
 } from "../../crdt/text.ts";
+import type { DocLoad } from "./document-load.ts";
 import { documentLimits } from "./limits.ts";
 
-export type DocUpdates = {
-  /** In the order in which they are applied. */
+export type DocUpdates = DocLoad & {
+  /** The recent updates in the order in which they are applied, and the number of those before them. */
   readonly pieces: readonly DocPiece[];
-  /** The writer of this node's next edit, and its entries. */
+  readonly skipped: number;
+  /** The writer of this node's next edit, and its recent entries. */
   readonly writer: Uint8Array;
   readonly own: readonly OwnDocEntry[];
   readonly epoch: bigint;
-  readonly entries: number;
-  readonly bytes: number;
   /** Entries without a valid body. */
   readonly refused: number;
   /** Of the newest entry; 0 when there is none. */
@@ -42,143 +40,34 @@ export type DocUpdates = {
   readonly exists: boolean;
 };
 
-const sliceMs = 5;
-/** Attempts that a concurrent write may interrupt. After them the document is read in one slice. */
-const readAttemptsMax = 8;
-/** Changes checked between slices. When there are more, the document is assumed to have changed. */
-const changesCheckedMax = 1_000;
-
-/** Throws `TOO_LARGE`. */
-export function readDocUpdates(
-  state: State,
-  clock: Clock,
-  namespace: string,
-  key: string,
-): Promise<DocUpdates> {
-  state.runWriter.checkClock(clock);
-  const start = (): UpdatesReader => new UpdatesReader(state.runWriter.bytes);
-  return readRows(state, clock, docKeyRef(namespace, key), start);
-}
-
 export type DocSize = Pick<DocUpdates, "entries" | "bytes" | "stamp" | "exists"> & {
   /** Members that have edited it. */
   readonly writers: number;
 };
 
-/** Also of a document that is too large for `readDocUpdates`. */
-export function readDocSize(
+/** Also reads a document that is too large to open. Its sums may miss entries that change meanwhile. */
+export async function readDocSize(
   state: State,
   clock: Clock,
   namespace: string,
   key: string,
 ): Promise<DocSize> {
-  return readRows(state, clock, docKeyRef(namespace, key), () => new SizeReader());
-}
-
-type RowReader<T> = { add(row: LiveEntry): void; finish(): T };
-
-/** Reads in slices, so that a document with very many entries does not block the event loop. */
-async function readRows<T>(
-  state: State,
-  clock: Clock,
-  subject: KeyRef,
-  start: () => RowReader<T>,
-): Promise<T> {
-  for (let attempt = 0; attempt < readAttemptsMax; attempt++) {
-    const reading = start();
-    if (await readSliced(state, clock, subject, reading)) return reading.finish();
-  }
-  const reading = start();
-  for (const row of state.live(subject)) reading.add(row);
-  return reading.finish();
-}
-
-/** False when the document changed meanwhile, so that the result would mix two versions. */
-async function readSliced(
-  state: State,
-  clock: Clock,
-  subject: KeyRef,
-  reading: RowReader<unknown>,
-): Promise<boolean> {
-  let sinceMs = clock.monotonicMs();
-  for (const row of state.live(subject)) {
-    reading.add(row);
-    if (clock.monotonicMs() - sinceMs < sliceMs) continue;
-    const seq = state.revision();
-    await clock.sleep(0);
-    if (hasChanged(state, subject, seq)) return false;
-    sinceMs = clock.monotonicMs();
-  }
-  return true;
-}
-
-function hasChanged(state: State, { namespace, type, key }: KeyRef, seq: bigint): boolean {
-  const changes = state.changesAfter(seq, changesCheckedMax);
-  if (changes.length === changesCheckedMax) return true;
-  return changes.some(({ keyRef }) => {
-    return keyRef.key === key && keyRef.type === type && keyRef.namespace === namespace;
-  });
-}
-
-class SizeReader implements RowReader<DocSize> {
-  readonly #writers = new Set<string>();
-  readonly #sums = { entries: 0, bytes: 0, stamp: 0n };
-
-  add(row: LiveEntry): void {
-    const sums = this.#sums;
+  const breathe = createYielder(clock);
+  const writers = new Set<string>();
+  const sums = { entries: 0, bytes: 0, stamp: 0n };
+  for (const row of state.live(docKeyRef(namespace, key))) {
     sums.entries++;
     sums.bytes += row.encoded.length;
     if (row.stamp > sums.stamp) sums.stamp = row.stamp;
     const { found = [] } = readUpdateRow(row);
-    if (found.length > 0) this.#writers.add(bytesKey(authorOfWriter(row.writer)));
+    if (found.length > 0) writers.add(bytesKey(authorOfWriter(row.writer)));
+    await breathe();
   }
-
-  finish(): DocSize {
-    const writers = this.#writers.size;
-    return { ...this.#sums, writers, exists: writers > 0 };
-  }
+  return { ...sums, writers: writers.size, exists: writers.size > 0 };
 }
 
-class UpdatesReader implements RowReader<DocUpdates> {
-  readonly #writer: Uint8Array;
-  readonly #pieces: DocPiece[] = [];
-  readonly #own: OwnDocEntry[] = [];
-  readonly #sums = { epoch: 0n, entries: 0, bytes: 0, refused: 0, stamp: 0n, exists: false };
-
-  constructor(writer: Uint8Array) {
-    this.#writer = writer;
-  }
-
-  add(row: LiveEntry): void {
-    const sums = this.#sums;
-    const { epoch, found } = readUpdateRow(row);
-    sums.epoch = epoch;
-    sums.entries++;
-    sums.bytes += row.encoded.length;
-    if (sums.bytes > documentLimits.docBytesMax) throw documentTooLarge();
-    if (row.stamp > sums.stamp) sums.stamp = row.stamp;
-    if (found === undefined) {
-      sums.refused++;
-      return;
-    }
-    sums.exists ||= found.length > 0;
-    for (const piece of found) this.#pieces.push(piece);
-    if (equals(row.writer, this.#writer)) {
-      this.#own.push({ stamp: row.stamp, range: row.range, pieces: found });
-    }
-  }
-
-  finish(): DocUpdates {
-    return {
-      ...this.#sums,
-      pieces: this.#pieces.toSorted(comparePieces),
-      writer: this.#writer,
-      own: this.#own,
-    };
-  }
-}
-
-function readUpdateRow(row: LiveEntry): {
+/** `found` is undefined for an invalid checkpoint. */
+export function readUpdateRow(row: DocEntry): {
   epoch: bigint;
   found: DocPiece[] | undefined;
 } {
@@ -189,14 +78,6 @@ function readUpdateRow(row: LiveEntry): {
     if (error instanceof CoterieError) return { epoch, found: undefined };
     throw error;
   }
-}
-
-function documentTooLarge(): CoterieError {
-  return new CoterieError(
-    "TOO_LARGE",
-    `the updates of this document take more than ${documentLimits.docBytesMax / 2 ** 20} MiB`,
-    { hint: "see who wrote to it: coterie explain KEY" },
-  );
 }
 
 /** A live entry of this node's writer, with its updates. */

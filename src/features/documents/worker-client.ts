@@ -3,6 +3,7 @@
  * here of each document there.
  */
 import { equals } from "uint8arrays/equals";
+import { concatBytes } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { Metrics } from "../../core/ports.ts";
 import { entryUrl } from "../../host/process/entry-url.ts";
@@ -11,6 +12,7 @@ import { docClientId, type DocPiece } from "../../crdt/text.ts";
 import { documentLimits } from "./limits.ts";
 import type { DocUpdates } from "./updates.ts";
 import type { Splice } from "../../crdt/splices.ts";
+import type { Clocks, JournalCursor, RecentChanges } from "./text-journal.ts";
 import type { DocApplyResult, DocChanges } from "./yjs-text.ts";
 
 /** The thread starts with its first request. */
@@ -24,12 +26,13 @@ export function createDocWorker(): WorkerThread {
   });
 }
 
-type PiecePosition = Pick<DocPiece, "stamp" | "index" | "hash">;
+/** An update in the thread's copy. */
+type AppliedUpdate = Pick<DocPiece, "writer" | "update"> & { readonly outcome: DocApplyResult };
 
 /**
  * A document in the worker thread. The thread's copy consists of the live updates in order, then edits made here that
- * the store does not show yet. New updates at the end are applied to it; when others changed, because a member's entries
- * arrived late or a checkpoint replaced entries, the copy is rebuilt.
+ * the store does not show yet. If the store's updates differ, because a member's entries arrived late or a checkpoint
+ * replaced entries, the copy undoes its own back to the first difference.
  */
 export class WorkerDocument {
   readonly #thread: WorkerThread;
@@ -37,13 +40,12 @@ export class WorkerDocument {
   readonly #doc: string;
   readonly #key: string;
   #generation = -1;
-  #applied: PiecePosition[] = [];
-  /** Local edits that are in the thread's copy, but not yet in the store. */
-  #ahead: Uint8Array[] = [];
+  /** The copy's last updates, and the number of those before them. */
+  #applied: AppliedUpdate[] = [];
+  #skipped = 0;
   /** False while the content of the thread's copy is uncertain, as after a failed request. */
   #isKnown = false;
-  #refused = 0;
-  #partly = 0;
+  #outcomes = { applied: 0, refused: 0, partly: 0 };
 
   constructor(thread: WorkerThread, metrics: Metrics, namespace: string, key: string) {
     this.#thread = thread;
@@ -54,27 +56,30 @@ export class WorkerDocument {
 
   /** Numbers of updates that were refused, and of those that were applied in part. */
   get problems(): { readonly refused: number; readonly partly: number } {
-    return { refused: this.#refused, partly: this.#partly };
+    return this.#outcomes;
   }
 
-  /** Brings the thread's copy up to date with the store. */
-  async sync({ pieces }: DocUpdates): Promise<void> {
-    let next = this.#continues(pieces);
-    const isFresh = next === undefined;
-    if (isFresh) {
-      this.#reset();
-      this.#generation = this.#thread.generation;
-      this.#metrics.count("doc.rebuilds");
-    }
-    next ??= 0;
-    if (!isFresh && next === pieces.length) return;
+  /** Brings the thread's copy up to date with the store. Returns false if that needs more than the recent updates. */
+  async sync({ pieces, skipped }: DocUpdates): Promise<boolean> {
+    const isKnown = this.#isKnown && this.#generation === this.#thread.generation;
     this.#isKnown = false;
-    let isFirst = isFresh;
-    for (const page of applyBatches(pieces, next)) {
-      await this.#apply(page, isFirst);
-      isFirst = false;
+    if (!isKnown || !(await this.#rewindTo(pieces, skipped))) {
+      if (skipped > 0) return false;
+      await this.#reset();
     }
+    const firstRecent = pieces.length - documentLimits.docRecentUpdatesMax;
+    const old = pieces.slice(this.#applied.length, Math.max(0, firstRecent));
+    for (const page of applyBatches(old)) await this.#apply(page, false);
+    for (const page of applyBatches(pieces.slice(this.#applied.length)))
+      await this.#apply(page, true);
     this.#isKnown = true;
+    return true;
+  }
+
+  /** Forgets which were the copy's first updates, so many in all. */
+  trim(skipped: number): void {
+    this.#applied = this.#applied.slice(skipped - this.#skipped);
+    this.#skipped = skipped;
   }
 
   async text(): Promise<string> {
@@ -82,19 +87,28 @@ export class WorkerDocument {
     return text;
   }
 
-  changesSince(known: Uint8Array | undefined): Promise<DocChanges> {
-    return this.#ask({ kind: "state", doc: this.#doc, known });
+  /** Returns what an editor lacks that has `last`, which is an earlier result or a state vector. */
+  async changesSince(last: DocChanges | Uint8Array | undefined): Promise<DocChanges> {
+    const doc = this.#doc;
+    if (last === undefined || last instanceof Uint8Array)
+      return this.#ask({ kind: "state", doc, known: last });
+    const { vector, laterClocks, cursor } = last;
+    const { recent } = await this.#ask({ kind: "recent", doc, cursor });
+    if (recent === undefined) return this.#ask({ kind: "state", doc, known: vector, laterClocks });
+    const { clocks, ...rest } = recent;
+    return { ...rest, isWhole: false, vector, laterClocks: new Map([...laterClocks, ...clocks]) };
   }
 
   /** Applies edits to the copy and returns their updates, which the caller writes to the store. */
   async edit(
     client: number,
     edits: readonly DocEdit[],
-    { exists }: DocUpdates,
+    { exists, writer }: DocUpdates,
   ): Promise<DocAnswers["edit"]> {
     this.#isKnown = false;
     const answer = await this.#ask({ kind: "edit", doc: this.#doc, client, exists, edits });
-    for (const update of answer.updates) this.#ahead.push(new Uint8Array(update));
+    for (const update of answer.updates)
+      this.#note({ writer, update: new Uint8Array(update), outcome: "applied" });
     this.#isKnown = true;
     return answer;
   }
@@ -104,38 +118,47 @@ export class WorkerDocument {
     await this.#ask({ kind: "forget", doc: this.#doc });
   }
 
-  /** Index of the first update that the copy lacks; undefined when the copy must be rebuilt. */
-  #continues(pieces: readonly DocPiece[]): number | undefined {
-    if (!this.#isKnown || this.#generation !== this.#thread.generation) return undefined;
-    if (!this.#applied.every((place, index) => isSamePosition(place, pieces[index])))
-      return undefined;
-    let next = this.#applied.length;
-    for (const update of this.#ahead) {
-      const piece = pieces[next++];
-      if (piece === undefined || !equals(piece.update, update)) return undefined;
-      this.#applied.push(positionOf(piece));
-    }
-    this.#ahead = [];
-    return next;
+  /** Undoes updates until the rest are the first of `pieces`. Returns false if the copy must be rebuilt instead. */
+  async #rewindTo(pieces: readonly DocPiece[], skipped: number): Promise<boolean> {
+    if (skipped !== this.#skipped) return false;
+    const applied = this.#applied;
+    const first = applied.findIndex((update, index) => !isSameUpdate(update, pieces[index]));
+    if (first < 0) return true;
+    if (first + skipped === 0) return false;
+    const updates = applied.length - first;
+    const { undone = Infinity } = await this.#ask({ kind: "rewind", doc: this.#doc, updates });
+    if (undone > applied.length) return false;
+    for (const { outcome } of applied.splice(-undone)) this.#outcomes[outcome]--;
+    return true;
   }
 
-  #reset(): void {
+  async #reset(): Promise<void> {
     this.#applied = [];
-    this.#ahead = [];
-    this.#refused = 0;
-    this.#partly = 0;
+    this.#skipped = 0;
+    this.#outcomes = { applied: 0, refused: 0, partly: 0 };
+    this.#generation = this.#thread.generation;
+    this.#metrics.count("doc.rebuilds");
+    await this.#ask({ kind: "create", doc: this.#doc });
   }
 
-  async #apply(page: readonly DocPiece[], fresh: boolean): Promise<void> {
-    const updates = page.map(({ writer, update }) => {
-      return { client: docClientId(writer, this.#key), update };
+  async #apply(page: readonly DocPiece[], areRecent: boolean): Promise<void> {
+    // Views of one buffer reach the thread much faster than many buffers.
+    const packed = concatBytes(...page.map(({ update }) => update));
+    let at = 0;
+    const updates = page.map(({ writer, update: { length } }) => {
+      return {
+        client: docClientId(writer, this.#key),
+        update: packed.subarray(at, (at += length)),
+      };
     });
-    const { outcomes } = await this.#ask({ kind: "apply", doc: this.#doc, fresh, updates });
-    for (const outcome of outcomes) {
-      if (outcome === "refused") this.#refused++;
-      if (outcome === "partly") this.#partly++;
-    }
-    for (const piece of page) this.#applied.push(positionOf(piece));
+    const { outcomes } = await this.#ask({ kind: "apply", doc: this.#doc, areRecent, updates });
+    for (const [index, { writer, update }] of page.entries())
+      this.#note({ writer, update, outcome: outcomes[index]! });
+  }
+
+  #note(update: AppliedUpdate): void {
+    this.#applied.push(update);
+    this.#outcomes[update.outcome]++;
   }
 
   /** Throws `OVERLOADED` when the thread was restarted since the last `sync`, which lost its copy. */
@@ -149,28 +172,24 @@ export class WorkerDocument {
   }
 }
 
-function positionOf({ stamp, index, hash }: DocPiece): PiecePosition {
-  return { stamp, index, hash: new Uint8Array(hash) }; // a view would keep its whole slab in memory
+function isSameUpdate(a: AppliedUpdate, b: DocPiece | undefined): boolean {
+  return b !== undefined && equals(a.update, b.update) && equals(a.writer, b.writer);
 }
 
-function isSamePosition(a: PiecePosition, b: PiecePosition | undefined): boolean {
-  return a.stamp === b?.stamp && a.index === b.index && equals(a.hash, b.hash);
-}
-
-/** Batches of at most `docStepBytesMax`, so that other documents are served in between; at least one. */
-function* applyBatches(pieces: readonly DocPiece[], from: number): Generator<DocPiece[]> {
+/** Batches of limited size, so that other documents are served in between. */
+function* applyBatches(pieces: readonly DocPiece[]): Generator<DocPiece[]> {
+  const { docStepBytesMax, docRecentUpdatesMax } = documentLimits;
   let page: DocPiece[] = [];
   let bytes = 0;
-  for (const piece of pieces.slice(from)) {
-    if (page.length > 0 && bytes + piece.update.length > documentLimits.docStepBytesMax) {
-      yield page;
-      page = [];
-      bytes = 0;
-    }
+  for (const piece of pieces) {
     page.push(piece);
     bytes += piece.update.length;
+    if (bytes < docStepBytesMax && page.length < docRecentUpdatesMax) continue;
+    yield page;
+    page = [];
+    bytes = 0;
   }
-  yield page;
+  if (page.length > 0) yield page;
 }
 
 /** Splices, an edited copy `text` of the earlier text `base`, or a Yjs update made by an editor. */
@@ -180,15 +199,22 @@ export type DocEdit =
   | { readonly update: Uint8Array };
 
 export type DocRequest =
-  /** `fresh` starts with an empty document. */
+  | { readonly kind: "create"; readonly doc: string }
   | {
       readonly kind: "apply";
       readonly doc: string;
-      readonly fresh: boolean;
+      readonly areRecent: boolean;
       readonly updates: readonly { readonly client: number; readonly update: Uint8Array }[];
     }
   | { readonly kind: "text"; readonly doc: string }
-  | { readonly kind: "state"; readonly doc: string; readonly known: Uint8Array | undefined }
+  | { readonly kind: "rewind"; readonly doc: string; readonly updates: number }
+  | {
+      readonly kind: "state";
+      readonly doc: string;
+      readonly known: Uint8Array | undefined;
+      readonly laterClocks?: Clocks;
+    }
+  | { readonly kind: "recent"; readonly doc: string; readonly cursor: JournalCursor }
   | {
       readonly kind: "edit";
       readonly doc: string;
@@ -207,8 +233,11 @@ export type EditOutcome =
 
 export type DocAnswers = {
   readonly apply: { readonly outcomes: readonly DocApplyResult[] };
+  readonly create: Record<string, never>;
+  readonly rewind: { readonly undone: number | undefined };
   readonly text: { readonly text: string };
   readonly state: DocChanges;
+  readonly recent: { readonly recent: RecentChanges | undefined };
   readonly edit: {
     readonly updates: readonly Uint8Array[];
     readonly outcomes: readonly EditOutcome[];

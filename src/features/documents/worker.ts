@@ -14,7 +14,7 @@ import {
 } from "../../crdt/text.ts";
 import { findReturns, withLineFeeds } from "./line-breaks.ts";
 import type { DocAnswers, DocEdit, DocRequest, EditOutcome } from "./worker-client.ts";
-import { YjsText } from "./yjs-text.ts";
+import { type DocApplyResult, YjsText } from "./yjs-text.ts";
 
 const documents = new Map<string, YjsText>();
 
@@ -33,16 +33,24 @@ function answerRequest(request: DocRequest): WorkerAnswer {
 
 function perform(request: DocRequest): DocAnswers[DocRequest["kind"]] {
   switch (request.kind) {
-    case "apply": {
-      if (request.fresh) documents.set(request.doc, new YjsText());
-      return { outcomes: documentOf(request.doc).apply(request.updates) };
-    }
+    case "create":
+      documents.set(request.doc, new YjsText());
+      return {};
+    case "apply":
+      return { outcomes: applyUpdates(documentOf(request.doc), request) };
+    case "rewind":
+      return { undone: documentOf(request.doc).journal.rewind(request.updates) };
     case "text":
       return { text: documentOf(request.doc).toString() };
     case "state":
-      return documentOf(request.doc).changesSince(request.known);
-    case "edit":
-      return applyEdits(documentOf(request.doc), request);
+      return documentOf(request.doc).changesSince(request.known, request.laterClocks);
+    case "recent":
+      return { recent: documentOf(request.doc).journal.changesAfter(request.cursor) };
+    case "edit": {
+      const answer = applyEdits(documentOf(request.doc), request);
+      documentOf(request.doc).journal.endStep(answer.updates.length);
+      return answer;
+    }
     case "join":
       return { updates: request.runs.map(joinDocUpdates) };
     default:
@@ -55,6 +63,23 @@ function documentOf(doc: string): YjsText {
   const document = documents.get(doc);
   if (document === undefined) throw new CoterieError("INTERNAL", "the document is not in memory");
   return document;
+}
+
+/** Each recent update can be undone by itself. The older ones share a transaction, which is faster. */
+function applyUpdates(
+  document: YjsText,
+  { updates, areRecent }: Extract<DocRequest, { kind: "apply" }>,
+): DocApplyResult[] {
+  if (!areRecent) {
+    const outcomes = document.apply(updates);
+    document.journal.clear();
+    return outcomes;
+  }
+  return updates.flatMap((update) => {
+    const outcomes = document.apply([update]);
+    document.journal.endStep(1);
+    return outcomes;
+  });
 }
 
 /** Applies each edit on its own, so that an invalid one does not affect the others, and joins their updates. */

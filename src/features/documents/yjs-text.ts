@@ -22,6 +22,7 @@ import {
   splitsSurrogatePair,
 } from "../../crdt/splices.ts";
 import { documentLimits } from "./limits.ts";
+import { type Clocks, type JournalCursor, TextJournal } from "./text-journal.ts";
 
 /** `refused`: invalid, or an edit of another writer's text. `partly`: some of it refers to text that is missing. */
 export type DocApplyResult = "applied" | "partly" | "refused";
@@ -30,8 +31,10 @@ export type DocChanges = {
   /** False if the update continues from the given state vector. */
   readonly isWhole: boolean;
   readonly update: Uint8Array;
-  /** State vector of the document. */
+  /** State vector of the document, except for the clients in `laterClocks`. */
   readonly vector: Uint8Array;
+  readonly laterClocks: Clocks;
+  readonly cursor: JournalCursor;
 };
 
 /** The client id between edits. Yjs prints a warning and picks a new id when an update contains text of its own client. */
@@ -40,6 +43,7 @@ const noClient = 0;
 export class YjsText {
   readonly #doc = new Y.Doc();
   readonly #text = this.#doc.getText(docRoot);
+  readonly journal = new TextJournal(this.#text);
   readonly #updates: Uint8Array[] = [];
   /** Clients with text that could not be applied. Yjs would not apply their later text either. */
   readonly #broken = new Set<number>();
@@ -65,20 +69,24 @@ export class YjsText {
    * What an editor lacks that has everything up to a Yjs state vector. Without a vector, or if the editor has text that is not
    * here any more, this is the whole document.
    */
-  changesSince(known: Uint8Array | undefined): DocChanges {
-    const clocks = known === undefined ? undefined : Y.decodeStateVector(known);
+  changesSince(known: Uint8Array | undefined, laterClocks: Clocks = new Map()): DocChanges {
+    const clocks = known && new Map([...Y.decodeStateVector(known), ...laterClocks]);
     const isWhole =
       clocks === undefined ||
       [...clocks].some(([client, clock]) => clock > Y.getState(this.#doc.store, client));
-    const update = Y.encodeStateAsUpdate(this.#doc, isWhole ? undefined : known);
-    return { isWhole, update, vector: Y.encodeStateVector(this.#doc) };
+    const update = Y.encodeStateAsUpdate(
+      this.#doc,
+      isWhole ? undefined : Y.encodeStateVector(clocks),
+    );
+    const vector = Y.encodeStateVector(this.#doc);
+    return { isWhole, update, vector, laterClocks: new Map(), cursor: this.journal.takeCursor() };
   }
 
   /** Applies updates in order. Refuses those that edit the text of another client. */
   apply(
     updates: readonly { readonly client: number; readonly update: Uint8Array }[],
   ): DocApplyResult[] {
-    return this.#doc.transact(() =>
+    return this.journal.transact(() =>
       updates.map(({ client, update }) => this.#applyOne(client, update)),
     );
   }
@@ -91,10 +99,15 @@ export class YjsText {
       if (error instanceof CoterieError) return "refused";
       throw error;
     }
+    const writing = clientOfUpdate(update) ?? client;
+    this.journal.willWrite(writing);
     Y.applyUpdate(this.#doc, update);
     const { store } = this.#doc;
     if (store.pendingStructs === null && store.pendingDs === null) return "applied";
-    if (store.pendingStructs !== null) this.#broken.add(clientOfUpdate(update) ?? client);
+    if (store.pendingStructs !== null && !this.#broken.has(writing)) {
+      this.#broken.add(writing);
+      this.journal.onUndo(() => this.#broken.delete(writing));
+    }
     store.pendingStructs = null;
     store.pendingDs = null;
     return "partly";
@@ -128,7 +141,8 @@ export class YjsText {
     this.#checkSplices(splices);
     this.#doc.clientID = client;
     for (const portion of portions(splices)) {
-      this.#doc.transact(() => {
+      this.journal.transact(() => {
+        this.journal.willWrite(client);
         for (const { at, remove, insert } of portion) {
           if (remove > 0) this.#text.delete(at, remove);
           if (insert !== "") this.#text.insert(at, insert);

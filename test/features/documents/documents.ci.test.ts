@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
 import * as Y from "yjs";
 import { limits } from "../../../src/core/limits.ts";
+import { DocumentLog } from "../../../src/features/documents/document-log.ts";
 import { documentLimits } from "../../../src/features/documents/limits.ts";
-import { readDocUpdates } from "../../../src/features/documents/updates.ts";
 import { YjsText } from "../../../src/features/documents/yjs-text.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { mergeClasses } from "../../../src/state/format/entry.ts";
@@ -71,7 +71,7 @@ test("edits that wait for one another are one item, and each is answered as its 
   expect(rows(node).length - before).toBeLessThanOrEqual(2);
 });
 
-test("an item that comes late takes its place in the order, and the copy is made anew", async () => {
+test("an item that comes late takes its place in the order", async () => {
   const node = docNode("here");
   await insert(node, 0, "mine");
   expect(await text(node)).toBe("mine");
@@ -279,8 +279,8 @@ slowTest("a document of very many entries is read in slices, and at once only so
     monotonicMs: () => ++nowMs,
     sleep: async () => void rests++,
   };
-  const log = await readDocUpdates(node.state, clock, ns, key);
-  expect(log).toMatchObject({ entries: 100, exists: true });
+  const log = await DocumentLog.open(node.state, clock, docKeyRef(ns, key));
+  expect(log.view(node.state.writer)).toMatchObject({ entries: 100, exists: true });
   expect(rests).toBeGreaterThan(10);
   expect(await text(node)).toBe("x".repeat(100));
 });
@@ -289,7 +289,8 @@ slowTest("a document that is too large to read is listed with the others", async
   const node = docNode("a");
   await insert(node, 0, "short");
   const update = new Uint8Array(limits.valueBytesMax);
-  const count = Math.ceil(documentLimits.docBytesMax / update.length);
+  const { docBytesMax, docFullnessReadMax } = documentLimits;
+  const count = Math.ceil((docFullnessReadMax * docBytesMax) / update.length);
   for (let n = 0; n < count; n++) alien(node, "other", update, wallMs + n);
   await codedError(() => node.documents.get(ns, key), "TOO_LARGE");
   await node.documents.edit(ns, "other", { splices: [{ at: 0, remove: 0, insert: "x" }] });
@@ -320,8 +321,9 @@ test("a document that changes while it is read in slices is read as of one momen
       await node.write(ns, [{ ...entry, epoch: stamp, body: update }]);
     },
   };
-  const log = await readDocUpdates(node.state, clock, ns, key);
-  expect(new Set([log.pieces.length, rows(node).length - 1])).toEqual(new Set([1]));
+  const log = await DocumentLog.open(node.state, clock, docKeyRef(ns, key));
+  const { pieces } = log.view(node.state.writer);
+  expect(new Set([pieces.length, rows(node).length - 1])).toEqual(new Set([1]));
 });
 
 test("Yjs says nothing on the daemon's output", async () => {
