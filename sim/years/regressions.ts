@@ -6,7 +6,7 @@ export type Regression = {
   readonly file: string;
   readonly from: string;
   readonly to: string;
-  readonly violation: "erased" | "resurrected" | "unequal";
+  readonly violation: "erased" | "resurrected" | "unequal" | "crowded" | "grows";
 };
 
 export const regressions: Readonly<Record<string, Regression>> = {
@@ -44,5 +44,19 @@ export const regressions: Readonly<Record<string, Regression>> = {
     from: "updateLearned(store, state, statements);",
     to: "",
     violation: "unequal",
+  },
+  /** A laptop that begins each run without contact never forgets its earlier temporary writer ids. */
+  "ended-runs-kept": {
+    file: "src/state/writes/unshared-writes.ts",
+    from: "this.#deps.onShared(tx);",
+    to: "",
+    violation: "grows",
+  },
+  /** No release had this fault: each temporary writer id gets a row in the version vector. */
+  "edits-take-spans": {
+    file: "src/state/deletions/own-spans.ts",
+    from: "isRecoverable({ namespace, entry })",
+    to: 'entry.type === "doc" || isRecoverable({ namespace, entry })',
+    violation: "crowded",
   },
 };

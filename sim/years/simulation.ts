@@ -1,12 +1,13 @@
 /**
  * Plays a story (story.ts) with the default periods. Time passes at no cost while all laptops are off. The oracle (oracle.ts) finds
- * what is erased or resurrected, and this file what stays unequal.
+ * what is erased or resurrected, run-oracle.ts what temporary writer ids leave behind, and this file what stays unequal.
  */
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { fromHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
+import { docKeyRef, docType } from "../../src/crdt/text.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { archivedDeletion } from "../../src/state/deletions/deletion-archive.ts";
 import { oldestDeletions } from "../../src/state/storage/deletions.ts";
@@ -28,6 +29,7 @@ import { holdersAmong, membersAmong, privateDifference, publicDifference } from 
 import { Laptop } from "./laptop.ts";
 import { type AllWrites, DiskOracle } from "./oracle.ts";
 import { heldBy, PrivateNamespace } from "./private-namespace.ts";
+import { RunOracle } from "./run-oracle.ts";
 import { realSizes, withSizes } from "./sizes.ts";
 import { type Act, dayMs, isCalm, type Meeting, owner, type Story, type Visit } from "./story.ts";
 import { eventOfCase } from "./verdict-cases.ts";
@@ -47,6 +49,7 @@ class YearsSimulation extends World<Outcome> {
   readonly #story: Story;
   readonly #laptops: Laptop[];
   readonly #private: PrivateNamespace | undefined;
+  readonly #runs: RunOracle;
   #release: "earlier" | "current";
   /** A false claim spreads, so only the first is reported. */
   #hasFalseClaim = false;
@@ -76,6 +79,7 @@ class YearsSimulation extends World<Outcome> {
       violation: report,
     };
     const allWrites: AllWrites = { ofUsers: new Map(), originals: new Map() };
+    this.#runs = new RunOracle({ allWrites, report, count: this.count.bind(this) });
     const issuer = { identity: nodeIdentity(owner), proof: foundingGrant(owner) };
     this.#laptops = Array.from({ length: this.#story.laptops }, (_, index) => {
       const prng = this.prng.fork(`laptop ${index}`);
@@ -231,6 +235,10 @@ class YearsSimulation extends World<Outcome> {
 
   async #part(present: readonly Laptop[], isKilled: (index: number) => boolean): Promise<void> {
     this.#checkVouching();
+    for (const laptop of present) {
+      const state = this.#stateOf(laptop);
+      if (state !== undefined) this.#runs.checkRows(laptop.node.name, state);
+    }
     for (const [index, laptop] of present.entries())
       await this.#during(laptop.switchOff(isKilled(index)));
     DiskOracle.meet(present.map(({ oracle }) => oracle));
@@ -332,6 +340,20 @@ class YearsSimulation extends World<Outcome> {
       this.count("copied while running");
     } else if (act.kind === "set access") {
       await this.#private?.setAccess(laptop, this.#laptops[act.subject]!, act.access);
+    } else if (act.kind === "step clock") {
+      const { clock } = process;
+      const stepped = {
+        wallMs: () => clock.wallMs() + 10_000,
+        monotonicMs: () => clock.monotonicMs(),
+      };
+      for (const each of [clock, stepped, clock]) this.#stateOf(laptop)?.runWriter.checkClock(each);
+    } else if (act.kind === "doc compact") {
+      const state = this.#stateOf(laptop);
+      const keyRef = docKeyRef(this.#private ? scopeNamespace : "default", `d${act.key}`);
+      for (const checkpoint of state ? await this.#runs.read(state, process.clock, keyRef) : []) {
+        await this.#write(laptop, keyRef.namespace, [checkpoint]);
+        this.count(act.kind);
+      }
     } else if ("subject" in act) {
       const nodes = this.#laptops.map((each) => each.node);
       const isMember = (): boolean => process.admission.roster.isMember(nodes[act.subject]!.peer);
@@ -349,6 +371,8 @@ class YearsSimulation extends World<Outcome> {
       const operation = { ...act, atMs: 0, node, value };
       const namespace = this.#private ? scopeNamespace : namespaceOf(operation);
       const state = this.#stateOf(laptop);
+      if (state && act.kind === "edit")
+        await this.#runs.read(state, process.clock, docKeyRef(namespace, `d${act.key}`));
       for (const { writes } of state ? requestsOf(operation, state, () => {}, namespace) : [])
         await this.#write(laptop, namespace, writes);
       this.count(act.kind);
@@ -358,6 +382,7 @@ class YearsSimulation extends World<Outcome> {
   async #write(laptop: Laptop, namespace: string, writes: readonly Write[]): Promise<void> {
     const { node, oracle } = laptop;
     for (const write of writes) oracle.userKeys.add(subjectName(keyRefOf(namespace, write)));
+    const state = writes.some(({ type }) => type !== docType) ? this.#stateOf(laptop) : undefined;
     try {
       if (this.#private === undefined) await node.process!.node.write(namespace, writes);
       else if (!(await this.#private.write(laptop, writes))) return this.count("no ready copy");
@@ -367,6 +392,7 @@ class YearsSimulation extends World<Outcome> {
       this.count("refused at the quota");
     } finally {
       oracle.userKeys.clear();
+      if (state) this.#runs.onKeyWrite(state);
     }
   }
 

@@ -1,4 +1,5 @@
 /** The limits of the deletion protocol. A story is far too small to reach the real ones, so most seeds shrink them. */
+import { documentLimits } from "../../src/features/documents/limits.ts";
 import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import type { Prng } from "../engine/prng.ts";
@@ -13,14 +14,19 @@ export type Sizes = {
   readonly spans: number;
   /** The pause after which a store first takes a new writer. */
   readonly pauseMs: number;
+  /** Only in stories with editors: the spans of all writers, and the updates that an open document remembers. */
+  readonly allSpans?: number;
+  readonly recentUpdates?: number;
 };
 
-export const realSizes: Sizes = {
+export const realSizes: Required<Sizes> = {
   archive: stateLimits.archivedDeletions.usually,
   hello: syncLimits.syncVersionsMax,
   page: syncLimits.syncVersionsPerPageMax,
   spans: stateLimits.spansPerWriterMax,
   pauseMs: stateLimits.longPauseMs,
+  allSpans: stateLimits.spansMax,
+  recentUpdates: documentLimits.docRecentUpdatesMax,
 };
 const realShortHello = syncLimits.syncVersionsUsually;
 
@@ -37,7 +43,7 @@ export function drawSizes(prng: Prng): Sizes {
 
 /** The limits are global, so nothing else may run in this process meanwhile. */
 export async function withSizes<T>(sizes: Sizes, run: () => Promise<T>): Promise<T> {
-  setSizes(sizes);
+  setSizes({ ...realSizes, ...sizes });
   try {
     return await run();
   } finally {
@@ -45,9 +51,15 @@ export async function withSizes<T>(sizes: Sizes, run: () => Promise<T>): Promise
   }
 }
 
-function setSizes({ archive, hello, page, spans, pauseMs }: Sizes): void {
+function setSizes(sizes: Required<Sizes>): void {
+  const { archive, hello, page, spans, pauseMs, allSpans, recentUpdates } = sizes;
+  Object.assign(documentLimits, { docRecentUpdatesMax: recentUpdates });
   Object.assign(stateLimits.archivedDeletions, { usually: archive });
-  Object.assign(stateLimits, { spansPerWriterMax: spans, longPauseMs: pauseMs });
+  Object.assign(stateLimits, {
+    spansMax: allSpans,
+    spansPerWriterMax: spans,
+    longPauseMs: pauseMs,
+  });
   Object.assign(syncLimits, {
     syncVersionsUsually: Math.min(hello, realShortHello),
     syncVersionsMax: hello,

@@ -2,6 +2,7 @@
 import type { Access } from "../../src/scopes/policy.ts";
 import type { OperationKind } from "../plan.ts";
 import { Prng } from "../engine/prng.ts";
+import { editorsChance, withEditors } from "./editors.ts";
 import { drawHabits, type Habits, type MishapKind } from "./habits.ts";
 import { opening } from "./opening.ts";
 import { drawSizes, type Sizes } from "./sizes.ts";
@@ -16,6 +17,9 @@ export type Mishap = { readonly kind: MishapKind; readonly pick: number };
 /** What the user of a running laptop does. The bulk kinds write or delete many keys in one batch. */
 export type Act =
   | { readonly kind: OperationKind; readonly key: number }
+  | { readonly kind: "doc compact"; readonly key: number }
+  /** The clock is stepped by some seconds and back, which ends the temporary writer id as sleep does. */
+  | { readonly kind: "step clock"; readonly key: number }
   | { readonly kind: "bulk put" | "bulk delete"; readonly keys: readonly number[] }
   | { readonly kind: "backup" }
   | { readonly kind: "snapshot" }
@@ -68,7 +72,9 @@ const defaultQuotaBytes = 2 ** 30;
 
 export function drawStory(seed: number, isPrivate: boolean): Story {
   const teller = new StoryTeller(new Prng(seed).fork("story"), isPrivate);
-  const story = { seed, isPrivate, ...teller.story() };
+  const drawn = { seed, isPrivate, ...teller.story() };
+  const editors = new Prng(seed).fork("editors");
+  const story = editors.chance(editorsChance) ? withEditors(drawn, editors) : drawn;
   return new Prng(seed).fork("opening").chance(opening.chance) ? withOpening(story) : story;
 }
 
