@@ -40,6 +40,7 @@ const measurements: Readonly<Record<string, string>> = {
   "hostile-jobs": "how fast jobs that use too much memory, disk or time are ended",
   replay: "recorded editing histories as documents",
   yjs: "opening a Yjs document of many updates, and keystrokes beside y-websocket",
+  "old-documents": "documents that 30 members have edited in five runs a day; --years N",
   carets: "how long a Yjs caret takes to another member",
   scale: "simulated groups of up to 1,000 nodes, against theory and real daemons",
 };
