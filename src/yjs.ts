@@ -50,7 +50,10 @@ const retryMs = { first: 250, max: 2_000 };
 const collectMs = 100;
 
 export class TextBinding {
-  /** Resolves when the text is that of the document for the first time. Rejects with `CONFLICT` if it has another provider. */
+  /**
+   * Resolves when the text is that of the document for the first time. Rejects with `CONFLICT` if it has another provider, or if what
+   * was typed until then cannot be merged.
+   */
   readonly synced: Promise<void>;
   readonly #options: TextBindingOptions;
   readonly #copy: EditorCopy;
@@ -71,7 +74,8 @@ export class TextBinding {
         this.#startSending();
         this.#report();
       },
-      onOtherProvider: () => this.#giveUp(),
+      onOtherProvider: () => this.#giveUp(otherProvider(options.key)),
+      onUnmergeable: () => this.#giveUp(unmergeable(options.key)),
     });
     this.synced = new Promise((resolve, reject) => {
       this.#resolveSynced = resolve;
@@ -94,11 +98,8 @@ export class TextBinding {
     this.#copy.destroy();
   }
 
-  #giveUp(): void {
-    const message = `the text of ${this.#options.key} also has another provider or a cache, so TextBinding cannot tell new text from old`;
-    this.#problem = new CoterieError("CONFLICT", `${message}; use DocProvider instead`, {
-      hint: "DocProvider of coterie/yjs works beside y-indexeddb and other providers",
-    });
+  #giveUp(problem: CoterieError): void {
+    this.#problem = problem;
     this.#isConnected = false;
     this.destroy();
     this.#rejectSynced(this.#problem);
@@ -204,6 +205,22 @@ export class TextBinding {
     const { namespace, key } = this.#options;
     return { ns: this.#pinned?.ns ?? namespace, key, signal: this.#connection.signal };
   }
+}
+
+function otherProvider(key: string): CoterieError {
+  const message = `the text of ${key} also has another provider or a cache, so TextBinding cannot tell new text from old`;
+  return new CoterieError("CONFLICT", `${message}; use DocProvider instead`, {
+    hint: "DocProvider of coterie/yjs works beside y-indexeddb and other providers",
+  });
+}
+
+function unmergeable(key: string): CoterieError {
+  const message = `${key} has changed too much to merge the unsent edits`;
+  return new CoterieError(
+    "CONFLICT",
+    `${message}; copy this text, open the document again, and repeat them there`,
+    { hint: "nothing was sent, and the editor still has its text" },
+  );
 }
 
 /** True if an update was refused because the document was deleted, or another editor has used its client id. */

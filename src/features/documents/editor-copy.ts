@@ -3,44 +3,44 @@
  *
  * The daemon accepts text only under Yjs client ids that it has given out, and others can delete the document. So the editor's own
  * `Y.Doc` is never exchanged. Each change of the editor is made in the copy at once, and each update of the daemon in the editor.
- * When the copy does not continue the daemon's document any more, a new one takes its place, and the edits that the daemon lacks
- * are merged into it, as `coterie doc edit` does.
+ * When the copy does not continue the daemon's document any more, a new one takes its place and repeats the unsent edits
+ * (`document-copy.ts`). They are merged as text, as in `coterie doc edit`, only if they have no position in that document: they were
+ * made before it first arrived, or it has been deleted since.
  *
  * Text that another provider or a cache brings may be new, old or already shared, so it is accepted only if it equals the document.
  * Editors count CRLF as one character, so they get the text with line feeds, and the copy loses its returns at the first edit.
  */
 import * as Y from "yjs";
 import { CoterieError } from "../../core/errors.ts";
-import { hunksBetween, mergeTexts } from "../../crdt/merge-text.ts";
-import { portions, type Splice } from "../../crdt/splices.ts";
+import { type Hunk, hunksBetween, mergeTexts } from "../../crdt/merge-text.ts";
+import { DocumentCopy, noClient, type RemoteChange, textWithoutUnsent } from "./document-copy.ts";
 import { findReturns, withLineFeeds } from "./line-breaks.ts";
-import { textWithout } from "./text-without.ts";
+import {
+  hunksBetweenRuns,
+  itemsOf,
+  type Run,
+  runOf,
+  textOfRuns,
+  withoutReturns,
+} from "./text-runs.ts";
+import type { UpdateRequest } from "./update-queue.ts";
 
-/** As in `crdt/text.ts`, which needs Node. */
-const docRoot = "text";
-/** Updates are sent together up to this size. */
-const sentBytesMax = 128 * 1024;
-
-/** Updates of the copy that the daemon has not confirmed, in order. The first `sent` are on their way. */
-type UpdateQueue = { updates: Uint8Array[]; sent: number };
-
-export type RemoteChange = {
-  readonly client: number;
-  readonly isWhole: boolean;
-  readonly update: Uint8Array;
-};
+export type { RemoteChange };
 
 type EditorListeners = {
   onEdit(): void;
   /** Nothing is exchanged afterwards. */
   onOtherProvider(): void;
+  /** The unsent edits cannot be merged exactly. The editor keeps its text, and there is nothing to send. */
+  onUnmergeable?(): void;
 };
 
 export class EditorCopy {
   readonly #text: Y.Text;
   readonly #listeners: EditorListeners;
-  #copy: Y.Doc | undefined;
-  #queue: UpdateQueue = { updates: [], sent: 0 };
+  #copy: DocumentCopy | undefined;
+  /** True once the copy needs another client id. */
+  #isDistrusted = false;
   /** What the text was before the edits that were made without a copy. */
   #base: string;
   /** True while the copy has returns that the editor lacks. */
@@ -55,18 +55,16 @@ export class EditorCopy {
 
   /** The client id of the copy; undefined if there is none yet. */
   get client(): number | undefined {
-    return this.#copy?.clientID;
+    return this.#isDistrusted ? noClient : this.#copy?.client;
   }
 
   get hasUnsent(): boolean {
-    return this.#copy === undefined
-      ? textOf(this.#text) !== this.#base
-      : this.#queue.updates.length > 0;
+    return this.#copy === undefined ? textOf(this.#text) !== this.#base : !this.#copy.queue.isEmpty;
   }
 
   /** False if the document has never had any text, or was deleted. */
   get exists(): boolean {
-    return this.#copy !== undefined && !isNew(this.#copy);
+    return this.#copy !== undefined && !this.#copy.isNew;
   }
 
   /** True if the editor has text that came as a Yjs update. It is asked only until the first document arrives. */
@@ -83,176 +81,154 @@ export class EditorCopy {
   }
 
   /** Throws `CONFLICT` if the whole document is needed again. */
-  receive({ client, isWhole, update }: RemoteChange): void {
-    if (this.#copy === undefined) this.#replace(client, update);
-    else if (isWhole && !this.#isContinuedBy(client, update)) this.#replace(client, update);
-    else this.#apply(this.#copy, update);
-  }
-
-  /** More than 15 editors share client ids. Yjs would take the start of another editor's text for the unsent one, and add the rest. */
-  #apply(copy: Y.Doc, update: Uint8Array): void {
-    const end = Y.parseUpdateMeta(update).to.get(copy.clientID) ?? 0;
-    if (this.hasUnsent && end > Y.getState(copy.store, copy.clientID)) {
-      this.distrust();
-      throw new CoterieError("CONFLICT", "another editor has written under this client id");
+  receive(change: RemoteChange): void {
+    const copy = this.#copy;
+    if (copy === undefined) {
+      if (change.isWhole) this.#merge(new DocumentCopy(change), this.#base);
+    } else if (change.isWhole) this.#receiveWhole(copy, change);
+    else if (copy.accepts(change)) this.#apply(copy, change.update);
+    else {
+      this.#isDistrusted = true;
+      const message =
+        "the document was deleted, or another editor has written under this client id";
+      throw new CoterieError("CONFLICT", message);
     }
-    Y.applyUpdate(copy, update);
   }
 
-  /** Makes the next whole document replace the copy. */
+  /** Call this when the daemon has refused the last update. The next whole document then brings another client id. */
   distrust(): void {
-    if (this.#copy !== undefined) this.#copy.clientID = 0;
+    this.#copy?.queue.onRefused();
+    this.#isDistrusted = this.#copy !== undefined;
   }
 
   /** The next edits as one update; `confirm` removes them from the queue. Undefined if there are none. */
-  nextUpdate(): { readonly update: Uint8Array; confirm(): void } | undefined {
-    const queue = this.#queue;
-    let bytes = 0;
-    const fits = (update: Uint8Array): boolean => (bytes += update.length) <= sentBytesMax;
-    const end = queue.updates.findIndex((update, index) => !fits(update) && index > 0);
-    const updates = queue.updates.slice(0, end < 0 ? undefined : end);
-    if (updates.length === 0) return undefined;
-    queue.sent = updates.length;
-    return {
-      update: Y.mergeUpdates(updates),
-      confirm: () => {
-        queue.updates.splice(0, queue.sent);
-        queue.sent = 0;
-      },
-    };
+  nextUpdate(): UpdateRequest | undefined {
+    return this.#copy?.queue.nextRequest();
   }
 
   destroy(): void {
     this.#text.unobserve(this.#copyEdit);
-    this.#copy?.destroy();
   }
 
   readonly #copyEdit = (event: Y.YTextEvent, transaction: Y.Transaction): void => {
     if (transaction.origin === this) return;
     if (this.#copy !== undefined) {
-      const splices = splicesOf(event);
-      if (splices.length === 0) return;
-      if (!transaction.local) return this.#takeForeign(splices, transaction);
-      this.#edit(splices);
+      const hunks = hunksOf(event);
+      if (hunks.length === 0) return;
+      if (!transaction.local) return this.#takeForeign(hunks, transaction);
+      this.#edit(this.#copy, hunks);
     }
     this.#listeners.onEdit();
   };
 
   /** A cache that is slower than the daemon puts its text beside the document's, so one of the two is removed from the editor. */
-  #takeForeign(splices: readonly Splice[], transaction: Y.Transaction): void {
+  #takeForeign(hunks: readonly Hunk[], transaction: Y.Transaction): void {
     const shared = this.#sharedText();
     if (textOf(this.#text) === shared) return;
-    if (splices.some(({ remove }) => remove > 0) || !isSelfContained(transaction))
+    if (hunks.some(({ from, to }) => from < to) || !isSelfContained(transaction))
       return this.#listeners.onOtherProvider();
-    const added = splices.map(({ at, insert }) => ({
-      from: at,
-      to: at + insert.length,
-      insert: "",
-    }));
+    let growth = 0;
+    const added = hunks.map(({ from, insert }) => {
+      const start = from + growth;
+      growth += insert.length;
+      return { from: start, to: start + insert.length, insert: "" };
+    });
     const own = [0, ...added.map(({ to }) => to)].map((from, index) => {
       return { from, to: added[index]?.from ?? this.#text.length, insert: "" };
     });
     // Of two equal texts the second goes, so that two bindings with one provider remove the same.
-    if (splices.map(({ insert }) => insert).join("") === shared)
-      return this.#write((added[0]!.from === 0 ? own : added).toReversed());
-    if (!this.hasUnsent) this.#write(own.toReversed());
+    if (hunks.map(({ insert }) => insert).join("") === shared)
+      return this.#write(added[0]!.from === 0 ? own : added);
+    if (!this.hasUnsent) this.#write(own);
     this.#listeners.onOtherProvider();
   }
 
   /** The copy's text as the editor shows it. */
   #sharedText(): string {
-    const text = textOf(this.#copy!.getText(docRoot));
+    const text = this.#copy!.text.toJSON();
     return this.#hidesReturns ? withLineFeeds(text) : text;
   }
 
-  #edit(splices: readonly Splice[]): void {
-    const copy = this.#copy!;
-    if (this.#hidesReturns && splices.length > 0) {
-      const returns = findReturns(textOf(copy.getText(docRoot))).toReversed();
-      applySplices(
-        copy,
-        returns.map(({ at, length }) => ({ at, remove: length, insert: "" })),
-      );
+  #edit(copy: DocumentCopy, hunks: readonly Hunk[]): void {
+    if (this.#hidesReturns && hunks.length > 0) {
+      const returns = findReturns(copy.text.toJSON());
+      copy.edit(returns.map(({ at, length }) => ({ from: at, to: at + length, insert: "" })));
       this.#hidesReturns = false;
     }
-    applySplices(copy, splices);
+    copy.edit(hunks);
   }
 
-  /** Makes a change of the daemon in the editor. */
-  #show(text: Y.Text, delta: Y.YTextEvent["delta"]): void {
-    const hidReturns = this.#hidesReturns;
-    this.#hidesReturns = text.toJSON().includes("\r\n");
-    if (hidReturns || this.#hidesReturns)
-      this.#write(hunksBetween(textOf(this.#text), this.#sharedText()).toReversed());
-    else this.#text.doc?.transact(() => this.#text.applyDelta(delta), this);
+  #receiveWhole(copy: DocumentCopy, whole: RemoteChange): void {
+    const comparison = copy.compareWith(whole);
+    this.#isDistrusted = false;
+    if (comparison.document === "continued") return this.#apply(copy, whole.update);
+    const next = new DocumentCopy(whole);
+    if (comparison.document === "other")
+      return this.#merge(next, withLineFeeds(textWithoutUnsent(comparison)));
+    this.#copy = next;
+    this.#write(this.#changesSince(next.repeatEdits(copy, comparison)));
   }
 
-  /**
-   * True if the daemon's document has all text that it had before, and the client id stays. What was on its way when the connection
-   * broke may have arrived; it is removed from the queue. Any other clock means that another editor has used this client id.
-   */
-  #isContinuedBy(nextClient: number, update: Uint8Array): boolean {
-    const copy = this.#copy!;
-    const client = copy.clientID;
-    const theirs = Y.decodeStateVector(Y.encodeStateVectorFromUpdate(update));
-    const ours = Y.decodeStateVector(Y.encodeStateVector(copy));
-    const isComplete = [...ours].every(([id, clock]) => {
-      return id === client || clock <= (theirs.get(id) ?? 0);
-    });
-    if (!isComplete) return false;
-    const { updates, sent } = this.#queue;
-    const clock = theirs.get(client) ?? 0;
-    const clocksFrom = (index: number): number => {
-      const next = updates.slice(index).map((each) => Y.parseUpdateMeta(each).from.get(client));
-      return next.find((from) => from !== undefined) ?? ours.get(client) ?? 0;
+  /** Applies an update of the daemon to the copy, and shows the result in the editor. */
+  #apply(copy: DocumentCopy, update: Uint8Array): void {
+    let hunks: Hunk[] = [];
+    let before: Run[] | undefined;
+    const record = (event: Y.YTextEvent): void => {
+      const hasReturns = this.#hidesReturns || copy.text.toJSON().includes("\r\n");
+      if (hasReturns || copy.hasUnwanted) before = runsBefore(event);
+      else hunks = hunksOf(event);
     };
-    const arrived = [0, sent].find((count) => clocksFrom(count) === clock);
-    if (arrived === undefined) return false;
-    updates.splice(0, arrived);
-    this.#queue.sent = 0;
-    return nextClient === client;
+    copy.text.observe(record);
+    copy.apply(update);
+    copy.text.unobserve(record);
+    copy.deleteUnwanted();
+    this.#write(before === undefined ? hunks : this.#changesSince(before));
   }
 
-  /** Edits that the daemon lacks are merged into its document. If that was deleted, they create it again with the whole text. */
-  #replace(client: number, update: Uint8Array): void {
+  /** Returns the hunks that update the editor from an earlier version of the copy. If there are any, they also hide all returns. */
+  #changesSince(before: readonly Run[]): Hunk[] {
+    const after = itemsOf(this.#copy!.text)
+      .filter(({ deleted }) => !deleted)
+      .map(runOf);
+    const text = textOfRuns(after);
+    if (text === textOfRuns(before)) return [];
+    const shown = this.#hidesReturns ? withoutReturns(before) : before;
+    this.#hidesReturns = text.includes("\r\n");
+    return hunksBetweenRuns(shown, withoutReturns(after));
+  }
+
+  /** Merges what the editor has changed since `earlier` into a new copy. If the document was deleted, they create it again with the whole text. */
+  #merge(copy: DocumentCopy, earlier: string): void {
     const mine = textOf(this.#text);
-    const copy = new Y.Doc({ gc: false });
-    Y.applyUpdate(copy, update);
-    const shared = withLineFeeds(textOf(copy.getText(docRoot)));
+    const shared = withLineFeeds(copy.text.toJSON());
     const isForeign = this.#copy === undefined && this.hasForeignText;
     if (isForeign && mine !== shared) return this.#listeners.onOtherProvider();
-    let base = mine;
-    if (this.hasUnsent && !isForeign) base = isNew(copy) ? "" : this.#textWithoutUnsent();
-    this.#copy?.destroy();
-    copy.clientID = client;
-    const text = copy.getText(docRoot);
-    const queue: UpdateQueue = { updates: [], sent: 0 };
-    copy.on("update", (edit: Uint8Array, origin: unknown) => {
-      if (origin === "edit") queue.updates.push(edit);
-    });
+    const base = copy.isNew ? "" : earlier;
+    const splices = this.hasUnsent && !isForeign ? mergeTexts(base, mine, shared) : [];
+    if (splices === undefined) {
+      this.#copy = undefined;
+      this.#base = base;
+      return this.#listeners.onUnmergeable?.();
+    }
     this.#copy = copy;
-    this.#queue = queue;
-    this.#hidesReturns = shared.length < text.length;
-    this.#edit(mergeTexts(base, mine, shared));
-    this.#write(hunksBetween(mine, this.#sharedText()).toReversed());
-    text.observe(({ delta }, { origin }) => {
-      if (origin !== "edit") this.#show(text, delta);
-    });
+    this.#hidesReturns = shared.length < copy.text.length;
+    // The splices begin with the last position, so they all refer to `shared`.
+    const hunks = splices.map(({ at, remove, insert }) => ({ from: at, to: at + remove, insert }));
+    this.#edit(copy, hunks.toReversed());
+    this.#write(hunksBetween(mine, this.#sharedText()));
   }
 
-  /** It includes what others wrote since the unsent edits began, which a merge would otherwise insert again. */
-  #textWithoutUnsent(): string {
-    if (this.#copy === undefined) return this.#base;
-    return withLineFeeds(textWithout(this.#copy.getText(docRoot), this.#queue.updates));
-  }
-
-  #write(hunks: ReturnType<typeof hunksBetween>): void {
-    this.#text.doc?.transact(() => {
-      for (const { from, to, insert } of hunks) {
-        this.#text.delete(from, to - from);
-        this.#text.insert(from, insert);
-      }
-    }, this);
+  /** Applies ascending hunks to the editor in one pass. */
+  #write(hunks: readonly Hunk[]): void {
+    if (hunks.length === 0) return;
+    const delta = hunks.flatMap(({ from, to, insert }, index) => [
+      { retain: from - (hunks[index - 1]?.to ?? 0) },
+      { delete: to - from },
+      { insert },
+    ]);
+    // Yjs fails to delete nothing from an empty text.
+    const steps = delta.filter((step) => step.delete !== 0);
+    this.#text.doc?.transact(() => this.#text.applyDelta(steps), this);
   }
 }
 
@@ -266,34 +242,22 @@ function isSelfContained({ doc, beforeState }: Y.Transaction): boolean {
   );
 }
 
-function isNew(copy: Y.Doc): boolean {
-  return copy.store.clients.size === 0;
-}
-
-/** In transactions whose updates the daemon accepts by their size. */
-function applySplices(copy: Y.Doc, splices: readonly Splice[]): void {
-  const text = copy.getText(docRoot);
-  for (const portion of portions(splices)) {
-    copy.transact(() => {
-      for (const { at, remove, insert } of portion) {
-        text.delete(at, remove);
-        text.insert(at, insert);
-      }
-    }, "edit");
-  }
+function runsBefore(event: Y.YTextEvent): Run[] {
+  return itemsOf(event.target)
+    .filter((item) => !event.adds(item) && (!item.deleted || event.deletes(item)))
+    .map(runOf);
 }
 
 /** Formatting is not shared, and an embedded object appears to others as U+FFFC, the character for that. */
-function splicesOf({ delta }: Y.YTextEvent): Splice[] {
-  const splices: Splice[] = [];
-  let at = 0;
-  for (const { retain = 0, delete: remove = 0, insert } of delta) {
-    at += retain;
-    const text = insert === undefined || typeof insert === "string" ? insert : "\uFFFC";
-    if (remove > 0 || text !== undefined) splices.push({ at, remove, insert: text ?? "" });
-    at += text?.length ?? 0;
+function hunksOf({ delta }: Y.YTextEvent): Hunk[] {
+  const hunks: Hunk[] = [];
+  let from = 0;
+  for (const { retain = 0, delete: remove = 0, insert = "" } of delta) {
+    const text = typeof insert === "string" ? insert : "\uFFFC";
+    if (retain === 0) hunks.push({ from, to: from + remove, insert: text });
+    from += retain + remove;
   }
-  return splices;
+  return hunks;
 }
 
 /** The text without formatting, and with U+FFFC for embedded objects. */
