@@ -38,9 +38,10 @@ const measurements: Readonly<Record<string, string>> = {
   attacks: "real nodes under attack by a member, and stores damaged at random",
   hostile: "honest nodes among a majority of hostile ones",
   "hostile-jobs": "how fast jobs that use too much memory, disk or time are ended",
-  replay: "recorded editing histories as documents",
+  replay: "recorded editing histories as documents; --restarts N stops their daemons",
   yjs: "opening a Yjs document of many updates, and keystrokes beside y-websocket",
   "old-documents": "documents that 30 members have edited in five runs a day; --years N",
+  keystrokes: "how long a keystroke takes through TextBinding, beside 0.7.0",
   carets: "how long a Yjs caret takes to another member",
   scale: "simulated groups of up to 1,000 nodes, against theory and real daemons",
 };
