@@ -96,23 +96,22 @@ export class DocumentLog {
   async #catchUp(breathe: Breathe): Promise<boolean> {
     const { entries, bytes } = this.#sums;
     let changesLeft = entries + Math.floor(bytes / bytesPerChange);
-    while (this.#revision < this.#state.revision()) {
+    for (let last = this.#state.revision(); this.#revision < last; last = this.#state.revision()) {
       if (changesLeft > 0) {
         const limit = Math.min(changesLeft, changesPerPage);
-        if (!(await this.#readFeed(limit, breathe))) return false;
+        if (!(await this.#readFeed(limit, last, breathe))) return false;
         changesLeft -= limit;
       } else {
-        const rows = this.#state.live(this.#keyRef);
-        if (!(await this.#add(rows, this.#state.revision(), breathe))) return false;
+        if (!(await this.#add(this.#state.live(this.#keyRef), last, breathe))) return false;
         changesLeft = Infinity;
       }
     }
     return this.#moves === this.#state.unshared.moveCount;
   }
 
-  #readFeed(limit: number, breathe: Breathe): Promise<boolean> {
+  #readFeed(limit: number, last: bigint, breathe: Breathe): Promise<boolean> {
     const changes = this.#state.changesAfter(this.#revision, limit);
-    const upTo = changes[limit - 1]?.revision ?? this.#state.revision();
+    const upTo = changes[limit - 1]?.revision ?? last;
     const own = changes.filter(({ keyRef }) => isSameKey(keyRef, this.#keyRef));
     return this.#add(this.#rowsAt(own), upTo, breathe);
   }
@@ -210,6 +209,7 @@ function replacedBy(added: readonly LogEntry[], old: readonly LogEntry[]): Set<L
 /** Sorts about a day's updates at a time, since ten years' would block the event loop. */
 async function sortedPieces(entries: readonly LogEntry[], breathe: Breathe): Promise<DocPiece[]> {
   const all = entries.flatMap(({ pieces }) => pieces);
+  if (all.length < 2) return all;
   const days = [...Map.groupBy(all, ({ stamp }) => Number(stamp >> 42n))];
   const sorted: DocPiece[][] = [];
   for (const [, pieces] of days.toSorted(([a], [b]) => a - b)) {

@@ -171,8 +171,7 @@ export class Documents {
     const name = `${this.#deps.storeName ?? namespace}\0${key}`;
     const onLoad = (load: DocLoad): void => this.#onLoad(namespace, key, load);
     const document = this.#open.get(name) ?? new OpenDocument(this.#deps, namespace, key, onLoad);
-    this.#open.delete(name);
-    this.#evictUnused(documentLimits.docsInMemoryMax - 1);
+    if (!this.#open.delete(name)) this.#evictUnused(documentLimits.docsInMemoryMax - 1);
     this.#open.set(name, document);
     return document;
   }
@@ -189,9 +188,12 @@ export class Documents {
   }
 
   #evictUnused(documentsMax: number): void {
-    const loads = Array.from(this.#open.values(), ({ load }) => load);
-    let bytes = loads.reduce((sum, load) => sum + load.bytes, 0);
-    let memoryBytes = loads.reduce((sum, load) => sum + load.memoryBytes, 0);
+    let bytes = 0;
+    let memoryBytes = 0;
+    for (const { load } of this.#open.values()) {
+      bytes += load.bytes;
+      memoryBytes += load.memoryBytes;
+    }
     for (const [name, document] of this.#open) {
       const fits =
         this.#open.size <= documentsMax &&

@@ -21,7 +21,7 @@ export const documentLimits = {
   docItemsKept: 128,
   /** No later run can compact this one's items. So in a document with many entries, even this few get a checkpoint once editing pauses. */
   docIdleItemsKept: 4,
-  docIdleMs: 30_000,
+  docIdleMs: 5_000,
   /** Documents cached in the worker thread, and the size of their updates. */
   docsInMemoryMax: 64,
   docsInMemoryBytesMax: 128 * MiB,
@@ -29,6 +29,8 @@ export const documentLimits = {
   docYoungMiBMax: 32,
   /** One step of work on a document: applying some updates, editing, or reading the text. */
   docStepMsMax: 10_000,
+  /** Encoding the whole document for an editor cannot be split into steps. */
+  docStateMsMax: 60_000,
   docStepBytesMax: 1 * MiB,
   docStepsWaitingMax: 1_024,
   /** Time until a document that exceeded these limits is tried again. */

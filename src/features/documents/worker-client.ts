@@ -168,7 +168,9 @@ export class WorkerDocument {
         hint: "try again",
       });
     }
-    return (await this.#thread.ask(request)) as DocAnswers[Request["kind"]];
+    const { docStateMsMax, docStepMsMax } = documentLimits;
+    const msMax = request.kind === "state" ? docStateMsMax : docStepMsMax;
+    return (await this.#thread.ask(request, [], msMax)) as DocAnswers[Request["kind"]];
   }
 }
 

@@ -27,6 +27,7 @@ export type WorkerAnswer =
 type PendingRequest = {
   readonly request: unknown;
   readonly transfer: readonly ArrayBuffer[];
+  readonly msMax: number;
   readonly resolve: (value: unknown) => void;
   readonly reject: (reason: CoterieError) => void;
 };
@@ -53,14 +54,18 @@ export class WorkerThread {
    * Rejects with the error of the thread, with `TIMEOUT` or `TOO_LARGE` over the limits of a request, `OVERLOADED` if too many
    * requests wait, or `SHUTTING_DOWN`. Buffers in `transfer` move to the thread.
    */
-  ask(request: unknown, transfer: readonly ArrayBuffer[] = []): Promise<unknown> {
+  ask(
+    request: unknown,
+    transfer: readonly ArrayBuffer[] = [],
+    msMax = this.#options.requestMsMax,
+  ): Promise<unknown> {
     if (this.#stopped) return Promise.reject(shuttingDownError());
     if (this.#queue.length >= this.#options.waitingMax) {
       const message = "too many requests are waiting for the worker thread";
       return Promise.reject(new CoterieError("OVERLOADED", message, { hint: "try again" }));
     }
     return new Promise((resolve, reject) => {
-      this.#queue.push({ request, transfer, resolve, reject });
+      this.#queue.push({ request, transfer, msMax, resolve, reject });
       this.#next();
     });
   }
@@ -82,7 +87,7 @@ export class WorkerThread {
 
   #next(): void {
     if (this.#current !== undefined) return;
-    const { idleMs, requestMsMax } = this.#options;
+    const { idleMs } = this.#options;
     const waiting = this.#queue.shift();
     if (waiting === undefined) {
       if (idleMs) this.#cancelIdle = systemClock.after(idleMs, () => void this.#terminate());
@@ -90,10 +95,10 @@ export class WorkerThread {
     }
     this.#cancelIdle?.();
     const worker = (this.#worker ??= this.#start());
-    const cancel = systemClock.after(requestMsMax, () => {
+    const cancel = systemClock.after(waiting.msMax, () => {
       this.#lose(
         worker,
-        new CoterieError("TIMEOUT", `not finished within ${requestMsMax / 1000} s`),
+        new CoterieError("TIMEOUT", `not finished within ${waiting.msMax / 1000} s`),
       );
     });
     this.#current = { ...waiting, cancel };

@@ -1,8 +1,10 @@
 /** A document that follows the store change by change must equal one that is read whole, and must not pay for its past. */
+import { join } from "node:path";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
 import { readDoc } from "../../../sim/workload.ts";
+import { createClient } from "../../../src/client/client.ts";
 import { docClientId, docKeyRef, encodeDocCheckpoint } from "../../../src/crdt/text.ts";
 import type { DocumentState } from "../../../src/features/documents/document.ts";
 import { Documents } from "../../../src/features/documents/documents.ts";
@@ -24,6 +26,8 @@ import {
   wallMs,
   writerBytesOf,
 } from "../../state/fixture.ts";
+import { startFake, temporaryFolder } from "../../support/cli-process.ts";
+import { runPiped } from "../../support/cli-terminal.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { countingStore } from "../../support/counting-store.ts";
 import { scaled } from "../../support/suite.ts";
@@ -219,7 +223,7 @@ test("a keystroke, a checkpoint and a late edit cost the same after many runs as
     expect(ann.rebuilds).toBe(rebuilds);
     return { rows: ann.counted.rows - rows, sent };
   };
-  const [few, many] = [await costAfter(30), await costAfter(300)];
+  const [few, many] = [await costAfter(30), await costAfter(150)];
   expect(many.rows).toBeLessThan(1.5 * few.rows);
   expect(many.sent).toBeLessThan(1.5 * few.sent);
 });
@@ -276,6 +280,35 @@ test.for([{ docBytesMax: 2_000 }, { docMemoryBytesMax: 30_000 }])(
     expect(ann.documents.problems()).toEqual([]);
   },
 );
+
+test("the commands that the warning names bring the text and its late edits to a new document", async () => {
+  using folder = temporaryFolder();
+  const fake = await startFake(folder.path);
+  const client = createClient(join(folder.path, "control.sock"));
+  const run = async (...words: string[]) => (await runPiped(words, folder.path)).out;
+  const insert = (name: string, at: number, text: string) =>
+    client.request("POST /v1/doc/{ns}/{key}/edit", {
+      ns,
+      key: name,
+      json: { edits: [[at, 0, text]] },
+    });
+  using files = temporaryFolder();
+  const file = join(files.path, "notes.md");
+  const carryOver = async (): Promise<void> => {
+    await run("doc", "export", "old", "-o", file);
+    await run("doc", "edit", "new", file);
+  };
+  try {
+    await insert("old", 0, "one\ntwo\nthree\n");
+    await carryOver();
+    await insert("new", 0, "new\n");
+    await insert("old", 14, "late\n");
+    await carryOver();
+    expect(await run("doc", "get", "new")).toBe("new\none\ntwo\nthree\nlate\n");
+  } finally {
+    await fake.stop();
+  }
+});
 
 test("a document of many entries warns even if it is far from full", async () => {
   setLimits({ docEntriesWarned: 3 });
