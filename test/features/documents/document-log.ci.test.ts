@@ -1,12 +1,13 @@
 /** A document that follows the store change by change must equal one that is read whole, and must not pay for its past. */
 import { join } from "node:path";
 import fc from "fast-check";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import * as Y from "yjs";
 import { readDoc } from "../../../sim/workload.ts";
 import { createClient } from "../../../src/client/client.ts";
 import { docClientId, docKeyRef, encodeDocCheckpoint } from "../../../src/crdt/text.ts";
 import type { DocumentState } from "../../../src/features/documents/document.ts";
+import { DocumentLog } from "../../../src/features/documents/document-log.ts";
 import { Documents } from "../../../src/features/documents/documents.ts";
 import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { createDocWorker } from "../../../src/features/documents/worker-client.ts";
@@ -30,6 +31,7 @@ import { startFake, temporaryFolder } from "../../support/cli-process.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { countingStore } from "../../support/counting-store.ts";
+import { memoryStore } from "../../support/memory-store.ts";
 import { scaled } from "../../support/suite.ts";
 import { quiet } from "./document-node.ts";
 import { letter, updateOf } from "./sample-updates.ts";
@@ -183,16 +185,78 @@ test("a document and its editor equal a whole read after late, missing and repla
       if (each.place % 3 === 0) continue;
       const found = await documents.get(ns, key);
       const rows = [...state.live(docKeyRef(ns, key))];
-      const { view, partly } = readDoc(state, ns, key);
+      const { view, pieces, partly } = readDoc(state, ns, key);
       expect(found?.text ?? "").toBe(view.toString());
-      if (found) expect(found).toMatchObject({ entries: rows.length, partly });
+      expect(found && [found.entries, found.partly]).toEqual(
+        pieces.length > 0 ? [rows.length, partly] : undefined,
+      );
       if (rows.some(({ revision }) => revision > seen))
         expect((await editor()).text).toBe(view.toString());
       seen = state.revision();
     }
   });
-  await fc.assert(property, { numRuns: scaled(25) });
+  await fc.assert(property, { numRuns: scaled(60) });
 }, 600_000);
+
+const arrival = fc.record({
+  kind: fc.oneof(
+    { weight: 12, arbitrary: fc.constantFrom("item", "item", "checkpoint", "put") },
+    { weight: 1, arbitrary: fc.constantFrom("delete", "invalid") },
+  ),
+  writer: fc.constantFrom("ann", "bob"),
+  age: fc.constantFrom(0, 0, 1, 2, 9),
+  span: fc.nat(6),
+});
+
+test("a log has the last updates of a whole read, even if entries arrive while it reads", async () => {
+  const groups = fc.array(fc.array(arrival, { maxLength: 6 }), { minLength: 8, maxLength: 16 });
+  const limits = fc.constantFrom([4, 1_000], [1_000, 4]);
+  const property = fc.asyncProperty(groups, limits, async (story, [updatesMax, bytesMax]) => {
+    setLimits({ docRecentUpdatesMax: updatesMax!, docRecentBytesMax: bytesMax! });
+    const state = openState(memoryStore());
+    let [day, nowMs] = [20, 0];
+    const arrive = (): void => {
+      for (const { kind, writer, age, span } of story.pop() ?? []) {
+        const at = (ago: number): bigint => stampOf((day - age - ago) * 86_400_000);
+        day++;
+        const range = { from: at(1 + span), to: at(1) };
+        const item = { ...docFields, epoch: readDoc(state, ns, key).epoch || undefined };
+        const update = Uint8Array.of(day);
+        const entry = {
+          item: { ...item, body: update },
+          checkpoint: {
+            ...item,
+            range,
+            body: encodeDocCheckpoint([{ stamp: range.from, index: 0, update }]),
+          },
+          invalid: { ...item, range, body: update },
+          delete: { ...item, epoch: at(0) },
+          put: register(`key ${day}`, "v"),
+        }[kind];
+        const batch = makeBatch({ writer: testWriter(writer), entries: [entry], stamp: at(0) });
+        state.ingest(batch.bundle(), somePeer, wallMs);
+      }
+    };
+    const clock = { ...systemClock, monotonicMs: () => nowMs++, sleep: async () => arrive() };
+    for (let group = 0; group < 3; group++) arrive();
+    let log = await DocumentLog.open(state, clock, docKeyRef(ns, key));
+    for (let round = story.length; round >= 0; round--) {
+      const { pieces: all } = readDoc(state, ns, key);
+      const rows = [...state.live(docKeyRef(ns, key))];
+      const skipped = log.trim();
+      const { pieces, entries, bytes } = log.view(state.writer);
+      expect(pieces).toEqual(all.slice(skipped));
+      expect([entries, bytes]).toEqual([
+        rows.length,
+        Buffer.concat(rows.map((row) => row.encoded)).length,
+      ]);
+      expect(pieces.length).toBeLessThanOrEqual(4);
+      arrive();
+      log = await log.update();
+    }
+  });
+  await fc.assert(property, { numRuns: scaled(200) });
+});
 
 /** Gives the member a document in which each of so many runs has added two letters, and deleted one. */
 async function editInRuns(member: Member, runs: number): Promise<void> {
@@ -226,6 +290,43 @@ test("a keystroke, a checkpoint and a late edit cost the same after many runs as
   const [few, many] = [await costAfter(30), await costAfter(150)];
   expect(many.rows).toBeLessThan(1.5 * few.rows);
   expect(many.sent).toBeLessThan(1.5 * few.sent);
+});
+
+test.for([
+  ["precedes the recent updates", "ab", 2],
+  ["precedes an update that cannot be undone", "a\uFFFD", 100],
+] as const)("a late edit that %s rebuilds the document", async ([, first, docRecentUpdatesMax]) => {
+  setLimits({ docRecentUpdatesMax });
+  const world = newWorld();
+  const [ann, bob] = [new Member("ann", world), new Member("bob", world)];
+  await ann.type(first);
+  bob.take(ann.bundles);
+  await bob.type("<");
+  for (const at of [1, 2, 3, 4]) await ann.type("-", at);
+  const editor = await ann.follow();
+  ann.take(bob.bundles);
+  expect(await editor()).toMatchObject({ isWhole: false, text: `<a----${first[1]}` });
+  expect(ann.rebuilds).toBe(2);
+});
+
+test("a long document is read again after its thread was replaced", async () => {
+  setLimits({ docRecentUpdatesMax: 1 });
+  const world = newWorld();
+  const ann = new Member("ann", world);
+  await editInRuns(ann, 3);
+  vi.spyOn(world.thread, "generation", "get").mockReturnValue(1);
+  expect([await ann.text(), ann.rebuilds]).toEqual(["xyyy", 2]);
+});
+
+test("a copy of an update under another writer id is refused, even if it comes late", async () => {
+  const ann = new Member("ann", newWorld());
+  await ann.type("a");
+  await ann.text();
+  const body = readDoc(ann.state, ns, key).pieces[0]!.update;
+  ann.take([
+    makeBatch({ writer: testWriter("thief"), entries: [{ ...docFields, body }] }).bundle(),
+  ]);
+  expect(await ann.documents.get(ns, key)).toMatchObject({ text: "a", refused: 1 });
 });
 
 test("a small document in a busy store is neither rebuilt nor searched for in all changes", async () => {

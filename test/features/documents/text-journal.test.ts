@@ -107,6 +107,14 @@ test("a client may edit again once its incomplete update is undone", () => {
   expect(edit()).toHaveLength(1);
 });
 
+test("a cursor from before changes that are final is refused", () => {
+  const text = new YjsText();
+  const cursor = text.journal.takeCursor();
+  text.edit(16, [{ at: 0, remove: 0, insert: "a" }]);
+  text.journal.clear();
+  expect(text.journal.changesAfter(cursor)).toBeUndefined();
+});
+
 test("an editor gets only the clients that have changed, and nothing once it has text that is gone", () => {
   const text = typed([16, 0, 0, "one two"], [32, 0, 4, "2 "], [48, 5, 0, " three"]);
   const cursor = text.journal.takeCursor();

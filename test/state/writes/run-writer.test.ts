@@ -7,6 +7,7 @@ import type { State } from "../../../src/state/state.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { metaKey, prefixEnd, tables } from "../../../src/state/storage/tables.ts";
 import { memoryStore } from "../../support/memory-store.ts";
+import { seededRandom } from "../../support/seeded-random.ts";
 import { openState, register, somePeer, testWriter, wallMs } from "../fixture.ts";
 
 /** All of them have the same key and random generator, like clones of a running machine. */
@@ -75,6 +76,20 @@ test("runs that have ended leave rows only until their edits are shared, and non
   write(ann, register("key", "w"));
   expect([ann.forks, rowsUnder(ann, Uint8Array.of(tables.versions))]).toEqual([0, 1]);
 });
+
+test.for([
+  [true, 0],
+  [false, 1],
+] as const)(
+  "a start forgets the last run unless it may sign again; shared: %j",
+  ([isShared, rows]) => {
+    const store = memoryStore();
+    const ann = openState(store);
+    const entries = [docAppend("doc", basisOf(ann), Uint8Array.of(1), () => undefined)];
+    ann.write([{ namespace: "default", entries }], wallMs, isShared);
+    expect(rowsUnder(openState(store, { random: seededRandom(2) }), metaKey("chain/"))).toBe(rows);
+  },
+);
 
 const { runClockStepMsMax: stepMs, runUncheckedMsMax: uncheckedMs } = stateLimits;
 
