@@ -74,6 +74,7 @@ const speed: Readonly<Record<string, Step>> = {
   tunnels: bench("tunnels"),
   batch: bench("batch"),
   yjs: bench("yjs"),
+  "old-documents": bench("old-documents"),
   keystrokes: bench("keystrokes"),
   carets: bench("carets"),
   "council-speed": bench("council-speed"),

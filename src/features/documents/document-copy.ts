@@ -124,9 +124,8 @@ export class DocumentCopy {
 
   #relationTo(whole: RemoteChange, found: Set<ComparedRun["status"]>): Comparison["document"] {
     if (found.has("different")) return "other";
-    if (whole.client === this.client && !found.has("missing") && this.accepts(whole))
-      return "continued";
-    if (!found.has("missing") && !found.has("shared")) return "same"; // No id has to be found.
+    if (!found.has("missing"))
+      return whole.client === this.client && this.accepts(whole) ? "continued" : "same";
     // Without epochs, a rollback that has forgotten all text looks like a deletion.
     const hasEpochs = whole.epoch !== undefined && this.#epoch !== undefined;
     return (hasEpochs ? whole.epoch === this.#epoch : found.has("shared")) ? "same" : "other";

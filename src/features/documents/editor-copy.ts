@@ -83,6 +83,7 @@ export class EditorCopy {
   /** Throws `CONFLICT` if the whole document is needed again. */
   receive(change: RemoteChange): void {
     const copy = this.#copy;
+    if (change.isWhole) this.#isDistrusted = false;
     if (copy === undefined) {
       if (change.isWhole) this.#merge(new DocumentCopy(change), this.#base);
     } else if (change.isWhole) this.#receiveWhole(copy, change);
@@ -98,7 +99,7 @@ export class EditorCopy {
   /** Call this when the daemon has refused the last update. The next whole document then brings another client id. */
   distrust(): void {
     this.#copy?.queue.onRefused();
-    this.#isDistrusted = this.#copy !== undefined;
+    this.#isDistrusted = true;
   }
 
   /** The next edits as one update; `confirm` removes them from the queue. Undefined if there are none. */
@@ -160,7 +161,6 @@ export class EditorCopy {
 
   #receiveWhole(copy: DocumentCopy, whole: RemoteChange): void {
     const comparison = copy.compareWith(whole);
-    this.#isDistrusted = false;
     if (comparison.document === "continued") return this.#apply(copy, whole.update);
     const next = new DocumentCopy(whole);
     if (comparison.document === "other")

@@ -31,8 +31,7 @@ export function editsOf(text: Y.Text, hunks: readonly Hunk[]): IdEdit[] {
       const rest = item.id.clock + item.length - clock;
       const length = item.deleted ? rest : Math.min(rest, to - at);
       if (!item.deleted) at += length;
-      if (!item.deleted && isRemoved)
-        edits.push({ remove: { client: item.id.client, clock, length } });
+      if (isRemoved) edits.push({ remove: { client: item.id.client, clock, length } });
       clock += length;
       if (length === rest) item = item.right;
     }

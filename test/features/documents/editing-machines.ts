@@ -33,7 +33,7 @@ function copyRows(from: Store, to: Store): Store {
 }
 
 /** `hasEpochs` is false for daemons that answer as 0.7.0 does. */
-export type World = { readonly thread: WorkerThread; readonly hasEpochs: boolean; nowMs: number };
+export type World = { readonly thread: WorkerThread; hasEpochs: boolean; nowMs: number };
 
 /** Returns a function that makes worlds. Those of a test file share one thread, which is slow to start. */
 export function worldsOfFile(): (hasEpochs?: boolean) => World {

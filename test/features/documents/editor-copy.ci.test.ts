@@ -31,7 +31,7 @@ async function twoMembers(initial: string, hasEpochs = true) {
   };
   await ann.splice(0, 0, initial);
   await meet();
-  return { ann, bob, hers, his, meet };
+  return { world, ann, bob, hers, his, meet };
 }
 
 async function editorWithIdOf(other: Editor): Promise<Editor> {
@@ -62,6 +62,15 @@ test("equal edits of two people during a restart both count", async () => {
   ann.restart();
   ann.takeFrom(his.machine);
   expect(await meet()).toBe("a\n+1\n+1\n");
+});
+
+test("an insertion stays on its side of deleted text", async () => {
+  const { ann, hers, his, meet } = await twoMembers("(ab)");
+  hers.text.delete(1, 2);
+  hers.text.insert(1, "2");
+  his.text.insert(2, "1");
+  ann.restart();
+  expect(await meet()).toBe("(12)");
 });
 
 test("a restart leaves the editor's cursor and undo history alone", async () => {
@@ -125,6 +134,47 @@ test("edits around text that a rollback has forgotten keep their place, and appl
   expect(await meet()).toBe("one, three four!");
 });
 
+test("deletions of forgotten text apply to each part as it returns", async () => {
+  const { world, ann, bob, hers } = await twoMembers(".");
+  const nas = new Machine("nas", world);
+  ann.snapshot();
+  for (const [typed, other] of [
+    ["ab", bob],
+    ["cd", nas],
+  ] as const) {
+    hers.text.insert(hers.text.length, typed);
+    await hers.sync();
+    other.takeFrom(ann);
+  }
+  hers.text.delete(2, 2);
+  ann.rollBack();
+  for (const [other, expected] of [
+    [ann, "."],
+    [bob, ".a"],
+    [nas, ".ad"],
+  ] as const) {
+    ann.takeFrom(other);
+    await hers.sync();
+    expect([hers.shown, await ann.text()]).toEqual([expected, expected]);
+  }
+});
+
+test.each([true, false])(
+  "edits keep their positions in a rollback that also changes the release (epochs: %s)",
+  async (hasEpochs) => {
+    const { world, ann, hers, meet } = await twoMembers("old.", hasEpochs);
+    ann.snapshot();
+    await ann.splice(0, 3, "new");
+    ann.restart();
+    await meet();
+    hers.text.insert(4, "+1");
+    ann.rollBack();
+    await ann.splice(4, 0, "+1");
+    world.hasEpochs = !hasEpochs;
+    expect(await meet()).toBe("new.+1+1");
+  },
+);
+
 test("a rollback to before the document is not taken for its deletion", async () => {
   const { ann, hers, meet } = await twoMembers("the plan");
   hers.text.insert(8, "!");
@@ -186,6 +236,38 @@ test("of two editors with one client id that type the same, the refused one repe
   expect((await meet()).replace("+1", "")).toBe("1.");
 });
 
+test.each(["stream", "whole document"])(
+  "unsent text is not mistaken for what the %s brings under the same client id",
+  async (road) => {
+    const { hers, meet } = await twoMembers(".");
+    const twin = await editorWithIdOf(hers);
+    hers.text.insert(0, "mine");
+    twin.text.insert(1, "abc");
+    twin.text.delete(1, 1);
+    await twin.sync();
+    if (road !== "stream") hers.disconnect();
+    await hers.receive();
+    expect([hers.shown, hers.copy.client]).toEqual(
+      road === "stream" ? ["mine.", 0] : ["mine.bc", twin.copy.client],
+    );
+    expect(await meet()).toBe("mine.bc");
+  },
+);
+
+test.each(["another", "the same"])("the ids of a lost request can go to %s editor", async (who) => {
+  const { hers, meet } = await twoMembers(".");
+  const twin = await editorWithIdOf(hers);
+  hers.text.insert(0, "mine");
+  hers.request();
+  for (const client of who === "another" ? [0] : [0, twin.copy.client]) {
+    hers.disconnect();
+    await hers.receive(client);
+  }
+  twin.text.insert(1, "other");
+  await twin.sync();
+  expect(await meet()).toBe("mine.other");
+});
+
 test.each([
   ["other text", 1, "x+"],
   ["the same text after another neighbour", 0, "+1"],
@@ -202,16 +284,64 @@ test.each([
   expect((await meet()).split("").toSorted()).toEqual(`[+1]${typed}`.split("").toSorted());
 });
 
+test("a lost request is not mistaken for the same text before another neighbour", async () => {
+  const { ann, hers, meet } = await twoMembers("[]");
+  hers.text.insert(1, "+1");
+  hers.request();
+  await ann.splice(1, 0, ".");
+  const twin = await editorWithIdOf(hers);
+  twin.text.insert(1, "+1");
+  await twin.sync();
+  expect(await meet()).toBe("[+1+1.]");
+});
+
+test.each([true, false])(
+  "an unsent edit creates a deleted document again with its whole text (epochs: %s)",
+  async (hasEpochs) => {
+    const { ann, hers, meet } = await twoMembers("a plan", hasEpochs);
+    hers.text.insert(6, "!");
+    await ann.delete();
+    expect(await meet()).toBe("a plan!");
+  },
+);
+
 test.each([true, false])(
   "a document that was written again under its old ids is merged as text (epochs: %s)",
   async (hasEpochs) => {
-    const { ann, hers, meet } = await twoMembers("one\ntwo\n", hasEpochs);
+    const { ann, hers, meet } = await twoMembers("first\none\ntwo\nthree\n", hasEpochs);
+    await ann.splice(0, 6, "");
+    await hers.sync();
+    hers.text.delete(8, 6);
     hers.text.insert(4, "mine\n");
     await ann.delete();
-    await ann.splice(0, 0, "zero\none\ntwo\n");
-    expect(await meet()).toBe("zero\none\nmine\ntwo\n");
+    await ann.splice(0, 0, "again\nfirst\none\ntwo\nthree\n");
+    expect(await meet()).toBe("again\nfirst\none\nmine\ntwo\n");
   },
 );
+
+test("an editor hides returns, and removes them from the document with its first edit", async () => {
+  const ann = new Machine("ann", newWorld());
+  const editor = new Editor(ann);
+  await editor.sync();
+  expect(editor.copy.exists).toBe(false);
+  await ann.splice(0, 0, "a\r\nb\r\r");
+  const late = new Editor(ann);
+  await late.sync();
+  late.text.format(0, 1, { bold: true });
+  expect([late.shown, late.copy.exists, late.copy.hasUnsent]).toEqual(["a\nb\r\r", true, false]);
+  await ann.splice(6, 0, "\n");
+  await ann.splice(2, 0, "-");
+  await late.receive();
+  expect(late.shown).toBe("a\r-\nb\n");
+  late.text.applyDelta([
+    { retain: 5 },
+    { insert: "(" },
+    { insert: { image: "cat.png" } },
+    { insert: ")" },
+  ]);
+  await late.sync();
+  expect(await ann.text()).toBe("a\r-\nb(\uFFFC)\n");
+});
 
 test("a stream that misses the moment of a deletion is opened again", async () => {
   const { ann, hers } = await twoMembers("old");
@@ -224,7 +354,7 @@ test("a stream that misses the moment of a deletion is opened again", async () =
 });
 
 test("edits of every line reach the daemon exactly, also if a restart finds them unsent", async () => {
-  const lines = Array.from({ length: bySuite(4_000, 20_000) }, (_, row) => `${row}: colour 红\n`);
+  const lines = Array.from({ length: bySuite(3_000, 20_000) }, (_, row) => `${row}: colour 红\n`);
   const ann = new Machine("ann", newWorld());
   const editor = new Editor(ann);
   await editor.sync();

@@ -18,12 +18,13 @@ const weighted = <const Kind extends string>(weight: number, ...kinds: Kind[]) =
   return { weight, arbitrary: fc.constantFrom(...kinds) };
 };
 const steps = fc.record({
-  who: fc.constantFrom(0, 0, 0, 1, 2, 2),
+  who: fc.constantFrom(0, 0, 0, 1, 1, 2, 2),
   kind: fc.oneof(
     weighted(80, "type", "type", "type", "type", "replaceAll", "pasteLines", "appendLines"),
     weighted(70, "send", "send", "receive", "receive", "meet"),
     weighted(36, "loseRequest", "loseReply", "delayRequest", "delayReply"),
-    weighted(36, "restart", "sleep", "stepBack", "rollBack", "rollBack", "snapshot", "shareId"),
+    weighted(36, "restart", "sleep", "stepBack", "rollBack", "rollBack", "snapshot"),
+    weighted(12, "shareId"),
     weighted(2, "delete"),
     weighted(1, "compact"),
   ),

@@ -1,0 +1,17 @@
+import { expect, test } from "vitest";
+import { hunksBetweenRuns, type Run } from "../../../src/features/documents/text-runs.ts";
+
+/** Each letter is a run of its own client. */
+function runsOf(letters: string): Run[] {
+  return letters.split("").map((text) => {
+    const client = text.charCodeAt(0);
+    return { client, clock: 0, length: 1, origin: null, rightOrigin: null, text, isDeleted: false };
+  });
+}
+
+test("the hunks lead to the later text even if forged origins have changed the order of ids", () => {
+  expect(hunksBetweenRuns(runsOf("abc"), runsOf("acb"))).toEqual([
+    { from: 1, to: 1, insert: "c" },
+    { from: 2, to: 3, insert: "" },
+  ]);
+});
