@@ -57,7 +57,8 @@ export class RunOracle {
     const spans = namesUnder(state, Uint8Array.of(tables.versions));
     const later = spans.filter((span) => Buffer.from(span).includes("spans/1/")).length;
     if (later === stateLimits.spansMax) count("full version vectors");
-    if (later > this.#periods || spans.some((span) => nonces.has(toHex(span.slice(authorBytes)))))
+    const names = spans.map((span) => toHex(span)).join();
+    if (later > this.#periods || nonces.values().some((nonce) => names.includes(nonce)))
       report(`crowded: the version vector of ${name} has rows for edits of documents`);
     const chains = namesUnder(state, metaKey("chain/")).map(
       (row) => decodeUtf8(row).split("/")[0]!,
