@@ -1,6 +1,6 @@
 /** Finds blocks in the user's files and in history. The rows of hash lists and of mergeable text hold the bytes themselves. */
 import { BinaryReader, BinaryWriter, decodeUtf8 } from "../../../core/codec.ts";
-import type { Store } from "../../../core/ports.ts";
+import type { RangeOptions, Store } from "../../../core/ports.ts";
 import { prefixEnd } from "../../../state/storage/tables.ts";
 import {
   blocksOf,
@@ -28,15 +28,18 @@ export class BlockRows {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** Some of the versions that have the block. */
+  /** Some of the versions that have the block. A hidden one only costs a download, so this read needs no proof of absence. */
   find(hash: string): Holding[] {
-    return [...this.holders(hash, holdersMax)];
+    return [...this.holders(hash, { limit: holdersMax, mayMiss: true })];
   }
 
   /** @internal The versions that have the block, the latest first. */
-  *holders(hash: string, limit = Infinity): Generator<Holding> {
+  *holders(
+    hash: string,
+    options: Pick<RangeOptions, "limit" | "mayMiss"> = {},
+  ): Generator<Holding> {
     const from = prefixOf(hash).finish();
-    for (const { key, value } of this.#store.range({ from, to: prefixEnd(from), limit })) {
+    for (const { key, value } of this.#store.range({ from, to: prefixEnd(from), ...options })) {
       const reader = new BinaryReader(key.subarray(offsetAt));
       const id = lastId - reader.u48();
       yield { id, path: decodeUtf8(reader.bytes(reader.remaining)), block: blockOf(hash, value) };
