@@ -39,6 +39,7 @@ const measurements: Readonly<Record<string, string>> = {
   hostile: "honest nodes among a majority of hostile ones",
   "hostile-jobs": "how fast jobs that use too much memory, disk or time are ended",
   replay: "recorded editing histories as documents; --restarts N stops their daemons",
+  "text-merge": "doc edit after a search and replace on every line",
   yjs: "opening a Yjs document of many updates, and keystrokes beside y-websocket",
   "old-documents": "documents that 30 members have edited in five runs a day; --years N",
   keystrokes: "how long a keystroke takes through TextBinding, beside 0.7.0",

@@ -16,6 +16,7 @@ const modes: Record<ModeFlag, string> = {
   network: "members roam behind routers",
   years: "laptops live through two years; also with --private",
   rot: "disks damage stores, shares, folders, backups and JSON files",
+  text: "authors edit one text at the same time, by every road to a merge",
 };
 const combinations = new Set(["--folders --sync", "--private --years"]);
 const modeFlags = Object.keys(modes) as ModeFlag[];
@@ -64,6 +65,7 @@ export const { values } = parseFlags({
     network: { type: "boolean", default: false },
     years: { type: "boolean", default: false },
     rot: { type: "boolean", default: false },
+    text: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },
     json: { type: "boolean", default: false },

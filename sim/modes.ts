@@ -11,6 +11,7 @@ import { simulateSharded } from "./scopes/sharded.ts";
 import { simulateScope } from "./scopes/simulation.ts";
 import { type Outcome, simulate, type SimulationOptions } from "./simulation.ts";
 import { simulateSync } from "./sync/simulation.ts";
+import { simulateText } from "./text/simulation.ts";
 import { playStory } from "./years/simulation.ts";
 import { drawStory } from "./years/story.ts";
 
@@ -25,7 +26,8 @@ export type ModeFlag =
   | "lifetimes"
   | "network"
   | "years"
-  | "rot";
+  | "rot"
+  | "text";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
 export function simulateMode(
@@ -36,6 +38,7 @@ export function simulateMode(
   const { absence = false, nodesMax, sync = false } = mode;
   const options = { ...more, sync };
   if (mode.rot) return simulateRot(seed);
+  if (mode.text) return Promise.resolve(simulateText(seed, more.print));
   if (mode.years) return playStory(drawStory(seed, mode.private === true), options);
   if (mode.network && isSplitSeed(seed)) return simulateSilentSplits(seed, options);
   if (mode.network) return simulateNetwork(seed, options);

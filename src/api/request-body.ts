@@ -52,7 +52,7 @@ export async function readBody(
   if (spec === undefined) return requireNoBody(request);
   const type = checkType(request, spec.as === "json" ? ["application/json"] : spec.types);
   if (spec.as === "stream") return chunksOf(request, signal);
-  const bytesMax = spec.as === "json" ? apiLimits.requestBodyBytesMax : spec.bytesMax;
+  const bytesMax = spec.bytesMax ?? apiLimits.requestBodyBytesMax;
   const bytes = await readBytes(request, bytesMax, lease, signal);
   return spec.as === "json" ? parseBody(bytes, spec) : { type, bytes };
 }

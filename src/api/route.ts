@@ -19,6 +19,8 @@ export type BodySpec =
       readonly schema: TSchema;
       /** The brackets around stored values, which the handler must take from the text of the body. */
       readonly valueDepth?: number;
+      /** In place of `apiLimits.requestBodyBytesMax`. */
+      readonly bytesMax?: number;
     }
   | { readonly as: "bytes"; readonly types: readonly string[]; readonly bytesMax: number }
   | { readonly as: "stream"; readonly types: readonly string[] };

@@ -15,10 +15,10 @@ export const crdtLimits = {
   recordFieldsReadMax: 1_024,
   /** Unknown types per class that `explain` and `trace` read. */
   otherTypesMax: 256,
-  /** Work for comparing two versions of a document, which never runs on the daemon's event loop. */
-  diffStepsMax: 40_000_000,
-  /** The same for keeping a page's cursor in place, after every change by others. */
-  cursorStepsMax: 2_000_000,
-  /** With more differences, two lists of lines or words count as entirely different. */
-  diffEditsMax: 1_000,
+  /** How many differences the comparison of two texts looks ahead. It looks less far in long texts, to stay within the steps. */
+  diffReachMin: 16,
+  diffReachMax: 256,
+  diffStepsMax: 64_000_000,
+  /** Work for a second look at the surroundings of large differences. */
+  diffCellsMax: 8_000_000,
 } as const;

@@ -1,169 +1,141 @@
 /**
- * Three-way merge of texts: applies the changes of an edited copy to a text that others have changed since. There are no
- * conflicts: where both inserted text at the same place, both insertions stay, and a change that both made is applied
- * once. Differences are found by lines, then by words within changed lines.
+ * Three-way merge of texts: applies the changes of an edited copy to a text that others have changed since. Where both inserted text
+ * at the same place, both insertions stay, and a change that both made is applied once. An insertion survives the deletion of the text
+ * around it, unless it is routine: a deleted line leaves no indentation or replaced word behind.
  */
-import { crdtLimits } from "./limits.ts";
-import { type Splice, splitsSurrogatePair } from "./splices.ts";
-import { align, type Alignment, type Budget, spend } from "./token-diff.ts";
+import type { Span } from "./diff/align.ts";
+import { growthOf, type Hunk, isLineStart } from "./diff/hunks.ts";
+import { type Change, type Difference, differenceBetween } from "./diff/text-diff.ts";
+import { isWordUnit } from "./diff/tokens.ts";
+import type { Splice } from "./splices.ts";
 
-/** Replaces the UTF-16 units `from` to `to` of the base by `insert`. */
-export type Hunk = { readonly from: number; readonly to: number; readonly insert: string };
+/** One of my changes, those of the others that it touches, and how much their earlier changes have shifted the text. */
+export type Meeting = {
+  readonly mine: Change;
+  readonly theirs: readonly Change[];
+  readonly shift: number;
+};
 
-/** Splices that apply the changes between `base` and `mine` to `current`. */
-export function mergeTexts(base: string, mine: string, current: string): Splice[] {
-  const theirs = hunksBetween(base, current);
-  let [first, shift] = [0, 0];
-  const rebased = hunksBetween(base, mine).map((hunk) => {
-    while (first < theirs.length && theirs[first]!.to < hunk.from)
-      shift += growthOf(theirs[first++]!);
-    let end = first;
-    while (end < theirs.length && theirs[end]!.from <= hunk.to) end++;
-    const near = theirs.slice(first, end);
-    return near.some((their) => sameHunk(hunk, their)) ? [] : rebaseHunk(hunk, near, shift);
+/** A replacement must remove this many more units than a routine change, or it is a rival version of the same word. */
+const absorbingUnitsMin = 4;
+
+/**
+ * Returns the splices that apply the changes between `base` and `mine` to `current`, last position first. Undefined if one side changed
+ * text that the other moved, or changed too much to follow.
+ */
+export function mergeTexts(base: string, mine: string, current: string): Splice[] | undefined {
+  return mergeDifferences(base, differenceBetween(base, mine), differenceBetween(base, current));
+}
+
+export function mergeDifferences(
+  base: string,
+  mine: Difference,
+  theirs: Difference,
+): Splice[] | undefined {
+  const own = changesNotIn(mine, theirs);
+  if (own.length === 0) return [];
+  // Equal changes count here: two people who move one chapter to different places make the same deletion.
+  if (changesWithin(base, mine.changes, theirs.unsure)) return undefined;
+  if (changesWithin(base, theirs.changes, mine.unsure)) return undefined;
+  return rebaseChanges(base, own, theirs.changes);
+}
+
+/** Converts changes of the base to splices of the text that the others' changes have made of it, last position first. */
+export function rebaseChanges(
+  base: string,
+  own: readonly Change[],
+  others: readonly Change[],
+): Splice[] {
+  return meetings(own, others)
+    .flatMap((meeting) => rebase(base, meeting))
+    .toReversed();
+}
+
+/** The changes that only the first side made. */
+export function changesNotIn(one: Difference, other: Difference): Change[] {
+  const byPlace = new Map(other.changes.map((change) => [change.from, change]));
+  return one.changes.filter(({ from, to, insert }) => {
+    const same = byPlace.get(from);
+    return same?.to !== to || same.insert !== insert;
   });
-  return rebased.toReversed().flat();
 }
 
-function growthOf({ from, to, insert }: Hunk): number {
-  return insert.length - (to - from);
+export function meetings(own: readonly Change[], others: readonly Change[]): Meeting[] {
+  let [first, shift] = [0, 0];
+  return own.map((mine) => {
+    while (first < others.length && others[first]!.to < mine.from)
+      shift += growthOf(others[first++]!);
+    let end = first;
+    while (end < others.length && others[end]!.from <= mine.to) end++;
+    return { mine, theirs: others.slice(first, end), shift };
+  });
 }
 
-function sameHunk(a: Hunk, b: Hunk): boolean {
-  return a.from === b.from && a.to === b.to && a.insert === b.insert;
+/** Both lists ascend by their starts. */
+function changesWithin(base: string, changes: readonly Change[], spans: readonly Span[]): boolean {
+  let at = 0;
+  return spans.some((span) => {
+    while (at < changes.length && changes[at]!.to < span.from) at++;
+    return changes.slice(at, at + 2).some((change) => overlaps(base, span, change));
+  });
 }
 
-/** Converts a hunk of the base to splices of the current text, last position first, so that none shifts another. */
-function rebaseHunk(hunk: Hunk, theirs: readonly Hunk[], shiftBefore: number): Splice[] {
+/** True if a hunk changes the span's text. An insertion at its edge does so if it belongs to the span's first line or last word. */
+function overlaps(base: string, { from, to }: Span, hunk: Hunk): boolean {
+  if (hunk.from < to && hunk.to > from) return true;
+  if (hunk.from < hunk.to || from === to) return false;
+  if (hunk.from === to) return continuesWord(base, hunk);
+  const hasLines = isLineStart(base, from) && base.lastIndexOf("\n", to - 1) >= from;
+  return hunk.from === from && hasLines && !hunk.insert.endsWith("\n");
+}
+
+function continuesWord(base: string, { from, insert }: Hunk): boolean {
+  return isWordUnit(base[from - 1]) && isWordUnit(insert[0]) && !isWordUnit(base[from]);
+}
+
+/** True if `inner` is a routine change of text that `outer` removes, so that nothing is left for it to apply to. */
+export function absorbs(base: string, outer: Change, inner: Change): boolean {
+  if (!inner.isRoutine || inner.from < outer.from || inner.to > outer.to) return false;
+  if (inner.from === outer.from && inner.from === inner.to)
+    return isLineStart(base, outer.to) && outer.insert === "" && overlaps(base, outer, inner);
+  const extraUnits = outer.to - outer.from - (inner.to - inner.from);
+  const leavesNothing = outer.insert === "" || extraUnits >= absorbingUnitsMin;
+  const repeats = !outer.isRoutine && outer.insert.includes(inner.insert);
+  return (leavesNothing || repeats) && overlaps(base, outer, inner);
+}
+
+/** Converts one of my changes to splices of the current text, first position first. */
+function rebase(base: string, { mine, theirs, shift: shiftBefore }: Meeting): Splice[] {
   const splices: Splice[] = [];
-  let from = hunk.from;
-  /** Offset from positions in the base to positions in the current text, after the hunks so far. */
-  let shift = shiftBefore;
-  let at: number | undefined;
+  let [from, shift] = [mine.from, shiftBefore];
+  let insert = theirs.some((their) => absorbs(base, their, mine)) ? "" : mine.insert;
+  /** Removes what is left of my range before a position, and puts my insertion at the first opportunity. */
+  const replaceUpTo = (to: number): void => {
+    if (to > from || insert !== "")
+      splices.push({ at: from + shift, remove: Math.max(0, to - from), insert });
+    insert = "";
+  };
   for (const their of theirs) {
-    if (their.from > hunk.to || (their.from === hunk.to && hunk.from < hunk.to)) break;
-    if (their.from > hunk.from) {
-      at ??= from + shift;
-      if (their.from > from) splices.push(removal(from + shift, their.from - from));
-    }
+    const isLater = their.from - mine.from || rankOf(base, their) - rankOf(base, mine);
+    if (isLater > 0) replaceUpTo(their.from);
+    if (their.insert !== "" && absorbs(base, mine, their))
+      splices.push({ at: their.from + shift, remove: their.insert.length, insert: "" });
     from = Math.max(from, their.to);
     shift += growthOf(their);
   }
-  at ??= from + shift;
-  if (hunk.to > from) splices.push(removal(from + shift, hunk.to - from));
-  splices.reverse();
-  const first = splices.at(-1);
-  if (hunk.insert === "") return splices;
-  if (first?.at !== at) return [...splices, { at, remove: 0, insert: hunk.insert }];
-  return [...splices.slice(0, -1), { ...first, insert: hunk.insert }];
+  replaceUpTo(mine.to);
+  return splices;
 }
 
-function removal(at: number, remove: number): Splice {
-  return { at, remove, insert: "" };
-}
+/** Changes that begin at the same place are made in this order, so that each stays with its line or word. */
+const ranks = { lines: 0, wordEnding: 1, space: 2, words: 3, lineBreak: 4, replacement: 5 };
 
-/** The changes from `base` to `other`, ascending and not adjacent. Past the budget, hunks also span unchanged text. */
-export function hunksBetween(
-  base: string,
-  other: string,
-  budget: Budget = { steps: crdtLimits.diffStepsMax },
-): Hunk[] {
-  if (base === other) return [];
-  return splitByLines(base, other, budget)
-    .flatMap((lines) => splitByWords(lines, base, budget))
-    .flatMap((words) => trimHunk(words, base));
-}
-
-/** Replaces the one range that differs: for a single input, which this finds much faster than `hunksBetween`. */
-export function spliceBetween(base: string, other: string): Splice {
-  const [hunk] = trimHunk({ from: 0, to: base.length, insert: other }, base);
-  return {
-    at: hunk?.from ?? 0,
-    remove: hunk ? hunk.to - hunk.from : 0,
-    insert: hunk?.insert ?? "",
-  };
-}
-
-/** Removes equal text from both ends of a hunk; returns nothing when all of it is equal. */
-function trimHunk({ from, to, insert }: Hunk, base: string): Hunk[] {
-  const shorter = Math.min(to - from, insert.length);
-  let start = 0;
-  while (start < shorter && base.charCodeAt(from + start) === insert.charCodeAt(start)) start++;
-  if (splitsSurrogatePair(base, from + start) || splitsSurrogatePair(insert, start)) start--;
-  let end = 0;
-  while (
-    end < shorter - start &&
-    base.charCodeAt(to - 1 - end) === insert.charCodeAt(insert.length - 1 - end)
-  ) {
-    end++;
-  }
-  if (splitsSurrogatePair(base, to - end) || splitsSurrogatePair(insert, insert.length - end))
-    end--;
-  const hunk = {
-    from: from + start,
-    to: to - end,
-    insert: insert.slice(start, insert.length - end),
-  };
-  return hunk.from === hunk.to && hunk.insert === "" ? [] : [hunk];
-}
-
-/** What splitting a text into lines or words costs. */
-const stepsPerLine = 3;
-const stepsPerChar = 3;
-
-function splitByLines(base: string, other: string, budget: Budget): Hunk[] {
-  const whole = [{ from: 0, to: base.length, insert: other }];
-  const [before, after] = [linesOf(base, budget), linesOf(other, budget)];
-  if (before === undefined || after === undefined) return whole;
-  const alignment = align(before, after, budget);
-  return alignment === undefined ? whole : hunksOf(alignment, before, after, 0);
-}
-
-function splitByWords(hunk: Hunk, base: string, budget: Budget): Hunk[] {
+/** At equal rank, the change that is already in the text comes first. */
+export function rankOf(base: string, hunk: Hunk): number {
   const { from, to, insert } = hunk;
-  if (from === to || insert === "") return [hunk];
-  if (!spend(budget, stepsPerChar * (to - from + insert.length))) return [hunk];
-  const [before, after] = [wordsOf(base.slice(from, to)), wordsOf(insert)];
-  const alignment = align(before, after, budget);
-  return alignment === undefined ? [hunk] : hunksOf(alignment, before, after, from);
-}
-
-/** The gaps between aligned tokens. `before` begins at `start` in the base. */
-function hunksOf(
-  alignment: Alignment,
-  before: readonly string[],
-  after: readonly string[],
-  start: number,
-): Hunk[] {
-  const hunks: Hunk[] = [];
-  let [from, to, next] = [start, start, 0];
-  for (let at = 0; at <= before.length; at++) {
-    // the ends of the lists are aligned too
-    const match = alignment[at] ?? after.length;
-    const length = before[at]?.length ?? 0;
-    if (match >= 0) {
-      if (from < to || next < match)
-        hunks.push({ from, to, insert: after.slice(next, match).join("") });
-      from = to + length;
-      next = match + 1;
-    }
-    to += length;
-  }
-  return hunks;
-}
-
-function linesOf(text: string, budget: Budget): string[] | undefined {
-  const lines: string[] = [];
-  for (let from = 0; from < text.length;) {
-    if (!spend(budget, stepsPerLine)) return undefined;
-    const to = text.indexOf("\n", from) + 1 || text.length;
-    lines.push(text.slice(from, to));
-    from = to;
-  }
-  return lines;
-}
-
-/** Without the bounds, a run of millions overflows the stack of the regular expression. */
-function wordsOf(text: string): string[] {
-  return text.match(/[\p{L}\p{N}_]{1,65536}|\s{1,65536}|[^\p{L}\p{N}_\s]/gu) ?? [];
+  if (from < to) return ranks.replacement;
+  if (isLineStart(base, from) && insert.endsWith("\n")) return ranks.lines;
+  if (/^[\r\n]/.test(insert)) return ranks.lineBreak;
+  if (continuesWord(base, hunk)) return ranks.wordEnding;
+  return /\S/.test(insert) ? ranks.words : ranks.space;
 }

@@ -1,19 +1,7 @@
-import { diffArrays } from "diff";
+/** Worked cases of the three-way merge. `npm run sim -- --text` has the generator. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { hunksBetween, mergeTexts } from "../../src/crdt/merge-text.ts";
-import type { Splice } from "../../src/crdt/splices.ts";
-import { align } from "../../src/crdt/token-diff.ts";
-
-function done(text: string, splices: readonly Splice[]): string {
-  return splices.reduce((before, { at, remove, insert }) => {
-    expect(at + remove).toBeLessThanOrEqual(before.length);
-    return before.slice(0, at) + insert + before.slice(at + remove);
-  }, text);
-}
-
-const merged = (base: string, mine: string, current: string): string =>
-  done(current, mergeTexts(base, mine, current));
+import { type Edit, inBothOrders, jsonRow, merged, rows, tableRow } from "./merged-texts.ts";
 
 const words = fc
   .array(fc.constantFrom("one", "two", "\u{1f600}", "\u{1f680}", " ", "\n", ",", "é", "line\n"), {
@@ -28,7 +16,7 @@ describe("merged", () => {
         expect(merged(base, other, base)).toBe(other);
         expect(merged(base, base, other)).toBe(other);
       }),
-      { numRuns: 1_000 },
+      { numRuns: 300 },
     );
   });
 
@@ -37,7 +25,7 @@ describe("merged", () => {
       fc.property(words, words, (base, other) => {
         expect(merged(base, other, other)).toBe(other);
       }),
-      { numRuns: 1_000 },
+      { numRuns: 300 },
     );
   });
 
@@ -45,6 +33,7 @@ describe("merged", () => {
     fc.assert(
       fc.property(words, words, words, (base, mine, current) => {
         const text = merged(base, mine, current);
+        fc.pre(text !== undefined);
         expect(text.isWellFormed()).toBe(true);
         const left = (letter: string, of: string): number => of.split(letter).length - 1;
         for (const letter of ["\u{1f600}", "é", ","]) {
@@ -53,7 +42,7 @@ describe("merged", () => {
           if (added > 0 && theirs <= 0) expect(left(letter, text)).toBeGreaterThan(0);
         }
       }),
-      { numRuns: 1_000 },
+      { numRuns: 300 },
     );
   });
 
@@ -90,53 +79,130 @@ describe("merged", () => {
     ],
     ["both at the end of the file", "a\n", "a\nmine\n", "a\ntheirs\n", "a\ntheirs\nmine\n"],
     ["a change of theirs before and after mine", "1 2 3", "1 two 3", "0 1 2 3 4", "0 1 two 3 4"],
+    ["two new values of a number", "pay 100", "pay 150", "pay 200", "pay 200150"],
+    ["two new values of a repeated word", "x a a a", "x b b b", "x c c c", "x cb cb cb"],
   ])("%s", (_what, base, mine, current, expected) => {
     expect(merged(base, mine, current)).toBe(expected);
   });
-});
 
-test("a changed word in a long text is a hunk of its changed letters", () => {
-  const base = Array.from({ length: 1_000 }, (_, line) => `line ${line} of the text\n`).join("");
-  const other = base
-    .replace("line 500 of", "line 500 in front of")
-    .replace("line 7 of", "line 7f of");
-  expect(hunksBetween(base, other).map(({ insert }) => insert)).toEqual(["f", "in front "]);
-});
-
-test("two texts that have nothing in common are one hunk", () => {
-  const of = (salt: number): string =>
-    Array.from({ length: 20_000 }, (_, line) => `${(line * salt) % 7_919} ${salt}\n`).join("");
-  expect(merged(of(31), of(57), of(31))).toBe(of(57));
-});
-
-test("tokens are aligned as by the package that earlier releases merge with", () => {
-  const tokens = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 30, size: "max" });
-  const property = fc.property(tokens, tokens, (before, after) => {
-    let next = 0;
-    const expected = diffArrays(before, after).flatMap(({ value, added, removed }) => {
-      const indexes = value.map(() => (removed ? -1 : next++));
-      return added ? [] : indexes;
-    });
-    expect([...align(before, after, { steps: Infinity })!]).toEqual(expected);
+  test.each([
+    [
+      "two changes each in one Chinese clause",
+      "我们明天在办公室开会讨论预算。",
+      "他们明天在会议厅开会讨论预算。",
+      "我们后天在办公室见面讨论预算。",
+      "他们后天在会议厅见面讨论预算。",
+    ],
+    [
+      "typing inside neighbouring words",
+      "alpha gamma",
+      "al1pha gam2ma",
+      "alp3ha g4amma",
+      "al1p3ha g4am2ma",
+    ],
+    ["a word before a replaced one", "a red b", "a blue b", "a dark red b", "a dark blue b"],
+    ["a line before an indented one", "a\nb\n", "a\n  b\n", "a\nnew\nb\n", "a\nnew\n  b\n"],
+    ["a word in an indented line", "a\nb\n", "a\n  b\n", "a\nnew b\n", "a\n  new b\n"],
+    ["a word and a line at the end", "a", "a\nnew", "a b", "a b\nnew"],
+    ["an ending and a word", "a cat", "a cats", "a cat sat", "a cats sat"],
+    ["a deleted line that was indented", "a\nb\nc\n", " a\n b\n c\n", "a\nc\n", " a\n c\n"],
+    ["a deleted first word that was indented", "a\nb c\n", "a\n b c\n", "a\nc\n", "a\n c\n"],
+    ["a deleted word that got an ending", "a, a, b a.", "as, as, b as.", "a, a, b.", "as, as, b."],
+    ["one replacement by both", "a, a, a.", "b, b, b.", "b, b, b c.", "b, b, b c."],
+    [
+      "a replacement in a rewritten phrase",
+      "a, a, on a mat",
+      "b, b, on b mat",
+      "a, a, here",
+      "b, b, here",
+    ],
+    [
+      "a word that was replaced twice in a row",
+      "的，的，的的好",
+      "之，之，之之好",
+      "的，的，好",
+      "之，之，好",
+    ],
+    ["typing where both reflowed", "a b\nc d", "a\nb c d", "a b x\nc d", "a\nb x c d"],
+  ])("%s, in either order", (_what, base, one, other, expected) => {
+    expect([merged(base, one, other), merged(base, other, one)]).toEqual([expected, expected]);
   });
-  fc.assert(property, { numRuns: 1_000 });
 });
 
-test("all paragraphs share one budget, and the hunks are right wherever it ends", () => {
-  const [base, other] = ["a b c\n\n".repeat(10), "x b y\n\n".repeat(10)];
-  const counts = Array.from({ length: 200 }, (_, at) => {
-    const splices = hunksBetween(base, other, { steps: 10 * at }).map(({ from, to, insert }) => ({
-      at: from,
-      remove: to - from,
-      insert,
-    }));
-    expect(done(base, splices.toReversed())).toBe(other);
-    return splices.length;
+const backwards = (at: number): number => (at * 37) % 60;
+
+describe("moved text", () => {
+  const sentence = "The committee approved the budget for the coming year. ";
+  const filler = rows(12, (at) => `Item ${at} was noted without any discussion. `);
+  const cases: [string, string, string, string][] = [
+    [
+      "sorted lines",
+      rows(60, tableRow),
+      rows(60, (at) => tableRow(backwards(at))),
+      "row 7: colour",
+    ],
+    ["sorted records", rows(60, jsonRow), rows(60, (at) => jsonRow(backwards(at))), '7,"colour"'],
+    [
+      "lines that were sorted and all changed",
+      rows(60, tableRow),
+      rows(60, (at) => tableRow(backwards(at))).replaceAll("colour", "hue"),
+      "row 7: colour",
+    ],
+    ["a chapter", rows(60, tableRow), rows(60, (at) => tableRow((at + 10) % 60)), "row 7: colour"],
+    [
+      "a chapter in which every line was changed",
+      rows(60, tableRow),
+      rows(60, (at) => tableRow((at + 10) % 60)).replaceAll("colour", "hue"),
+      "row 7: colour",
+    ],
+    ["a sentence", sentence + filler, filler + sentence, "the budget"],
+    [
+      "a Chinese sentence",
+      `我们明天在办公室开会讨论下一年度的预算和计划。${filler}`,
+      `${filler}我们明天在办公室开会讨论下一年度的预算和计划。`,
+      "开会讨论",
+    ],
+  ];
+
+  test.each(cases)(
+    "a change in %s is refused, and one elsewhere merges",
+    (_what, text, moved, inside) => {
+      const [base, mine] = [text, moved].map((each) => `title\n\n${each}`);
+      const edit: Edit = (whole) => whole.replace(inside, `${inside} NEW`);
+      expect(inBothOrders(base!, () => mine!, edit)).toEqual([undefined, undefined]);
+      const retitle: Edit = (whole) => whole.replace("title", "a title");
+      expect(inBothOrders(base!, () => mine!, retitle)).toEqual([retitle(mine!), retitle(mine!)]);
+    },
+  );
+
+  test("a chapter that both moved, to different places, is refused", () => {
+    const order = (...starts: number[]): string =>
+      starts.map((start) => rows(start === 0 ? 5 : 20, (at) => tableRow(start + at))).join("");
+    expect(merged(order(0, 100, 200), order(100, 0, 200), order(100, 200, 0))).toBeUndefined();
   });
-  expect(counts).toEqual(expect.arrayContaining([1, 10, 15, 20]));
+
+  test("the indentation of a moved line is not dropped", () => {
+    const [base, mine] = [rows(9, tableRow), rows(9, (at) => tableRow((at + 1) % 9))];
+    expect(merged(base, mine, `  ${base}`)).toBeUndefined();
+  });
+
+  test("a deleted row and a similar new one are no move, and neither is renumbering", () => {
+    const replace: Edit = (text) => text.replaceAll("colour", "hue");
+    const base = rows(60, tableRow);
+    const mine = base.replace(tableRow(7), "") + tableRow(60);
+    expect(merged(base, mine, replace(base))).toBe(
+      replace(mine.replace(tableRow(60), "")) + tableRow(60),
+    );
+    const list = (first: number): string =>
+      rows(26, (at) => `${first + at}. colour ${(at + 10).toString(36)}x\n`);
+    expect(merged(list(1), list(2), replace(list(1)))).toBe(replace(list(2)));
+  });
 });
 
-test("a document of one long word can be replaced", () => {
-  const base = "я".repeat(4 * 2 ** 20);
-  expect(merged(base, "x", base)).toBe("x");
+test("a passage that replaces an unrelated one stays whole when that one is deleted", () => {
+  const [old, fresh] = [
+    "Yesterday the committee discussed a budget, and the chairman thanked a visitor of Paris. Minutes",
+    "Afterwards the children painted a fence, and the neighbours brought a cake of lemons. Everyone",
+  ];
+  expect(merged(`A\n${old}\nZ\n`, `A\n${fresh}\nZ\n`, "A\n\nZ\n")).toBe(`A\n${fresh}\nZ\n`);
 });

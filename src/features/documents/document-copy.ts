@@ -9,7 +9,7 @@
  * a part of it on its return if the user has deleted that part, or if the copy has repeated it because its request was not answered.
  */
 import * as Y from "yjs";
-import type { Hunk } from "../../crdt/merge-text.ts";
+import type { Hunk } from "../../crdt/diff/hunks.ts";
 import { addInsertion, applyEdits, editsOf, type IdEdit } from "./id-edits.ts";
 import {
   hasInsertion,

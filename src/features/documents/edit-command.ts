@@ -8,7 +8,6 @@
  */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
-import { apiLimits } from "../../api/limits.ts";
 import type { Client } from "../../client/client.ts";
 import { pinNamespace } from "../pin-namespace.ts";
 import type { Command } from "../../cli/command.ts";
@@ -20,6 +19,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { encodeLike, encodingOf } from "../../core/text-file.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import { errnoOf } from "../../host/files.ts";
+import { documentLimits } from "./limits.ts";
 import { withLineBreaksOf, withLineFeeds } from "./line-breaks.ts";
 import { losesText, type MergeBase, openMergeBase } from "./merge-base.ts";
 import { keepReplaced } from "./replaced-texts.ts";
@@ -148,7 +148,7 @@ async function mergeFileEdits(
   const { text, stamp } = await client
     .request("POST /v1/doc/{ns}/{key}/merge", { ns, key, json: { base, text: mine } })
     .catch((error: unknown) => {
-      throw deletedMeanwhile(error);
+      throw mergeFailure(error, file);
     });
   return { text, sent: stamp !== null };
 }
@@ -184,8 +184,19 @@ function noSuchDocument(error: unknown, file: string): unknown {
   });
 }
 
-function deletedMeanwhile(error: unknown): unknown {
-  if (!(error instanceof CoterieError) || error.code !== "NOT_FOUND") return error;
+function mergeFailure(error: unknown, file: string): unknown {
+  if (!(error instanceof CoterieError)) return error;
+  if (error.code === "CONFLICT") {
+    return new CoterieError(
+      "CONFLICT",
+      error.message.replace("the copy", () => file),
+      {
+        hint: `nothing was changed; rename ${file}, run this command again to get the current text, and repeat your edit in it, or use --replace to discard the others' edits`,
+        cause: error,
+      },
+    );
+  }
+  if (error.code !== "NOT_FOUND") return error;
   return new CoterieError("NOT_FOUND", "the document was deleted after the last exchange", {
     hint: "use --replace to create it again",
     cause: error,
@@ -197,7 +208,7 @@ async function readBytes(file: string): Promise<Uint8Array | undefined> {
   try {
     return await readInput(
       createReadStream(file),
-      apiLimits.requestBodyBytesMax,
+      documentLimits.docFileBytesMax,
       "the file of a document",
     );
   } catch (error) {

@@ -12,7 +12,9 @@
  */
 import * as Y from "yjs";
 import { CoterieError } from "../../core/errors.ts";
-import { type Hunk, hunksBetween, mergeTexts } from "../../crdt/merge-text.ts";
+import type { Hunk } from "../../crdt/diff/hunks.ts";
+import { hunksBetween } from "../../crdt/diff/text-diff.ts";
+import { mergeTexts } from "../../crdt/merge-text.ts";
 import { DocumentCopy, noClient, type RemoteChange, textWithoutUnsent } from "./document-copy.ts";
 import { findReturns, withLineFeeds } from "./line-breaks.ts";
 import {

@@ -4,6 +4,8 @@ const MiB = 1024 * KiB;
 export const documentLimits = {
   /** Length of the text of a document after a local edit, in UTF-16 units. */
   docUnitsMax: 4 * MiB,
+  /** A file with the longest text, at up to four bytes for a unit, as a CRLF takes in UTF-16. A merge request has two such texts. */
+  docFileBytesMax: 16 * MiB,
   /** A document is full, and takes no more edits, at this size of its updates or this estimate of its memory (document-load.ts). */
   docBytesMax: 64 * MiB,
   docMemoryBytesMax: 768 * MiB,
@@ -29,8 +31,8 @@ export const documentLimits = {
   docYoungMiBMax: 32,
   /** One step of work on a document: applying some updates, editing, or reading the text. */
   docStepMsMax: 10_000,
-  /** Encoding the whole document for an editor cannot be split into steps. */
-  docStateMsMax: 60_000,
+  /** Encoding the whole document for an editor, and merging a copy of it, cannot be split into steps. */
+  docWholeMsMax: 60_000,
   docStepBytesMax: 1 * MiB,
   docStepsWaitingMax: 1_024,
   /** Time until a document that exceeded these limits is tried again. */

@@ -7,7 +7,7 @@ import { inputFileError } from "../../cli/input.ts";
 import { followLinks } from "../../cli/output-file.ts";
 import type { PinnedNamespace } from "../pin-namespace.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { hunksBetween } from "../../crdt/merge-text.ts";
+import { hunksBetween } from "../../crdt/diff/text-diff.ts";
 import { parseChecked, stringifyChecked } from "../../host/data-dir/checked-json.ts";
 import { errnoOf, fileProblem, writeFileAtomic } from "../../host/files.ts";
 

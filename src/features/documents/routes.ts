@@ -193,7 +193,7 @@ function writeRoutes(documents: Documents, context: ResolverContext) {
     }),
     defineRoute("POST /v1/doc/{ns}/{key}/merge", {
       summary: "Merge an edited copy into a document (three-way merge)",
-      body: { as: "json", schema: DocMerge },
+      body: { as: "json", schema: DocMerge, bytesMax: 2 * documentLimits.docFileBytesMax },
       response: { as: "json", schema: DocMerged },
       handle: async ({ params, body, signal }) => {
         const result = await edit(params, body.value, signal);

@@ -3,7 +3,7 @@
  * copies can be compared exactly, without guessing from their characters.
  */
 import * as Y from "yjs";
-import type { Hunk } from "../../crdt/merge-text.ts";
+import type { Hunk } from "../../crdt/diff/hunks.ts";
 import { findReturns } from "./line-breaks.ts";
 
 export type IdRange = { readonly client: number; readonly clock: number; readonly length: number };

@@ -168,8 +168,9 @@ export class WorkerDocument {
         hint: "try again",
       });
     }
-    const { docStateMsMax, docStepMsMax } = documentLimits;
-    const msMax = request.kind === "state" ? docStateMsMax : docStepMsMax;
+    const merges = request.kind === "edit" && request.edits.some((edit) => "base" in edit);
+    const { docWholeMsMax, docStepMsMax } = documentLimits;
+    const msMax = merges || request.kind === "state" ? docWholeMsMax : docStepMsMax;
     return (await this.#thread.ask(request, [], msMax)) as DocAnswers[Request["kind"]];
   }
 }

@@ -102,7 +102,7 @@ function applyEdits(
   return { updates: joinUpdates(updates), outcomes };
 }
 
-function updatesOfEdit(
+export function updatesOfEdit(
   document: YjsText,
   client: number,
   each: DocEdit,
@@ -120,13 +120,21 @@ function updatesOfEdit(
   }
   const [base, text] = [withLineFeeds(each.base), withLineFeeds(each.text)];
   if (document.isNew && text !== "") return document.create(text);
+  const splices = mergeTexts(base, text, withLineFeeds(document.toString()));
+  if (splices === undefined) {
+    const message =
+      "the copy cannot be merged exactly: one side moved, sorted or rewrote text that the other changed";
+    throw new CoterieError("CONFLICT", message, {
+      hint: "nothing was changed; get the current text, and repeat the edit in it",
+    });
+  }
   // they can come from editors
   const returns = findReturns(document.toString()).toReversed();
   const cleaned = document.edit(
     client,
     returns.map(({ at, length }) => ({ at, remove: length, insert: "" })),
   );
-  return [...cleaned, ...document.edit(client, mergeTexts(base, text, document.toString()))];
+  return [...cleaned, ...document.edit(client, splices)];
 }
 
 /** Small updates are joined up to this size; larger ones stay separate, each within the size limit of a value. */

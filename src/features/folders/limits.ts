@@ -16,8 +16,6 @@ export const folderLimits = {
   smallFileChunks: 8,
   /** The most that the disk thread reads for one request, so that other requests get their turn. */
   sliceChunks: 32,
-  /** Work for merging one file, in two turns of the event loop. */
-  mergeStepsMax: 1_600_000,
   /** Patterns in a folder's ignore files, and the total length of those with wildcards, which sets the cost of matching a path. */
   patternsMax: 50_000,
   wildcardCharsMax: 65_536,

@@ -80,6 +80,32 @@ test("a file that is not there is written, and edits then go both ways", async (
   expect(again).toMatchObject({ sent: false, received: false });
 });
 
+test("a search and replace merges with others' edits, and a change in sorted lines is refused", async () => {
+  const rows = Array.from({ length: 600 }, (_, row) => `row ${row}: colour is red\n`);
+  const exchange = (name: string, edit = (text: string): string => text) => {
+    writeFileSync(path(name), edit(existsSync(path(name)) ? read(name) : rows.join("")));
+    return doc(["edit", "table", path(name)]);
+  };
+  const typing = (text: string): string =>
+    text.replace("200: colour is red", "200: colour is BLUE").replace(rows[300]!, "");
+  for (const name of ["ann.txt", "bob.txt"]) await exchange(name);
+  await exchange("bob.txt", typing);
+  await exchange("ann.txt", (text) => text.replaceAll("colour", "color"));
+  expect(read("ann.txt")).toBe(typing(rows.join("")).replaceAll("colour", "color"));
+
+  await exchange("bob.txt");
+  await exchange("ann.txt", (text) =>
+    text
+      .split(/(?<=\n)/)
+      .toReversed()
+      .join(""),
+  );
+  const edited = read("bob.txt").replace("BLUE", "GREEN");
+  const refused = await exchange("bob.txt", () => edited);
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("repeat your edit") });
+  expect([read("bob.txt"), (await doc(["get", "table"])).out]).toEqual([edited, read("ann.txt")]);
+});
+
 test("a file can be moved between exchanges", async () => {
   writeFileSync(path("first.txt"), "one\n");
   await doc(["edit", "moved", path("first.txt")]);

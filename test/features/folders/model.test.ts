@@ -29,11 +29,17 @@ describe("merging", () => {
     ["1\n2\n", "x\n2\n", "1\ny\n", undefined],
     ["1\n", "1\nann\n", "1\nbob\n", undefined],
     ["", "ann", "bob", undefined],
-  ])("%j, %j and %j give %j", async (base, one, other, merged) => {
-    expect([await mergeLines(base, one, other), await mergeLines(base, other, one)]).toEqual([
-      merged,
-      merged,
-    ]);
+    ["a 1\na 2\na 3\n", "b 1\nb 2\nb 3\n", "a 1\na two\n", "b 1\nb two\n"],
+    ["a 1\na 2\na 3\n", "b 1\nb 2\nb 3\n", "a 1\nc 2\na 3\n", undefined],
+    ["1\n2\n", " 1\n 2\n", "1\ntwo\nthree\n", " 1\n two\nthree\n"],
+    ["1\n2\n", " 1\n 2\n", "\t1\n\t2\n", undefined],
+    ["1 a\n2\n", "1 b\n2\n", "1 a\nnew\n2\n", "1 b\nnew\n2\n"],
+    ["1\n2\n3\n", "3\n", "1\nnew\n2\n3\n", undefined],
+    ["1\n2\n", "1\r\n2\r\n", "1\n2\n3\n", "1\r\n2\r\n3\r\n"],
+    ["1\r\n2\r\n", "1\n2\n", "1\r\n2\r\n3\r\n", "1\n2\n3\n"],
+    ["1\r\n2\n3\n", "x\r\n2\n3\n", "1\r\n2\ny\n", "x\r\n2\ny\n"],
+  ])("%j, %j and %j give %j", (base, one, other, merged) => {
+    expect([mergeLines(base, one, other), mergeLines(base, other, one)]).toEqual([merged, merged]);
   });
 
   test("a deletion beats an equal merge without an id, but not an equal edit", () => {
@@ -44,7 +50,7 @@ describe("merging", () => {
     expect(contendersOf([edit, deletion])).toEqual([edit]);
   });
 
-  test("keeps both sides' changes above and below a line that neither changed", async () => {
+  test("keeps both sides' changes above and below a line that neither changed", () => {
     const linesOf = (letters: string) =>
       fc
         .array(fc.stringMatching(new RegExp(`^[${letters}]{1,3}( [${letters}]{1,3})?\n$`)), {
@@ -52,42 +58,33 @@ describe("merging", () => {
         })
         .map((lines) => lines.join(""));
     const [above, below] = [linesOf("abc"), linesOf("xyz")];
-    const property = fc.asyncProperty(
-      above,
-      above,
-      below,
-      below,
-      async (top, newTop, end, newEnd) => {
-        const text = (first: string, last: string) => `${first}---\n${last}`;
-        const merged = await mergeLines(text(top, end), text(newTop, end), text(top, newEnd));
-        expect(merged).toBe(text(newTop, newEnd));
-      },
-    );
-    await fc.assert(property, { numRuns: 300 });
+    const property = fc.property(above, above, below, below, (top, newTop, end, newEnd) => {
+      const text = (first: string, last: string) => `${first}---\n${last}`;
+      const merged = mergeLines(text(top, end), text(newTop, end), text(top, newEnd));
+      expect(merged).toBe(text(newTop, newEnd));
+    });
+    fc.assert(property, { numRuns: 300 });
   });
 
-  test("merges 100 rewritten paragraphs, though the budget does not reach to their words", async () => {
+  test("merges 100 rewritten paragraphs", () => {
     const [base, rewritten] = ["old ", "fresh "].map((word) =>
       `${word.repeat(400)}\n\n`.repeat(100),
     );
-    expect(await mergeLines(base!, rewritten!, `${base}more\n`)).toBe(`${rewritten}more\n`);
+    expect(mergeLines(base!, rewritten!, `${base}more\n`)).toBe(`${rewritten}more\n`);
   });
 
-  test("merges 500 changed lines on each side of a long text", async () => {
+  test("merges 500 changed lines on each side of a long text", () => {
     const edited = (...changed: number[]): string =>
       Array.from(
         { length: 10_000 },
         (_, at) => `${changed.includes(at % 20) ? "new" : "old"} ${at}\n`,
       ).join("");
-    expect(await mergeLines(edited(), edited(0), edited(10))).toBe(edited(0, 10));
+    expect(mergeLines(edited(), edited(0), edited(10))).toBe(edited(0, 10));
   });
 
-  test("past the budget, a change between two others is a conflict", async () => {
-    const merges = async (lines: number): Promise<boolean> => {
-      const text = (letters: string): string => letters.split("").join("\n".repeat(lines));
-      return (await mergeLines(text("abc"), text("AbC"), text("aBc"))) !== undefined;
-    };
-    expect([await merges(1_000), await merges(200_000)]).toEqual([true, false]);
+  test.each([1_000, 200_000])("merges a change between two others, %i lines apart", (lines) => {
+    const text = (letters: string): string => letters.split("").join("\n".repeat(lines));
+    expect(mergeLines(text("abc"), text("AbC"), text("aBc"))).toBe(text("ABC"));
   });
 });
 

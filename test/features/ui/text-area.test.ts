@@ -1,6 +1,7 @@
 /** The text area of the page, without a browser; `test/daemon/browser.slow.test.ts` has one. */
 import { expect, test } from "vitest";
 import * as Y from "yjs";
+import { hunksBetween } from "../../../src/crdt/diff/text-diff.ts";
 import { movedPosition, SharedTextArea } from "../../../src/features/ui/page/text-area.ts";
 
 function openArea(initial: string) {
@@ -47,6 +48,24 @@ test("the text of a deleted document stays, and the next input creates it again"
   expect(text.toJSON()).toBe("a plan!");
 });
 
+test("a typed letter goes in at the cursor, and not after an equal letter", () => {
+  const { area, text, type } = openArea("see the end");
+  const deltas: unknown[] = [];
+  text.observe(({ delta }) => deltas.push(delta));
+  area.selectionEnd = 5;
+  type("see tthe end");
+  expect(deltas).toEqual([[{ retain: 4 }, { insert: "t" }]]);
+});
+
+test("pasting a changed copy over the text edits only what differs", () => {
+  const { area, text, type } = openArea("colour one, colour two");
+  const deltas: unknown[] = [];
+  text.observe(({ delta }) => deltas.push(delta));
+  area.selectionEnd = 20;
+  type("color one, color two");
+  expect(deltas).toEqual([[{ retain: 4 }, { delete: 1 }, { retain: 11 }, { delete: 1 }]]);
+});
+
 test("a new document gets each input once", () => {
   const { shared, text, type } = openArea("");
   type("a");
@@ -71,5 +90,5 @@ test.each([
   ["in text that is gone", "one two three", "one three", 6, 4],
   ["before all changes", "one two", "one two three", 2, 2],
 ])("the cursor stays in place %s", (_where, before, after, position, moved) => {
-  expect(movedPosition(position, before, after)).toBe(moved);
+  expect(movedPosition(position, hunksBetween(before, after))).toBe(moved);
 });

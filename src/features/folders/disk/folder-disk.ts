@@ -2,6 +2,7 @@
 import { errnoOf, fileProblem, unlessFailing } from "../../../host/files.ts";
 import { folderLimits } from "../limits.ts";
 import { type Block, hashOf } from "../model/content.ts";
+import { mergeLines } from "../model/merge-lines.ts";
 import { type Noise, noiseOf } from "../model/noise.ts";
 import { childOf, ownDirectory } from "../model/paths.ts";
 import { capture } from "./capture.ts";
@@ -152,6 +153,11 @@ export class FolderDisk {
 
   showsWritesAfterFlush(): boolean {
     return this.#fs.showsWritesAfterFlush();
+  }
+
+  /** A merge needs no disk, but a large one would block the event loop. */
+  mergeTexts(base: string, one: string, other: string): string | undefined {
+    return mergeLines(base, one, other);
   }
 
   freeBytes(): number {

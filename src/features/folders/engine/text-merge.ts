@@ -1,8 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
-import { createYielder } from "../../../core/concurrency.ts";
 import { type FileContent, hashOf, type HeldBlock, isExecutable } from "../model/content.ts";
-import { mergeLines } from "../model/merge-lines.ts";
 import type { Version } from "../model/planner.ts";
 import { covers, meetVectors } from "../model/vector.ts";
 import type { Build } from "./build-files.ts";
@@ -43,7 +41,7 @@ export async function mergeWithWinner(
   ];
   const [first, second, third] = files.map(textOf);
   if (first === undefined || second === undefined || third === undefined) return undefined;
-  const text = await mergeLines(first, second, third, createYielder(deps.clock));
+  const text = await disk.mergeTexts(first, second, third);
   if (text === undefined) return undefined;
   const bytes = encodeUtf8(text);
   if (bytes.length > chunkBytes) return undefined;

@@ -1,66 +1,80 @@
-import { type Hunk, hunksBetween } from "../../../crdt/merge-text.ts";
-import { folderLimits } from "../limits.ts";
+/** The merge of two versions of a text file. Unlike a document, a folder can keep both, so it does when their edits are close. */
+import type { Span } from "../../../crdt/diff/align.ts";
+import { isLineStart } from "../../../crdt/diff/hunks.ts";
+import { type Change, differenceBetween } from "../../../crdt/diff/text-diff.ts";
+import {
+  absorbs,
+  changesNotIn,
+  type Meeting,
+  meetings,
+  mergeDifferences,
+  rankOf,
+} from "../../../crdt/merge-text.ts";
 
-/** Changes to whole lines: `from` and `to` are at line starts. */
-type Region = { readonly from: number; to: number; readonly changes: Hunk[] };
+/** Undefined for a conflict. The order of `one` and `other` does not matter. */
+export function mergeLines(base: string, one: string, other: string): string | undefined {
+  const texts = [base, one, other];
+  const hasReturns = texts.map((text) => text.includes("\r\n"));
+  if (texts.some((text, at) => hasReturns[at] && /(?<!\r)\n/.test(text)))
+    return merge(base, one, other);
+  // A side that converts the line ends also converts those that the other has added.
+  const [before, first, second] = texts.map((text) => text.replaceAll("\r\n", "\n"));
+  const merged = merge(before!, first!, second!);
+  const wantsReturns = hasReturns[hasReturns[1] === hasReturns[0] ? 2 : 1];
+  return wantsReturns ? merged?.replaceAll("\n", "\r\n") : merged;
+}
 
-/**
- * Three-way merge. Undefined if both changed the same or neighboring lines in different ways. Lines that could not be compared within
- * the budget count as changed.
- */
-export async function mergeLines(
-  base: string,
-  one: string,
-  other: string,
-  breathe?: () => Promise<void>,
-): Promise<string | undefined> {
-  const ours = regionsOf(base, one);
-  await breathe?.();
-  const regions = [...ours, ...regionsOf(base, other)];
-  const apart: Region[] = [];
-  for (const region of regions.toSorted((a, b) => a.from - b.from)) {
-    const last = apart.at(-1);
-    if (last === undefined || last.to < region.from) apart.push(region);
-    else if (!isSameChange(base, last, region)) return undefined;
+function merge(base: string, one: string, other: string): string | undefined {
+  const [ours, theirs] = [differenceBetween(base, one), differenceBetween(base, other)];
+  const [own, foreign] = [changesNotIn(ours, theirs), changesNotIn(theirs, ours)];
+  if (meetings(own, foreign).some((meeting) => clashes(base, meeting))) return undefined;
+  if (areClose(editedLines(base, own), editedLines(base, foreign))) return undefined;
+  const splices = mergeDifferences(base, ours, theirs);
+  if (splices === undefined) return undefined;
+  let [text, next] = ["", 0];
+  for (const { at, remove, insert } of splices.toReversed()) {
+    text += other.slice(next, at) + insert;
+    next = at + remove;
   }
-  const changes = apart.flatMap((region) => region.changes);
-  return textOf(base, { from: 0, to: base.length, changes });
+  return text + other.slice(next);
 }
 
-/** By the result, since one side's budget may have sufficed for smaller hunks. */
-function isSameChange(base: string, a: Region, b: Region): boolean {
-  return a.from === b.from && a.to === b.to && textOf(base, a) === textOf(base, b);
+/** True if both sides changed the same characters, or inserted the same kind of text at one place. */
+function clashes(base: string, { mine, theirs }: Meeting): boolean {
+  const addsSpace = ({ from, to, insert }: Change): boolean => from === to && insert.trim() === "";
+  return theirs.some((their) => {
+    if (absorbs(base, mine, their) || absorbs(base, their, mine)) return false;
+    if (mine.from < their.to && their.from < mine.to) return !addsSpace(mine) && !addsSpace(their);
+    return mine.from === their.from && rankOf(base, mine) === rankOf(base, their);
+  });
 }
 
-function textOf(base: string, region: Region): string {
-  let [text, at] = ["", region.from];
-  for (const { from, to, insert } of region.changes) {
-    text += base.slice(at, from) + insert;
-    at = to;
+/** The lines with changes that are not routine. New lines take up no room, and lie between two others. */
+function editedLines(base: string, changes: readonly Change[]): Span[] {
+  const spans: Span[] = [];
+  for (const change of changes.filter(({ isRoutine }) => !isRoutine)) {
+    if (change.to < (spans.at(-1)?.to ?? 0)) continue; // A long line is not searched for its ends again.
+    const from = change.from === 0 ? 0 : base.lastIndexOf("\n", change.from - 1) + 1;
+    const endsLine = /(?:^|\n)$/.test(base.slice(from, change.from) + change.insert);
+    const isWhole = endsLine && isLineStart(base, change.to);
+    spans.push({
+      from,
+      to: isWhole ? change.to : base.indexOf("\n", change.to) + 1 || base.length,
+    });
   }
-  return text + base.slice(at, region.to);
+  return spans;
 }
 
-function regionsOf(base: string, edited: string): Region[] {
-  const startOfLine = (at: number): number => (at === 0 ? 0 : base.lastIndexOf("\n", at - 1) + 1);
-  const regions: Region[] = [];
-  // half for each side, so that their order does not matter
-  for (const change of hunksBetween(base, edited, { steps: folderLimits.mergeStepsMax / 2 })) {
-    const last = regions.at(-1);
-    if (last !== undefined && change.to < last.to) {
-      last.changes.push(change); // without searching a long line for its ends again
-      continue;
+/** True if both sides changed the same or neighbouring lines. New lines can stand next to a changed one. */
+function areClose(ours: readonly Span[], theirs: readonly Span[]): boolean {
+  let first = 0;
+  return ours.some(({ from, to }) => {
+    while (first < theirs.length && theirs[first]!.to < from) first++;
+    for (let at = first; at < theirs.length && theirs[at]!.from <= to; at++) {
+      const their = theirs[at]!;
+      const hasNewLines = from === to || their.from === their.to;
+      if (!hasNewLines || (their.from < to && from < their.to)) return true;
     }
-    const from = startOfLine(change.from);
-    const before = base.slice(from, change.from) + change.insert;
-    const isWholeLines = startOfLine(change.to) === change.to && /(?:^|\n)$/.test(before);
-    const to = isWholeLines ? change.to : base.indexOf("\n", change.to) + 1 || base.length;
-    if (last === undefined || last.to < from) {
-      regions.push({ from, to, changes: [change] });
-    } else {
-      last.to = Math.max(last.to, to);
-      last.changes.push(change);
-    }
-  }
-  return regions;
+    return false;
+  });
 }

@@ -1,6 +1,7 @@
 import type * as Y from "yjs";
-import { crdtLimits } from "../../../crdt/limits.ts";
-import { hunksBetween, mergeTexts, spliceBetween } from "../../../crdt/merge-text.ts";
+import { growthOf, type Hunk } from "../../../crdt/diff/hunks.ts";
+import { type Change, hunksBetween } from "../../../crdt/diff/text-diff.ts";
+import { rebaseChanges } from "../../../crdt/merge-text.ts";
 
 /** The part of `HTMLTextAreaElement` that is used. */
 type Area = {
@@ -29,10 +30,13 @@ export class SharedTextArea {
   /** Makes edits of what was typed. Call it after each input. */
   typed(): void {
     const text = this.#text.toJSON();
-    const typed = this.#area.value.replaceAll("\n", text.includes("\r\n") ? "\r\n" : "\n");
-    const isShown = text === this.#seen;
-    const splices = isShown ? [spliceBetween(text, typed)] : mergeTexts(this.#seen, typed, text);
-    this.#seen = typed;
+    const { value, selectionEnd } = this.#area;
+    const [head, tail] = [value.slice(0, selectionEnd), value.slice(selectionEnd)].map((part) =>
+      part.replaceAll("\n", text.includes("\r\n") ? "\r\n" : "\n"),
+    );
+    const seen = this.#seen;
+    const splices = rebaseChanges(seen, inputChanges(seen, head!, tail!), hunksBetween(seen, text));
+    this.#seen = head! + tail!;
     this.#text.doc!.transact(() => {
       for (const { at, remove, insert } of splices) {
         this.#text.delete(at, remove);
@@ -61,21 +65,33 @@ export class SharedTextArea {
     const text = this.#seen.replaceAll(/\r\n?/g, "\n"); // as text areas have it
     if (!exists || text === value) return;
     this.#area.value = text;
-    const [start, end] = [selectionStart, selectionEnd].map((at) => movedPosition(at, value, text));
+    const hunks = hunksBetween(value, text);
+    const [start, end] = [selectionStart, selectionEnd].map((at) => movedPosition(at, hunks));
     this.#area.setSelectionRange(start!, end!, selectionDirection);
     this.#area.scrollTop = scrollTop;
   }
 }
 
-/** Where a position in `before` is in `after`. */
-export function movedPosition(position: number, before: string, after: string): number {
+/**
+ * The changes of one input, after which `head` is before the cursor and `tail` after it. Typing and deleting end at the cursor, which
+ * tells a typed letter from an equal one beside it. Other inputs, such as pasting over everything, can change many places.
+ */
+function inputChanges(before: string, head: string, tail: string): readonly Change[] {
+  const to = before.length - tail.length;
+  const from = Math.min(to, head.length);
+  const isAtCursor = before.endsWith(tail) && before.startsWith(head.slice(0, from));
+  if (!isAtCursor) return hunksBetween(before, head + tail);
+  return [{ from, to, insert: head.slice(from), isRoutine: false }];
+}
+
+/** Where a position is after the hunks. */
+export function movedPosition(position: number, hunks: readonly Hunk[]): number {
   let shift = 0;
-  for (const { from, to, insert } of hunksBetween(before, after, {
-    steps: crdtLimits.cursorStepsMax,
-  })) {
+  for (const hunk of hunks) {
+    const { from, to, insert } = hunk;
     if (from >= position) break;
     if (to > position) return from + shift + Math.min(position - from, insert.length);
-    shift += insert.length - (to - from);
+    shift += growthOf(hunk);
   }
   return position + shift;
 }

@@ -1,0 +1,153 @@
+/** The roads by which edits reach a merge. Each returns the merged text with line feeds, or undefined for a refusal. */
+import * as Y from "yjs";
+import { CoterieError } from "../../src/core/errors.ts";
+import { docClientsMax } from "../../src/crdt/text.ts";
+import { EditorCopy } from "../../src/features/documents/editor-copy.ts";
+import { updatesOfEdit } from "../../src/features/documents/worker.ts";
+import { YjsText } from "../../src/features/documents/yjs-text.ts";
+import { mergeLines } from "../../src/features/folders/model/merge-lines.ts";
+import { SharedTextArea } from "../../src/features/ui/page/text-area.ts";
+import type { Prng } from "../engine/prng.ts";
+import { type Story, textOf } from "./story.ts";
+
+export type Road = {
+  readonly name: string;
+  /** True if each author's edits are written before the others' arrive, as in a partition. */
+  readonly isBlind: boolean;
+  merge(story: Story, prng: Prng): string | undefined;
+};
+
+export const roads: readonly Road[] = [
+  { name: "doc edit", isBlind: false, merge: editInTurn },
+  { name: "doc edit offline", isBlind: true, merge: (story) => apart(story, editFile) },
+  {
+    name: "TextBinding",
+    isBlind: true,
+    merge: (story, prng) => apart(story, inEditor(prng, typeEdits)),
+  },
+  {
+    name: "text area",
+    isBlind: true,
+    merge: (story, prng) => apart(story, inEditor(prng, pasteAll)),
+  },
+  { name: "folder", isBlind: false, merge: mergeFiles },
+];
+
+/** Makes an author's edits on a member's document, and returns the updates with their writers' client ids. */
+type Author = (story: Story, author: number, document: YjsText) => Written[];
+type Written = { readonly client: number; readonly update: Uint8Array };
+
+function clientOf(author: number, run = 0): number {
+  return docClientsMax * (1 + author + 10 * run);
+}
+
+function fileOf(story: Story, author: number): string {
+  const text = textOf(story, author);
+  return story.activities[author]!.includes("line ends") ? text.replaceAll("\n", "\r\n") : text;
+}
+
+function documentOf(story: Story): YjsText {
+  const document = new YjsText();
+  document.create(textOf(story));
+  return document;
+}
+
+function editFile(story: Story, author: number, document: YjsText): Written[] {
+  const [client, edit] = [clientOf(author), { base: textOf(story), text: fileOf(story, author) }];
+  return updatesOfEdit(document, client, edit, false).map((update) => ({ client, update }));
+}
+
+function editInTurn(story: Story): string | undefined {
+  const document = documentOf(story);
+  for (const author of story.activities.keys()) {
+    const before = document.toString();
+    try {
+      editFile(story, author, document);
+    } catch (error) {
+      const isRefusal = error instanceof CoterieError && error.code === "CONFLICT";
+      if (isRefusal && document.toString() === before) return undefined;
+      throw error;
+    }
+  }
+  return document.toString();
+}
+
+function apart(story: Story, write: Author): string {
+  const all = documentOf(story);
+  for (const author of story.activities.keys()) all.apply(write(story, author, documentOf(story)));
+  return all.toString();
+}
+
+/** The daemon may restart before the editor has sent anything. */
+function inEditor(prng: Prng, edit: (story: Story, author: number, text: Y.Text) => void): Author {
+  return (story, author, document) => {
+    const text = new Y.Doc().getText();
+    const copy = new EditorCopy(text, {
+      onEdit: () => undefined,
+      onOtherProvider: () => undefined,
+    });
+    copy.receive({ client: clientOf(author) + 1, ...document.changesSince(undefined) });
+    edit(story, author, text);
+    const client = clientOf(author, prng.below(2));
+    copy.receive({ client: client + 1, ...document.changesSince(undefined) });
+    const written: Written[] = [];
+    for (let next = copy.nextUpdate(); next !== undefined; next = copy.nextUpdate()) {
+      document.applyOwn(client, next.update);
+      written.push({ client, update: next.update });
+      next.confirm();
+    }
+    return written;
+  };
+}
+
+/** An editor such as CodeMirror reports each edit at its position. */
+function typeEdits(story: Story, author: number, text: Y.Text): void {
+  const { atoms, edits, reordering } = story;
+  const offsets = [0];
+  for (const atom of atoms) offsets.push(offsets.at(-1)! + atom.length);
+  const own: { from: number; to: number; insert: string }[] = edits.filter(
+    (edit) => edit.author === author,
+  );
+  if (reordering?.author === author) {
+    const { from, order } = reordering;
+    own.push({ from, to: from + order.length, insert: order.map((at) => atoms[at]).join("") });
+  }
+  text.doc!.transact(() => {
+    for (const { from, to, insert } of own.toReversed()) {
+      text.delete(offsets[from]!, offsets[to]! - offsets[from]!);
+      text.insert(offsets[from]!, insert);
+    }
+  });
+}
+
+/** The author edits the text in another program, and pastes it over the old one. */
+function pasteAll(story: Story, author: number, text: Y.Text): void {
+  const area = {
+    value: "",
+    scrollTop: 0,
+    selectionStart: 0,
+    selectionEnd: 0,
+    selectionDirection: "none" as const,
+    setSelectionRange: () => undefined,
+  };
+  const shared = new SharedTextArea(area, text);
+  shared.show(true);
+  area.value = textOf(story, author);
+  area.selectionEnd = area.value.length;
+  shared.typed();
+}
+
+function mergeFiles(story: Story): string | undefined {
+  const base = textOf(story);
+  let merged = fileOf(story, 0);
+  for (let author = 1; author < story.activities.length; author++) {
+    const file = fileOf(story, author);
+    const next = mergeLines(base, merged, file);
+    if (next !== mergeLines(base, file, merged)) throw new Error("the order of two files matters");
+    if (next === undefined) return undefined;
+    merged = next;
+  }
+  const wantsReturns = story.activities.flat().includes("line ends") && base.includes("\n");
+  if (wantsReturns && /(?<!\r)\n/.test(merged)) throw new Error("the line ends are mixed");
+  return merged.replaceAll("\r\n", "\n");
+}

@@ -1,0 +1,159 @@
+/**
+ * The fewest differences are not always the edits that somebody made. Beside a pasted or deleted passage, the words of a changed line
+ * also match words in that passage. So the surroundings of each large difference are aligned again, by an edit distance with affine
+ * gaps (Gotoh 1982) that prefers few differences, whole lines and rare words.
+ */
+import type { Span } from "./align.ts";
+import { placesOf } from "./anchors.ts";
+import type { Tokens } from "./tokens.ts";
+
+/** The cells of the distance table that are left for one comparison. Without them, the first alignment stands. */
+export type Budget = { cells: number };
+
+/** A difference is large if it has so many tokens, or spans lines. */
+const largeTokensMin = 16;
+/** The matches on each side of it that are aligned again: twice its size, or as many as the cells allow. */
+const margin = { tokensMin: 32, cellsMax: 500_000 };
+
+const costs = {
+  token: 2,
+  /** A token that each side has once, such as a row's number. */
+  rareToken: 8,
+  /** Less than a removal and an insertion, so that one unchanged word between two differences stays matched. */
+  gap: 2,
+  /** Once for a gap that takes in a line break while the other text is in the middle of a line. */
+  crossing: 10,
+  /** A match that starts a line in only one of the texts. */
+  reflow: 3,
+};
+const states = { matched: 0, inGap: 1, crossed: 2 };
+/** A step advances in the first text, the second, or both. */
+const steps = { first: 1, second: 2, both: 3 };
+const unreachable = 2 ** 29;
+
+export function realign(a: Tokens, b: Tokens, matches: Int32Array, budget: Budget): void {
+  for (const [xs, ys] of regionsOf(a, b, matches)) {
+    const cells = (xs.to - xs.from + 1) * (ys.to - ys.from + 1);
+    if (cells > budget.cells) continue;
+    budget.cells -= cells;
+    const sides = [sideOf(a, xs, b, ys), sideOf(b, ys, a, xs)] as const;
+    if (isReflowed(a, b, matches, xs)) for (const { startsLine } of sides) startsLine.fill(0);
+    const ways = cheapestWays(...sides);
+    matches.fill(-1, xs.from, xs.to);
+    let [x, y, state] = [xs.to - xs.from, ys.to - ys.from, ways.at(-1)!];
+    for (const width = y + 1; x + y > 0;) {
+      const way = ways[3 * (x * width + y) + state]!;
+      if (way & steps.first) x--;
+      if (way & steps.second) y--;
+      if (state === states.matched) matches[xs.from + x] = ys.from + y;
+      state = way >> 2;
+    }
+  }
+}
+
+/** The tokens around the large differences. */
+function regionsOf(a: Tokens, b: Tokens, matches: Int32Array): [Span, Span][] {
+  const matched = [-1];
+  for (let x = 0; x < matches.length; x++) if (matches[x]! >= 0) matched.push(x);
+  const last = matched.push(matches.length) - 1;
+  const between = (from: number, to: number): [Span, Span] => [
+    { from: matched[from]! + 1, to: matched[to]! },
+    { from: (matches[matched[from]!] ?? -1) + 1, to: matches[matched[to]!] ?? b.numbers.length },
+  ];
+  const regions: Span[] = [];
+  for (let at = 0; at < last; at++) {
+    const [x, next] = [matched[at]!, matched[at + 1]!];
+    if (next === x + 1 && matches[next] === matches[x]! + 1) continue;
+    const [xs, ys] = between(at, at + 1);
+    if (!isLarge(a, xs) && !isLarge(b, ys)) continue;
+    const size = xs.to - xs.from + ys.to - ys.from;
+    const tokens = Math.max(
+      margin.tokensMin,
+      Math.min(2 * size, Math.floor(margin.cellsMax / size)),
+    );
+    let [from, to] = [Math.max(0, at - tokens), Math.min(last, at + 1 + tokens)];
+    while (from < (regions.at(-1)?.to ?? 0)) {
+      const earlier = regions.pop()!;
+      [from, to] = [Math.min(from, earlier.from), Math.max(to, earlier.to)];
+    }
+    regions.push({ from, to });
+  }
+  return regions.map(({ from, to }) => between(from, to));
+}
+
+function isLarge({ startsLine }: Tokens, { from, to }: Span): boolean {
+  if (to - from >= largeTokensMin) return true;
+  return to - from > 1 && startsLine.subarray(from + 1, to + 1).includes(1);
+}
+
+/** True if a line break between unchanged words has come or gone. Then lines say nothing about the edits. */
+function isReflowed(a: Tokens, b: Tokens, matches: Int32Array, { from, to }: Span): boolean {
+  for (let x = from + 2; x < to - 1; x++) {
+    const y = matches[x]!;
+    const isInRun = y > 1 && [-2, -1, 1].every((by) => matches[x + by] === y + by);
+    if (isInRun && a.startsLine[x] !== b.startsLine[y]) return true;
+  }
+  return false;
+}
+
+/** The tokens of one text in a region. `startsLine` has one more, for what follows. */
+type Side = Pick<Tokens, "numbers" | "startsLine"> & { readonly weights: Int32Array };
+
+function sideOf(own: Tokens, span: Span, other: Tokens, otherSpan: Span): Side {
+  const numbers = own.numbers.subarray(span.from, span.to);
+  const [here, there] = [
+    placesOf(numbers),
+    placesOf(other.numbers.subarray(otherSpan.from, otherSpan.to)),
+  ];
+  const isRare = (number: number): boolean =>
+    here.get(number)! >= 0 && (there.get(number) ?? -1) >= 0;
+  const weights = numbers.map((number) => (isRare(number) ? costs.rareToken : costs.token));
+  return { numbers, weights, startsLine: own.startsLine.slice(span.from, span.to + 1) };
+}
+
+/** For each cell and state, the last step of the cheapest way there, and above its two bits the state before. Then the final state. */
+function cheapestWays(a: Side, b: Side): Uint8Array {
+  const width = b.numbers.length + 1;
+  const ways = new Uint8Array(3 * (a.numbers.length + 1) * width + 1);
+  let [above, row] = [new Int32Array(3 * width), new Int32Array(3 * width)];
+  let [x, y] = [0, 0];
+  const offer = (state: number, cost: number, way: number): void => {
+    if (cost >= row[3 * y + state]!) return;
+    row[3 * y + state] = cost;
+    ways[3 * (x * width + y) + state] = way;
+  };
+  const skip = (
+    source: Int32Array,
+    at: number,
+    step: number,
+    cost: number,
+    crosses: boolean,
+  ): void => {
+    const state = crosses ? states.crossed : states.inGap;
+    const extra = crosses ? costs.crossing : 0;
+    offer(state, source[3 * at]! + cost + extra + costs.gap, step);
+    offer(state, source[3 * at + states.inGap]! + cost + extra, step | (states.inGap << 2));
+    offer(states.crossed, source[3 * at + states.crossed]! + cost, step | (states.crossed << 2));
+  };
+  for (; x <= a.numbers.length; x++) {
+    [above, row] = [row, above.fill(unreachable)];
+    if (x === 0) row[states.matched] = 0;
+    for (y = 0; y < width; y++) {
+      if (x > 0)
+        skip(above, y, steps.first, a.weights[x - 1]!, a.startsLine[x - 1]! > b.startsLine[y]!);
+      if (y > 0)
+        skip(row, y - 1, steps.second, b.weights[y - 1]!, b.startsLine[y - 1]! > a.startsLine[x]!);
+      if (x === 0 || y === 0) continue;
+      const isUneven = a.startsLine[x - 1] !== b.startsLine[y - 1];
+      skip(above, y - 1, steps.both, a.weights[x - 1]! + b.weights[y - 1]!, isUneven);
+      if (a.numbers[x - 1] !== b.numbers[y - 1]) continue;
+      for (let state = 0; state < 3; state++) {
+        const cost = above[3 * (y - 1) + state]! + (isUneven ? costs.reflow : 0);
+        offer(states.matched, cost, steps.both | (state << 2));
+      }
+    }
+  }
+  const ends = row.subarray(-3);
+  ways[ways.length - 1] = ends.indexOf(Math.min(...ends));
+  return ways;
+}

@@ -1,0 +1,158 @@
+/** The second step of a comparison finds the changed words in a part of the text, and then the changed letters in those. */
+import { align, type Alignment, type Span } from "./align.ts";
+import { notePlace, uniquePairs } from "./anchors.ts";
+import { type Hunk, isLineStart, trimLetters } from "./hunks.ts";
+import { type Budget, realign } from "./realign.ts";
+import { characterPattern, type Tokens, tokensOf, wordPattern } from "./tokens.ts";
+
+export type WordDifference = {
+  readonly hunks: readonly Hunk[];
+  /** See `Difference.unsure`. */
+  readonly unsure: readonly Span[];
+};
+
+/** A longer passage without one unchanged word was rewritten. */
+const spelledUnitsMax = 1_024;
+const keptRunMin = 3;
+const wordUnitsMax = 16;
+/** Fewer words in a new order can be a coincidence. */
+const shuffledWordsMin = 6;
+
+/** `workload` is as for `align`. */
+export function compareWords(
+  base: string,
+  part: Hunk,
+  workload: number,
+  budget: Budget,
+): WordDifference {
+  const [a, b] = tokensOf(base.slice(part.from, part.to), part.insert, wordPattern);
+  const alignment = align(a.numbers, b.numbers, workload);
+  realign(a, b, alignment.matches, budget);
+  const hunks = unmatched(base, part, a, b, alignment)
+    .flatMap((hunk) => splitByLines(base, hunk))
+    .flatMap((hunk) => splitByRepeats(base, hunk))
+    .flatMap((hunk) => splitByLetters(base, hunk, workload));
+  const unsure = [...alignment.guessed, ...shuffledWords(a, b, alignment)].map(({ from, to }) => {
+    return { from: part.from + a.starts[from]!, to: part.from + a.ends[to - 1]! };
+  });
+  return { hunks, unsure };
+}
+
+/** The text between matched tokens, where it differs. It includes the white space around it. */
+function unmatched(base: string, part: Hunk, a: Tokens, b: Tokens, { matches }: Alignment): Hunk[] {
+  const hunks: Hunk[] = [];
+  let [from, next] = [part.from, 0];
+  const addUpTo = (to: number, end: number): void => {
+    const insert = part.insert.slice(next, end);
+    if (base.slice(from, to) !== insert) hunks.push({ from, to, insert });
+  };
+  for (let x = 0; x < matches.length; x++) {
+    const y = matches[x]!;
+    if (y < 0) continue;
+    addUpTo(part.from + a.starts[x]!, b.starts[y]!);
+    [from, next] = [part.from + a.ends[x]!, b.ends[y]!];
+  }
+  addUpTo(part.to, part.insert.length);
+  return hunks;
+}
+
+/** A change at the end of a line is separate from those of the following lines, and likewise one at the start. */
+function splitByLines(base: string, hunk: Hunk): Hunk[] {
+  if (!hunk.insert.includes("\n")) return [hunk];
+  const atEnds = isLineStart(base, hunk.from) ? [atLastBreak] : [atOuterBreaks, atFirstBreak];
+  for (const split of [(text: string) => text.split(/(\n)/), ...atEnds]) {
+    const hunks = pairUp(base, hunk, split);
+    if (hunks !== undefined) return hunks;
+  }
+  return [hunk];
+}
+
+function atFirstBreak(text: string): string[] {
+  const end = text.indexOf("\n");
+  return end < 0 ? [text] : [text.slice(0, end), "\n", text.slice(end + 1)];
+}
+
+function atLastBreak(text: string): string[] {
+  const end = text.lastIndexOf("\n");
+  return end < 0 ? [text] : [text.slice(0, end), "\n", text.slice(end + 1)];
+}
+
+function atOuterBreaks(text: string): string[] {
+  const [head, ...rest] = atLastBreak(text);
+  return [...atFirstBreak(head!), ...rest];
+}
+
+/** A word that was replaced twice in a row is two changes. */
+function splitByRepeats(base: string, hunk: Hunk): Hunk[] {
+  if (!/\S\s+\S/.test(hunk.insert)) return [hunk];
+  const hunks =
+    pairUp(base, hunk, (text) => text.split(/(\s+)/))?.flatMap((each) => trimLetters(base, each)) ??
+    [];
+  const distinct = new Set(hunks.map((each) => changeKey(base, each)));
+  return distinct.size < hunks.length ? hunks : [hunk];
+}
+
+/** Splits both sides of a hunk, if that gives equally many pieces. */
+function pairUp(base: string, hunk: Hunk, split: (text: string) => string[]): Hunk[] | undefined {
+  const [removed, inserted] = [split(base.slice(hunk.from, hunk.to)), split(hunk.insert)];
+  if (removed.length !== inserted.length) return undefined;
+  let to = hunk.from;
+  return removed.flatMap((text, at) => {
+    to += text.length;
+    return text === inserted[at] ? [] : [{ from: to - text.length, to, insert: inserted[at]! }];
+  });
+}
+
+/** Any two words share some letters, so the letters are matched only if most of them are, in runs. */
+function splitByLetters(base: string, words: Hunk, workload: number): Hunk[] {
+  const [hunk] = trimLetters(base, words);
+  if (hunk === undefined) return [];
+  const lengths = [hunk.to - hunk.from, hunk.insert.length];
+  const shorter = Math.min(...lengths);
+  if (shorter < keptRunMin || Math.max(...lengths) > spelledUnitsMax) return [hunk];
+  const removed = base.slice(hunk.from, hunk.to);
+  if (shorter < wordUnitsMax && !sharesRun(removed, hunk.insert)) return [hunk];
+  const [a, b] = tokensOf(removed, hunk.insert, characterPattern);
+  const hunks = unmatched(base, hunk, a, b, align(a.numbers, b.numbers, workload));
+  const kept = hunks.reduce((units, { from, to }) => units - (to - from), lengths[0]!);
+  return 3 * kept >= 2 * shorter && kept >= keptRunMin * (hunks.length - 1) ? hunks : [hunk];
+}
+
+/** A quick test that spares most replaced words the comparison of their letters. */
+function sharesRun(one: string, other: string): boolean {
+  for (let at = 0; at + keptRunMin <= one.length; at++)
+    if (other.includes(one.slice(at, at + keptRunMin))) return true;
+  return false;
+}
+
+/** Equal for hunks that make the same change in different places, or several times in a row. */
+export function changeKey(base: string, { from, to, insert }: Hunk): string {
+  const removed = base.slice(from, to);
+  const partOf = (text: string, times: number): string => text.slice(0, text.length / times);
+  const repeats = (times: number): boolean =>
+    [removed, insert].every((text) => partOf(text, times).repeat(times) === text);
+  const times = [5, 4, 3, 2].find(repeats) ?? 1;
+  return `${removed.length / times} ${partOf(removed, times)}${partOf(insert, times)}`;
+}
+
+/**
+ * Finds similar records that were reordered, but are not whole lines. They match each other except for their own words, so nearly every
+ * word that is removed once is inserted once, out of order. Renumbering keeps the order.
+ */
+function shuffledWords(a: Tokens, b: Tokens, { matches }: Alignment): Span[] {
+  const [removed, inserted] = [new Map<number, number>(), new Map<number, number>()];
+  let next = 0;
+  for (let x = 0; x <= matches.length; x++) {
+    const y = matches[x] ?? b.numbers.length;
+    if (y < 0) notePlace(removed, a.numbers[x]!, x);
+    for (; next <= y; next++) if (next < y) notePlace(inserted, b.numbers[next]!, next);
+  }
+  const pairs = uniquePairs(removed, inserted);
+  const removedOnce = [...removed.values()].filter((x) => x >= 0).length;
+  const descents = pairs.filter(({ y }, at) => y < (pairs[at - 1]?.y ?? 0)).length;
+  const isShuffled =
+    pairs.length >= shuffledWordsMin &&
+    4 * pairs.length >= 3 * removedOnce &&
+    8 * descents >= pairs.length;
+  return isShuffled ? [{ from: pairs[0]!.x, to: pairs.at(-1)!.x + 1 }] : [];
+}
