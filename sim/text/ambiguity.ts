@@ -2,7 +2,7 @@
  * Different edits can give the same file: deleting the first or the second "the" of "the the", for example. No merge can tell them apart,
  * so a story has no edit whose result depends on which one was meant.
  */
-import type { Draft, Edit } from "./story.ts";
+import type { Draft, Edit, Reordering } from "./story.ts";
 
 /** Atoms `from` to `to`, including both ends. */
 type Zone = { readonly from: number; readonly to: number };
@@ -14,7 +14,8 @@ export function unambiguous(draft: Draft, drawn: readonly Edit[], isBlind: boole
     from: reordering.from,
     to: reordering.from + reordering.order.length,
   };
-  const allowed = drawn.filter((edit) => !(isBlind && reordered && meets(reordered, edit)));
+  const isUnseen = reordering !== undefined && (isBlind || isSlight(draft, reordering));
+  const allowed = drawn.filter((edit) => !(isUnseen && meets(reordered, edit)));
   const cuts = reordering === undefined ? [] : cutsOf(reordering.from, reordering.order);
   // A line break after a word could also come before that word's new ending.
   const endings = new Set(allowed.filter(({ kind }) => kind === "respelling").map(({ to }) => to));
@@ -37,6 +38,13 @@ export function isRoutine({ kind }: Edit): boolean {
   return kind === "routine" || kind === "respelling";
 }
 
+/** True if so little was moved that it counts as deleted and typed again, which is a documented limit. */
+function isSlight({ atoms }: Draft, { from, order }: Reordering): boolean {
+  const cut = order.indexOf(from);
+  const parts = cutsOf(from, order).length > 3 ? [order] : [order.slice(0, cut), order.slice(cut)];
+  return parts.some((part) => lettersOf(part.map((at) => atoms[at]).join("")).length < 30);
+}
+
 function meets(a: Zone | undefined, b: Zone): boolean {
   return a !== undefined && a.from <= b.to && b.from <= a.to;
 }
@@ -55,7 +63,7 @@ function withoutOverlaps(edits: readonly Edit[]): Edit[] {
 
 function isClearOfRoutine(edit: Edit, zone: Zone | undefined, routine: Edit): boolean {
   if (edit.author === routine.author && meets(edit, routine)) return false;
-  const touches = [edit.from, edit.to].some((at) => meets(routine, { from: at, to: at }));
+  const touches = [edit.from, edit.to].some((at) => meets(routine, { from: at - 1, to: at }));
   if (routine.kind === "respelling" && touches) return false;
   return !meets(zone, routine);
 }

@@ -54,7 +54,7 @@ function documentOf(story: Story): YjsText {
 
 function editFile(story: Story, author: number, document: YjsText): Written[] {
   const [client, edit] = [clientOf(author), { base: textOf(story), text: fileOf(story, author) }];
-  return updatesOfEdit(document, client, edit, false).map((update) => ({ client, update }));
+  return Array.from(updatesOfEdit(document, client, edit, false), (update) => ({ client, update }));
 }
 
 function editInTurn(story: Story): string | undefined {

@@ -16,6 +16,7 @@ export type LineDifference = {
 
 /** A shorter line can be equal by chance, as the last line of a reflowed paragraph is. */
 const distinctUnitsMin = 24;
+const nearLinesMax = 2;
 /** How much text is searched for other copies of short lines. */
 const searchedUnitsMax = 64_000_000;
 /** So many equal lines in a row count towards the order, though each occurs more than once. With more, they also divide the texts. */
@@ -33,12 +34,8 @@ export function compareLines(first: string, second: string): LineDifference {
   const [partners, ordered] = [unique, chain].map(
     (pairs) => new Map(pairs.map(({ x, y }) => [x, y])),
   );
-  const moved = distinctLines(
-    unique.filter(({ x, y }) => ordered!.get(x) !== y),
-    a,
-    first,
-    second,
-  );
+  const strays = unique.filter(({ x, y }) => ordered!.get(x) !== y);
+  const moved = withoutCopies(distinctLines(strays, a, first, second), a, b);
   const before = blankOut(
     first,
     a,
@@ -89,10 +86,23 @@ function distinctLines(
   return pairs.filter(({ x }, at) => {
     const line = first.slice(lines.starts[x], lines.ends[x]);
     if (line.length >= distinctUnitsMin) return true;
-    if (pairs[at - 1]?.x === x - 1 || pairs[at + 1]?.x === x + 1) return true;
+    if (hasNeighbour(pairs, at)) return true;
     const hasOne = (text: string): boolean => !text.includes(line, text.indexOf(line) + 1);
     return searchesLeft-- > 0 && hasOne(first) && hasOne(second);
   });
+}
+
+/** A single line that turns up among new lines is a part of a pasted passage, and the original was changed or deleted. */
+function withoutCopies(pairs: readonly Pair[], a: Tokens, b: Tokens): Pair[] {
+  const known = new Set(a.numbers);
+  return pairs.filter(({ y }, at) => {
+    const around = b.numbers.subarray(Math.max(0, y - nearLinesMax), y + nearLinesMax + 1);
+    return hasNeighbour(pairs, at) || around.every((line) => known.has(line));
+  });
+}
+
+function hasNeighbour(pairs: readonly Pair[], at: number): boolean {
+  return [-1, 1].some((by) => pairs[at + by]?.x === pairs[at]!.x + by);
 }
 
 /** For each line, the length of the run of matches that it belongs to. */

@@ -7,7 +7,7 @@ import type { Span } from "./align.ts";
 import { growthOf, type Hunk, settle, trimLines } from "./hunks.ts";
 import { compareLines, reordered } from "./lines.ts";
 import { movedPassages } from "./moves.ts";
-import { changeKey, compareWords } from "./words.ts";
+import { compareWords, repetitionOf } from "./words.ts";
 
 export type Change = Hunk & {
   /** True for a change of white space, and for one that is made in many places, as by search and replace. */
@@ -66,12 +66,15 @@ function compareTexts(base: string, other: string): Difference {
 }
 
 function classify(base: string, hunks: readonly Hunk[]): Change[] {
-  const keys = hunks.map((hunk) => changeKey(base, hunk));
+  const repetitions = hunks.map((hunk) => repetitionOf(base, hunk));
   const counts = new Map<string, number>();
-  for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+  for (const { key, times } of repetitions) counts.set(key, (counts.get(key) ?? 0) + times);
   return hunks.map(({ from, to, insert }, at) => {
     const isSpace = !/\S/.test(insert) && !/\S/.test(base.slice(from, to));
-    return { from, to, insert, isRoutine: isSpace || counts.get(keys[at]!)! >= repeatsMin };
+    const { key, times } = repetitions[at]!;
+    // A hunk is no series by itself: "..." may be typed.
+    const isSeries = counts.get(key)! >= Math.max(repeatsMin, times + 1);
+    return { from, to, insert, isRoutine: isSpace || isSeries };
   });
 }
 
@@ -90,12 +93,17 @@ function joinRewrites(base: string, changes: readonly Change[]): Change[] {
   return groups.flatMap((group) => {
     const edits = group.filter(({ isRoutine }) => !isRoutine);
     const replacements = edits.filter(({ from, to, insert }) => from < to && insert !== "");
-    if (replacements.length < rewrite.replacementsMin || 2 * edits.length < group.length)
-      return group;
-    const [{ from }, { to }] = [group[0]!, group.at(-1)!];
-    const parts = group.map(
-      (each, at) => base.slice(group[at - 1]?.to ?? from, each.from) + each.insert,
-    );
-    return [{ from, to, insert: parts.join(""), isRoutine: false }];
+    if (replacements.length < rewrite.replacementsMin) return group;
+    const [first, end] = [group.indexOf(edits[0]!), group.indexOf(edits.at(-1)!) + 1];
+    if (2 * edits.length < end - first) return group;
+    return [...group.slice(0, first), joined(base, group.slice(first, end)), ...group.slice(end)];
   });
+}
+
+function joined(base: string, changes: readonly Change[]): Change {
+  const [{ from }, { to }] = [changes[0]!, changes.at(-1)!];
+  const parts = changes.map(
+    (each, at) => base.slice(changes[at - 1]?.to ?? from, each.from) + each.insert,
+  );
+  return { from, to, insert: parts.join(""), isRoutine: false };
 }

@@ -30,7 +30,7 @@ export function compareWords(
   realign(a, b, alignment.matches, budget);
   const hunks = unmatched(base, part, a, b, alignment)
     .flatMap((hunk) => splitByLines(base, hunk))
-    .flatMap((hunk) => splitByRepeats(base, hunk))
+    .flatMap((hunk) => splitByWords(base, hunk))
     .flatMap((hunk) => splitByLetters(base, hunk, workload));
   const unsure = [...alignment.guessed, ...shuffledWords(a, b, alignment)].map(({ from, to }) => {
     return { from: part.from + a.starts[from]!, to: part.from + a.ends[to - 1]! };
@@ -82,14 +82,15 @@ function atOuterBreaks(text: string): string[] {
   return [...atFirstBreak(head!), ...rest];
 }
 
-/** A word that was replaced twice in a row is two changes. */
-function splitByRepeats(base: string, hunk: Hunk): Hunk[] {
+/** Neighbouring words changed separately if two of them changed alike, or one was only respelled. */
+function splitByWords(base: string, hunk: Hunk): Hunk[] {
   if (!/\S\s+\S/.test(hunk.insert)) return [hunk];
-  const hunks =
-    pairUp(base, hunk, (text) => text.split(/(\s+)/))?.flatMap((each) => trimLetters(base, each)) ??
-    [];
-  const distinct = new Set(hunks.map((each) => changeKey(base, each)));
-  return distinct.size < hunks.length ? hunks : [hunk];
+  const words = pairUp(base, hunk, (text) => text.split(/(\s+)/)) ?? [];
+  const hunks = words.flatMap((word) => trimLetters(base, word));
+  const size = ({ from, to, insert }: Hunk): number => to - from + insert.length;
+  const isRespelled = hunks.some((each, at) => 2 * size(each) <= size(words[at]!));
+  const distinct = new Set(hunks.map((each) => repetitionOf(base, each).key));
+  return isRespelled || distinct.size < hunks.length ? hunks : [hunk];
 }
 
 /** Splits both sides of a hunk, if that gives equally many pieces. */
@@ -125,14 +126,16 @@ function sharesRun(one: string, other: string): boolean {
   return false;
 }
 
-/** Equal for hunks that make the same change in different places, or several times in a row. */
-export function changeKey(base: string, { from, to, insert }: Hunk): string {
-  const removed = base.slice(from, to);
+/** The `key` is equal for hunks that make the same change apart from white space. A hunk makes it so many `times` in a row. */
+export function repetitionOf(base: string, hunk: Hunk): { key: string; times: number } {
+  const sides = [base.slice(hunk.from, hunk.to), hunk.insert].map((text) =>
+    text.replaceAll(/\s/g, ""),
+  );
   const partOf = (text: string, times: number): string => text.slice(0, text.length / times);
   const repeats = (times: number): boolean =>
-    [removed, insert].every((text) => partOf(text, times).repeat(times) === text);
+    sides.every((text) => partOf(text, times).repeat(times) === text);
   const times = [5, 4, 3, 2].find(repeats) ?? 1;
-  return `${removed.length / times} ${partOf(removed, times)}${partOf(insert, times)}`;
+  return { key: sides.map((text) => partOf(text, times)).join(" "), times };
 }
 
 /**
@@ -149,10 +152,8 @@ function shuffledWords(a: Tokens, b: Tokens, { matches }: Alignment): Span[] {
   }
   const pairs = uniquePairs(removed, inserted);
   const removedOnce = [...removed.values()].filter((x) => x >= 0).length;
-  const descents = pairs.filter(({ y }, at) => y < (pairs[at - 1]?.y ?? 0)).length;
+  const hasDescent = pairs.some(({ y }, at) => y < (pairs[at - 1]?.y ?? 0));
   const isShuffled =
-    pairs.length >= shuffledWordsMin &&
-    4 * pairs.length >= 3 * removedOnce &&
-    8 * descents >= pairs.length;
+    pairs.length >= shuffledWordsMin && 4 * pairs.length >= 3 * removedOnce && hasDescent;
   return isShuffled ? [{ from: pairs[0]!.x, to: pairs.at(-1)!.x + 1 }] : [];
 }

@@ -102,24 +102,25 @@ function applyEdits(
   return { updates: joinUpdates(updates), outcomes };
 }
 
-export function updatesOfEdit(
+/** Yields each update once the document has it, so that it is stored even if the rest of the edit is refused. */
+export function* updatesOfEdit(
   document: YjsText,
   client: number,
   each: DocEdit,
   isGone: boolean,
-): Uint8Array[] {
+): Generator<Uint8Array, void> {
   if ("update" in each) {
     document.applyOwn(client, each.update);
-    return [each.update];
+    return yield each.update;
   }
-  if ("splices" in each) return document.edit(client, each.splices);
+  if ("splices" in each) return yield* document.edit(client, each.splices);
   if (isGone && each.base !== "") {
     throw new CoterieError("NOT_FOUND", "there is no such document", {
       hint: "use an empty base to create it",
     });
   }
   const [base, text] = [withLineFeeds(each.base), withLineFeeds(each.text)];
-  if (document.isNew && text !== "") return document.create(text);
+  if (document.isNew && text !== "") return yield* document.create(text);
   const splices = mergeTexts(base, text, withLineFeeds(document.toString()));
   if (splices === undefined) {
     const message =
@@ -130,11 +131,11 @@ export function updatesOfEdit(
   }
   // they can come from editors
   const returns = findReturns(document.toString()).toReversed();
-  const cleaned = document.edit(
+  yield* document.edit(
     client,
     returns.map(({ at, length }) => ({ at, remove: length, insert: "" })),
   );
-  return [...cleaned, ...document.edit(client, splices)];
+  yield* document.edit(client, splices);
 }
 
 /** Small updates are joined up to this size; larger ones stay separate, each within the size limit of a value. */
