@@ -8,6 +8,7 @@ import { backupPlants } from "./rot/plants/backups.ts";
 import { folderPlants } from "./rot/plants/folders.ts";
 import { sharePlants } from "./rot/plants/shares.ts";
 import { storePlants } from "./rot/plants/stores.ts";
+import { textPlants } from "./text/plants.ts";
 import { regressions } from "./years/regressions.ts";
 
 const divergence = /^no agreement .*: digests/;
@@ -19,6 +20,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   ...folderPlants,
   ...sharePlants,
   ...storePlants,
+  ...textPlants,
   /** Writes are acknowledged before they are on disk. */
   "early-flush": {
     found: { mode: [], seed: 5, seedsMax: 60, violation: lostWrite },

@@ -76,6 +76,9 @@ function areClear(draft: Draft, one: Edit, other: Edit): boolean {
   const around = { from: removed.from - reach, to: removed.to + reach };
   if (added.kind !== "words" && added.insert !== "" && reach > 0 && meets(around, added))
     return false;
+  // A short line between two pastes can also be a line in one of them.
+  const arePastes = [one, other].every(({ kind, insert }) => kind === "records" && insert !== "");
+  if (arePastes && one.from !== other.from && Math.abs(one.from - other.from) < 16) return false;
   if (blursLine(draft, one, other) || blursLine(draft, other, one)) return false;
   return !meets(zoneOf(draft, one), other) && !meets(zoneOf(draft, other), one);
 }

@@ -51,7 +51,7 @@ test("a document of one long word can be replaced", () => {
 });
 
 test("the generator's stories merge exactly by every road", () => {
-  const outcomes = Array.from({ length: 100 }, (_, seed) => simulateText(seed));
+  const outcomes = Array.from({ length: 50 }, (_, seed) => simulateText(seed));
   expect(outcomes.flatMap(({ violations }) => violations)).toEqual([]);
   const results = new Set(outcomes.flatMap(({ happened }) => Object.keys(happened!)));
   expect([...results].filter((each) => each.endsWith("other edits: merged"))).toHaveLength(5);

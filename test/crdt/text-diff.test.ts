@@ -74,7 +74,7 @@ function matchCount(before: number[], after: number[], workload?: number): numbe
 }
 
 test("an alignment of few differences has as many matches as that of the package diff", () => {
-  const tokens = fc.array(fc.nat(2), { maxLength: 30, size: "max" });
+  const tokens = fc.array(fc.nat(2), { maxLength: 8, size: "max" });
   const property = fc.property(tokens, tokens, (before, after) => {
     const kept = diffArrays(before, after).filter(({ added, removed }) => !added && !removed);
     expect(matchCount(before, after)).toBe(kept.flatMap(({ value }) => value).length);

@@ -4,7 +4,7 @@
  * lists without anchors are searched window by window. The time is about linear, and every machine gets the same result.
  */
 import { crdtLimits } from "../limits.ts";
-import { anchorsBetween } from "./anchors.ts";
+import { longestChain, sharedPlaces } from "./anchors.ts";
 
 /** From the first index up to the second. */
 export type Span = { readonly from: number; readonly to: number };
@@ -18,7 +18,7 @@ export type Alignment = {
 
 const { diffReachMin, diffReachMax, diffStepsMax } = crdtLimits;
 const anchorDepthMax = 4;
-/** Fewer anchors can be words that moved. */
+/** The anchors must beat the search by so many, since a few can be words that moved. */
 const anchorsMin = 3;
 /** A shorter run of matches between two differences may be a coincidence. */
 const chanceTokensMax = 8;
@@ -68,13 +68,20 @@ class Aligner implements Alignment {
     const [a, b] = this.#matchEnds(wholeA, wholeB);
     if (a.from === a.to || b.from === b.to) return;
     const path = this.#search(a, b);
-    if (path.x === a.to && path.y === b.to) return void this.#follow(a, b, path, path.edits);
+    const isFound = path.x === a.to && path.y === b.to;
+    if (isFound) this.#follow(a, b, path, path.edits);
+    if (isFound && path.edits <= diffReachMin) return;
     const [listA, listB] = [
       this.#before.subarray(a.from, a.to),
       this.#after.subarray(b.from, b.to),
     ];
-    const anchors = depth < anchorDepthMax ? anchorsBetween(listA, listB) : [];
-    if (anchors.length < anchorsMin) return this.#alignByWindows(a, b);
+    const shared = depth < anchorDepthMax ? sharedPlaces(listA, listB) : [];
+    const anchors = longestChain(shared);
+    // Among similar records, the fewest differences can pair each record with its neighbour.
+    const onPath = shared.filter(({ x, y }) => this.matches[a.from + x] === b.from + y);
+    if (anchors.length < longestChain(onPath).length + anchorsMin)
+      return isFound ? undefined : this.#alignByWindows(a, b);
+    this.matches.fill(-1, a.from, a.to);
     let [x, y] = [a.from, b.from];
     for (const anchor of anchors) {
       const [toX, toY] = [a.from + anchor.x, b.from + anchor.y];

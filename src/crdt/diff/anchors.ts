@@ -7,19 +7,19 @@ export type Pair = { readonly x: number; readonly y: number };
 const runLengths = [1, 4, 16];
 /** A small sample of the runs is usually enough, since the parts between its anchors are searched again. */
 const sampleSizes = [1_024, 32_768];
-const anchorsEnough = 8;
+const placesEnough = 16;
 const hashBase = 0x01000193;
 
-/** Returns anchors that ascend in both lists. */
-export function anchorsBetween(before: Int32Array, after: Int32Array): Pair[] {
+/** Returns candidates for anchors, which may cross each other. */
+export function sharedPlaces(before: Int32Array, after: Int32Array): Pair[] {
   const masks = new Set(sampleSizes.map((size) => sampleMask(before.length + after.length, size)));
-  let anchors: Pair[] = [];
+  let places: Pair[] = [];
   for (const mask of masks)
-    if (anchors.length < anchorsEnough) anchors = sampledAnchors(before, after, mask);
-  return anchors;
+    if (places.length < placesEnough) places = sampledPlaces(before, after, mask);
+  return places;
 }
 
-function sampledAnchors(before: Int32Array, after: Int32Array, mask: number): Pair[] {
+function sampledPlaces(before: Int32Array, after: Int32Array, mask: number): Pair[] {
   const pairs = runLengths.flatMap((length) => {
     const [xs, ys] = [before, after].map((tokens) => {
       const places = new Map<number, number>();
@@ -29,7 +29,7 @@ function sampledAnchors(before: Int32Array, after: Int32Array, mask: number): Pa
     return uniquePairs(xs!, ys!);
   });
   // Hashes can collide.
-  return longestChain(pairs.filter(({ x, y }) => before[x] === after[y]));
+  return pairs.filter(({ x, y }) => before[x] === after[y]);
 }
 
 /** A mask for `forEachRun` that selects a bounded share of so many runs. */

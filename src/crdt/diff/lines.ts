@@ -25,7 +25,8 @@ const runLinesMin = { ordering: 3, dividing: 32 };
 export function compareLines(first: string, second: string): LineDifference {
   const [a, b] = tokensOf(first, second, linePattern);
   const unique = distinctLines(uniqueLines(a, b), a, first, second);
-  const { matches } = align(a.numbers, b.numbers);
+  // Only long runs count here, so the shortest reach is enough.
+  const { matches } = align(a.numbers, b.numbers, Infinity);
   const runs = runLengths(matches);
   const inRuns = Array.from(matches, (y, x) => ({ x, y })).filter(
     ({ x }) => runs[x]! >= runLinesMin.ordering,

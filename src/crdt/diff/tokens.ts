@@ -1,8 +1,7 @@
 /**
  * Splits texts into the tokens that are compared. White space is never a token, so indenting and reflowing leave the tokens equal.
  *
- * In scripts that put no spaces between words, each character is a token. `Intl.Segmenter` would find their words, but it splits
- * unchanged text differently beside an edit, and its dictionaries differ between machines that must merge alike.
+ * In scripts that put no spaces between words, each character is a token. docs/internals/decisions.md says why.
  */
 
 export type Tokens = {

@@ -45,6 +45,10 @@ type Pair = {
 };
 
 export function losesText(before: string, after: string): boolean {
+  // A text that only gained something still has all its characters in order, which is quick to rule out.
+  let kept = 0;
+  for (let at = 0; at < after.length; at++) if (after[at] === before[kept]) kept++;
+  if (kept < before.length) return true;
   return hunksBetween(before, after).some(({ from, to }) => to > from);
 }
 

@@ -22,9 +22,12 @@ test.each([79510148, 79500355, 79610578])("seed %i loses nothing in a collection
   expect((await simulateFolder(seed)).violations).toEqual([]);
 });
 
-test.each(bySuite([5], [5, 10, 15, 30, 40, 50]))("seed %i keeps damage where it happened", async (seed) => {
-  expect((await simulateFolderRot(seed)).violations).toEqual([]);
-});
+test.each(bySuite([5], [5, 10, 15, 30, 40, 50]))(
+  "seed %i keeps damage where it happened",
+  async (seed) => {
+    expect((await simulateFolderRot(seed)).violations).toEqual([]);
+  },
+);
 
 test("a seed takes the same course twice", async () => {
   expect((await simulateFolder(9)).hash).toBe((await simulateFolder(9)).hash);
