@@ -284,16 +284,22 @@ test.each([
   expect((await meet()).split("").toSorted()).toEqual(`[+1]${typed}`.split("").toSorted());
 });
 
-test("a lost request is not mistaken for the same text before another neighbour", async () => {
-  const { ann, hers, meet } = await twoMembers("[]");
-  hers.text.insert(1, "+1");
-  hers.request();
-  await ann.splice(1, 0, ".");
-  const twin = await editorWithIdOf(hers);
-  twin.text.insert(1, "+1");
-  await twin.sync();
-  expect(await meet()).toBe("[+1+1.]");
-});
+test.each([
+  [1, "[+1+1.]"],
+  [2, "[+1.+1]"],
+])(
+  "a lost request is not mistaken for the same text with one other neighbour (%i)",
+  async (at, expected) => {
+    const { ann, hers, meet } = await twoMembers("[]");
+    hers.text.insert(1, "+1");
+    hers.request();
+    await ann.splice(1, 0, ".");
+    const twin = await editorWithIdOf(hers);
+    twin.text.insert(at, "+1");
+    await twin.sync();
+    expect(await meet()).toBe(expected);
+  },
+);
 
 test.each([true, false])(
   "an unsent edit creates a deleted document again with its whole text (epochs: %s)",
@@ -353,6 +359,14 @@ test("a stream that misses the moment of a deletion is opened again", async () =
   expect(hers.shown).toBe("new text");
 });
 
+test("a large paste is sent in requests that the daemon accepts", async () => {
+  const { hers, meet } = await twoMembers("()");
+  const pasted = "字😀".repeat(50_000);
+  hers.text.insert(1, pasted);
+  expect(hers.request()!.update.length).toBeLessThan(limits.valueBytesMax);
+  expect((await meet()) === `(${pasted})`).toBe(true);
+});
+
 test("edits of every line reach the daemon exactly, also if a restart finds them unsent", async () => {
   const lines = Array.from({ length: bySuite(3_000, 20_000) }, (_, row) => `${row}: colour 红\n`);
   const ann = new Machine("ann", newWorld());
@@ -372,9 +386,7 @@ test("edits of every line reach the daemon exactly, also if a restart finds them
         return [{ retain: length }, { delete: word.length }, { insert: replacement }];
       }),
     );
-    const request = editor.request()!;
-    expect(request.update.length).toBeLessThan(limits.valueBytesMax);
-    await request.arrive();
+    await editor.request()!.arrive();
     ann.restart();
     await editor.sync();
     expect([editor.shown === expected, (await ann.text()) === expected]).toEqual([true, true]);
