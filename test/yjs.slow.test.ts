@@ -101,6 +101,20 @@ test("a document that somebody deletes is empty in all editors, which can go on"
   expect(await untilAllShow("gone", [one, other])).toBe("new text");
 });
 
+test("the stream of a document tells a deleted one from one that was never written", async () => {
+  const target = { ns: "default", key: "epochs" };
+  const epoch = async (): Promise<string | undefined> => {
+    for await (const change of fixture.client.stream("GET /v1/doc/{ns}/{key}/follow", target))
+      return change.epoch;
+    return undefined;
+  };
+  const first = await epoch();
+  await editShared("epochs", [[0, 0, "text"]]);
+  expect(await epoch()).toBe(first);
+  await fixture.client.request("DELETE /v1/doc/{ns}/{key}", target);
+  expect(await epoch()).not.toBe(first);
+});
+
 test("what is typed while somebody deletes the document creates it again once, with the whole text", async () => {
   let isCut = false;
   const client = unreliable(fixture.client, () => isCut);
@@ -132,6 +146,20 @@ test("what is typed before the document is loaded is kept, and the status says w
   const saved = { isConnected: true, problem: undefined, hasUnsent: false, exists: true };
   await until("it is told", () => editor.status()?.hasUnsent === false);
   expect(editor.status()).toEqual(saved);
+});
+
+test("edits that cannot be merged stay in the editor, and the binding says how to continue", async () => {
+  const chapter = (name: string): string =>
+    Array.from({ length: 12 }, (_, row) => `Sentence ${row} of the chapter on ${name}.\n`).join("");
+  const [cats, dogs, owls] = [chapter("cats"), chapter("dogs"), chapter("owls")];
+  const moved = dogs + owls + cats;
+  await editShared("moved", [[0, 0, moved]]);
+  const editor = openEditor("moved", { initial: cats + dogs + owls });
+  editor.text.insert(cats.indexOf("Sentence 5"), "A new ");
+  const typed = shown(editor);
+  await expect(editor.binding.synced).rejects.toThrow("copy this text, open the document again");
+  expect(editor.status()).toMatchObject({ problem: { code: "CONFLICT" }, hasUnsent: true });
+  expect([shown(editor), await sharedText("moved")]).toEqual([typed, moved]);
 });
 
 test("over connections that break, each word is there once", async () => {

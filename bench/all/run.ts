@@ -74,6 +74,7 @@ const speed: Readonly<Record<string, Step>> = {
   tunnels: bench("tunnels"),
   batch: bench("batch"),
   yjs: bench("yjs"),
+  "text-merge": bench("text-merge"),
   "old-documents": bench("old-documents"),
   keystrokes: bench("keystrokes"),
   carets: bench("carets"),

@@ -3,7 +3,7 @@ import * as Y from "yjs";
 import { CoterieError } from "../../src/core/errors.ts";
 import { docClientsMax } from "../../src/crdt/text.ts";
 import { EditorCopy } from "../../src/features/documents/editor-copy.ts";
-import { updatesOfEdit } from "../../src/features/documents/worker.ts";
+import { mergeCopy } from "../../src/features/documents/merge-copy.ts";
 import { YjsText } from "../../src/features/documents/yjs-text.ts";
 import { mergeLines } from "../../src/features/folders/model/merge-lines.ts";
 import { SharedTextArea } from "../../src/features/ui/page/text-area.ts";
@@ -54,7 +54,7 @@ function documentOf(story: Story): YjsText {
 
 function editFile(story: Story, author: number, document: YjsText): Written[] {
   const [client, edit] = [clientOf(author), { base: textOf(story), text: fileOf(story, author) }];
-  return Array.from(updatesOfEdit(document, client, edit, false), (update) => ({ client, update }));
+  return Array.from(mergeCopy(document, client, edit), (update) => ({ client, update }));
 }
 
 function editInTurn(story: Story): string | undefined {

@@ -95,7 +95,7 @@ export class Draft {
     this.#prng = prng;
     this.kind = prng.pick(textKinds);
     this.#writer = new Writer(prng, this.kind);
-    const records = prng.chance(0.002)
+    const records = prng.chance(0.001)
       ? Infinity
       : 10 * (prng.chance(0.05) ? 2_000 : 150) ** prng.float();
     // The rest of the limit leaves room for the edits.

@@ -6,7 +6,7 @@ export type Hunk = { readonly from: number; readonly to: number; readonly insert
 
 /** How far a hunk is widened or moved to reach the start of a line or sentence. */
 const contextUnitsMax = 4_096;
-const insideEmoji = /(?<=\u200d)|(?=[\u200d\ufe0f\p{EMod}])|(?<=\p{RI})(?=\p{RI})/uy;
+const insideEmoji = /(?<=\u200d)|(?=\u200d|\ufe0f|\p{EMod})|(?<=\p{RI})(?=\p{RI})/uy;
 const insideNumber = /(?<=\p{Nd})(?=\p{Nd})/uy;
 /** The ends of lines, and then those of sentences and records. */
 const passageEnds = [/\n$/, /[.!?。！？}\]],? ?$/];

@@ -39,7 +39,7 @@ export type DocumentDeps = Pick<
   readonly shownAs?: string | undefined;
 };
 
-export type DocumentState = DocChanges & { readonly client: number };
+export type DocumentState = DocChanges & { readonly client: number; readonly epoch: string };
 type DocumentSnapshot = { readonly log: DocUpdates; readonly text: string };
 export type EditResult = {
   /** Of the document, in UTF-16 units. */
@@ -124,11 +124,15 @@ export class OpenDocument {
    */
   state(kept?: number, known?: DocChanges | Uint8Array): Promise<DocumentState> {
     return this.#enqueue(async () => {
-      const { writer } = await this.#synced();
+      const { writer, epoch } = await this.#synced();
       const docClient = docClientId(writer, this.#key);
       const isValid = kept !== undefined && kept !== docClient && isClientOf(kept, docClient);
       const client = isValid ? kept : docClient + this.#nextEditor();
-      return { client, ...(await this.workerDocument.changesSince(known)) };
+      return {
+        client,
+        epoch: epoch.toString(16),
+        ...(await this.workerDocument.changesSince(known)),
+      };
     });
   }
 

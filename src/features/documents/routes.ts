@@ -63,6 +63,11 @@ export const DocChange = Type.Object(
     isWhole: Type.Boolean({
       description: "true if the update is the whole document: at first, and after a deletion",
     }),
+    epoch: Type.Optional(
+      Type.String({
+        description: "changes when the document is deleted, after which its Yjs ids are used again",
+      }),
+    ),
   },
   { title: "DocChange" },
 );
@@ -165,7 +170,8 @@ function readRoutes(all: Documents, context: ResolverContext) {
         const { namespace, documents, until } = source(params);
         const states = documents.follow(namespace, keyParam(params), query.client, until(signal));
         return eventStream(states, (state) => {
-          return { data: JSON.stringify({ ...stateView(state), isWhole: state.isWhole }) };
+          const { isWhole, epoch } = state;
+          return { data: JSON.stringify({ ...stateView(state), isWhole, epoch }) };
         });
       },
     }),

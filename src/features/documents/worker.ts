@@ -3,7 +3,6 @@ import { parentPort } from "node:worker_threads";
 import { badFormat } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { WorkerAnswer } from "../../host/process/worker-thread.ts";
-import { mergeTexts } from "../../crdt/merge-text.ts";
 import {
   type ClockRange,
   clientOfUpdate,
@@ -12,7 +11,7 @@ import {
   encodeDocUpdate,
   type YjsId,
 } from "../../crdt/text.ts";
-import { findReturns, withLineFeeds } from "./line-breaks.ts";
+import { mergeCopy } from "./merge-copy.ts";
 import type { DocAnswers, DocEdit, DocRequest, EditOutcome } from "./worker-client.ts";
 import { type DocApplyResult, YjsText } from "./yjs-text.ts";
 
@@ -102,40 +101,23 @@ function applyEdits(
   return { updates: joinUpdates(updates), outcomes };
 }
 
-/** Yields each update once the document has it, so that it is stored even if the rest of the edit is refused. */
-export function* updatesOfEdit(
+function updatesOfEdit(
   document: YjsText,
   client: number,
   each: DocEdit,
   isGone: boolean,
-): Generator<Uint8Array, void> {
+): Iterable<Uint8Array> {
   if ("update" in each) {
     document.applyOwn(client, each.update);
-    return yield each.update;
+    return [each.update];
   }
-  if ("splices" in each) return yield* document.edit(client, each.splices);
+  if ("splices" in each) return document.edit(client, each.splices);
   if (isGone && each.base !== "") {
     throw new CoterieError("NOT_FOUND", "there is no such document", {
       hint: "use an empty base to create it",
     });
   }
-  const [base, text] = [withLineFeeds(each.base), withLineFeeds(each.text)];
-  if (document.isNew && text !== "") return yield* document.create(text);
-  const splices = mergeTexts(base, text, withLineFeeds(document.toString()));
-  if (splices === undefined) {
-    const message =
-      "the copy cannot be merged exactly: one side moved, sorted or rewrote text that the other changed";
-    throw new CoterieError("CONFLICT", message, {
-      hint: "nothing was changed; get the current text, and repeat the edit in it",
-    });
-  }
-  // they can come from editors
-  const returns = findReturns(document.toString()).toReversed();
-  yield* document.edit(
-    client,
-    returns.map(({ at, length }) => ({ at, remove: length, insert: "" })),
-  );
-  yield* document.edit(client, splices);
+  return mergeCopy(document, client, each);
 }
 
 /** Small updates are joined up to this size; larger ones stay separate, each within the size limit of a value. */

@@ -22,6 +22,7 @@ import {
   splitsSurrogatePair,
 } from "../../crdt/splices.ts";
 import { documentLimits } from "./limits.ts";
+import { splitItemsAt } from "./split-items.ts";
 import { type Clocks, type JournalCursor, TextJournal } from "./text-journal.ts";
 
 /** `refused`: invalid, or an edit of another writer's text. `partly`: some of it refers to text that is missing. */
@@ -93,8 +94,9 @@ export class YjsText {
 
   #applyOne(client: number, update: Uint8Array): DocApplyResult {
     try {
-      for (const struct of decodeDocUpdate(update, client).structs)
-        this.#splitAtRightOrigin(struct);
+      const decoded = decodeDocUpdate(update, client);
+      for (const struct of decoded.structs) this.#splitAtRightOrigin(struct);
+      this.#doc.transact((transaction) => splitItemsAt(transaction, bordersOf(decoded)));
     } catch (error) {
       if (error instanceof CoterieError) return "refused";
       throw error;
@@ -244,6 +246,18 @@ export class YjsText {
     }
     return false;
   }
+}
+
+/** Returns the ids at which an update makes items begin. */
+function bordersOf({ structs, deletes }: ReturnType<typeof decodeDocUpdate>): YjsId[] {
+  const neighbours = structs.flatMap(({ rightOrigin }) => rightOrigin ?? []);
+  const ends = [...deletes].flatMap(([client, ranges]) => {
+    return ranges.flatMap(({ clock, length }) => [
+      { client, clock },
+      { client, clock: clock + length },
+    ]);
+  });
+  return [...neighbours, ...ends];
 }
 
 function doesNotFit(): CoterieError {

@@ -212,7 +212,7 @@ test("a log has the last updates of a whole read, even if entries arrive while i
   const groups = fc.array(fc.array(arrival, { maxLength: 6 }), { minLength: 8, maxLength: 16 });
   const limits = fc.constantFrom([4, 1_000], [1_000, 4]);
   const property = fc.asyncProperty(groups, limits, async (story, [updatesMax, bytesMax]) => {
-    setLimits({ docRecentUpdatesMax: updatesMax!, docRecentBytesMax: bytesMax! });
+    setLimits({ docRecentUpdatesMax: updatesMax, docRecentBytesMax: bytesMax });
     const state = openState(memoryStore());
     let [day, nowMs] = [20, 0];
     const arrive = (): void => {

@@ -3,7 +3,6 @@ import { afterAll, expect } from "vitest";
 import * as Y from "yjs";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import type { Clock, Store } from "../../../src/core/ports.ts";
-import { docKeyRef } from "../../../src/crdt/text.ts";
 import { Documents } from "../../../src/features/documents/documents.ts";
 import { EditorCopy, type RemoteChange } from "../../../src/features/documents/editor-copy.ts";
 import { createDocWorker, type DocEdit } from "../../../src/features/documents/worker-client.ts";
@@ -13,7 +12,6 @@ import { systemClock } from "../../../src/host/system.ts";
 import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";
 import type { State } from "../../../src/state/state.ts";
 import { endBound, startBound } from "../../../src/state/storage/tables.ts";
-import { epochOf } from "../../../src/state/write.ts";
 import { openState, somePeer, testWriter, wallMs } from "../../state/fixture.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
@@ -142,8 +140,7 @@ export class Machine {
     known: Uint8Array | undefined,
   ): Promise<RemoteChange & { vector: Uint8Array }> {
     const changes = await this.#documents.state(ns, key, client, known);
-    const epoch = epochOf(this.#state.live(docKeyRef(ns, key)));
-    return { ...changes, epoch: this.#world.hasEpochs ? `${epoch}` : undefined };
+    return this.#world.hasEpochs ? changes : { ...changes, epoch: undefined };
   }
 }
 

@@ -40,6 +40,10 @@ class MemoryDatabase {
     });
   }
 
+  uncheckedPage(from: Uint8Array, to: Uint8Array, limit: number): PageRow[] {
+    return this.page(from, to, false, limit);
+  }
+
   checkpoint(memtable: Memtable): void {
     for (const { key, value } of memtable.changes()) {
       if (value === null) this.rows.delete(bytesKey(key));

@@ -78,7 +78,8 @@ export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
         role={isProblem ? "alert" : undefined}
       >
         {state === "failed" && `Not saved: ${status?.problem?.message}. `}
-        {texts[state]}
+        {/* After a conflict nothing is sent again, and the message says what to do. */}
+        {(state !== "failed" || status?.problem?.code !== "CONFLICT") && texts[state]}
       </p>
     </dialog>
   );
