@@ -10,7 +10,7 @@
  */
 import * as Y from "yjs";
 import type { Hunk } from "../../crdt/diff/hunks.ts";
-import { addInsertion, applyEdits, editsOf, type IdEdit } from "./id-edits.ts";
+import { addInsertion, applyEdits, editsOf, type IdEdit } from "../../crdt/yjs/id-edits.ts";
 import {
   hasInsertion,
   itemsOf,
@@ -19,7 +19,7 @@ import {
   type Run,
   runOf,
   textOfRuns,
-} from "./text-runs.ts";
+} from "../../crdt/yjs/text-runs.ts";
 import { UpdateQueue } from "./update-queue.ts";
 
 /** As in `crdt/text.ts`, which needs Node. */

@@ -20,7 +20,7 @@ import { encodeLike, encodingOf } from "../../core/text-file.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import { errnoOf } from "../../host/files.ts";
 import { documentLimits } from "./limits.ts";
-import { withLineBreaksOf, withLineFeeds } from "./line-breaks.ts";
+import { withLineBreaksOf, withLineFeeds } from "../../crdt/line-breaks.ts";
 import { losesText, type MergeBase, openMergeBase } from "./merge-base.ts";
 import { keepReplaced } from "./replaced-texts.ts";
 

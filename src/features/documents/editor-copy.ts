@@ -16,7 +16,7 @@ import type { Hunk } from "../../crdt/diff/hunks.ts";
 import { hunksBetween } from "../../crdt/diff/text-diff.ts";
 import { mergeTexts } from "../../crdt/merge-text.ts";
 import { DocumentCopy, noClient, type RemoteChange, textWithoutUnsent } from "./document-copy.ts";
-import { findReturns, withLineFeeds } from "./line-breaks.ts";
+import { findReturns, withLineFeeds } from "../../crdt/line-breaks.ts";
 import {
   hunksBetweenRuns,
   itemsOf,
@@ -24,7 +24,7 @@ import {
   runOf,
   textOfRuns,
   withoutReturns,
-} from "./text-runs.ts";
+} from "../../crdt/yjs/text-runs.ts";
 import type { UpdateRequest } from "./update-queue.ts";
 
 export type { RemoteChange };

@@ -1,6 +1,6 @@
 import { CoterieError } from "../../core/errors.ts";
 import { mergeTexts } from "../../crdt/merge-text.ts";
-import { findReturns, withLineFeeds } from "./line-breaks.ts";
+import { findReturns, withLineFeeds } from "../../crdt/line-breaks.ts";
 import type { YjsText } from "./yjs-text.ts";
 
 /**

@@ -1,6 +1,12 @@
 /** The updates that an editor has made under one client id and that the daemon has not confirmed, in order. */
 import * as Y from "yjs";
-import { hasInsertion, type IdRange, RangeIndex, readUpdate, type Run } from "./text-runs.ts";
+import {
+  hasInsertion,
+  type IdRange,
+  RangeIndex,
+  readUpdate,
+  type Run,
+} from "../../crdt/yjs/text-runs.ts";
 
 /** Updates are sent together up to this size. */
 const sentBytesMax = 128 * 1024;

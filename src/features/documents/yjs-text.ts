@@ -22,7 +22,7 @@ import {
   splitsSurrogatePair,
 } from "../../crdt/splices.ts";
 import { documentLimits } from "./limits.ts";
-import { splitItemsAt } from "./split-items.ts";
+import { splitItemsAt } from "../../crdt/yjs/split-items.ts";
 import { type Clocks, type JournalCursor, TextJournal } from "./text-journal.ts";
 
 /** `refused`: invalid, or an edit of another writer's text. `partly`: some of it refers to text that is missing. */

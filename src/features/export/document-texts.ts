@@ -1,6 +1,6 @@
 import { keyParam } from "../../api/router.ts";
 import { feature as documents } from "../documents/index.ts";
-import { withLineFeeds } from "../documents/line-breaks.ts";
+import { withLineFeeds } from "../../crdt/line-breaks.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { openNamespace } from "../namespace-resolver.ts";
 

@@ -1,9 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  hunksBetweenRuns,
-  RangeIndex,
-  type Run,
-} from "../../../src/features/documents/text-runs.ts";
+import { hunksBetweenRuns, RangeIndex, type Run } from "../../src/crdt/yjs/text-runs.ts";
 
 /** Each letter is a run of its own client. */
 function runsOf(letters: string): Run[] {

@@ -3,8 +3,8 @@
  * copies can be compared exactly, without guessing from their characters.
  */
 import * as Y from "yjs";
-import type { Hunk } from "../../crdt/diff/hunks.ts";
-import { findReturns } from "./line-breaks.ts";
+import type { Hunk } from "../diff/hunks.ts";
+import { findReturns } from "../line-breaks.ts";
 
 export type IdRange = { readonly client: number; readonly clock: number; readonly length: number };
 

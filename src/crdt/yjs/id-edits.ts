@@ -3,8 +3,8 @@
  * apart, and its search for them makes many deletions in one text take quadratic time.
  */
 import * as Y from "yjs";
-import type { Hunk } from "../../crdt/diff/hunks.ts";
-import { splitLargeSplices } from "../../crdt/splices.ts";
+import type { Hunk } from "../diff/hunks.ts";
+import { splitLargeSplices } from "../splices.ts";
 import { forEachItem, splitItemsAt } from "./split-items.ts";
 import { firstItem, type IdRange } from "./text-runs.ts";
 

@@ -1,6 +1,6 @@
 /** Splits the items of a Yjs text at given ids. */
 import * as Y from "yjs";
-import { splitsSurrogatePair } from "../../crdt/splices.ts";
+import { splitsSurrogatePair } from "../splices.ts";
 import type { IdRange } from "./text-runs.ts";
 
 type Id = Pick<IdRange, "client" | "clock">;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import * as Y from "yjs";
-import { splitItemsAt } from "../../../src/features/documents/split-items.ts";
-import { itemsOf } from "../../../src/features/documents/text-runs.ts";
+import { splitItemsAt } from "../../src/crdt/yjs/split-items.ts";
+import { itemsOf } from "../../src/crdt/yjs/text-runs.ts";
 
 test("items are split at all the ids that exist, but not within a character", () => {
   const doc = new Y.Doc();
