@@ -35,6 +35,6 @@ export const textPlants: Readonly<Record<string, Plant>> = {
     file: "src/crdt/diff/words.ts",
     from: "realign(a, b, alignment.matches, budget);",
     to: "",
-    found: found(1, /^garbled: /),
+    found: found(226, /^garbled: /),
   },
 };

@@ -16,6 +16,7 @@ export type LineDifference = {
 
 /** A shorter line can be equal by chance, as the last line of a reflowed paragraph is. */
 const distinctUnitsMin = 24;
+/** A line this close to a new one may belong to a paste. */
 const nearLinesMax = 2;
 /** How much text is searched for other copies of short lines. */
 const searchedUnitsMax = 64_000_000;
@@ -24,7 +25,7 @@ const runLinesMin = { ordering: 3, dividing: 32 };
 
 export function compareLines(first: string, second: string): LineDifference {
   const [a, b] = tokensOf(first, second, linePattern);
-  const unique = distinctLines(uniqueLines(a, b), a, first, second);
+  const { unique, movedOf } = pairLines(first, second, a, b);
   // Only long runs count here, so the shortest reach is enough.
   const { matches } = align(a.numbers, b.numbers, Infinity);
   const runs = runLengths(matches);
@@ -35,8 +36,7 @@ export function compareLines(first: string, second: string): LineDifference {
   const [partners, ordered] = [unique, chain].map(
     (pairs) => new Map(pairs.map(({ x, y }) => [x, y])),
   );
-  const strays = unique.filter(({ x, y }) => ordered!.get(x) !== y);
-  const moved = withoutCopies(distinctLines(strays, a, first, second), a, b);
+  const moved = movedOf(unique.filter(({ x, y }) => ordered!.get(x) !== y));
   const before = blankOut(
     first,
     a,
@@ -71,39 +71,44 @@ export function reordered(before: string, parts: readonly Hunk[]): Span[] {
   return places.length > 2 ? [{ from: places[0]!.from, to: places.at(-1)!.to }] : places;
 }
 
-/** The lines that occur once in each text. Indentation does not count. */
-function uniqueLines(a: Tokens, b: Tokens): Pair[] {
-  return uniquePairs(placesOf(a.numbers), placesOf(b.numbers));
-}
-
-/** Keeps the lines that are long, next to another of the pairs, or not even a part of any other line. */
-function distinctLines(
-  pairs: readonly Pair[],
-  lines: Tokens,
+/**
+ * Pairs the lines that occur once in each text, apart from their indentation, unless they may be equal by chance. `movedOf` takes those
+ * that are out of order, and leaves out any that may be a pasted copy of a line which was then changed.
+ */
+function pairLines(
   first: string,
   second: string,
-): Pair[] {
+  a: Tokens,
+  b: Tokens,
+): { unique: Pair[]; movedOf: (strays: readonly Pair[]) => Pair[] } {
+  const known = placesOf(a.numbers);
   let searchesLeft = searchedUnitsMax / (first.length + second.length);
-  return pairs.filter(({ x }, at) => {
-    const line = first.slice(lines.starts[x], lines.ends[x]);
-    if (line.length >= distinctUnitsMin) return true;
-    if (hasNeighbour(pairs, at)) return true;
+  const isDistinct = ({ x }: Pair): boolean => {
+    const line = first.slice(a.starts[x], a.ends[x]);
     const hasOne = (text: string): boolean => !text.includes(line, text.indexOf(line) + 1);
-    return searchesLeft-- > 0 && hasOne(first) && hasOne(second);
-  });
-}
-
-/** A single line that turns up among new lines is a part of a pasted passage, and the original was changed or deleted. */
-function withoutCopies(pairs: readonly Pair[], a: Tokens, b: Tokens): Pair[] {
-  const known = new Set(a.numbers);
-  return pairs.filter(({ y }, at) => {
-    const around = b.numbers.subarray(Math.max(0, y - nearLinesMax), y + nearLinesMax + 1);
-    return hasNeighbour(pairs, at) || around.every((line) => known.has(line));
-  });
-}
-
-function hasNeighbour(pairs: readonly Pair[], at: number): boolean {
-  return [-1, 1].some((by) => pairs[at + by]?.x === pairs[at]!.x + by);
+    return (
+      line.length >= distinctUnitsMin || (searchesLeft-- > 0 && hasOne(first) && hasOne(second))
+    );
+  };
+  const isAmongOld = ({ y }: Pair): boolean =>
+    b.numbers
+      .subarray(Math.max(0, y - nearLinesMax), y + nearLinesMax + 1)
+      .every((line) => known.has(line));
+  /** True if a line has kept a neighbour, or was sorted along with one. */
+  const hasCompany = (pair: Pair, at: number, pairs: readonly Pair[]): boolean =>
+    [-1, 1].some((by) => {
+      const next = pairs[at + by];
+      return next?.x === pair.x + by && (next.y === pair.y + by || isAmongOld(pair));
+    });
+  return {
+    unique: uniquePairs(known, placesOf(b.numbers)).filter(
+      (pair, at, pairs) => hasCompany(pair, at, pairs) || isDistinct(pair),
+    ),
+    movedOf: (strays) =>
+      strays.filter(
+        (pair, at) => hasCompany(pair, at, strays) || (isAmongOld(pair) && isDistinct(pair)),
+      ),
+  };
 }
 
 /** For each line, the length of the run of matches that it belongs to. */
