@@ -65,7 +65,7 @@ function commandsOf(group: Group, holder: Holder) {
   const check = async ({ select }: { select: (data: object) => boolean }) =>
     facts.reports.filter(select);
   const ping = async (peer: PeerId) => facts.silent.includes(peer) && expect.fail("no answer");
-  const node = { scopes, members, durability: { check } };
+  const node = { scopes, members, durability: { check, dataSets: () => [] } };
   const context = { clock, net: { self, ping }, node } as never;
   return {
     acts,
