@@ -14,9 +14,8 @@ export function reportLosses(
   const pathsOf = (report: DataReport): ReturnType<typeof pathsView> =>
     pathsView(context, report.id);
   const unsent = reports.flatMap((report) => {
-    const { withheldPaths } = pathsOf(report);
-    const losses = lossesOf([copiesView(context, report)]);
-    return withheldPaths ? losses.map((loss) => ({ ...loss, withheldPaths })) : losses;
+    const { uncoveredPaths: _, ...withheld } = pathsOf(report);
+    return lossesOf([copiesView(context, report)]).map((loss) => ({ ...loss, ...withheld }));
   });
   const uncovered = reports.flatMap((report) => {
     if (report.uncovered === undefined) return [];

@@ -85,15 +85,15 @@ test("what is not covered or not sent can be listed whole", async () => {
   expect((await json(one, "sync", "--folder", name)).data).toMatchObject([{ uncoveredPaths }]);
   const { out } = await run(one, "folder", "status", name, "--all");
   for (const { path } of uncoveredPaths) expect(out).toContain(path);
-  const { losses } = await one.client.request("DELETE /v1/folders/{name}", {
-    name,
-    query: { dryRun: true },
-  });
-  expect(losses).toMatchObject([{ uncoveredPaths }]);
+  const losses = async () =>
+    (await one.client.request("DELETE /v1/folders/{name}", { name, query: { dryRun: true } }))
+      .losses;
+  expect(await losses()).toMatchObject([{ uncoveredPaths }]);
   await pause(one, true);
   write(a, Object.fromEntries(projects.map((each) => [`${each}/new`, "1"])));
   const withheld = async () => (await json(one, "sync", "--folder", name)).data[0].withheldPaths;
   await expect.poll(withheld, soon).toHaveLength(12);
+  expect((await losses())?.[0]).toMatchObject({ withheldPaths: await withheld() });
   expect(
     (await run(one, "folder", "status", name, "--all")).out.match(/not sent +p\d+\/new/g),
   ).toHaveLength(12);
