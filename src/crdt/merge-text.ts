@@ -51,6 +51,25 @@ export function rebaseChanges(
     .toReversed();
 }
 
+/**
+ * Divides splices, last position first, into two such lists to apply in turn. Yjs puts a replacement after the text that it removes, where
+ * somebody else's indentation could come between a word and its new ending. So the white space after that word is replaced afterwards.
+ */
+export function endingsFirst(text: string, splices: readonly Splice[]): Splice[][] {
+  const [first, second]: [Splice[], Splice[]] = [[], []];
+  let shift = 0;
+  for (const splice of splices.toReversed()) {
+    const { at, remove, insert } = splice;
+    const replacesSpace = remove === 1 && /\s/.test(text[at]!) && /\s$/.test(insert);
+    if (replacesSpace && continuesWord(text, { from: at, to: at, insert })) {
+      first.push({ at, remove: 0, insert: insert.slice(0, -1) });
+      second.push({ at: at + shift + insert.length - 1, remove, insert: insert.slice(-1) });
+    } else first.push(splice);
+    shift += insert.length - remove;
+  }
+  return [first.toReversed(), second.toReversed()].filter(({ length }) => length > 0);
+}
+
 /** The changes that only the first side made. */
 export function changesNotIn(one: Difference, other: Difference): Change[] {
   const byPlace = new Map(other.changes.map((change) => [change.from, change]));
@@ -85,8 +104,14 @@ function overlaps(base: string, { from, to }: Span, hunk: Hunk): boolean {
   if (hunk.from < to && hunk.to > from) return true;
   if (hunk.from < hunk.to || from === to) return false;
   if (hunk.from === to) return continuesWord(base, hunk);
+  if (hunk.from === from && /^\n\s*$/.test(hunk.insert)) return isRecordStart(base, to);
   const hasLines = isLineStart(base, from) && base.lastIndexOf("\n", to - 1) >= from;
   return hunk.from === from && hasLines && !hunk.insert.endsWith("\n");
+}
+
+/** JSON on one line is indented by a line break before each record. */
+function isRecordStart(base: string, at: number): boolean {
+  return /^[}\]],\S/.test(base.slice(at - 2, at + 1));
 }
 
 function continuesWord(base: string, { from, insert }: Hunk): boolean {
@@ -97,7 +122,11 @@ function continuesWord(base: string, { from, insert }: Hunk): boolean {
 export function absorbs(base: string, outer: Change, inner: Change): boolean {
   if (!inner.isRoutine || inner.from < outer.from || inner.to > outer.to) return false;
   if (inner.from === outer.from && inner.from === inner.to)
-    return isLineStart(base, outer.to) && outer.insert === "" && overlaps(base, outer, inner);
+    return (
+      (isLineStart(base, outer.to) || isRecordStart(base, outer.to)) &&
+      outer.insert === "" &&
+      overlaps(base, outer, inner)
+    );
   const extraUnits = outer.to - outer.from - (inner.to - inner.from);
   const leavesNothing = outer.insert === "" || extraUnits >= absorbingUnitsMin;
   const repeats = !outer.isRoutine && outer.insert.includes(inner.insert);

@@ -10,6 +10,7 @@ const hunkUnitsMin = 8;
 const runsMax = 2 ** 17;
 /** A passage has so many runs that moved about equally far, which is about 30 letters. A Chinese character counts as three. */
 const passageRunsMin = 20;
+const passageUnitsMin = 30;
 const wideUnitMin = 0x2e80;
 /** Runs of one passage are at most this far apart, and the distances that they moved differ by at most this much. */
 const gapUnitsMax = 64;
@@ -35,7 +36,7 @@ export function movedPassages<Each extends Hunk>(
   const [baseUnits, otherUnits] = [unitsOf(base), unitsOf(other)];
   const units = [...removed, ...inserted].reduce((sum, { from, to }) => sum + to - from, 0);
   const mask = sampleMask(units, runsMax);
-  return runLengths.flatMap((length) => {
+  const passages = runLengths.flatMap((length) => {
     const gone = runsIn(baseUnits, removed, length, mask);
     const come = runsIn(otherUnits, inserted, length, mask);
     for (const hash of gone.keys()) if (!come.has(hash)) gone.delete(hash);
@@ -49,6 +50,11 @@ export function movedPassages<Each extends Hunk>(
     );
     return passagesOf(base, uniquePairs(inBase, come), length, mask + 1);
   });
+  // A record has too few unique runs if it differs from the others only in a number.
+  const pasted = new Set(inserted.map(({ from, to }) => other.slice(from, to)));
+  const isPasted = ({ from, to }: Span): boolean =>
+    to - from >= passageUnitsMin && pasted.has(base.slice(from, to));
+  return [...passages, ...removed.filter(isPasted)];
 }
 
 function unitsOf(text: string): Int32Array {

@@ -12,8 +12,10 @@ export type Budget = { cells: number };
 
 /** A difference is large if it has so many tokens, or spans lines. */
 const largeTokensMin = 16;
-/** The matches on each side of it that are aligned again: twice its size, or as many as the cells allow. */
-const margin = { tokensMin: 32, cellsMax: 500_000 };
+/** The matches on each side of it that are aligned again: twice its size, or as many as the cells allow. It is narrow if the budget is short. */
+const margin = { tokensMin: 32, cellsMax: 500_000, narrowCellsMax: 50_000 };
+/** A smaller difference seldom has a whole line by chance. */
+const chanceTokensMin = 128;
 
 const costs = {
   token: 2,
@@ -23,17 +25,25 @@ const costs = {
   gap: 2,
   /** Once for a gap that takes in a line break while the other text is in the middle of a line. */
   crossing: 10,
+  /** Once for a gap of several lines, for each doubling of the difference. The longer a paste is, the more it matches by chance. */
+  passage: 2,
   /** A match that starts a line in only one of the texts. */
   reflow: 3,
+  /** The same after a gap within the line, such as a word that was typed in front. */
+  shifted: 1,
 };
-const states = { matched: 0, inGap: 1, crossed: 2 };
+/** A gap only moves on to later states. */
+const states = { matched: 0, inGap: 1, inPassage: 2, crossed: 3 };
+const stateCount = 4;
 /** A step advances in the first text, the second, or both. */
 const steps = { first: 1, second: 2, both: 3 };
 const unreachable = 2 ** 29;
 
 export function realign(a: Tokens, b: Tokens, matches: Int32Array, budget: Budget): void {
-  for (const [xs, ys] of regionsOf(a, b, matches)) {
-    const cells = (xs.to - xs.from + 1) * (ys.to - ys.from + 1);
+  const wide = regionsOf(a, b, matches, margin.cellsMax);
+  const fits = wide.reduce((sum, region) => sum + cellsOf(...region), 0) <= budget.cells;
+  for (const [xs, ys] of fits ? wide : regionsOf(a, b, matches, margin.narrowCellsMax)) {
+    const cells = cellsOf(xs, ys);
     if (cells > budget.cells) continue;
     budget.cells -= cells;
     const sides = [sideOf(a, xs, b, ys), sideOf(b, ys, a, xs)] as const;
@@ -42,7 +52,7 @@ export function realign(a: Tokens, b: Tokens, matches: Int32Array, budget: Budge
     matches.fill(-1, xs.from, xs.to);
     let [x, y, state] = [xs.to - xs.from, ys.to - ys.from, ways.at(-1)!];
     for (const width = y + 1; x + y > 0;) {
-      const way = ways[3 * (x * width + y) + state]!;
+      const way = ways[stateCount * (x * width + y) + state]!;
       if (way & steps.first) x--;
       if (way & steps.second) y--;
       if (state === states.matched) matches[xs.from + x] = ys.from + y;
@@ -51,8 +61,12 @@ export function realign(a: Tokens, b: Tokens, matches: Int32Array, budget: Budge
   }
 }
 
+function cellsOf(xs: Span, ys: Span): number {
+  return (xs.to - xs.from + 1) * (ys.to - ys.from + 1);
+}
+
 /** The tokens around the large differences. */
-function regionsOf(a: Tokens, b: Tokens, matches: Int32Array): [Span, Span][] {
+function regionsOf(a: Tokens, b: Tokens, matches: Int32Array, cellsMax: number): [Span, Span][] {
   const matched = [-1];
   for (let x = 0; x < matches.length; x++) if (matches[x]! >= 0) matched.push(x);
   const last = matched.push(matches.length) - 1;
@@ -67,10 +81,7 @@ function regionsOf(a: Tokens, b: Tokens, matches: Int32Array): [Span, Span][] {
     const [xs, ys] = between(at, at + 1);
     if (!isLarge(a, xs) && !isLarge(b, ys)) continue;
     const size = xs.to - xs.from + ys.to - ys.from;
-    const tokens = Math.max(
-      margin.tokensMin,
-      Math.min(2 * size, Math.floor(margin.cellsMax / size)),
-    );
+    const tokens = Math.max(margin.tokensMin, Math.min(2 * size, Math.floor(cellsMax / size)));
     let [from, to] = [Math.max(0, at - tokens), Math.min(last, at + 1 + tokens)];
     while (from < (regions.at(-1)?.to ?? 0)) {
       const earlier = regions.pop()!;
@@ -114,46 +125,55 @@ function sideOf(own: Tokens, span: Span, other: Tokens, otherSpan: Span): Side {
 /** For each cell and state, the last step of the cheapest way there, and above its two bits the state before. Then the final state. */
 function cheapestWays(a: Side, b: Side): Uint8Array {
   const width = b.numbers.length + 1;
-  const ways = new Uint8Array(3 * (a.numbers.length + 1) * width + 1);
-  let [above, row] = [new Int32Array(3 * width), new Int32Array(3 * width)];
+  const ways = new Uint8Array(stateCount * (a.numbers.length + 1) * width + 1);
+  const tolls = tollsOf(Math.abs(a.numbers.length - b.numbers.length));
+  let [above, row] = [new Int32Array(stateCount * width), new Int32Array(stateCount * width)];
   let [x, y] = [0, 0];
   const offer = (state: number, cost: number, way: number): void => {
-    if (cost >= row[3 * y + state]!) return;
-    row[3 * y + state] = cost;
-    ways[3 * (x * width + y) + state] = way;
+    if (cost >= row[stateCount * y + state]!) return;
+    row[stateCount * y + state] = cost;
+    ways[stateCount * (x * width + y) + state] = way;
   };
-  const skip = (
-    source: Int32Array,
-    at: number,
-    step: number,
-    cost: number,
-    crosses: boolean,
-  ): void => {
-    const state = crosses ? states.crossed : states.inGap;
-    const extra = crosses ? costs.crossing : 0;
-    offer(state, source[3 * at]! + cost + extra + costs.gap, step);
-    offer(state, source[3 * at + states.inGap]! + cost + extra, step | (states.inGap << 2));
-    offer(states.crossed, source[3 * at + states.crossed]! + cost, step | (states.crossed << 2));
+  const skip = (source: Int32Array, at: number, step: number, cost: number, gap: number): void => {
+    for (let state = 0; state < stateCount; state++) {
+      const isFirstLine = state === states.matched && gap === states.inPassage;
+      const next = isFirstLine ? states.inGap : Math.max(state, gap);
+      const toll = tolls[next]! - tolls[state]!;
+      offer(next, source[stateCount * at + state]! + cost + toll, step | (state << 2));
+    }
   };
   for (; x <= a.numbers.length; x++) {
     [above, row] = [row, above.fill(unreachable)];
     if (x === 0) row[states.matched] = 0;
     for (y = 0; y < width; y++) {
-      if (x > 0)
-        skip(above, y, steps.first, a.weights[x - 1]!, a.startsLine[x - 1]! > b.startsLine[y]!);
-      if (y > 0)
-        skip(row, y - 1, steps.second, b.weights[y - 1]!, b.startsLine[y - 1]! > a.startsLine[x]!);
+      if (x > 0) skip(above, y, steps.first, a.weights[x - 1]!, gapOver(a, x - 1, b, y));
+      if (y > 0) skip(row, y - 1, steps.second, b.weights[y - 1]!, gapOver(b, y - 1, a, x));
       if (x === 0 || y === 0) continue;
       const isUneven = a.startsLine[x - 1] !== b.startsLine[y - 1];
-      skip(above, y - 1, steps.both, a.weights[x - 1]! + b.weights[y - 1]!, isUneven);
+      const gap = isUneven ? states.crossed : states.inGap;
+      skip(above, y - 1, steps.both, a.weights[x - 1]! + b.weights[y - 1]!, gap);
       if (a.numbers[x - 1] !== b.numbers[y - 1]) continue;
-      for (let state = 0; state < 3; state++) {
-        const cost = above[3 * (y - 1) + state]! + (isUneven ? costs.reflow : 0);
+      for (let state = 0; state < stateCount; state++) {
+        const uneven = state === states.inGap ? costs.shifted : costs.reflow;
+        const cost = above[stateCount * (y - 1) + state]! + (isUneven ? uneven : 0);
         offer(states.matched, cost, steps.both | (state << 2));
       }
     }
   }
-  const ends = row.subarray(-3);
+  const ends = row.subarray(-stateCount);
   ways[ways.length - 1] = ends.indexOf(Math.min(...ends));
   return ways;
+}
+
+/** What a gap has cost in each state besides its tokens, if one text has so many more tokens than the other. */
+function tollsOf(surplus: number): number[] {
+  const doublings = 32 - Math.clz32(surplus / chanceTokensMin);
+  const passage = costs.gap + costs.passage * doublings;
+  return [0, costs.gap, passage, passage + costs.crossing];
+}
+
+/** The least state of a gap that takes in a token of one text, while the other text is at `otherAt`. */
+function gapOver(own: Side, at: number, other: Side, otherAt: number): number {
+  if (own.startsLine[at] === 0) return states.inGap;
+  return other.startsLine[otherAt] === 0 ? states.crossed : states.inPassage;
 }

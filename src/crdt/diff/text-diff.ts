@@ -15,7 +15,7 @@ export type Change = Hunk & {
 };
 
 export type Difference = {
-  /** Ascending, and not adjacent. */
+  /** Ascending. Only replacements can be adjacent. */
   readonly changes: readonly Change[];
   /** The parts of the base that were moved, or could not be aligned. The changes give the right text there, but are not the real edits. */
   readonly unsure: readonly Span[];
@@ -26,7 +26,7 @@ const repeatsMin = 3;
 const rewrite = {
   replacementsMin: 5,
   gapUnitsMax: 12,
-  longWord: /[\p{L}\p{N}]{5}|\p{Script=Han}{2}/u,
+  longWord: /[\p{L}\p{N}]{5}|\p{Script=Han}{2}|\p{ExtPict}{4}/u,
 };
 
 /** For callers that only need the right text, such as one that updates an editor. */
@@ -37,7 +37,20 @@ export function hunksBetween(base: string, other: string): readonly Change[] {
 export function differenceBetween(base: string, other: string): Difference {
   const { changes, unsure } = compareTexts(base, other);
   const moved = movedPassages(base, other, changes, ({ isRoutine }) => !isRoutine);
-  return { changes, unsure: [...unsure, ...moved].toSorted((a, b) => a.from - b.from) };
+  return {
+    changes: changes.flatMap((change) => splitOffSpace(base, change)),
+    unsure: [...unsure, ...moved].toSorted((a, b) => a.from - b.from),
+  };
+}
+
+/** A moved line break and the replaced word after it are two changes, since somebody else may have typed between them. */
+function splitOffSpace(base: string, change: Change): Change[] {
+  const { from, to, insert } = change;
+  if (![insert, base.slice(from, to)].every((text) => /^\s\S/.test(text))) return [change];
+  return [
+    { from, to: from + 1, insert: insert[0]!, isRoutine: true },
+    { ...change, from: from + 1, insert: insert.slice(1) },
+  ];
 }
 
 function compareTexts(base: string, other: string): Difference {

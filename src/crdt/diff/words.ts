@@ -59,12 +59,22 @@ function unmatched(base: string, part: Hunk, a: Tokens, b: Tokens, { matches }: 
 /** A change at the end of a line is separate from those of the following lines, and likewise one at the start. */
 function splitByLines(base: string, hunk: Hunk): Hunk[] {
   if (!hunk.insert.includes("\n")) return [hunk];
+  const rewrapped = asRespelledWord(base, hunk);
+  if (rewrapped !== undefined) return rewrapped;
   const atEnds = isLineStart(base, hunk.from) ? [atLastBreak] : [atOuterBreaks, atFirstBreak];
   for (const split of [(text: string) => text.split(/(\n)/), ...atEnds]) {
     const hunks = pairUp(base, hunk, split);
     if (hunks !== undefined) return hunks;
   }
   return [hunk];
+}
+
+/** A respelled word stays the same word, even if reflowing has put it on another line. */
+function asRespelledWord(base: string, hunk: Hunk): Hunk[] | undefined {
+  const partsOf = (text: string): string[] => /^(\s+)(\S{1,64})(\s+)$/.exec(text)?.slice(1) ?? [];
+  const [, before = ""] = partsOf(base.slice(hunk.from, hunk.to));
+  const [, after = ""] = partsOf(hunk.insert);
+  return sharesRun(before, after) ? pairUp(base, hunk, partsOf) : undefined;
 }
 
 function atFirstBreak(text: string): string[] {

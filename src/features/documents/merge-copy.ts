@@ -1,5 +1,5 @@
 import { CoterieError } from "../../core/errors.ts";
-import { mergeTexts } from "../../crdt/merge-text.ts";
+import { endingsFirst, mergeTexts } from "../../crdt/merge-text.ts";
 import { findReturns, withLineFeeds } from "../../crdt/line-breaks.ts";
 import type { YjsText } from "./yjs-text.ts";
 
@@ -18,7 +18,8 @@ export function* mergeCopy(
     return;
   }
   const current = document.toString();
-  const splices = mergeTexts(base, text, withLineFeeds(current));
+  const plain = withLineFeeds(current);
+  const splices = mergeTexts(base, text, plain);
   if (splices === undefined) {
     const message =
       "the copy cannot be merged exactly: one side moved, sorted or rewrote text that the other changed";
@@ -33,5 +34,5 @@ export function* mergeCopy(
     insert: "",
   }));
   yield* document.edit(client, returns.toReversed());
-  yield* document.edit(client, splices);
+  for (const pass of endingsFirst(plain, splices)) yield* document.edit(client, pass);
 }

@@ -1,7 +1,7 @@
 import type * as Y from "yjs";
 import { growthOf, type Hunk } from "../../../crdt/diff/hunks.ts";
 import { type Change, hunksBetween } from "../../../crdt/diff/text-diff.ts";
-import { rebaseChanges } from "../../../crdt/merge-text.ts";
+import { endingsFirst, rebaseChanges } from "../../../crdt/merge-text.ts";
 import { applyEdits, editsOf } from "../../../crdt/yjs/id-edits.ts";
 
 /** The part of `HTMLTextAreaElement` that is used. */
@@ -38,12 +38,14 @@ export class SharedTextArea {
     const seen = this.#seen;
     const splices = rebaseChanges(seen, inputChanges(seen, head!, tail!), hunksBetween(seen, text));
     this.#seen = head! + tail!;
-    const hunks = splices.map(({ at, remove, insert }) => ({ from: at, to: at + remove, insert }));
-    // By position, an edit of every line would take quadratic time.
     const doc = this.#text.doc!;
-    doc.transact(() =>
-      applyEdits(this.#text, doc.clientID, editsOf(this.#text, hunks.toReversed())),
-    );
+    doc.transact(() => {
+      for (const pass of endingsFirst(text, splices)) {
+        const hunks = pass.map(({ at, remove, insert }) => ({ from: at, to: at + remove, insert }));
+        // By position, an edit of every line would take quadratic time.
+        applyEdits(this.#text, doc.clientID, editsOf(this.#text, hunks.toReversed()));
+      }
+    });
   }
 
   /** Call it with true while an input method composes text; replacing the text would interrupt it. */
