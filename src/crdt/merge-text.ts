@@ -111,7 +111,7 @@ function overlaps(base: string, { from, to }: Span, hunk: Hunk): boolean {
 
 /** JSON on one line is indented by a line break before each record. */
 function isRecordStart(base: string, at: number): boolean {
-  return /^[}\]],\S/.test(base.slice(at - 2, at + 1));
+  return /^[}\]],(?!\s)/.test(base.slice(at - 2, at + 1));
 }
 
 function continuesWord(base: string, { from, insert }: Hunk): boolean {

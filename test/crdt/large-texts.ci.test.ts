@@ -62,6 +62,7 @@ test.each([
   ["a changed line whose old text is in a long paste", 170_102_450],
   ["a record between two long pastes", 170_202_860],
   ["a moved record that another author indents", 170_105_250],
+  ["a moved last record that another author indents", 170_402_330],
   ["a deleted record that another author indents", 170_208_785],
   ["typing on both sides of a line's first word", 170_105_458],
   ["typed emoji next to a rewritten line", 170_106_498],
