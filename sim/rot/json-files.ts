@@ -193,11 +193,12 @@ class SmallFileStory {
       fs.writeFileSync(this.#at("ann-photos", photo), this.#photos.get(photo)!);
     }
     await ann.open.put("default", `round ${this.#round}`, "written");
-    if (name === "folders.json" && (await ann.attempt("sync --timeout 3s")).code === 0)
-      this.#fail("trusted", "sync confirms a node that cannot read its list of folders");
     const what = name === "folders.json" ? "-n default " : "";
     const { code, out, err } = await ann.attempt(`sync ${what}--timeout 60s`);
     if (code !== 0) this.#fail("stalled", `no sync with a damaged ${name}: ${out}${err}`);
+    // The pair is connected by now, so a slow dial cannot pass for a refusal.
+    if (name === "folders.json" && (await ann.attempt("sync --timeout 3s")).code === 0)
+      this.#fail("trusted", "sync confirms a node that cannot read its list of folders");
   }
 
   /** A damaged record stops the exchanges of its own file, and of no other. */

@@ -49,6 +49,7 @@ async function expectControlToPass({ mode }: Detection, seed: number): Promise<v
 
 /** The seeds to try after the recorded one, as flags for one worker each. */
 function laterSeeds({ seed, seedsMax, needs }: Detection): string[] {
+  if (seedsMax === 1) return [];
   if (needs === undefined) return [`--from ${seed + 1} --seeds ${seedsMax - 1}`];
   return Array.from({ length: seedsMax - 1 }, (_, index) => seed + 1 + index)
     .filter((later) => drawPlan(later, { nodesMax }).operations.some(({ kind }) => kind === needs))

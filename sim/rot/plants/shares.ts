@@ -29,7 +29,7 @@ export const sharePlants: Readonly<Record<string, Plant>> = {
     file: "src/features/files/blocks/recount.ts",
     from: "const mayLower = hiding.length === 0;",
     to: "const mayLower = true;",
-    found: found(12, /^spread: /),
+    found: found(17, /^spread: /),
   },
   /** A root without references is not recounted, but collected. */
   "miscounted-root-collected": {
