@@ -67,7 +67,9 @@ async function findBug(name: string, found: Detection, signal: AbortSignal): Pro
   const seen = results.flatMap(({ violations }) => violations);
   if (seen.some(isExpected)) return found.seed;
 
-  for (const seeds of laterSeeds(found)) {
+  // A seed of rot fixes its steps, but not their timing or the layout of pages.
+  const reruns = Array(found.mode.includes("--rot") ? 4 : 0).fill(`--from ${found.seed} --seeds 1`);
+  for (const seeds of [...reruns, ...laterSeeds(found)]) {
     for await (const { seed, violations } of runWorker(`${flags} ${seeds}`, signal)) {
       if (violations.some(isExpected)) return seed;
       seen.push(...violations);

@@ -99,7 +99,7 @@ export const sharePlants: Readonly<Record<string, Plant>> = {
     file: "src/features/files/copies/announcer.ts",
     from: "if (!complete && !isRemnant) continue;",
     to: "if (!complete) continue;",
-    found: found(12, /^stalled: /),
+    found: found(52, /^stalled: /),
   },
   /** `status` stops naming a replica once it is marked as incomplete. */
   "damaged-replica-unnamed": {
