@@ -119,7 +119,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   /** With `--folders`: a machine that was rolled back vouches for the files that it has forgotten. */
   "folder-rollback-vouched": {
     ...regressions["vouches-across-rollback"]!,
-    found: { mode: ["--folders"], seed: 149, seedsMax: 200, violation: lostContent },
+    found: { mode: ["--folders"], seed: 182, seedsMax: 200, violation: lostContent },
   },
   /** A suspected member does not contradict. */
   "no-refutation": {
@@ -212,7 +212,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/model/planner.ts",
     from: "hasLost && mayWrite ?",
     to: "false ?",
-    found: { mode: ["--folders"], seed: 5, seedsMax: 20, violation: lostContent },
+    found: { mode: ["--folders"], seed: 8, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {
@@ -240,7 +240,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "false",
     found: {
       mode: ["--folders"],
-      seed: 91,
+      seed: 93,
       seedsMax: 200,
       violation: /^3: .* was replaced or deleted/,
     },
