@@ -60,6 +60,7 @@ test("the generator's stories merge exactly by every road", () => {
 test.each([
   ["a respelled line before a long paste", 170_100_118],
   ["a changed line whose old text is in a long paste", 170_102_450],
+  ["a respelled record before a paste of 2,000", 170_505_448],
   ["a record between two long pastes", 170_202_860],
   ["a moved record that another author indents", 170_105_250],
   ["a moved last record that another author indents", 170_402_330],

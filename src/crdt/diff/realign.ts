@@ -12,8 +12,8 @@ export type Budget = { cells: number };
 
 /** A difference is large if it has so many tokens, or spans lines. */
 const largeTokensMin = 16;
-/** The matches on each side of it that are aligned again: twice its size, or as many as the cells allow. It is narrow if the budget is short. */
-const margin = { tokensMin: 32, cellsMax: 500_000, narrowCellsMax: 50_000 };
+/** The matches on each side of it that are aligned again: twice its size, or as many as the cells allow. */
+const margin = { tokensMin: 32, cellsMax: [500_000, 50_000] };
 /** A smaller difference seldom has a whole line by chance. */
 const chanceTokensMin = 128;
 
@@ -40,9 +40,7 @@ const steps = { first: 1, second: 2, both: 3 };
 const unreachable = 2 ** 29;
 
 export function realign(a: Tokens, b: Tokens, matches: Int32Array, budget: Budget): void {
-  const wide = regionsOf(a, b, matches, margin.cellsMax);
-  const fits = wide.reduce((sum, region) => sum + cellsOf(...region), 0) <= budget.cells;
-  for (const [xs, ys] of fits ? wide : regionsOf(a, b, matches, margin.narrowCellsMax)) {
+  for (const [xs, ys] of affordableRegions(a, b, matches, budget)) {
     const cells = cellsOf(xs, ys);
     if (cells > budget.cells) continue;
     budget.cells -= cells;
@@ -59,6 +57,21 @@ export function realign(a: Tokens, b: Tokens, matches: Int32Array, budget: Budge
       state = way >> 2;
     }
   }
+}
+
+/** The regions with the widest margins that fit the budget. */
+function affordableRegions(
+  a: Tokens,
+  b: Tokens,
+  matches: Int32Array,
+  budget: Budget,
+): [Span, Span][] {
+  for (const cellsMax of margin.cellsMax) {
+    const regions = regionsOf(a, b, matches, cellsMax);
+    if (regions.reduce((sum, region) => sum + cellsOf(...region), 0) <= budget.cells)
+      return regions;
+  }
+  return regionsOf(a, b, matches, 0);
 }
 
 function cellsOf(xs: Span, ys: Span): number {
