@@ -8,6 +8,8 @@ const measurements: Readonly<Record<string, string>> = {
   speed: "reconciliation, large inputs and transports; --only NAME selects a part",
   "large-group": "the work of 120 daemons during a split and its healing, beside Serf",
   split: "30 members notice dropped packets or a frozen member, beside Serf and 0.5.0",
+  detector: "simulated crashes, splits and moves, on idle and starved machines and slow links",
+  "large-split": "simulated groups of 120 and 1,000 notice a split",
   overload: "60 daemons on one core are split and heal, beside 0.5.0",
   "slow-link": "transfers, writes and failure detection at 256 kbit/s and 1 Mbit/s",
   export: "export and import of a million entries: time and peak memory",
@@ -42,6 +44,7 @@ const measurements: Readonly<Record<string, string>> = {
   "text-merge": "doc edit after a search and replace on every line",
   yjs: "opening a Yjs document of many updates, and keystrokes beside y-websocket",
   "old-documents": "documents that 30 members have edited in five runs a day; --years N",
+  "put-rate": "64 concurrent puts beside 0.7.0, in short alternating rounds",
   keystrokes: "how long a keystroke takes through TextBinding, beside 0.7.0",
   carets: "how long a Yjs caret takes to another member",
   scale: "simulated groups of up to 1,000 nodes, against theory and real daemons",
@@ -49,6 +52,7 @@ const measurements: Readonly<Record<string, string>> = {
 /** Simulating 10,000 nodes takes more memory than Node allows by default. */
 const nodeOptions: Readonly<Record<string, readonly string[]>> = {
   scale: ["--max-old-space-size=12288"],
+  "large-split": ["--max-old-space-size=12288"],
 };
 
 const given = process.argv.slice(2);
@@ -57,7 +61,7 @@ const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...
 if (Object.hasOwn(measurements, name)) {
   const script = join(
     import.meta.dirname,
-    ["all", "compare", "speed", "scale", "power"].includes(name)
+    ["all", "compare", "speed", "scale", "power", "detector"].includes(name)
       ? `${name}/run.ts`
       : `scenarios/${name}.ts`,
   );

@@ -29,11 +29,11 @@ export class VirtualTime {
   #order = 0;
   #done = 0;
   readonly #heap = new EventHeap<Event>(isBefore);
-  readonly #prng: Prng;
+  readonly #prng: Pick<Prng, "u32">;
   /** Takes what an event throws; without it a throw ends `runUntil`. */
   onThrow: ((error: unknown) => void) | undefined;
 
-  constructor(prng: Prng) {
+  constructor(prng: Pick<Prng, "u32">) {
     this.#prng = prng;
   }
 
@@ -85,6 +85,11 @@ export class VirtualTime {
       };
       setImmediate(turns);
     });
+  }
+
+  /** As `runUntil`, for state machines that await nothing. */
+  runSynchronously(untilMs: number): void {
+    while (this.#step(untilMs));
   }
 
   /** False when nothing is due up to that time. */
@@ -162,6 +167,11 @@ export class ProcessClock implements Clock {
     return this.#timers.size;
   }
 
+  /** True until the time that was spent has passed. */
+  get isBusy(): boolean {
+    return this.#time.nowMs < this.#busyUntilMs;
+  }
+
   /** The sum of all calls of `spend`. */
   get spentMs(): number {
     return this.#spentMs;
@@ -229,7 +239,7 @@ export class ProcessClock implements Clock {
   whenRunning(run: () => void): void {
     if (this.#ended) return;
     if (this.#paused || this.#waiting.length > 0) this.#waiting.push(run);
-    else if (this.#time.nowMs >= this.#busyUntilMs) run();
+    else if (!this.isBusy) run();
     else {
       this.#waiting.push(run);
       this.#makeUp();

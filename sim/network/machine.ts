@@ -69,6 +69,11 @@ export class Machine {
     this.node.start();
   }
 
+  /** How this machine, which must be running, lists a member. */
+  statusOf(member: Machine): string {
+    return this.node.process!.node.members.status(member.node.peer);
+  }
+
   settings(): Settings {
     const holds = (address: string): boolean =>
       portOf(address) === rendezvousPort && this.#ips().includes(ipOf(address));

@@ -107,7 +107,7 @@ class SilentSplits extends RoutedWorld {
   #forbidFalseFailures(observer: Machine): void {
     observer.node.process!.node.members.onChange((peers) => {
       for (const member of this.#machines.filter(({ node }) => peers.includes(node.peer))) {
-        if (statusOf(observer, member) === "failed" && !this.#areApart(observer, member))
+        if (observer.statusOf(member) === "failed" && !this.#areApart(observer, member))
           this.report(`false failure, from n${observer.index} to n${member.index}`);
       }
     });
@@ -132,7 +132,7 @@ class SilentSplits extends RoutedWorld {
       this.#areApart(all[from]!, all[to]!) && (!isOneWay || first.has(all[from]!));
     if (outageMs === undefined) {
       await this.#until(`unnoticed ${name}`, (observer, member) => {
-        if (!this.#areApart(observer, member) || statusOf(observer, member) === "failed")
+        if (!this.#areApart(observer, member) || observer.statusOf(member) === "failed")
           return undefined;
         const isFirst = first.has(observer);
         return detectionMsMax(
@@ -149,8 +149,8 @@ class SilentSplits extends RoutedWorld {
 
   async #settle(after: string): Promise<void> {
     const untilAlive = (): Promise<number> =>
-      this.#until(`not alive after ${after}`, (...pair) =>
-        statusOf(...pair) === "alive" ? undefined : healingMsMax,
+      this.#until(`not alive after ${after}`, (observer, member) =>
+        observer.statusOf(member) === "alive" ? undefined : healingMsMax,
       );
     this.#slowestMs = Math.max(this.#slowestMs, await untilAlive());
     await this.pass(aftermathMs + this.prng.pick([0, 0, 40_000]));
@@ -178,8 +178,4 @@ class SilentSplits extends RoutedWorld {
       await this.pass(lookEveryMs);
     }
   }
-}
-
-function statusOf(observer: Machine, member: Machine): string {
-  return observer.node.process!.node.members.status(member.node.peer);
 }

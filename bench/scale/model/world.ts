@@ -21,6 +21,8 @@ export class World {
   readonly size: number;
   readonly prng: Prng;
   readonly links: Links;
+  /** True if a split drops what one node sends to another. Their connection stays open. */
+  isCut: (from: number, to: number) => boolean = () => false;
   readonly #processors: Processors;
   readonly #neighbours: Set<number>[];
   /** Those that the node dialled itself. */
@@ -60,7 +62,7 @@ export class World {
   }
 
   connect(dialler: number, other: number): void {
-    if (!this.isAlive(dialler) || !this.isAlive(other)) return;
+    if (!this.isAlive(dialler) || !this.isAlive(other) || this.isCut(dialler, other)) return;
     if (this.#neighbours[dialler]!.has(other)) return;
     this.#neighbours[dialler]!.add(other);
     this.#neighbours[other]!.add(dialler);
@@ -106,6 +108,7 @@ export class World {
     sum.bytes += bytes;
     this.#traffic.set(kind, sum);
     const leavesMs = this.#processors.spend(from, this.nowMs, costMs);
+    if (this.isCut(from, to)) return;
     this.agenda.at(leavesMs + this.links.delayMs(from, to), () => {
       if (this.isAlive(to) && this.#neighbours[to]!.has(from)) arrive();
     });
