@@ -1,4 +1,5 @@
 /** Failure detectors, connected in memory under one virtual clock. */
+import { VirtualTime } from "../../sim/engine/virtual-clock.ts";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
@@ -48,10 +49,7 @@ export class ClusterNode {
   }
 }
 
-type Task = { readonly atMs: number; readonly order: number; readonly run: () => void };
-
 export class Cluster {
-  nowMs = 1_000;
   readonly all: ClusterNode[];
   /** Returns true for frames that are lost. */
   drops: (from: ClusterNode, to: ClusterNode, frame: Uint8Array) => boolean = () => false;
@@ -59,17 +57,22 @@ export class Cluster {
   delayMs = 5;
   /** How long it takes to connect; undefined if it is impossible. */
   dialMs: number | undefined;
-  readonly #tasks: Task[] = [];
-  #order = 0;
+  /** Events of the same time keep their order, as the frames of a stream do. */
+  readonly #time = new VirtualTime({ u32: () => 0 });
 
   /** All nodes are members, and connected by default. */
   constructor(count: number, { areConnected = true, clocksApartMs = 0 } = {}) {
+    this.run(1_000);
     this.all = Array.from({ length: count }, (_, index) => new ClusterNode(`n${index}`));
     for (const [index, each] of this.all.entries()) each.sleptMs = -index * clocksApartMs;
     for (const each of this.all) this.start(each);
     for (const [index, one] of areConnected ? this.all.entries() : []) {
       for (const other of this.all.slice(index + 1)) this.connect(one, other);
     }
+  }
+
+  get nowMs(): number {
+    return this.#time.nowMs;
   }
 
   at(index: number): ClusterNode {
@@ -144,15 +147,7 @@ export class Cluster {
 
   /** Lets time pass. */
   run(forMs: number): void {
-    const endMs = this.nowMs + forMs;
-    for (;;) {
-      const next = this.#tasks[0];
-      if (next === undefined || next.atMs > endMs) break;
-      this.#tasks.shift();
-      this.nowMs = Math.max(this.nowMs, next.atMs);
-      next.run();
-    }
-    this.nowMs = endMs;
+    this.#time.runSynchronously(this.nowMs + forMs);
   }
 
   /** Runs until `holds` is true for all running nodes; returns how long that took, or infinity. */
@@ -232,7 +227,7 @@ export class Cluster {
   #dial(node: ClusterNode, peer: string): void {
     const other = this.all.find(({ identity }) => identity.peer === peer);
     if (this.dialMs === undefined || other === undefined) return;
-    this.#at(this.nowMs + this.dialMs, () => {
+    this.#time.after(this.dialMs, () => {
       if (node.state === "up" && other.state === "up") this.connect(node, other);
     });
   }
@@ -240,7 +235,7 @@ export class Cluster {
   #wake(node: ClusterNode, atMs: number): void {
     node.wakeAtMs = atMs;
     const { sleptMs } = node;
-    this.#at(Math.max(atMs + sleptMs, this.nowMs), () => {
+    this.#time.at(atMs + sleptMs, () => {
       const { detector } = node;
       this.#whenUp(node, () => {
         const isOld = node.wakeAtMs !== atMs || node.sleptMs !== sleptMs;
@@ -262,20 +257,7 @@ export class Cluster {
   }
 
   #later(run: () => void): void {
-    this.#at(this.nowMs + this.delayMs, run);
-  }
-
-  #at(atMs: number, run: () => void): void {
-    const task = { atMs, order: this.#order++, run };
-    let low = 0;
-    let high = this.#tasks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const other = this.#tasks[middle]!;
-      if (other.atMs < atMs || (other.atMs === atMs && other.order < task.order)) low = middle + 1;
-      else high = middle;
-    }
-    this.#tasks.splice(low, 0, task);
+    this.#time.after(this.delayMs, run);
   }
 }
 
