@@ -222,6 +222,7 @@ export class Overlay<Connection extends PeerConnection> {
 
   /** Call this when this machine has slept, or its addresses have changed. */
   onMoved(): void {
+    this.#deps.handshakes.forgetRecent();
     this.pulse.checkAll();
     this.searchAgain();
   }

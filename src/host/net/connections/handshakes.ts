@@ -37,6 +37,11 @@ export class Handshakes {
     return this.#clock.monotonicMs() - endedMs < sampleValidMs ? tookMs : 0;
   }
 
+  /** Call this after a sleep or a move. The last handshake may have been slow only because it spanned an outage of the old network. */
+  forgetRecent(): void {
+    this.#latest.tookMs = 0;
+  }
+
   /** True while this node dials the peer, and something there has begun to answer. */
   isAnswered(peer: PeerId): boolean {
     return this.#pending.keys().some((each) => each.peer === peer && each.bytesRead() > 0);
