@@ -10,8 +10,8 @@ import type { MemberStatus } from "./effects.ts";
 import { membershipLimits } from "./limits.ts";
 import { LiveMembers } from "./live-members.ts";
 import { encodeMemberUpdate, type MemberRecord, type MemberUpdate } from "./messages.ts";
+import type { Deadline, Patience } from "./patience.ts";
 import { Refutations } from "./refutations.ts";
-import { deadlineOf, type Load, type Suspicion, unheardSince } from "./suspicion.ts";
 import { TableDigests } from "./table-digests.ts";
 
 export type MemberState = {
@@ -22,7 +22,8 @@ export type MemberState = {
   /** When that record arrived, or else when the member was listed. */
   learnedMs: number;
   status: MemberStatus;
-  suspicion: Suspicion | undefined;
+  /** For a suspect: when it counts as failed. */
+  deadline: Deadline | undefined;
   /** Undefined until a record of it is replaced. */
   refutations?: Refutations;
   /** For a failed member: when to ask others about it again, and the last interval between two such questions. */
@@ -37,7 +38,7 @@ function newState(peer: PeerId, publicKey: Uint8Array, nowMs: number): MemberSta
     record: undefined,
     learnedMs: nowMs,
     status: "suspect",
-    suspicion: unheardSince(nowMs),
+    deadline: undefined,
     recheckMs: Number.POSITIVE_INFINITY,
     recheckIntervalMs: 0,
   };
@@ -49,17 +50,19 @@ export class MemberTable {
   /** Of all updates. The detector adds that of this node. */
   readonly digests: TableDigests = new TableDigests();
   readonly #states = new Map<PeerId, MemberState>();
-  /** Those with a `suspicion`. */
+  /** Those with a `deadline`. */
   readonly #suspects = new Set<MemberState>();
-  /** No suspicion ends before this time. */
-  #expiryMs = Number.POSITIVE_INFINITY;
+  /** When to look at their deadlines again. */
+  #expiryMs = Number.NEGATIVE_INFINITY;
   readonly #failed = new Set<MemberState>();
   /** Those that are not members, oldest first. */
   readonly #unlisted = new Set<MemberState>();
+  readonly #patience: Patience;
   readonly #onStatus: (state: MemberState) => void;
 
-  constructor(self: Uint8Array, onStatus: (state: MemberState) => void) {
+  constructor(self: Uint8Array, patience: Patience, onStatus: (state: MemberState) => void) {
     this.live = new LiveMembers(self);
+    this.#patience = patience;
     this.#onStatus = onStatus;
   }
 
@@ -113,15 +116,15 @@ export class MemberTable {
   }
 
   /**
-   * Stores a verified record that is newer than the known one. `suspicion` is set if the member is already suspected
-   * under it: stored in one step, such a member is never shown as alive in between.
+   * Stores a verified record that is newer than the known one. A member that is already suspected
+   * under it is never shown as alive in between.
    */
-  put(record: MemberRecord, suspicion: Suspicion | undefined, nowMs: number): void {
+  put(record: MemberRecord, isSuspected: boolean, nowMs: number): void {
     const { peer, publicKey, offline } = record;
-    const status = offline ? "offline" : suspicion === undefined ? "alive" : "suspect";
+    const status = offline ? "offline" : isSuspected ? "suspect" : "alive";
     const state = this.#states.get(peer);
     if (state === undefined) {
-      const added: MemberState = { ...newState(peer, publicKey, nowMs), record, status, suspicion };
+      const added: MemberState = { ...newState(peer, publicKey, nowMs), record, status };
       this.#unlisted.add(added);
       this.#add(added);
       this.#evictNonMembers();
@@ -131,43 +134,42 @@ export class MemberTable {
       state.refutations ??= new Refutations();
       const step = record.incarnation - state.record.incarnation;
       if (!state.record.offline && !offline) state.refutations.onRenewed(nowMs, step);
-      if (state.status === "suspect" && suspicion === undefined) state.refutations.onCleared(nowMs);
+      if (state.status === "suspect" && !isSuspected) state.refutations.onCleared(nowMs);
     }
     state.record = record;
     state.learnedMs = nowMs;
-    this.#setStatus(state, status, suspicion);
+    this.#setStatus(state, status);
   }
 
-  suspect(state: MemberState, suspicion: Suspicion): void {
-    this.#setStatus(state, "suspect", suspicion);
+  suspect(state: MemberState): void {
+    this.#setStatus(state, "suspect");
   }
 
   /** Treats the members that are alive as not heard from yet. Without their records, this suspicion cannot spread. */
-  forgetAlive(nowMs: number): void {
+  forgetAlive(): void {
     for (const state of this.live.successors()) {
       if (state.status !== "alive") continue;
       state.record = undefined;
-      this.suspect(state, unheardSince(nowMs));
+      this.suspect(state);
     }
   }
 
   /** Marks members as failed whose suspicion was not refuted in time. Returns true if there were any. */
-  expire(nowMs: number, load: Load): boolean {
+  expire(nowMs: number): boolean {
     if (nowMs < this.#expiryMs) return false;
     const failedBefore = this.#failed.size;
-    this.#expiryMs = Number.POSITIVE_INFINITY;
+    // No new suspicion is shorter, and patience may have run low by then.
+    this.#expiryMs = nowMs + membershipLimits.suspicionMs;
     for (const state of this.#suspects) {
-      const busyUntilMs = state.refutations?.busyUntilMs;
-      if (nowMs < deadlineOf(state.suspicion!, busyUntilMs, load)) {
-        // The load may pass at any time, so the next check does not count on it.
-        const endMs = deadlineOf(state.suspicion!, busyUntilMs);
-        const checkMs = nowMs < endMs ? endMs : nowMs + membershipLimits.graceCheckMs;
-        this.#expiryMs = Math.min(this.#expiryMs, checkMs);
+      const busyUntilMs = state.refutations?.busyUntilMs ?? 0;
+      const endMs = Math.max(nowMs + this.#patience.msUntil(state.deadline!), busyUntilMs);
+      if (nowMs < endMs) {
+        this.#expiryMs = Math.min(this.#expiryMs, endMs);
         continue;
       }
       state.recheckIntervalMs = membershipLimits.suspectNotifyMs;
       state.recheckMs = nowMs + state.recheckIntervalMs;
-      this.#setStatus(state, "failed", undefined);
+      this.#setStatus(state, "failed");
     }
     return this.#failed.size > failedBefore;
   }
@@ -177,38 +179,32 @@ export class MemberTable {
     return this.#suspects.size === 0 ? Number.POSITIVE_INFINITY : this.#expiryMs;
   }
 
-  /** Extends all suspicions after this process was paused: no refutation could arrive meanwhile. */
-  extendSuspicions(byMs: number): void {
-    for (const { suspicion } of this.#suspects)
-      suspicion!.heldUntilMs = deadlineOf(suspicion!) + byMs;
-  }
-
-  /** Lets no suspicion end before `untilMs`. */
-  holdSuspicions(untilMs: number): void {
-    for (const { suspicion } of this.#suspects)
-      suspicion!.heldUntilMs = Math.max(suspicion!.heldUntilMs, untilMs);
-  }
-
   #add(state: MemberState): void {
     this.#states.set(state.peer, state);
+    this.#setDeadline(state);
     this.#index(state);
     this.#onStatus(state);
   }
 
-  #setStatus(state: MemberState, status: MemberStatus, suspicion: Suspicion | undefined): void {
-    state.suspicion = suspicion;
+  #setStatus(state: MemberState, status: MemberStatus): void {
     const isChanged = state.status !== status;
     state.status = status;
+    this.#setDeadline(state);
     this.#index(state);
     if (isChanged) this.#onStatus(state);
   }
 
+  /** Without a record, this node and the member have yet to find each other. */
+  #setDeadline(state: MemberState): void {
+    const runningMsMin = state.record === undefined ? membershipLimits.unheardMs : 0;
+    state.deadline = state.status === "suspect" ? this.#patience.deadline(runningMsMin) : undefined;
+  }
+
   /** Call this after each change to a state. */
   #index(state: MemberState): void {
-    const { status, suspicion } = state;
-    if (suspicion === undefined) this.#suspects.delete(state);
+    const { status, deadline } = state;
+    if (deadline === undefined) this.#suspects.delete(state);
     else this.#suspects.add(state);
-    if (suspicion !== undefined) this.#expiryMs = Math.min(this.#expiryMs, deadlineOf(suspicion));
     if (status === "failed") this.#failed.add(state);
     else this.#failed.delete(state);
     const isLive = status === "alive" || status === "suspect";

@@ -11,7 +11,7 @@
  */
 import { median } from "../core/percentile.ts";
 import type { PeerId } from "../core/ports.ts";
-import type { LocalAwareness } from "./awareness.ts";
+import type { Patience } from "./patience.ts";
 import { membershipLimits } from "./limits.ts";
 import type { MemberState, MemberTable } from "./member-table.ts";
 import type { MemberUpdate } from "./messages.ts";
@@ -24,7 +24,7 @@ type RollCallDeps = {
   readonly prober: Prober;
   readonly aliveNeighbours: () => readonly MemberState[];
   readonly roundTripMs: (peer: PeerId) => number;
-  readonly awareness: LocalAwareness;
+  readonly patience: Patience;
 };
 
 type Sign = { readonly peer: PeerId; readonly atMs: number };
@@ -33,10 +33,8 @@ const never = Number.POSITIVE_INFINITY;
 
 export class RollCall {
   readonly #deps: RollCallDeps;
-  /** No suspicion ends before this time, since its member may have no working link on which to refute it. */
-  regroupedMs: number = Number.NEGATIVE_INFINITY;
-  /** When the hold on suspicions began, until it has run out once. */
-  #heldSinceMs: number | undefined;
+  /** The hold on suspicions, until it has run out once. */
+  #hold: { readonly sinceMs: number; readonly untilMs: number } | undefined;
   #beginMs = never;
   #endMs = Number.NEGATIVE_INFINITY;
   #roundMs = never;
@@ -82,7 +80,7 @@ export class RollCall {
     this.#news.set(peer, new Set());
     this.#roundMs = Math.min(
       this.#roundMs,
-      nowMs + membershipLimits.rollCallRoundMs * this.#deps.awareness.slowdown(),
+      nowMs + membershipLimits.rollCallRoundMs * this.#deps.patience.slowdown(),
     );
   }
 
@@ -103,21 +101,20 @@ export class RollCall {
   /** Returns true if a roll call has begun. */
   tick(nowMs: number): boolean {
     if (nowMs >= this.#roundMs) this.#sendNews();
-    if (nowMs >= this.regroupedMs) this.#holdAgainIfCutOff();
+    this.#holdAgainIfCutOff(nowMs);
     if (nowMs < this.#beginMs) return false;
-    const { aliveNeighbours, awareness, members, prober, pushPull } = this.#deps;
+    const { aliveNeighbours, patience, members, prober, pushPull } = this.#deps;
     // Only the first of a series holds suspicions, or a hostile member could keep them open for ever.
     const isFirst = this.#beginMs > this.#endMs;
     if (isFirst && !pushPull.isAlone && !this.#isFullMesh()) {
-      this.#heldSinceMs = nowMs;
-      this.regroupedMs = nowMs + this.#regroupMs();
-      members.holdSuspicions(this.regroupedMs);
+      this.#hold = { sinceMs: nowMs, untilMs: nowMs + this.#regroupMs() };
+      patience.hold(this.#hold.untilMs - nowMs);
     }
     this.#beginMs = never;
     this.#endMs = nowMs + membershipLimits.rollCallMs;
     this.#sent.clear();
     // Under overload, probing again would accuse slow neighbours, and each accusation would prolong the series.
-    if (isFirst || !awareness.isOverloaded)
+    if (isFirst || !patience.isOverloaded)
       for (const { peer } of aliveNeighbours()) prober.probeSoon(peer, nowMs);
     for (const { peer, status } of members.suspectedOrFailed())
       if (status === "suspect") this.spread(peer, nowMs);
@@ -125,13 +122,12 @@ export class RollCall {
   }
 
   /** A node that nobody has answered cannot have heard a refutation. On a small side, its sweep has most of the group to dial. */
-  #holdAgainIfCutOff(): void {
-    const { members, prober } = this.#deps;
-    const sinceMs = this.#heldSinceMs;
-    this.#heldSinceMs = undefined;
-    if (sinceMs === undefined || prober.hasAnswerSince(sinceMs)) return;
-    this.regroupedMs += membershipLimits.rollCallRegroupMs;
-    members.holdSuspicions(this.regroupedMs);
+  #holdAgainIfCutOff(nowMs: number): void {
+    const { patience, prober } = this.#deps;
+    if (this.#hold === undefined || nowMs < this.#hold.untilMs) return;
+    if (!prober.hasAnswerSince(this.#hold.sinceMs))
+      patience.hold(membershipLimits.rollCallRegroupMs);
+    this.#hold = undefined;
   }
 
   #regroupMs(): number {
