@@ -122,16 +122,18 @@ export class OpenDocument {
    * What an editor lacks that has `known`, an earlier result or a state vector, and a client id for it to write under: `kept` if it
    * is one, otherwise the next. Two editors with one id would use its clocks twice.
    */
-  state(kept?: number, known?: DocChanges | Uint8Array): Promise<DocumentState> {
+  state(kept?: number, known?: DocumentState | Uint8Array): Promise<DocumentState> {
     return this.#enqueue(async () => {
       const { writer, epoch } = await this.#synced();
       const docClient = docClientId(writer, this.#key);
       const isValid = kept !== undefined && kept !== docClient && isClientOf(kept, docClient);
       const client = isValid ? kept : docClient + this.#nextEditor();
+      // After a deletion, the ids that the editor knows are used for other text.
+      const isStale = known !== undefined && "epoch" in known && known.epoch !== epoch.toString(16);
       return {
         client,
         epoch: epoch.toString(16),
-        ...(await this.workerDocument.changesSince(known)),
+        ...(await this.workerDocument.changesSince(isStale ? undefined : known)),
       };
     });
   }

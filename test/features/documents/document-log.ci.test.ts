@@ -198,6 +198,16 @@ test("a document and its editor equal a whole read after late, missing and repla
   await fc.assert(property, { numRuns: scaled(60) });
 }, 600_000);
 
+test("a reader gets the whole document if it was deleted and written again since its last read", async () => {
+  const member = new Member("ann", newWorld());
+  const editor = await member.follow();
+  await member.type("a");
+  await editor();
+  await member.documents.delete(ns, key);
+  await member.type("预算");
+  expect(await editor()).toMatchObject({ isWhole: true, text: "预算" });
+});
+
 const arrival = fc.record({
   kind: fc.oneof(
     { weight: 12, arbitrary: fc.constantFrom("item", "item", "checkpoint", "put") },
