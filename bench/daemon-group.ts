@@ -58,16 +58,19 @@ export async function startMember(
   return daemon;
 }
 
-/** `throughOf` returns the command that puts a member in its network namespace. */
+/** Several builds take turns. `throughOf` returns the command that puts a member in its network namespace. */
 export async function formGroup(
   folder: string,
   stack: AsyncDisposableStack,
   size: number,
-  build = root,
+  build: string | readonly string[] = root,
   throughOf: (index: number) => readonly string[] = () => [],
 ): Promise<DaemonProcess[]> {
-  const start = (index: number, ...words: string[]): Promise<DaemonProcess> =>
-    startMember({ folder, stack, build, through: throughOf(index) }, `n${index}`, ...words);
+  const builds = [build].flat();
+  const start = (index: number, ...words: string[]): Promise<DaemonProcess> => {
+    const place = { folder, stack, build: builds[index % builds.length]! };
+    return startMember({ ...place, through: throughOf(index) }, `n${index}`, ...words);
+  };
   const group = [await start(0)];
   const { ticket } = await group[0]!.client.request("POST /v1/invite", { query: { uses: size } });
   while (group.length < size) group.push(await start(group.length, "--join", ticket));

@@ -6,6 +6,7 @@ const measurements: Readonly<Record<string, string>> = {
   all: "every benchmark below, one after another",
   compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
   speed: "reconciliation, large inputs and transports; --only NAME selects a part",
+  forming: "the CPU time and segments to form groups, beside 0.7.0; --joins N for one join",
   "large-group": "the work of 120 daemons during a split and its healing, beside Serf",
   split: "30 members notice dropped packets or a frozen member, beside Serf and 0.5.0",
   detector: "simulated crashes, splits and moves, on idle and starved machines and slow links",
@@ -44,7 +45,7 @@ const measurements: Readonly<Record<string, string>> = {
   "text-merge": "doc edit after a search and replace on every line",
   yjs: "opening a Yjs document of many updates, and keystrokes beside y-websocket",
   "old-documents": "documents that 30 members have edited in five runs a day; --years N",
-  "put-rate": "64 concurrent puts beside 0.7.0, in short alternating rounds",
+  "put-rate": "puts and batches beside 0.7.0, in short alternating rounds",
   keystrokes: "how long a keystroke takes through TextBinding, beside 0.7.0",
   carets: "how long a Yjs caret takes to another member",
   scale: "simulated groups of up to 1,000 nodes, against theory and real daemons",
@@ -61,7 +62,7 @@ const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...
 if (Object.hasOwn(measurements, name)) {
   const script = join(
     import.meta.dirname,
-    ["all", "compare", "speed", "scale", "power", "detector"].includes(name)
+    ["all", "compare", "speed", "scale", "power", "detector", "forming"].includes(name)
       ? `${name}/run.ts`
       : `scenarios/${name}.ts`,
   );

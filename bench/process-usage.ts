@@ -39,3 +39,10 @@ export function ioMiBOf(pid: number): { read: number; written: number } {
 export function loopbackBytesOf(pid: number): number {
   return Number(/\blo:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/net/dev`, "utf8"))?.[1]);
 }
+
+/** Returns the TCP segments that were sent in the process's network namespace, with those that only acknowledge. */
+export function tcpSegmentsOf(pid: number): number {
+  const rows = readFileSync(`/proc/${pid}/net/snmp`, "utf8").match(/^Tcp:.*$/gm)!;
+  const [names, values] = rows.map((row) => row.split(" "));
+  return Number(values![names!.indexOf("OutSegs")]);
+}

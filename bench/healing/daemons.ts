@@ -32,11 +32,11 @@ export async function formAcrossLink(
   folder: string,
   stack: AsyncDisposableStack,
   size: number,
-  build: string,
+  builds: readonly string[],
 ): Promise<SplitGroup> {
   const link = await startSilentLink(stack, size);
   const throughOf = (index: number): string[] => enter(link.sideOf(index).pid);
-  return splitDaemons(await formGroup(folder, stack, size, build, throughOf), link);
+  return splitDaemons(await formGroup(folder, stack, size, builds, throughOf), link);
 }
 
 /** Forms a group whose split is injected. Its own network namespace hides it from other groups. */

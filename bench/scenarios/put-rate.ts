@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- put-rate [--release COMMIT] [--groups N]` compares the rate of 64 concurrent puts with that of a release. The two take
+ * `npm run bench -- put-rate [--release COMMIT] [--groups N]` compares the rates of puts and batches with those of a release. The two take
  * turns in short rounds, which resolves smaller differences than `compare writes` does.
  */
 import { join } from "node:path";
@@ -18,35 +18,54 @@ const { values } = parseFlags({
     groups: { type: "string", default: "6" },
   },
 });
-const inFlight = 64;
-const putsEach = 30;
-const rounds = 16;
+const rounds = 12;
 
 type Side = Cluster & { written: number };
 
-/** A round lasts until the watcher on another member has everything. */
-function putRound(side: Side): Promise<number> {
-  const putInTurn = (): Promise<number[]> => times(putsEach, () => side.put(randomKey()));
-  return timed(async () => {
-    await Promise.all(Array.from({ length: inFlight }, putInTurn));
-    await side.seen((side.written += inFlight * putsEach));
-  });
-}
+const putInTurn = (side: Side, count: number): Promise<number[]> =>
+  times(count, () => side.put(randomKey()));
 
-async function compareOnce(folder: string): Promise<number> {
+/** Each round writes this many keys. */
+const works: readonly { name: string; keys: number; write(side: Side): Promise<unknown> }[] = [
+  { name: "One put after another", keys: 100, write: (side) => putInTurn(side, 100) },
+  {
+    name: "Puts, 64 in flight",
+    keys: 64 * 20,
+    write: (side) => Promise.all(Array.from({ length: 64 }, () => putInTurn(side, 20))),
+  },
+  {
+    name: "Entries in requests of 100",
+    keys: 15 * 100,
+    write: (side) => times(15, () => side.putAll(Array.from({ length: 100 }, randomKey))),
+  },
+];
+
+/** Returns a ratio for each work. A round lasts until the watcher on another member has everything. */
+async function compareOnce(folder: string): Promise<number[]> {
   await using stack = new AsyncDisposableStack();
   const sides: Side[] = [];
   for (const [at, build] of [root, buildRelease(values.release)].entries())
     sides.push({ ...(await threeDaemons(join(folder, `${at}`), stack, [], build)), written: 0 });
-  await takeTurns(sides, 2, putRound); // Both sides compile their code first.
-  const roundsMs = await takeTurns(sides, rounds, putRound);
-  const [oursMs, theirsMs] = roundsMs.map((all) => all.reduce((sum, ms) => sum + ms));
-  return theirsMs! / oursMs!;
+  const ratios: number[] = [];
+  for (const { keys, write } of works) {
+    const round = (side: Side): Promise<number> =>
+      timed(() => write(side).then(() => side.seen((side.written += keys))));
+    await takeTurns(sides, 2, round); // Both sides compile their code first.
+    const roundsMs = await takeTurns(sides, rounds, round);
+    const [oursMs, theirsMs] = roundsMs.map((all) => all.reduce((sum, ms) => sum + ms));
+    ratios.push(theirsMs! / oursMs!);
+  }
+  return ratios;
 }
 
 printLoad("before");
-const ratios: number[] = [];
-while (ratios.length < wholeNumber("--groups", values.groups, 1))
-  ratios.push(await withTemporaryFolder(compareOnce));
-const each = ratios.map((ratio) => ratio.toFixed(2)).join(" ");
-console.log(`${median(ratios).toFixed(2)} of the rate of ${values.release} (by group: ${each})`);
+const groups: number[][] = [];
+while (groups.length < wholeNumber("--groups", values.groups, 1))
+  groups.push(await withTemporaryFolder(compareOnce));
+for (const [at, { name }] of works.entries()) {
+  const ratios = groups.map((group) => group[at]!);
+  const each = ratios.map((ratio) => ratio.toFixed(2)).join(" ");
+  console.log(
+    `${name}: ${median(ratios).toFixed(2)} of the rate of ${values.release} (by group: ${each})`,
+  );
+}

@@ -1,11 +1,13 @@
 /**
  * `npm run bench -- split [--nodes 30] [--runs 3] [--builds current,db03673,serf] [--only split,outage,frozen] [--rest-seconds 20]
  * [--apart-seconds 35] [--logs DIR]`: packets between the halves of a group are dropped for that time or until all have noticed, and later
- * for 5 s. Then one member freezes. A build is `current`, a commit, the path of a built checkout, or `serf`.
+ * for 5 s. Then one member freezes. A build is `current`, a commit, the path of a built checkout, or `serf`. In a group of
+ * `current+8e77fefe`, every other member runs that release.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
 import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
+import { cpuSecondsOf } from "../daemon-group.ts";
 import { formAcrossLink } from "../healing/daemons.ts";
 import {
   falseFailures,
@@ -58,7 +60,7 @@ requireThat(
 const builds = values.builds.split(",");
 // A release is built first, since the namespace has no registry.
 const checkouts = new Map(
-  builds.filter((name) => name !== "serf").map((name) => [name, checkoutOf(name)]),
+  builds.filter((name) => name !== "serf").map((name) => [name, name.split("+").map(checkoutOf)]),
 );
 const results = new Results();
 
@@ -82,10 +84,13 @@ async function* figuresOf(group: SplitGroup, build: string): AsyncGenerator<Figu
   const { members } = group;
   const parts = partsOf(build);
   await rest(group);
+  yield { "CPU seconds to form and rest": cpuSecondsOf(members) };
   if (parts.includes("split")) {
+    const cpuBefore = cpuSecondsOf(members);
     const split = await splitEvenly(group);
     yield split.times;
     await rest(group);
+    yield { "CPU seconds of the split and its healing": cpuSecondsOf(members) - cpuBefore };
     yield { [falseFailures]: countFalse(members, "failed", split) };
     // Serf does not log the suspicions that it hears of.
     if (build !== "serf") yield { "false suspicions": countFalse(members, "suspect", split) };
