@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Group } from "./group.ts";
+import { Group, type Member } from "./group.ts";
 
 function writingPair() {
   const group = new Group(2);
@@ -39,3 +39,28 @@ test("a verdict audits during a run", async () => {
   await group.finish(ann.durability.refresh());
   expect(ann.report.onlyHere.items).toBe(0);
 });
+
+test.each([
+  ["a full mesh", true, 30_000],
+  ["a larger group", false, 120_000],
+])(
+  "in %s, others' changes are audited seldom, and own ones at once",
+  async (_, isMesh, pauseMs) => {
+    const group = new Group(4);
+    const [ann, bob, cat] = [group.members[0]!, group.members[1]!, group.members[2]!];
+    cat.isNeighbour = isMesh;
+    const isAuditedAfter = async (waitMs: number, writer?: Member) => {
+      ann.called.clear();
+      writer?.put(`key ${group.time.nowMs}`);
+      writer?.sendTo(...group.members.filter((each) => each !== writer));
+      await group.run(waitMs);
+      return ann.called.size > 0;
+    };
+    expect([
+      await isAuditedAfter(1_000, ann),
+      await isAuditedAfter(pauseMs - 2_000, bob),
+      await isAuditedAfter(4_000),
+      await isAuditedAfter(2_000, ann),
+    ]).toEqual([true, false, true, true]);
+  },
+);

@@ -86,6 +86,7 @@ export class Overlay<Connection extends PeerConnection> {
       ...deps,
       members,
       connections: () => swarm.connections().length,
+      tcpPaths: () => this.peers.names().filter((peer) => this.peers.hasTcpPath(peer)).length,
       needsRelay: () => this.reachability.needsRelay,
       isKept: (peer) => this.redial.isKept(peer),
     });

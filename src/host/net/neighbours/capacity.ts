@@ -10,6 +10,8 @@ type CapacityDeps = Group & {
   readonly clock: Clock;
   readonly random: Random;
   connections(): number;
+  /** How many members are connected directly over TCP. */
+  tcpPaths(): number;
   /** True if others cannot reach this node, and it has found no relay. */
   needsRelay(): boolean;
   isKept(peer: PeerId): boolean;
@@ -59,14 +61,20 @@ export class Capacity {
     connection.addEventListener("close", cancel, { once: true });
   }
 
-  /** Every member hears every answer to every query, so connected members of a large group rarely ask. */
+  /** Every member hears every answer to every query, so connected members of a large group rarely ask, and a full mesh never. */
   shouldQueryMdns(isFirst: boolean): boolean {
     const { members, random } = this.#deps;
-    if (this.#isSmall && !this.isJoining) return true;
+    if (this.#isSmall && !this.isJoining) return !this.#hasEveryPath;
     if (isFirst) return false; // known addresses usually work
     if (this.#deps.connections() === 0) return true;
     if (this.isJoining) return false;
     return random.float() < (netLimits.mdnsQueriersMax / members.live.length) ** 2;
+  }
+
+  /** A node that knows of no others may have been restored from before they joined. */
+  get #hasEveryPath(): boolean {
+    const others = (this.#deps.roster?.size() ?? 0) - 1;
+    return others > 0 && this.#deps.tcpPaths() >= others;
   }
 
   get #isSmall(): boolean {

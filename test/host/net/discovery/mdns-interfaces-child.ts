@@ -54,6 +54,7 @@ async function addLink(index: number): Promise<void> {
     `link set ${name} up`,
   );
   await until(`${name} is up`, () => name in networkInterfaces());
+  await nextTurn(); // A real timer fires in a later turn too, when the interfaces are read again.
 }
 
 /** Waits until the kernel lists the groups of both families on the interface. */

@@ -40,19 +40,21 @@ test("the ring wraps around, past absent members", () => {
   expect(keptMembers(group)).toEqual(["116", "102", "119", "100"]);
 });
 
-test("mDNS queries are rare in a large group, unless the node is alone", () => {
-  const queries = (members: number, connections: number): number => {
+test("mDNS queries are rare in a large group unless the node is alone, and end in a full mesh", () => {
+  const queries = (members: number, connections: number, tcpPaths = 0): number => {
     const capacity = new Capacity({
       ...groupOf(members),
       roster: { size: () => members, isJoining: () => false },
       clock: manualClock(),
       random: new Prng(1),
       connections: () => connections,
+      tcpPaths: () => tcpPaths,
       needsRelay: () => false,
       isKept: () => false,
     });
     return Array.from({ length: 1_000 }).filter(() => capacity.shouldQueryMdns(false)).length;
   };
   expect([queries(5, 4), queries(120, 0)]).toEqual([1_000, 1_000]);
+  expect([queries(5, 4, 3), queries(5, 4, 4), queries(1, 0)]).toEqual([1_000, 0, 1_000]);
   expect(queries(120, 8)).toBeLessThan(10);
 });

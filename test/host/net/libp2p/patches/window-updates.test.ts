@@ -112,7 +112,7 @@ test("streams that have closed keep their share until they are read", async () =
   expect(await peakBytes()).toBeGreaterThan(6 * MiB);
 });
 
-test("a tunnel's small frames leave together, and no other frame waits for them", async () => {
+test("a tunnel's small frames leave together, and no other frame waits for them beyond its turn", async () => {
   const { near, muxer } = line();
   const tunnel = await muxer.createStream();
   const other = await muxer.createStream();
@@ -125,5 +125,20 @@ test("a tunnel's small frames leave together, and no other frame waits for them"
   expect(near.sent.splice(0)).toHaveLength(1);
   tunnel.send(Uint8Array.of(7));
   other.send(Uint8Array.of(8));
+  await nextTurn();
   expect(near.sent.map((message) => [message.get(12), message.get(25)])).toEqual([[7, 8]]);
+});
+
+test("the small frames of a turn share a message, and a ping takes them along at once", async () => {
+  const { near, muxer, roundTrips } = line({ streamBytes: 0 });
+  const streams = [await muxer.createStream(), await muxer.createStream()];
+  await roundTrips(2);
+  near.sent.length = 0;
+  const sizes = () => near.sent.splice(0).map(({ length }) => length);
+  for (const stream of streams) stream.send(Uint8Array.of(1));
+  await nextTurn();
+  expect(sizes()).toEqual([13 + 13]);
+  streams[0]!.send(Uint8Array.of(1));
+  void (muxer as unknown as { ping(): Promise<number> }).ping();
+  expect(sizes()).toEqual([13 + 12]);
 });
