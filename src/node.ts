@@ -255,7 +255,14 @@ export class Node implements Replication {
     this.membership.start();
     this.#collector.start(); // It must know the members that deletions wait for.
     this.scopes.start();
-    this.#deps.admission?.start({ store: this.#deps.store, state, net, replication: this });
+    const onWaiting = (peer: PeerId): void => this.members.notifyChanged([peer]);
+    this.#deps.admission?.start({
+      store: this.#deps.store,
+      state,
+      net,
+      replication: this,
+      onWaiting,
+    });
     net.onPeer((peer, up, isAgreed) => this.#onPeer(peer, up, isAgreed));
     net.onInterrupted((hasSlept) => {
       this.membership.onInterrupted(hasSlept);

@@ -2,14 +2,15 @@
  * Keeps the roster of members, and admits peers by it: runs the gate on each new connection, answers newcomers, writes what
  * it learned into namespace `roster`, and cuts the connections of members that were removed.
  *
- * A newcomer may reach a member that cannot answer it. That member keeps the request under its own key in namespace `sys`
- * (`members/<peer id>/requests/<newcomer>`), where the admins see it.
+ * A newcomer may reach a member that cannot answer it. Unless a grant arrives shortly, that member keeps the request under its own key in
+ * namespace `sys` (`members/<peer id>/requests/<newcomer>`), where the admins see it.
  */
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../core/codec.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { authorBytes, isPeerId, publicKeyOf } from "../core/ids.ts";
 import type { Gate, GateExchange, Metrics, Net, PeerId, Store } from "../core/ports.ts";
+import { slowdownOf } from "../core/slowdown.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
@@ -51,6 +52,8 @@ type Running = {
   readonly state: State;
   readonly replication: Replication;
   readonly net: Pick<Net, "connected" | "hangUp">;
+  /** @internal Called when a peer is added to `waiting`. */
+  readonly onWaiting?: (peer: PeerId) => void;
 };
 
 export class Admission implements Gate {
@@ -197,9 +200,10 @@ export class Admission implements Gate {
     }
     metrics.count(`trust.refused_${by}`);
     log.debug("a connection was refused", { peer, by, reason });
-    if (by === "self" && asked !== undefined) this.#keepRequest(peer, asked);
+    if (by === "self" && asked !== undefined) this.#keepRequestSoon(peer, asked);
     if (by === "self" && standing?.kind === "waiting" && this.#waiting.size < waitingMax) {
       this.#waiting.set(peer, standing.grant);
+      this.#running?.onWaiting?.(peer);
     }
     throw refusalError(result);
   }
@@ -290,6 +294,17 @@ export class Admission implements Gate {
   #ownRank(): Rank | undefined {
     const standing = this.roster.standingOf(this.#deps.identity.peer);
     return standing?.kind === "member" ? standing.rank : undefined;
+  }
+
+  /**
+   * A newcomer dials all peers of its ticket at once, and usually one of them is an admin. Every member would have to verify and store
+   * each request that the others keep meanwhile, and then its deletion.
+   */
+  #keepRequestSoon(newcomer: PeerId, request: JoinRequest): void {
+    const { clock } = this.#deps;
+    clock.after(membershipLimits.grantWaitMs * slowdownOf(clock), () => {
+      if (!this.#isDecided(newcomer)) this.#keepRequest(newcomer, request);
+    });
   }
 
   #keepRequest(newcomer: PeerId, request: JoinRequest): void {

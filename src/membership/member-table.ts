@@ -138,7 +138,10 @@ export class MemberTable {
     }
     state.record = record;
     state.learnedMs = nowMs;
+    // A member that is offline by its metadata may be returning, even if its offline record never arrived.
+    const isNews = state.status === status && this.#unlisted.has(state);
     this.#setStatus(state, status);
+    if (isNews) this.#onStatus(state);
   }
 
   suspect(state: MemberState): void {

@@ -17,7 +17,14 @@ import type { Roster } from "../trust/roster.ts";
 import { getRegister, registerEntry, registerKeys } from "../crdt/register.ts";
 import type { MemberStatus } from "./effects.ts";
 import { HiddenMembers, MemberList } from "./members.ts";
-import { decodeMetadata, LocalMetadata, memberFromKey, memberKey } from "./metadata.ts";
+import {
+  decodeMetadata,
+  LocalMetadata,
+  memberFromKey,
+  memberKey,
+  type MemberMetadata,
+  offlineIncarnationOf,
+} from "./metadata.ts";
 import { DetectorRunner, type DetectorRunnerDeps } from "./runner.ts";
 
 const namespace = "sys";
@@ -94,11 +101,11 @@ export class Membership {
 
   /** Tells the others that this node goes offline, so that they do not report it as failed. */
   async goOffline(): Promise<void> {
-    const { clock, log } = this.#deps;
+    const { clock, identity, log } = this.#deps;
     this.#cancelReturn?.();
     this.#detector.feed({ kind: "offline" });
     try {
-      await this.#metadata.setOffline();
+      await this.#metadata.setOffline(this.#detector.recordOf(identity.peer)?.incarnation);
       await clock.sleep(offlinePropagationMs);
     } catch (error) {
       log.warn("could not publish that this node is going offline", {
@@ -117,6 +124,13 @@ export class Membership {
     this.#cancelReturn?.();
     this.#detector.feed({ kind: "online" });
     void this.#metadata.setOnline();
+    this.#checkReturn(this.#deps.identity.peer);
+  }
+
+  /** Waits for the next turn, since the detector takes no input while its effects are carried out. */
+  #checkReturn(peer: PeerId): void {
+    if (this.members.metadata(peer)?.offline !== true) return;
+    this.#deps.clock.after(0, () => this.#readMembers([memberKey(peer)]));
   }
 
   /** This machine has slept, or only changed networks. */
@@ -153,6 +167,7 @@ export class Membership {
     const { log } = this.#deps;
     this.members.setStatus(peer, status);
     log.info("member status changed", { peer, name: this.members.name(peer), status });
+    if (status !== "offline") this.#checkReturn(peer);
     if (status !== "alive") return;
     try {
       this.#hidden.delete(peer);
@@ -185,13 +200,28 @@ export class Membership {
       const record = getRegister(this.#deps.state, namespace, key);
       if (memberFromKey(key) === undefined) this.#setForkKey(peer, key, record !== undefined);
       else if (record === undefined) members.setMetadata(peer, undefined);
-      else members.setMetadata(peer, decodeMetadata(record.value.bytes), timestampMs(record.stamp));
+      else
+        members.setMetadata(
+          peer,
+          this.#metadataOf(peer, record.value.bytes),
+          timestampMs(record.stamp),
+        );
     }
     if (wasPresent.size === 0) return;
     if (wasPresent.has(this.#deps.identity.peer)) void this.#metadata.onChanged();
     members.notifyChanged([...wasPresent.keys()]);
     const isSame = [...wasPresent].every(([peer, was]) => members.isPresent(peer) === was);
     if (!isSame) this.#feedPresence([...wasPresent.keys()]);
+  }
+
+  /** A later record overrules `offline`, since a full disk at either end keeps the entry from changing. */
+  #metadataOf(peer: PeerId, bytes: Uint8Array): MemberMetadata | undefined {
+    const metadata = decodeMetadata(bytes);
+    const record = this.#detector.recordOf(peer);
+    if (metadata?.offline !== true || record?.offline !== false) return metadata;
+    const hasReturned =
+      peer === this.#deps.identity.peer || record.incarnation > offlineIncarnationOf(bytes);
+    return { ...metadata, offline: !hasReturned };
   }
 
   #setForkKey(peer: PeerId, key: string, exists: boolean): void {

@@ -91,12 +91,15 @@ export class LocalMetadata {
     if (!metadata.offline) await this.#save();
   }
 
-  /** Marks this node as offline, and writes nothing more until `setOnline`. Rejects while the store is read-only. */
-  async setOffline(): Promise<void> {
+  /**
+   * Marks this node as offline, and writes nothing more until `setOnline`. `incarnation` is that of its offline record. Rejects while
+   * the store is read-only.
+   */
+  async setOffline(incarnation?: number): Promise<void> {
     this.#cancelRetry?.();
     if (this.#metadata === undefined) return;
     this.#metadata = { ...this.#metadata, offline: true };
-    await this.#write(this.#metadata);
+    await this.#write(this.#metadata, incarnation);
   }
 
   async setOnline(): Promise<void> {
@@ -121,8 +124,8 @@ export class LocalMetadata {
     }
   }
 
-  #write(metadata: MemberMetadata): Promise<unknown> {
-    return this.#deps.write(encodeMetadata(metadata, this.#deps.read()));
+  #write(metadata: MemberMetadata, incarnation?: number): Promise<unknown> {
+    return this.#deps.write(encodeMetadata(metadata, this.#deps.read(), incarnation));
   }
 }
 
@@ -167,12 +170,17 @@ const knownFields: ReadonlySet<string> = new Set([
   "left",
   "labels",
   "addresses",
+  "incarnation",
 ]);
 
 /** Keeps fields of `previous`, the stored metadata, that a newer version of the program added. */
-export function encodeMetadata(metadata: MemberMetadata, previous?: Uint8Array): Uint8Array {
+export function encodeMetadata(
+  metadata: MemberMetadata,
+  previous?: Uint8Array,
+  incarnation?: number,
+): Uint8Array {
   const { name, version, offline: left, labels, addresses } = metadata;
-  const known = { name, version, left, labels, addresses };
+  const known = { name, version, left, labels, addresses, incarnation };
   return encodeUtf8(JSON.stringify({ ...known, ...unknownFields(previous) }));
 }
 
@@ -191,4 +199,10 @@ export function decodeMetadata(bytes: Uint8Array): MemberMetadata | undefined {
   if (typeof name !== "string" || typeof version !== "string") return undefined;
   const texts = { name: name.slice(0, textCharsMax), version: version.slice(0, textCharsMax) };
   return createMetadata({ ...texts, offline: left === true }, labels, addresses);
+}
+
+/** The incarnation with which the member went offline. Releases before 0.8.0 write none. */
+export function offlineIncarnationOf(bytes: Uint8Array): number {
+  const { incarnation } = parseJsonFields(bytes) ?? {};
+  return typeof incarnation === "number" ? incarnation : Number.POSITIVE_INFINITY;
 }

@@ -59,7 +59,7 @@ export class RollCall {
     this.spread(peer, nowMs);
   }
 
-  /** A ping is overdue, or this node was accused. That is common on slow links, so it counts only together with a suspicion. */
+  /** A ping is overdue, a link is lost, or this node was accused. That is common on slow links, so it counts only together with a suspicion. */
   onTrouble(peer: PeerId, nowMs: number): void {
     this.#beginAfter([this.#lastSuspicion], peer, nowMs);
     this.#lastTrouble = { peer, atMs: nowMs };

@@ -2,6 +2,7 @@ import { equals } from "uint8arrays/equals";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../src/core/identity.ts";
+import type { Clock } from "../../src/core/ports.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { membershipLimits } from "../../src/membership/limits.ts";
@@ -20,6 +21,13 @@ import { failingStore } from "../support/failing-store.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../support/feature-context.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { holder, keyOf, root } from "../trust/fixture.ts";
+
+/** Shortens the wait for a grant. */
+const clock: Clock = {
+  ...systemClock,
+  slowdown: () => 1,
+  after: (ms, run) => systemClock.after(ms === membershipLimits.grantWaitMs ? 50 : ms, run),
+};
 
 /** An invitation by the root key that expires after a time, and the requests of those who have it. */
 function ticket(network: Uint8Array, expiresInMs: number, uses = 100) {
@@ -92,7 +100,7 @@ test("a member deletes the request of a newcomer once, when it is admitted", asy
 });
 
 test("requests with expired tickets make room for others", async () => {
-  const context = await createFeatureContext({ rank: ranks.member });
+  const context = await createFeatureContext({ rank: ranks.member, clock });
   const { admission, identity, network, node, state, stop } = context;
   onTestFinished(stop);
   const keyFor = ({ peer }: Identity): string => `members/${identity.peer}/requests/${peer}`;
@@ -112,7 +120,7 @@ test("requests with expired tickets make room for others", async () => {
 
 test("a request that a full disk refused is kept when the newcomer asks again", async () => {
   const store = failingStore(memoryStore());
-  const context = await createFeatureContext({ rank: ranks.member, store });
+  const context = await createFeatureContext({ rank: ranks.member, store, clock });
   const { admission, identity, network, state, stop } = context;
   onTestFinished(stop);
   const { invitation, request } = ticket(network.id, 60_000);
@@ -130,7 +138,7 @@ test("a request that a full disk refused is kept when the newcomer asks again", 
 });
 
 test("a newcomer whose ticket was revoked is asked for again with another one", async () => {
-  const context = await createFeatureContext({ rank: ranks.member });
+  const context = await createFeatureContext({ rank: ranks.member, clock });
   const { admission, identity, network, state, stop } = context;
   onTestFinished(stop);
   const newcomer = keyOf("newcomer");
@@ -236,7 +244,7 @@ test("a kept request admits only the key that has signed it, and that only once"
 });
 
 test("a member keeps a request itself although another one has it too", async () => {
-  const context = await createFeatureContext({ rank: ranks.member });
+  const context = await createFeatureContext({ rank: ranks.member, clock });
   const { admission, identity, network, node, state, stop } = context;
   onTestFinished(stop);
   const { invitation, request } = ticket(network.id, 60_000);
@@ -246,8 +254,23 @@ test("a member keeps a request itself although another one has it too", async ()
   const value = { kind: "bytes", bytes: encodeJoinRequest(request(newcomer)) } as const;
   await node.write("sys", [registerEntry(keyAt(keyOf("keeper")), value)]);
   knock(context, newcomer, request(newcomer));
-  await node.write("sys", [registerEntry(`members/${identity.peer}/last`, value)]);
-  expect(getRegister(state, "sys", keyAt(identity))).toBeDefined();
+  await until(() => getRegister(state, "sys", keyAt(identity)) !== undefined);
+});
+
+test("a member writes nothing about a newcomer whose grant arrives a moment after its request", async () => {
+  const context = await createFeatureContext({ rank: ranks.member, clock });
+  const { admission, identity, network, state, stop } = context;
+  onTestFinished(stop);
+  const { invitation, request } = ticket(network.id, 60_000);
+  admission.roster.add([invitation]);
+  const [admitted, waiting] = [keyOf("admitted"), keyOf("waiting")];
+  const entriesOf = ({ peer }: Identity) => [
+    ...state.live(registerKeyRef("sys", `members/${identity.peer}/requests/${peer}`)),
+  ];
+  for (const newcomer of [admitted, waiting]) knock(context, newcomer, request(newcomer));
+  admission.roster.add([grantTo(admitted.peer)]);
+  await until(() => entriesOf(waiting).length > 0);
+  expect(entriesOf(admitted)).toEqual([]);
 });
 
 test("a connection is cut unless its peer is still a member", async () => {

@@ -25,6 +25,18 @@ test("one crash calls no roll, and two in a full mesh are noticed as quickly", (
 });
 
 test.each([
+  ["lost calls a", false, 1, 1],
+  ["lost by a starved node calls no", false, 2, 0],
+  ["closed by agreement calls no", true, 1, 0],
+])("after a suspicion, another member's link that is %s roll", (_, isAgreed, load, calls) => {
+  const { seen, peers, feed, run, tell } = nodeAmong(30, load);
+  tell(10, 1, true);
+  run(4_000);
+  feed({ kind: "peer", peer: peers[7]!, up: false, isAgreed });
+  expect(seen.calls).toBe(calls);
+});
+
+test.each([
   ["its neighbours answer", false, 1],
   ["nobody answers", true, 2],
 ])("a roll call holds suspicions for a bounded time if %s", (_, isCutOff, holds) => {
