@@ -13,6 +13,7 @@ import {
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import type { Client } from "../../../src/client/client.ts";
+import { Batch } from "../../../src/features/jobs/commands/batch.ts";
 import { BatchRecord } from "../../../src/features/jobs/commands/batch-record.ts";
 import {
   type OutFolder,
@@ -29,6 +30,8 @@ type Texts = Record<string, string>;
 type Run = Partial<Pick<OutFolder, "replaces" | "isResumed">> & {
   readonly name?: string;
   readonly task?: string;
+  /** The other inputs of the batch. */
+  readonly siblings?: readonly string[];
   readonly state?: JobView["state"];
 };
 
@@ -41,7 +44,9 @@ function write(folder: string, texts: Texts): void {
 
 async function outFolder() {
   const path = temporaryFolder();
-  const record = await BatchRecord.open(temporaryFolder(), path, 0);
+  const dataDir = temporaryFolder();
+  let record = await BatchRecord.open(dataDir, path, 0);
+  const nextCommand = async () => void (record = await BatchRecord.open(dataDir, path, 0));
   /** Places the files of a job, and leaves those of earlier ones. */
   const place = (texts: Texts, run: Run = {}) => {
     const { name = "input", task = "task", state = "succeeded", replaces = "none" } = run;
@@ -52,12 +57,10 @@ async function outFolder() {
       },
     } as unknown as Client;
     const job = { name, state, outcome: { files: { cid: "" } } } as JobView;
-    return placeFiles(
-      client,
-      job,
-      { path, record, replaces, isResumed: false },
-      { task, each: "" },
-    );
+    const { isResumed = false, siblings = [] } = run;
+    const tasks = new Map([name, ...siblings].map((each) => [each, task]));
+    const parts = { requests: [], keys: tasks, tasks, source: record, target: record };
+    return placeFiles(client, job, { path, record, replaces, isResumed }, new Batch(parts));
   };
   const deliver = async (texts: Texts, run: Run = {}) => {
     const { name = "input", task = "task", isResumed = true } = run;
@@ -66,7 +69,7 @@ async function outFolder() {
   };
   const read = (file: string): string => readFileSync(join(path, file), "utf8");
   const edit = (texts: Texts): void => write(path, texts);
-  return { path, record, place, deliver, read, edit };
+  return { path, record, place, deliver, read, edit, nextCommand };
 }
 
 type Out = Awaited<ReturnType<typeof outFolder>>;
@@ -128,6 +131,23 @@ describe("a result", () => {
     const before = inode();
     expect(Object.keys(await place(old, { replaces }))).toEqual(["sub/file"]);
     expect(inode() !== before).toBe(replaces === "all");
+  });
+
+  test.each([
+    ["this command", false, false, "png"],
+    ["the command that this one resumes", true, true, "png"],
+    ["an earlier batch", true, false, "tif"],
+  ])("meets another input's result from %s", async (_, isLater, isResumed, kept) => {
+    const { place, read, nextCommand } = await outFolder();
+    const run = { replaces: "all", siblings: ["beach.png", "beach.tif"] } as const;
+    await place({ "beach.jpg": "png" }, { ...run, name: "beach.png" });
+    if (isLater) await nextCommand();
+    const placing = place({ "beach.jpg": "tif" }, { ...run, name: "beach.tif", isResumed });
+    const message = await placing.then(
+      () => "",
+      (error: Error) => error.message,
+    );
+    expect([read("beach.jpg"), message.includes("beach.png")]).toEqual([kept, kept === "png"]);
   });
 
   test("lists the files in its new folders", async () => {

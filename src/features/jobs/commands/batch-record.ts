@@ -65,6 +65,7 @@ export class BatchRecord {
   readonly #delivered = new Map<string, Delivered>();
   readonly #deliveredKeyByTask = new Map<string, string>();
   readonly #pathsByName = new Map<string | null, Set<string>>();
+  readonly #added = new WeakSet<Line>();
   #lines = 0;
 
   /** The folder must exist. Rejects with `BAD_DATA_DIR` if its record cannot be read. */
@@ -163,6 +164,12 @@ export class BatchRecord {
     // The first line feed ends a line that a full disk or a power failure has cut.
     appendFileSync(this.#path, `\n${textOf(all)}`, { mode: 0o600 });
     for (const line of all) this.#apply(line);
+    for (const line of lines) this.#added.add(line);
+  }
+
+  /** True if this command has added the line, not an earlier one. */
+  isNew(line: Line): boolean {
+    return this.#added.has(line);
   }
 
   get #head(): Line {

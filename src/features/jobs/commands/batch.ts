@@ -4,7 +4,7 @@ import type { Client } from "../../../client/client.ts";
 import { jobLimits } from "../limits.ts";
 import type { JobView } from "../submitter/routes.ts";
 import type { JobRequest } from "../submitter/submit.ts";
-import type { BatchRecord, Hashes } from "./batch-record.ts";
+import type { BatchRecord, Hashes, Placed } from "./batch-record.ts";
 import { hashOf } from "./job-keys.ts";
 
 type BatchParts = {
@@ -37,6 +37,13 @@ export class Batch {
   provenanceOf({ name }: JobView): Provenance {
     const { tasks, source, target = source } = this.#parts;
     return { task: tasks.get(name!)!, each: relative(target.folder, source.folder) };
+  }
+
+  /** True if the file is a result of one of these jobs. Those of an earlier command count only if this one resumes it. */
+  hasResult(file: Placed, isResumed: boolean): boolean {
+    const { target, tasks } = this.#parts;
+    const isOfTask = file.task !== undefined && file.task === tasks.get(file.name!);
+    return isOfTask && (isResumed || target!.isNew(file));
   }
 
   /**

@@ -9,7 +9,7 @@ import { syncFolder } from "../../../host/platform/files/flush.ts";
 import { rename } from "../../../host/platform/files/rename.ts";
 import { identify } from "../../../host/process/process-tree.ts";
 import type { JobView } from "../submitter/routes.ts";
-import type { Provenance } from "./batch.ts";
+import type { Batch } from "./batch.ts";
 import type { BatchRecord, Hashes } from "./batch-record.ts";
 import { hashOf, hashOfFile } from "./job-keys.ts";
 
@@ -25,10 +25,13 @@ export type OutFolder = {
 type Plan = {
   readonly files: Record<string, string>;
   readonly moves: string[];
+  /** Why files cannot be placed. */
   readonly taken: string[];
   /** Files that were already there, with the same content. */
   readonly equal: Set<string>;
 };
+
+type PlacingBatch = Pick<Batch, "provenanceOf" | "hasResult">;
 
 const temporaryName = /^\.coterie-run-(\d+)-\w+$/;
 
@@ -49,8 +52,9 @@ export async function placeFiles(
   client: Client,
   job: JobView,
   out: OutFolder,
-  provenance?: Provenance,
+  batch?: PlacingBatch,
 ): Promise<Hashes> {
+  const provenance = batch?.provenanceOf(job);
   const temporary = await mkdtemp(join(out.path, `.coterie-run-${process.pid}-`));
   try {
     const found = join(temporary, "files");
@@ -61,7 +65,7 @@ export async function placeFiles(
     });
     for await (const { result } of progress) if (result !== undefined) break;
     const plan: Plan = { files: Object.create(null), moves: [], taken: [], equal: new Set() };
-    await planFolder("", { found, job, out, plan });
+    await planFolder("", { found, job, out, plan, batch });
     const isGood = job.state === "succeeded";
     const isShared = (path: string, hash: string): boolean => {
       const origin = out.record.originOf(path, hash);
@@ -81,10 +85,7 @@ export async function placeFiles(
     for (const folder of new Set(plan.moves.map((path) => dirname(path))))
       await syncFolder(join(out.path, folder));
     if (plan.taken.length === 0) return plan.files;
-    throw new CoterieError(
-      "BAD_FILE",
-      `${quotePath(join(out.path, plan.taken[0]!))} already exists`,
-    );
+    throw new CoterieError("BAD_FILE", plan.taken[0]!);
   } finally {
     await rm(temporary, { recursive: true, force: true });
   }
@@ -95,6 +96,7 @@ type Planning = {
   readonly job: JobView;
   readonly out: OutFolder;
   readonly plan: Plan;
+  readonly batch: PlacingBatch | undefined;
 };
 
 /** Folders of the same name become one. `isMoved` is true inside a folder that moves as a whole. */
@@ -119,14 +121,30 @@ async function planFolder(folder: string, planning: Planning, isMoved = false): 
     } else if (hash !== "folder" && present !== "folder" && mayReplace(path, present, planning)) {
       plan.files[path] = hash;
       plan.moves.push(path);
-    } else plan.taken.push(path);
+    } else plan.taken.push(takenText(path, present, planning));
   }
 }
 
-function mayReplace(path: string, present: string, { job, out }: Planning): boolean {
+/** Returns the other input of this batch whose result is at the path. */
+function rivalOf(path: string, present: string, { job, out, batch }: Planning): string | undefined {
+  const origin = out.record.originOf(path, present);
+  const isRival =
+    origin?.isGood && origin.name !== job.name && batch?.hasResult(origin, out.isResumed);
+  return isRival ? origin.name! : undefined;
+}
+
+function takenText(path: string, present: string, planning: Planning): string {
+  const rival = rivalOf(path, present, planning);
+  const file = quotePath(join(planning.out.path, path));
+  if (rival === undefined) return `${file} already exists`;
+  return `${file} already exists as the result for ${quotePath(rival)}; give each result its own name, as with {} instead of {.}`;
+}
+
+function mayReplace(path: string, present: string, planning: Planning): boolean {
+  const { job, out } = planning;
   const origin = out.record.originOf(path, present);
   if (origin?.isGood === false) return true;
-  if (job.state !== "succeeded") return false;
+  if (job.state !== "succeeded" || rivalOf(path, present, planning) !== undefined) return false;
   return out.replaces === "all" || (out.replaces === "own" && origin?.name === job.name);
 }
 

@@ -190,7 +190,7 @@ export class Waiter {
       out.noteOnTerminal(`files: ${command}`);
       return {};
     }
-    return placeFiles(client, job, folder, batch?.provenanceOf(job)).catch((error: unknown) => {
+    return placeFiles(client, job, folder, batch).catch((error: unknown) => {
       const { code, message } = toCoterieError(error);
       if (batch !== undefined && lostContentCodes.includes(code)) {
         out.note(`error: ${prefixOf(job)}the stored copy of its files cannot be read: ${message}`);
