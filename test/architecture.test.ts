@@ -119,7 +119,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   files: ["notices"],
   folders: ["files", "losses", "namespaces", "notices", "sync"],
   health: ["folders", "sync"],
-  hooks: ["events", "folders", "health"],
+  hooks: ["events", "folders", "health", "members", "notices"],
   council: ["losses"],
   jobs: ["council", "files"],
   kv: ["sync"],

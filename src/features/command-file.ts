@@ -67,11 +67,11 @@ export class CommandFile<Entry extends { readonly name: string }> {
     return this.#changes.run(async () => undefined);
   }
 
-  async write(commands: Iterable<NamedSettings<Entry>>): Promise<void> {
+  async write(commands: Iterable<NamedSettings<Entry>>, version = 1): Promise<void> {
     const { list, path } = this.#options;
     const entries = Array.from(commands, ({ name, settings }) => ({ name, ...settings }));
     this.#isSaved = false;
-    await writeJsonFile(path, { version: 1, [list]: entries });
+    await writeJsonFile(path, { version, [list]: entries });
     this.#isSaved = true;
   }
 }

@@ -208,6 +208,12 @@ export const problemRegistry = {
     meaning: "A hook's command is failing, or the hook cannot read its namespace.",
     fix: "Run the command by hand, or read its output in `coterie logs`. For a namespace, `coterie status` says what is missing.",
   },
+  HOOK_MISSED_MESSAGES: {
+    severity: "warning",
+    meaning:
+      "Messages of a topic reached this node, but not its hook: the hook's queue was full, or the daemon stopped first.",
+    fix: "Make the command faster, or add the hook again with `--batch`. `coterie dismiss` clears the warning.",
+  },
   INVARIANT_VIOLATED: {
     severity: "error",
     meaning:

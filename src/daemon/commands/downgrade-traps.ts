@@ -14,8 +14,10 @@ import { folderTraps } from "../../features/folders/downgrade-traps.ts";
 import type { FolderSettings } from "../../features/folders/schema.ts";
 
 export function nodeTraps(paths: DataDirPaths, release: string): string[] {
-  if (release === "0.6.0" || release === "0.7.0") return [];
+  const ofHooks = checked("the hooks", hookTraps(paths.hooks, release));
+  if (release === "0.6.0" || release === "0.7.0") return ofHooks;
   return [
+    ...ofHooks,
     ...checked("the settings", settingTraps(paths.config, release)),
     ...checked("the services", serviceTraps(paths.services, release)),
   ];
@@ -68,6 +70,12 @@ function* settingTraps(path: string, release: string): Generator<string> {
     if (isOldest && host && isIP(host) === 0)
       yield `0.2.0 cannot read the host name ${host} in network.announce; remove it from ${path}`;
   }
+}
+
+function* hookTraps(path: string, release: string): Generator<string> {
+  const { version = 1 } = JSON.parse(textOf(path) || "{}") as { version?: number };
+  if (version > 1)
+    yield `${release} would run no hooks; remove those with --tag and those of member-updated, with: coterie on rm`;
 }
 
 function* serviceTraps(path: string, release: string): Generator<string> {

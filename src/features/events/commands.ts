@@ -58,6 +58,10 @@ async function subscribe(call: CommandContext, topic: string): Promise<void> {
   for await (const message of client.stream("GET /v1/events/{topic}", { topic })) {
     if (out.json) await out.printJsonLine(message);
     else await out.printLine(messageLine(message, await nameOf(message.author), out));
+    if (message.missedAfter !== undefined)
+      out.note(
+        `missed ${plural(message.missedAfter, "message")}, since the output was read too slowly`,
+      );
   }
 }
 

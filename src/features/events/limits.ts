@@ -3,8 +3,9 @@ export const eventLimits = {
   topicBytesMax: 128,
   /** Events that are older, or further in the future, are ignored. */
   ageMsMax: 60_000,
-  /** Events queued for a slow subscriber; later ones are dropped. */
-  queueMax: 1_000,
+  /** Events queued for a slow subscriber, which is enough for one author's burst. Later ones are dropped, and it is told. */
+  queueMax: 4_000,
+  queueBytesMax: 32 * 1024 * 1024,
   /** Events that a node publishes: burst, then per second. */
   publishBurst: 2_000,
   publishPerSecond: 100,

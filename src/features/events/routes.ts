@@ -3,7 +3,8 @@ import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
 import { decodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { topicProblem, type UserEvent } from "./event.ts";
+import { topicProblem } from "./event.ts";
+import type { QueuedEvent } from "./event-queue.ts";
 import { eventLimits } from "./limits.ts";
 import type { UserEvents } from "./user-events.ts";
 
@@ -14,6 +15,9 @@ export const EventMessage = Type.Object(
     sentAt: Type.Number({ description: "Unix ms by the author's clock" }),
     data: Type.Optional(Type.String({ description: "present when the data is valid UTF-8" })),
     dataBase64: Type.Optional(Type.String({ description: "present when it is not" })),
+    missedAfter: Type.Optional(
+      Type.Integer({ description: "how many later messages this reader missed by being too slow" }),
+    ),
   },
   { title: "EventMessage" },
 );
@@ -56,8 +60,9 @@ export function topicParam({ topic }: { readonly topic: string }): string {
   throw new CoterieError("BAD_REQUEST", problem);
 }
 
-export function eventMessage({ topic, author, sentAtMs, data }: UserEvent): EventMessage {
-  const message = { topic, author, sentAt: sentAtMs };
+export function eventMessage(event: QueuedEvent): EventMessage {
+  const { topic, author, sentAtMs, data, missedAfter } = event;
+  const message = { topic, author, sentAt: sentAtMs, ...(missedAfter && { missedAfter }) };
   try {
     return { ...message, data: decodeUtf8(data) };
   } catch {

@@ -1,10 +1,10 @@
-import { BoundedQueue } from "../../core/bounded-queue.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId, ValidationResult } from "../../core/ports.ts";
 import { TokenBucket, TokenBuckets } from "../../core/token-bucket.ts";
 import type { Roster } from "../../trust/roster.ts";
 import type { FeatureContext } from "../feature.ts";
 import { encodeUserEvent, eventsTopic, type UserEvent, verifyUserEvent } from "./event.ts";
+import { EventQueue, type QueuedEvent } from "./event-queue.ts";
 import { eventLimits } from "./limits.ts";
 
 export class UserEvents {
@@ -49,19 +49,34 @@ export class UserEvents {
     return peers;
   }
 
-  /** The events of one topic from now on. A slow reader misses those that exceed `eventLimits.queueMax`. */
-  async *subscribe(topic: string, signal: AbortSignal): AsyncGenerator<UserEvent, void> {
-    const queue = new BoundedQueue<UserEvent>(eventLimits.queueMax);
+  /** The events of one topic from now on. A slow reader misses those that exceed its queue. */
+  async *subscribe(topic: string, signal: AbortSignal): AsyncGenerator<QueuedEvent, void> {
+    const queue = new EventQueue();
+    const stop = this.listen(topic, queue);
+    try {
+      for (;;) {
+        const [event] = await queue.peek(1, signal);
+        queue.remove(1);
+        yield event!;
+      }
+    } finally {
+      stop();
+    }
+  }
+
+  /**
+   * Fills the queue until the returned function is called.
+   * @internal
+   */
+  listen(topic: string, queue: EventQueue, onEvent?: (isQueued: boolean) => void): () => void {
     const receive = (event: UserEvent): void => {
-      if (event.topic !== topic || queue.put(event)) return;
-      this.#context.metrics.count("events.slow_subscriber");
+      if (event.topic !== topic) return;
+      const isQueued = queue.put(event);
+      if (!isQueued) this.#context.metrics.count("events.slow_subscriber");
+      onEvent?.(isQueued);
     };
     this.#subscribers.add(receive);
-    try {
-      for (;;) yield await queue.take(signal);
-    } finally {
-      this.#subscribers.delete(receive);
-    }
+    return () => this.#subscribers.delete(receive);
   }
 
   #receive(data: Uint8Array, from: PeerId): ValidationResult {

@@ -2,8 +2,9 @@ import type { Command } from "../../cli/command.ts";
 import { readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { commandForDaemon } from "../../cli/daemon-command.ts";
-import { humanAgo, isoTime } from "../../cli/format.ts";
+import { humanAgo, isoTime, plural } from "../../cli/format.ts";
 import {
+  collectOption,
   countTo,
   keyTypeOption,
   namespaceOption,
@@ -12,6 +13,7 @@ import {
 } from "../../cli/options.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { conditionForms } from "../members/filter.ts";
 import { hookLimits } from "./limits.ts";
 import type { Hook, HookEvent, HookRequest } from "./routes.ts";
 
@@ -27,6 +29,7 @@ const memberEvents = [
     "run a command when a member goes offline: its daemon stops, or its machine sleeps",
   ],
   ["member-removed", "run a command when a member is removed from the network"],
+  ["member-updated", "run a command when a member's tags or labels change"],
 ] as const;
 
 const batchOption = [
@@ -44,6 +47,9 @@ export function hookCommands(on: Command): void {
     "member-join": "member-joined",
     "member-leave": "member-offline",
     "member-left": "member-offline",
+    "member-reap": "member-removed",
+    "member-update": "member-updated",
+    user: "event",
   });
   eventCommand(on, "change", "run a command when keys change")
     .addOption(namespaceOption())
@@ -53,6 +59,7 @@ export function hookCommands(on: Command): void {
     .examples("coterie on change --prefix deploy/ --batch 100 -- systemctl --user restart web");
   for (const [event, summary] of memberEvents) {
     eventCommand(on, event, summary)
+      .option("--tag <condition>", `${conditionForms} (repeatable)`, collectOption)
       .option(...batchOption)
       .examples(`coterie on ${event} -- ./notify.sh`);
   }
@@ -61,6 +68,7 @@ export function hookCommands(on: Command): void {
   );
   eventCommand(on, "event", "run a command for each message on a topic")
     .option("--topic <topic>", "as in coterie event publish TOPIC")
+    .option(...batchOption)
     .examples("coterie on event --topic door -- ./ring.sh");
   eventCommand(on, "folder-changed", "run a command when a folder has settled after changes")
     .option("--folder <name>", "only for this synchronized folder")
@@ -81,6 +89,7 @@ type HookOptions = Partial<NamespaceOptions> & {
   readonly type?: string;
   readonly topic?: string;
   readonly folder?: string;
+  readonly tag?: readonly string[];
   readonly batch?: number;
   readonly name?: string;
 };
@@ -101,7 +110,7 @@ async function add(
   call: CommandContext,
   event: HookEvent,
   words: readonly string[],
-  { namespace, prefix, type, topic, folder, batch, name }: HookOptions,
+  { namespace, prefix, type, topic, folder, tag, batch, name }: HookOptions,
 ): Promise<void> {
   const { client, out } = call;
   if (event === "event" && topic === undefined) {
@@ -117,6 +126,7 @@ async function add(
     ...(type === undefined || type === "all" ? {} : { types: [type] }),
     ...(topic === undefined ? {} : { topic }),
     ...(folder === undefined ? {} : { folderName: folder }),
+    ...(tag === undefined ? {} : { tags: [...tag] }),
     ...(batch === undefined ? {} : { batch }),
   };
   const before = await readForNote(call, () => client.request("GET /v1/hooks"));
@@ -147,16 +157,21 @@ function hookColumns(now: number): readonly Column<Hook>[] {
     },
     {
       title: "STATE",
-      plain: ({ problem }) => problem ?? "ok",
-      style: ({ problem }) => (problem === null ? "green" : "red"),
+      plain: stateText,
+      style: (hook) => (stateText(hook) === "ok" ? "green" : "red"),
     },
     { title: "COMMAND", plain: ({ command }) => command.join(" "), widthMax: 48 },
   ];
 }
 
-function eventText({ event, namespace, prefix, topic, folderName }: Hook): string {
+function stateText({ problem, missed }: Hook): string {
+  const loss = missed === undefined ? null : `missed ${plural(missed, "message")}`;
+  return [problem, loss].filter(Boolean).join("; ") || "ok";
+}
+
+function eventText({ event, namespace, prefix, topic, folderName, tags }: Hook): string {
   if (event === "change") return `change of ${namespace ?? "default"}/${prefix ?? ""}`;
-  const subject = topic ?? folderName;
+  const subject = topic ?? folderName ?? tags?.join(" ");
   return subject === undefined ? event : `${event} of ${subject}`;
 }
 

@@ -5,14 +5,13 @@
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { defaultNamespace } from "../../core/ids.ts";
 import { currentCursor, ReportedExpiries, type WatchedKey, watchKeys } from "../../crdt/watch.ts";
-import { feature as eventsFeature } from "../events/index.ts";
-import { eventMessage, topicParam } from "../events/routes.ts";
-import { apiOf, type FeatureContext } from "../feature.ts";
+import type { FeatureContext } from "../feature.ts";
 import { currentHealth, isHealthy } from "../health/health-facts.ts";
 import { FolderReader } from "./folder-reader.ts";
 import { hookLimits } from "./limits.ts";
 import { MemberReader } from "./member-reader.ts";
 import type { HookSettings } from "./routes.ts";
+import { TopicReader } from "./topic-reader.ts";
 import { openNamespace, type OpenNamespace } from "../namespace-resolver.ts";
 
 export interface EventReader {
@@ -22,13 +21,16 @@ export interface EventReader {
   read(max: number, signal: AbortSignal): Promise<readonly string[]>;
   /** What was read last is done. */
   confirm(): void;
+  /** Events that reached this node, and that the hook will never get. It can be set to 0. */
+  missed?: number;
+  close?(): void;
 }
 
 export type ReaderOptions = {
   readonly settings: HookSettings;
   /** Where to continue; from now on if undefined. */
   readonly position: string | undefined;
-  /** Called when the position has moved past events that are not for this hook. */
+  /** Called when the position has changed without a run, as it does past events that are not for this hook. */
   readonly onSkip: () => void;
 };
 
@@ -124,39 +126,5 @@ class HealthReader implements EventReader {
 
   confirm(): void {
     this.position = String(this.position !== "true");
-  }
-}
-
-/** Messages of a topic. They are not stored, so there is no position. */
-class TopicReader implements EventReader {
-  readonly position = "";
-  readonly #context: FeatureContext;
-  readonly #topic: string;
-  #messages: AsyncIterator<object> | undefined;
-  #current: object | undefined;
-
-  constructor(context: FeatureContext, { settings: { topic = "" } }: ReaderOptions) {
-    this.#context = context;
-    this.#topic = topic;
-  }
-
-  async read(_max: number, signal: AbortSignal): Promise<readonly string[]> {
-    while (this.#current === undefined) {
-      this.#messages ??= this.#subscribe(signal);
-      const next = await this.#messages.next();
-      if (next.done === true) this.#messages = undefined; // it has failed before
-      else this.#current = next.value;
-    }
-    return [JSON.stringify({ event: "event", ...this.#current })];
-  }
-
-  confirm(): void {
-    this.#current = undefined;
-  }
-
-  async *#subscribe(signal: AbortSignal): AsyncGenerator<object, void> {
-    const topic = topicParam({ topic: this.#topic });
-    for await (const event of apiOf(this.#context, eventsFeature).subscribe(topic, signal))
-      yield eventMessage(event);
   }
 }

@@ -23,11 +23,11 @@ export type HookDefinition = {
  */
 export class HookRunner {
   readonly name: string;
-  readonly settings: HookSettings;
+  settings: HookSettings;
   readonly #context: FeatureContext;
   readonly #turns: Semaphore;
   readonly #reader: EventReader;
-  readonly #stopping = new AbortController();
+  #stopping = new AbortController();
   #running: Promise<void> = Promise.resolve();
   #cancelSave: (() => void) | undefined;
   #runs = 0;
@@ -58,7 +58,24 @@ export class HookRunner {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;
+    this.#reader.close?.();
     if (this.#cancelSave !== undefined) this.savePosition();
+  }
+
+  /** Ends the command if it runs, and tries again at once. `settings` are for the same events, of which none is lost. */
+  async restart(settings: HookSettings): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+    this.#stopping = new AbortController();
+    this.settings = settings;
+    this.#failures = 0;
+    this.#problem = undefined;
+    this.start();
+  }
+
+  forgetMissed(): void {
+    if (this.#reader.missed !== undefined) this.#reader.missed = 0;
+    this.savePosition();
   }
 
   view(): Hook {
@@ -69,6 +86,7 @@ export class HookRunner {
       lastRunAt: this.#lastRunAt ?? null,
       lastRunMs: this.#lastRunMs ?? null,
       failures: this.#failures,
+      ...(this.#reader.missed && { missed: this.#reader.missed }),
       problem: this.#obstacle() ?? this.#problem ?? null,
     };
   }

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Static, Type } from "typebox";
 import { CommandName } from "../../api/command-settings.ts";
+import { plural } from "../../cli/format.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
@@ -9,6 +10,8 @@ import type { Policy } from "../../scopes/policy.ts";
 import { CommandFile } from "../command-file.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as folders } from "../folders/index.ts";
+import { tagFilter } from "../members/filter.ts";
+import type { ReportedNotice } from "../notices/notices.ts";
 import { type Problem, warning } from "../problem.ts";
 import { fileProblems } from "../reporting.ts";
 import { HookRunner, readPosition, removePosition } from "./hook-runner.ts";
@@ -18,7 +21,7 @@ import { type Hook, type HookRequest, HookSettings } from "./routes.ts";
 import { openNamespace, refersTo } from "../namespace-resolver.ts";
 
 const HooksFile = Type.Object({
-  version: Type.Literal(1),
+  version: Type.Union([Type.Literal(1), Type.Literal(2)]),
   hooks: Type.Array(Type.Object({ ...HookSettings.properties, name: CommandName }), {
     maxItems: hookLimits.hooksMax,
   }),
@@ -79,7 +82,23 @@ export class Hooks {
           this.#fixFor(hook),
         ),
       );
-    return [...fileProblems("HOOKS_UNREADABLE", this.#file.problem), ...failing];
+    const missing = this.notices().map(({ name, message }) =>
+      warning(
+        "HOOK_MISSED_MESSAGES",
+        message,
+        `a hook with --batch handles more; clear this notice with: coterie dismiss ${name}`,
+      ),
+    );
+    return [...fileProblems("HOOKS_UNREADABLE", this.#file.problem), ...failing, ...missing];
+  }
+
+  notices(): ReportedNotice[] {
+    return [...this.#runners.values()].flatMap((runner) => {
+      const { name, missed } = runner.view();
+      if (missed === undefined) return [];
+      const message = `hook ${name} has missed ${plural(missed, "message")}, since it was too slow or the daemon stopped`;
+      return { name, message, dismiss: async () => runner.forgetMissed() };
+    });
   }
 
   /**
@@ -109,13 +128,12 @@ export class Hooks {
       const isUnchanged = known !== undefined && isDeepStrictEqual(known.settings, settings);
       const isDone = isUnchanged && this.#file.isSaved;
       if (isDone && known.view().problem === null) return known.view();
-      await known?.stop();
       const continues =
         known !== undefined && isDeepStrictEqual(eventsOf(known.settings), eventsOf(settings));
-      const position = continues ? readPosition(this.#context, name) : undefined;
-      const runner = this.#start(name, settings, position);
+      await (continues ? known.restart(settings) : known?.stop());
+      const runner = continues ? known : this.#start(name, settings, undefined);
       runner.savePosition();
-      await this.#file.write(this.#runners.values());
+      await this.#save();
       return runner.view();
     });
   }
@@ -131,9 +149,18 @@ export class Hooks {
       }
       await runner?.stop();
       this.#runners.delete(name);
-      await this.#file.write(this.#runners.values());
+      await this.#save();
       removePosition(this.#context, name);
     });
+  }
+
+  /** Releases before 0.8.0 read only version 1. They would run a hook with tags for every member. */
+  #save(): Promise<void> {
+    const runners = [...this.#runners.values()];
+    const isNew = runners.some(
+      ({ settings }) => settings.tags || settings.event === "member-updated",
+    );
+    return this.#file.write(runners, isNew ? 2 : 1);
   }
 
   #start(name: string, settings: HookSettings, position: string | undefined): HookRunner {
@@ -172,8 +199,9 @@ export class Hooks {
 
 const removalOf = (name: string): string => `coterie on rm ${name}`;
 
-function eventsOf({ event, namespace, prefix, types, topic, folderName }: HookSettings): object {
-  return { event, namespace, prefix, types, topic, folderName };
+function eventsOf(settings: HookSettings): object {
+  const { event, namespace, prefix, types, topic, folderName, tags } = settings;
+  return { event, namespace, prefix, types, topic, folderName, tags };
 }
 
 /** Two hooks with the same command in different folders do different things. */
@@ -183,7 +211,12 @@ function identityOf(settings: HookSettings): object {
 }
 
 /** Throws `BAD_REQUEST` for settings that belong to another event. */
-function checkSettings({ event, namespace, prefix, types, topic, folderName }: HookSettings): void {
+function checkSettings(settings: HookSettings): void {
+  const { event, namespace, prefix, types, topic, folderName, tags } = settings;
+  if (tags !== undefined && !event.startsWith("member-")) {
+    throw new CoterieError("BAD_REQUEST", `${event} has no tags`);
+  }
+  tagFilter(tags ?? []);
   if (folderName !== undefined && event !== "folder-changed") {
     throw new CoterieError("BAD_REQUEST", `${event} has no folder`);
   }

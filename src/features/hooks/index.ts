@@ -1,8 +1,9 @@
 /** Hooks: commands that this node runs when a key, a member, a folder, its health or a topic has an event. */
 import { plural } from "../../cli/format.ts";
 import { feature as events } from "../events/index.ts";
-import type { Feature, Gauge } from "../feature.ts";
+import { apiOf, type Feature, type Gauge } from "../feature.ts";
 import { feature as folders } from "../folders/index.ts";
+import { feature as notices } from "../notices/index.ts";
 import { messagesOf } from "../problem.ts";
 import { checksOf } from "../reporting.ts";
 import { Hooks } from "./hooks.ts";
@@ -10,11 +11,12 @@ import { hookRoutes } from "./routes.ts";
 
 export const feature: Feature = {
   name: "hooks",
-  needs: [events, folders],
+  needs: [events, folders, notices],
   async start(context) {
     const hooks = new Hooks(context);
     await hooks.start();
     context.node.scopes.needs.add((policy) => hooks.needsOf(policy));
+    apiOf(context, notices).include(() => hooks.notices());
     return {
       routes: hookRoutes(hooks),
       status: () => ({ count: hooks.list().length, problems: messagesOf(hooks.problems) }),

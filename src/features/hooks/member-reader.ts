@@ -1,50 +1,41 @@
 import { BoundedQueue } from "../../core/bounded-queue.ts";
+import { encodeUtf8 } from "../../core/codec.ts";
+import { toHex } from "../../core/hex.ts";
+import { sha256 } from "../../core/identity.ts";
+import { publicKeyOf } from "../../core/ids.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { formatTags, type Tags } from "../../core/tags.ts";
 import type { FeatureContext } from "../feature.ts";
+import { tagFilter } from "../members/filter.ts";
 import type { EventReader, ReaderOptions } from "./event-reader.ts";
 import type { HookEvent } from "./routes.ts";
 
-/** `suspect` is not among them: such a member is soon alive again, or has failed. */
-type SettledStatus = "alive" | "failed" | "offline" | "removed";
-
-/** The event when a member's status changes; other changes, such as from `offline` to `failed`, are none. */
-const events: Readonly<Record<string, HookEvent>> = {
-  "undefined alive": "member-joined",
-  "offline alive": "member-joined",
-  "removed alive": "member-joined",
-  "failed alive": "member-recovered",
-  "alive failed": "member-failed",
-  "alive offline": "member-offline",
-  "failed offline": "member-offline",
-  "alive removed": "member-removed",
-  "failed removed": "member-removed",
-  "offline removed": "member-removed",
-};
-
 /**
- * Compares the members with those at the position, which has the last confirmed status of each. So a restart repeats nothing, what
+ * Compares the members with those at the position, which has the last confirmed state of each. So a restart repeats nothing, what
  * happened meanwhile is reported, and a member that failed and recovered before its event was read yields none.
+ *
+ * A state is a status. For `member-updated` it is a hash of the tags and labels instead, or empty if the member does not match.
  */
 export class MemberReader implements EventReader {
   readonly #context: FeatureContext;
   readonly #event: HookEvent;
+  readonly #hasTags: (tags: Tags) => boolean;
   readonly #onSkip: () => void;
-  readonly #statuses: Map<PeerId, SettledStatus>;
-  #read: readonly (readonly [PeerId, SettledStatus])[] = [];
+  readonly #states: Map<PeerId, string>;
+  #read: readonly (readonly [PeerId, string])[] = [];
 
-  constructor(context: FeatureContext, event: HookEvent, { position, onSkip }: ReaderOptions) {
+  constructor(context: FeatureContext, event: HookEvent, options: ReaderOptions) {
+    const { position, onSkip, settings } = options;
     this.#context = context;
     this.#event = event;
+    this.#hasTags = tagFilter(settings.tags ?? []);
     this.#onSkip = onSkip;
-    const statuses =
-      position === undefined
-        ? context.members.all().map((peer) => [peer, this.#statusOf(peer) ?? "alive"])
-        : JSON.parse(position);
-    this.#statuses = new Map(statuses as [PeerId, SettledStatus][]);
+    const states = position === undefined ? this.#present() : JSON.parse(position);
+    this.#states = new Map(states as [PeerId, string][]);
   }
 
   get position(): string {
-    return JSON.stringify([...this.#statuses]);
+    return JSON.stringify([...this.#states]);
   }
 
   async read(max: number, signal: AbortSignal): Promise<readonly string[]> {
@@ -53,7 +44,7 @@ export class MemberReader implements EventReader {
     try {
       for (;;) {
         this.#read = this.#compare().slice(0, max);
-        if (this.#read.length > 0) return this.#read.map(([peer, now]) => this.#text(peer, now));
+        if (this.#read.length > 0) return this.#read.map(([peer]) => this.#text(peer));
         await changed.take(signal);
       }
     } finally {
@@ -62,43 +53,75 @@ export class MemberReader implements EventReader {
   }
 
   confirm(): void {
-    for (const [peer, status] of this.#read) this.#statuses.set(peer, status);
+    for (const [peer, state] of this.#read) this.#states.set(peer, state);
+  }
+
+  /** A suspect counts as alive. */
+  #present(): [PeerId, string][] {
+    const members = this.#context.members.all().filter((peer) => this.#statusOf(peer));
+    return members.map((peer) => [peer, this.#stateOf(peer) ?? "alive"]);
   }
 
   /** The members to which the event has happened. Other changes move the position. */
-  #compare(): [PeerId, SettledStatus][] {
-    const found: [PeerId, SettledStatus][] = [];
-    for (const peer of new Set([...this.#statuses.keys(), ...this.#context.members.all()])) {
-      const [before, now] = [this.#statuses.get(peer), this.#statusOf(peer)];
+  #compare(): [PeerId, string][] {
+    const found: [PeerId, string][] = [];
+    for (const peer of new Set([...this.#states.keys(), ...this.#context.members.all()])) {
+      const [before, now] = [this.#states.get(peer), this.#stateOf(peer)];
       if (now === undefined || now === before) continue;
-      if (events[`${before} ${now}`] === this.#event) {
+      if (this.#isEvent(peer, before, now)) {
         found.push([peer, now]);
       } else {
-        this.#statuses.set(peer, now);
+        this.#states.set(peer, now);
         this.#onSkip();
       }
     }
     return found;
   }
 
-  #statusOf(peer: PeerId): SettledStatus | undefined {
-    const { admission, members, net } = this.#context;
-    if (peer === net.self) return undefined;
-    const standing = admission.roster.standingOf(peer);
-    if (standing === undefined) return undefined;
-    if (standing.kind === "removed") return "removed";
-    const status = members.status(peer);
-    return status === "suspect" ? undefined : status;
+  /** Every change of status is an event, since the statuses in between may have passed while this node was away. */
+  #isEvent(peer: PeerId, before: string | undefined, now: string): boolean {
+    if (this.#event === "member-updated") return before !== undefined;
+    const arrival = before === "failed" ? "recovered" : "joined";
+    return (
+      this.#event === `member-${now === "alive" ? arrival : now}` &&
+      this.#hasTags(this.#grantedTags(peer))
+    );
   }
 
-  #text(peer: PeerId, status: SettledStatus): string {
+  /** A removed member counts with the tags of its last grant. */
+  #grantedTags(peer: PeerId): Tags {
+    return this.#context.admission.roster.proofOf(publicKeyOf(peer))?.tags ?? {};
+  }
+
+  /** Undefined for a suspect, which is soon alive again or has failed. */
+  #stateOf(peer: PeerId): string | undefined {
+    const { members, net } = this.#context;
+    const status = peer === net.self ? undefined : this.#statusOf(peer);
+    if (this.#event !== "member-updated") return status === "suspect" ? undefined : status;
+    if (status === undefined) return undefined;
+    const tags = this.#grantedTags(peer);
+    if (!this.#hasTags(tags)) return "";
+    const pairs = [tags, members.metadata(peer)?.labels ?? {}].map(formatTags);
+    return toHex(sha256(encodeUtf8(JSON.stringify(pairs))).subarray(0, 8));
+  }
+
+  #statusOf(peer: PeerId): string | undefined {
+    const { admission, members } = this.#context;
+    const standing = admission.roster.standingOf(peer);
+    return standing && (standing.kind === "removed" ? "removed" : members.status(peer));
+  }
+
+  #text(peer: PeerId): string {
     const { admission, clock, members } = this.#context;
+    const { name = "", labels = {}, addresses = [] } = members.metadata(peer) ?? {};
     return JSON.stringify({
       event: this.#event,
       peerId: peer,
-      name: members.name(peer) ?? "",
-      status,
+      name,
+      status: this.#statusOf(peer),
       tags: admission.roster.tagsOf(peer),
+      labels,
+      addresses,
       lastHeardAt: members.get(peer, clock.wallMs())?.lastHeardAt ?? null,
     });
   }

@@ -3,6 +3,8 @@ import { CommandName, commandSettings } from "../../api/command-settings.ts";
 import { jsonReply } from "../../api/reply.ts";
 import { defineRoute } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
+import { limits } from "../../core/limits.ts";
+import { conditionForms } from "../members/filter.ts";
 import type { Hooks } from "./hooks.ts";
 import { hookLimits } from "./limits.ts";
 
@@ -15,6 +17,7 @@ const HookEvent = Type.Union([
   Type.Literal("member-recovered"),
   Type.Literal("member-offline"),
   Type.Literal("member-removed"),
+  Type.Literal("member-updated"),
   Type.Literal("health-changed"),
   Type.Literal("event"),
   Type.Literal("folder-changed"),
@@ -30,6 +33,12 @@ const settings = {
   folderName: Type.Optional(
     Type.String({ ...Text, description: "of a synchronized folder; all if absent" }),
   ),
+  tags: Type.Optional(
+    Type.Array(Text, {
+      maxItems: limits.tagsMax,
+      description: `conditions that a member must all meet: ${conditionForms}`,
+    }),
+  ),
   ...commandSettings,
   batch: Type.Optional(
     Type.Integer({
@@ -40,7 +49,9 @@ const settings = {
   ),
 };
 
-/** `namespace`, `prefix` and `types` are for the event `change`, `topic` for `event`, and `folderName` for `folder-changed`. */
+/** `namespace`, `prefix` and `types` are for the event `change`, `topic` for `event`, `folderName` for `folder-changed`, and `tags` for
+ * the events of members.
+ */
 export const HookSettings = Type.Object(settings, {
   title: "HookSettings",
   additionalProperties: false,
@@ -62,6 +73,11 @@ export const Hook = Type.Object(
     lastRunMs: Type.Union([Type.Number(), Type.Null()], { description: "how long it took" }),
     failures: Type.Integer({ minimum: 0, description: "failed runs since the last good one" }),
     problem: Type.Union([Type.String(), Type.Null()], { description: "of the last run" }),
+    missed: Type.Optional(
+      Type.Integer({
+        description: "messages that it never got, since it was too slow or the daemon stopped",
+      }),
+    ),
   },
   { title: "Hook" },
 );

@@ -15,10 +15,11 @@ import { choiceOption, collectOption } from "../../cli/options.ts";
 import type { Output } from "../../cli/output.ts";
 import type { Column, Style } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { formatTags, parseTag, type Tags } from "../../core/tags.ts";
+import { formatTags, type Tags } from "../../core/tags.ts";
 import { statusText } from "../../core/status-text.ts";
 import { revoke, yesHelp } from "../losses/farewell.ts";
 import { findMember, showRoutingTable } from "./dht-commands.ts";
+import { tagFilter } from "./filter.ts";
 import type { Member, MembersQuery, Peer } from "./routes.ts";
 
 export function idCommand(command: Command): void {
@@ -29,7 +30,8 @@ export function membersCommand(command: Command): void {
   command
     .description(
       [
-        "Lists the members, also as `members ls`. MEMBER is a name or peer id. Admins and owners manage ranks below their own:",
+        "Lists the members. `members ls NAME` lists only one, or those that match a pattern such as 'web-*'. A condition is NAME, NAME=VALUE or NAME~PATTERN.",
+        "MEMBER is a name or peer id. Admins and owners manage ranks below their own:",
         "  remove MEMBER         revoke its membership, even while it is offline",
         "  readmit MEMBER        restore its former rank, or reissue a voided grant",
         "  promote MEMBER        make it an admin (owners only)",
@@ -42,10 +44,14 @@ export function membersCommand(command: Command): void {
     )
     .argument("[member]", "its name or peer id")
     .argument("[tags...]", "for tag: NAME=VALUE")
-    .option("-w, --watch", "keep printing members that change")
+    .option(
+      "-w, --watch",
+      "keep printing members that change, and those that are gone from the list",
+    )
     .addOption(choiceOption("--status <status>", "only members with this status", statuses))
-    .option("--tag <name=value>", "only members with this tag (repeatable)", collectOption)
-    .option("--label <name=value>", "only members with this label (repeatable)", collectOption)
+    .option("--tag <condition>", "only members with such a tag (repeatable)", collectOption)
+    .option("--label <condition>", "only members with such a label (repeatable)", collectOption)
+    .option("--addresses", "also list where each member says that it can be reached")
     .option(
       "--root-key",
       "with remove and readmit: sign with the root key, which is required for owners",
@@ -58,6 +64,7 @@ export function membersCommand(command: Command): void {
       "coterie members --watch",
       "coterie members --status failed --json",
       "coterie members --tag role=worker --status alive",
+      "coterie members ls 'web-*' --label 'zone~eu-*' --addresses",
       "coterie members remove lost-laptop",
       "coterie members tag falcon role=worker",
     )
@@ -144,6 +151,11 @@ const forkColumn: Column<Member> = {
   style: ({ fork }) => (fork === null ? undefined : forkStyles[fork]),
 };
 
+const addressColumn: Column<Member> = {
+  title: "ADDRESSES",
+  plain: ({ addresses = [] }) => addresses.join(" ") || "-",
+};
+
 function memberColumns(now: number, shown: ShownColumns): readonly Column<Member>[] {
   return [
     { title: "NAME", plain: ({ name }) => (name === "" ? "-" : name), widthMax: 24 },
@@ -179,11 +191,13 @@ function memberColumns(now: number, shown: ShownColumns): readonly Column<Member
 }
 
 /** One line of `--watch`. */
-function memberLine({ peerId, name, status, connected }: Member, { tty, paint }: Output): string {
+function memberLine(member: Member, { tty, paint }: Output): string {
+  const { peerId, name, connected } = member;
+  const status = member.gone ? "gone" : member.status;
   const who = escapeText(name === "" ? "-" : name);
   const link = connected ? "connected" : "-";
   if (!tty) return [isoTime(Date.now()), status, who, link, peerId].join("\t");
-  const style = statusStyles[status];
+  const style = statusStyles[member.status];
   const padded = status.padEnd(7);
   const shown = style === undefined ? padded : paint(style, padded);
   return `${clockTime(Date.now())}  ${shown}  ${who}  ${shortPeerId(peerId)}`;
@@ -194,6 +208,7 @@ type MembersOptions = {
   readonly status?: Member["status"];
   readonly tag?: readonly string[];
   readonly label?: readonly string[];
+  readonly addresses?: boolean;
   readonly rootKey?: boolean;
   readonly void?: boolean;
   readonly wait?: boolean;
@@ -205,28 +220,39 @@ async function members(
   action: keyof typeof actions | "ls" = "ls",
   member: string | undefined,
   given: readonly string[],
-  { watch, wait, yes, status, tag = [], label = [], rootKey, void: isVoid = false }: MembersOptions,
+  options: MembersOptions,
+): Promise<void> {
+  if (action === "ls") return listMembers(call, member, options);
+  const { wait, yes, rootKey, void: isVoid = false } = options;
+  if (rootKey && action !== "remove" && action !== "readmit") {
+    throw new CoterieError("USAGE", `the root key cannot be used with: members ${action}`);
+  }
+  const signer = rootKey ? { rootKey: await readSecret(call.io, "Root key: ") } : {};
+  await changeMember(call, action, { member, tags: given, isVoid, signer, yes });
+  if (wait) await membersOnline(call);
+}
+
+async function listMembers(
+  call: CommandContext,
+  name: string | undefined,
+  { watch, status, tag = [], label = [], addresses }: MembersOptions,
 ): Promise<void> {
   const { client, out } = call;
-  if (action !== "ls") {
-    if (rootKey && action !== "remove" && action !== "readmit") {
-      throw new CoterieError("USAGE", `the root key cannot be used with: members ${action}`);
-    }
-    const signer = rootKey ? { rootKey: await readSecret(call.io, "Root key: ") } : {};
-    await changeMember(call, action, { member, tags: given, isVoid, signer, yes });
-    if (wait) await membersOnline(call);
-    return;
-  }
-  const wrong = [...tag, ...label].find((text) => parseTag(text) === undefined);
-  if (wrong !== undefined) {
-    throw new CoterieError("USAGE", `expected NAME=VALUE, not ${JSON.stringify(wrong)}`);
-  }
-  const query = { tag: [...tag], label: [...label], ...(status === undefined ? {} : { status }) };
+  tagFilter([...tag, ...label], "USAGE");
+  const query = {
+    tag: [...tag],
+    label: [...label],
+    ...(status && { status }),
+    ...(name && { name }),
+  };
   if (watch) return watchMembers(call, query);
   const answer = await client.request("GET /v1/members", { query });
   if (out.json) return out.printJson(answer);
-  const shown = shownColumns(answer.members, out);
-  return out.printTable(memberColumns(Date.now(), shown), answer.members, ["RTT", "CONNECTED"]);
+  const usual = memberColumns(Date.now(), shownColumns(answer.members, out));
+  return out.printTable(addresses ? [...usual, addressColumn] : usual, answer.members, [
+    "RTT",
+    "CONNECTED",
+  ]);
 }
 
 async function watchMembers({ client, out }: CommandContext, query: MembersQuery): Promise<void> {

@@ -56,6 +56,7 @@ function memberReader({ admission, net }: MembersContext): (member: MemberView) 
     rank,
     offline: _offline,
     labels,
+    addresses,
     ...member
   }) => ({
     peerId: peer,
@@ -63,6 +64,7 @@ function memberReader({ admission, net }: MembersContext): (member: MemberView) 
     protocol: net.protocolVersion(peer) ?? null,
     tags: admission.roster.tagsOf(peer),
     labels: labels ?? {},
+    ...(addresses && { addresses: [...addresses] }),
     offlineSince: offlineSince ?? null,
     lastHeardAt: lastHeardAt ?? null,
     rttMs: rtts.get(peer) ?? null,
@@ -72,30 +74,35 @@ function memberReader({ admission, net }: MembersContext): (member: MemberView) 
 }
 
 /**
- * Yields all members, then each one whose metadata, status or connection changes. Of several changes in quick succession
- * only the latest is seen.
+ * Yields the members that match, then each one that changes or no longer matches. Of several changes in quick succession only the latest
+ * is seen.
  */
 export async function* watchMembers(
   context: MembersContext,
   signal: AbortSignal,
+  isIncluded: (member: Member) => boolean = () => true,
 ): AsyncGenerator<Member> {
-  const { members, clock } = context;
+  const { admission, members, clock } = context;
   const changed = new Set<PeerId>();
   const changes = new BoundedQueue<true>(1);
   const stop = members.onChange((peers) => {
     for (const peer of peers) changed.add(peer);
     changes.put(true);
   });
-  const sent = new Map<PeerId, string>();
-  const isNew = (member: Member): boolean => {
-    const { lastHeardAt: _lastHeardAt, rttMs: _rttMs, ...compared } = member;
-    const text = JSON.stringify(compared);
-    if (sent.get(member.peerId) === text) return false;
-    sent.set(member.peerId, text);
-    return true;
-  };
+  const sent = new Map<PeerId, Member>();
+  function* report(peer: PeerId, member: Member | undefined): Generator<Member> {
+    const before = sent.get(peer);
+    if (member !== undefined && isIncluded(member)) {
+      sent.set(peer, member);
+      if (before === undefined || comparedText(before) !== comparedText(member)) yield member;
+    } else if (before !== undefined) {
+      sent.delete(peer);
+      // Readers that do not know `gone` must not take the member for a live one.
+      yield { ...(member ?? before), status: "offline", connected: false, gone: true };
+    }
+  }
   try {
-    for (const member of listMembers(context)) if (isNew(member)) yield member;
+    for (const member of listMembers(context)) yield* report(member.peerId, member);
     for (;;) {
       await changes.take(signal);
       const peers = [...changed];
@@ -103,13 +110,18 @@ export async function* watchMembers(
       const toMember = memberReader(context);
       for (const peer of peers) {
         const found = members.get(peer, clock.wallMs());
-        const member = found && toMember(found);
-        if (member !== undefined && isNew(member)) yield member;
+        const waiting = admission.waiting.has(peer) ? waitingMember(peer) : undefined;
+        yield* report(peer, found === undefined ? waiting : toMember(found));
       }
     }
   } finally {
     stop();
   }
+}
+
+/** Leaves out what changes all the time. */
+function comparedText({ lastHeardAt: _lastHeardAt, rttMs: _rttMs, ...compared }: Member): string {
+  return JSON.stringify(compared);
 }
 
 /**

@@ -6,14 +6,13 @@ import { asWebAddress, webAddressProblem } from "../../config/web-address.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import { limits } from "../../core/limits.ts";
-import { hasTag } from "../../core/tags.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { ConnectedPeer } from "../../host/net/types.ts";
 import type { FeatureContext } from "../feature.ts";
+import { conditionForms, matchesPattern, tagFilter } from "./filter.ts";
 import { forgetMember, listMemberNames, listMembers, watchMembers } from "./members.ts";
 import { pingAt, withMemberNames } from "./ping-at.ts";
 import { findPeer } from "./ranks.ts";
-import { parseTags } from "./tags.ts";
 
 const RttMs = Type.Union([Type.Number(), Type.Null()], {
   description: "round-trip time of the last ping; null when there was none",
@@ -110,6 +109,9 @@ export const Member = Type.Object(
     labels: Type.Record(Type.String(), Type.String(), {
       description: "set by the member itself; values may contain any characters",
     }),
+    addresses: Type.Optional(
+      Type.Array(Type.String(), { description: "multiaddrs, as reported by the member" }),
+    ),
     lastHeardAt: Type.Union([Type.Number(), Type.Null()], {
       description:
         "Unix ms when this node or a neighbour last received anything from it; null if never",
@@ -125,6 +127,12 @@ export const Member = Type.Object(
         "forked: its data directory was copied or restored, and it has since retired that writer id; " +
         "equivocator: it signed two conflicting batches and has not retired the writer id",
     }),
+    gone: Type.Optional(
+      Type.Boolean({
+        description:
+          "only in a watch: it was removed or hidden, or no longer matches the filter; status is then always offline",
+      }),
+    ),
   },
   { title: "Member" },
 );
@@ -144,15 +152,18 @@ export type MemberNames = Static<typeof MemberNames>;
 
 /** A member must match all given conditions. */
 const MembersQuery = Type.Object({
+  name: Type.Optional(
+    Type.String({ maxLength: 256, description: "a peer id, or a name in which * is any text" }),
+  ),
   status: Type.Optional(MemberStatus),
   tag: Type.Optional(
-    Type.Array(Type.String({ description: "NAME=VALUE" }), {
+    Type.Array(Type.String({ description: conditionForms }), {
       maxItems: limits.tagsMax,
       description: "may be repeated; a member must have all of these tags",
     }),
   ),
   label: Type.Optional(
-    Type.Array(Type.String({ description: "NAME=VALUE" }), {
+    Type.Array(Type.String({ description: conditionForms }), {
       maxItems: limits.tagsMax,
       description: "the same for labels",
     }),
@@ -280,11 +291,11 @@ export function memberRoutes(context: FeatureContext) {
       handle: () => jsonReply(listMemberNames(context)),
     }),
     defineRoute("GET /v1/members/watch", {
-      summary: "Stream all members, then each one whose metadata, status or connection changes",
+      summary: "Stream all members, then each one that changes or is no longer listed",
       query: MembersQuery,
       response: { as: "events", schema: Member },
       handle: ({ query, signal }) => {
-        const changes = filterMembers(watchMembers(context, signal), memberFilter(query));
+        const changes = watchMembers(context, signal, memberFilter(query));
         return eventStream(changes, (member) => ({ data: JSON.stringify(member) }));
       },
     }),
@@ -300,17 +311,11 @@ export function memberRoutes(context: FeatureContext) {
 type MemberFilter = (member: Member) => boolean;
 
 /** Throws `BAD_REQUEST` for a malformed tag or label. */
-function memberFilter({ status, tag = [], label = [] }: MembersQuery): MemberFilter {
-  const [tags, labels] = [tag, label].map((texts) => Object.entries(parseTags(texts)));
+function memberFilter({ name, status, tag = [], label = [] }: MembersQuery): MemberFilter {
+  const [hasTags, hasLabels] = [tagFilter(tag), tagFilter(label)];
   return (member) =>
+    (name === undefined || name === member.peerId || matchesPattern(member.name, name)) &&
     (status === undefined || member.status === status) &&
-    tags!.every(([name, value]) => hasTag(member.tags, name, value)) &&
-    labels!.every(([name, value]) => hasTag(member.labels, name, value));
-}
-
-async function* filterMembers(
-  members: AsyncIterable<Member>,
-  isIncluded: MemberFilter,
-): AsyncGenerator<Member> {
-  for await (const member of members) if (isIncluded(member)) yield member;
+    hasTags(member.tags) &&
+    hasLabels(member.labels);
 }

@@ -9,6 +9,7 @@ import {
 import { eventLimits } from "../../../src/features/events/limits.ts";
 import { UserEvents } from "../../../src/features/events/user-events.ts";
 import { EventMessage } from "../../../src/features/events/routes.ts";
+import { hookLimits } from "../../../src/features/hooks/limits.ts";
 import { testWriter } from "../../state/fixture.ts";
 import { type Fixture, startFixture } from "../../support/api-server.ts";
 import { network, startNode, type TestNode, until } from "../../support/test-node.ts";
@@ -103,17 +104,25 @@ describe("events", () => {
     },
   );
 
-  test("beyond those kept for a slow subscriber are dropped and counted", async () => {
+  test("beyond those kept for a slow subscriber are dropped and counted, and it is told", async () => {
     const a = startNode("a");
     const events = startEvents(a);
     const subscription = events.subscribe("t", new AbortController().signal);
     const first = subscription.next();
-    for (let count = 0; count <= eventLimits.queueMax + 1; count++) {
-      await events.publish("t", Uint8Array.of(count & 0xff));
-    }
-    expect((await first).value).toMatchObject({ data: Uint8Array.of(0) });
-    expect(a.metrics.read()["events.slow_subscriber"]).toBe(1);
+    const data = new Uint8Array(eventLimits.dataBytesMax);
+    const kept = eventLimits.queueBytesMax / data.length;
+    for (let count = 0; count < 1 + kept + 2; count++) await events.publish("t", data);
+    const missed = [(await first).value?.missedAfter];
+    while (missed.length <= kept) missed.push((await subscription.next()).value?.missedAfter);
+    expect([missed.findIndex(Boolean), missed.at(-1)]).toEqual([kept, 2]);
+    expect(a.metrics.read()["events.slow_subscriber"]).toBe(2);
     await subscription.return();
+  });
+
+  test("fill a subscriber's queue only beyond an author's burst, and beyond any batch", () => {
+    const { authorBurst, queueMax, queueBytesMax, dataBytesMax } = eventLimits;
+    expect(queueMax).toBeGreaterThanOrEqual(authorBurst);
+    expect(Math.min(queueMax, queueBytesMax / dataBytesMax)).toBeGreaterThan(hookLimits.batchMax);
   });
 });
 

@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, writeFileSy
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { PeerId } from "../../../src/core/ports.ts";
+import { nodeTraps } from "../../../src/daemon/commands/downgrade-traps.ts";
 import { readPosition } from "../../../src/features/hooks/hook-runner.ts";
 import { Hooks } from "../../../src/features/hooks/hooks.ts";
 import { hookLimits } from "../../../src/features/hooks/limits.ts";
@@ -165,6 +166,22 @@ test("adding a hook again makes no second one, and other options replace its own
   expect(scene.hooks.list()).toHaveLength(2);
 });
 
+test("the file has version 2, of which a downgrade warns, only while a hook needs it", async () => {
+  const scene = await startScene();
+  const { paths } = scene.context;
+  const hook = shell(scene, "member-failed", "exit 0");
+  await scene.hooks.add(hook);
+  for (const newer of [{ tags: ["role=web"] }, { event: "member-updated" as const }]) {
+    await scene.hooks.add({ ...hook, ...newer, name: "newer" });
+    await scene.restart();
+    expect(scene.hooks.list()).toMatchObject([hook, newer]);
+    expect(nodeTraps(paths, "0.7.0")).toEqual([expect.stringContaining("would run no hooks")]);
+    await scene.hooks.remove("newer");
+    expect(JSON.parse(readFileSync(paths.hooks, "utf8"))).toMatchObject({ version: 1 });
+    expect(nodeTraps(paths, "0.7.0")).toEqual([]);
+  }
+});
+
 test("a change that could not be saved is saved when it is made again", async () => {
   const scene = await startScene();
   const { paths } = scene.context;
@@ -191,6 +208,8 @@ test("what cannot work is refused, and an invalid file runs nothing", async () =
   for (const wrong of [
     { ...hook, command: ["no-such-program"] },
     { ...hook, topic: "door" },
+    { ...hook, tags: ["role"] },
+    { ...hook, event: "member-failed" as const, tags: ["role="] },
     { ...hook, event: "event" as const },
     { ...hook, event: "member-offline" as const, prefix: "a" },
   ]) {
@@ -249,6 +268,12 @@ test("each change of a member's status yields one event, also over a restart", a
   context.members.setMetadata(old, { name: "old", version: "1", offline: true });
   context.members.notifyChanged([old]);
   await expectNext("old member-offline");
+  await scene.hooks.add(shell(scene, "member-updated", "cat >> seen"));
+  const published = { labels: { zone: "eu" }, addresses: ["/ip4/192.0.2.1/tcp/1"] };
+  context.members.setMetadata(lena, { ...context.members.metadata(lena)!, ...published });
+  context.members.notifyChanged([lena]);
+  await expectNext("lena member-updated");
+  expect(lines("seen").at(-1)).toMatchObject({ status: "alive", ...published });
 });
 
 test("a change of the node's health is reported once it has lasted", async () => {

@@ -108,7 +108,11 @@ test("members: those that have all of the tags asked for, and the status", async
   expect(await peers("--label", "role=worker", "--label", "zone=away")).toEqual([]);
   expect(await peers("--label=constructor=x")).toEqual([]);
   expect(await peers("--label", "role=worker", "--status", "failed")).toEqual([]);
-  const wrong = await runPiped(["members", "--label", "role"], fixture.folder);
+  expect(await peers("--label", "zone")).toEqual([self]);
+  expect(await peers("--label", "role~work*", "--status", "failed")).toEqual([failedPeer]);
+  for (const name of ["falcon", "f*n", self]) expect(await peers("ls", name)).toEqual([self]);
+  expect(await peers("ls", "falco")).toEqual([]);
+  const wrong = await runPiped(["members", "--label", "role="], fixture.folder);
   expect(wrong).toMatchObject({ code: 2, out: "" });
   expect(wrong.err).toContain("NAME=VALUE");
   expect((await terminal("members")).out).toContain("role=worker zone=home");
@@ -127,7 +131,29 @@ test("members --watch prints all members that match, then each that changes", as
   expect(await next()).toMatchObject({ peerId: self, labels: { zone: "home" } });
   await fixture.context.membership.setLabels({ role: "worker", zone: "away" });
   expect(await next()).toMatchObject({ peerId: self, labels: { zone: "away" } });
+  await fixture.context.membership.setLabels({ zone: "away" });
+  expect(await next()).toMatchObject({ peerId: self, status: "offline", gone: true });
   child.kill();
+});
+
+test("members --addresses adds a last column", async () => {
+  await fixture.context.membership.setAddresses(["/ip4/192.0.2.1/tcp/1", "/ip4/192.0.2.2/tcp/2"]);
+  const usual = await runPiped(["members", "ls", "falcon"], fixture.folder);
+  const { out } = await runPiped(["members", "ls", "falcon", "--addresses"], fixture.folder);
+  expect(usual.out).not.toContain("/ip4");
+  expect(out).toMatch(/zone=home\t\/ip4\/192.0.2.1\/tcp\/1 \/ip4\/192.0.2.2\/tcp\/2\n$/);
+});
+
+test.each([
+  ["agent", "up"],
+  ["force-leave", "members remove"],
+  ["monitor", "logs --follow"],
+  ["query", "run"],
+  ["reachability", "status --all"],
+  ["rtt", "ping"],
+  ["tags", "members tag"],
+])("Serf's %s suggests %s", async (word, ours) => {
+  expect((await runPiped([word], fixture.folder)).err).toContain(`did you mean "${ours}"?`);
 });
 
 test("a name from the network cannot forge a row or reach the terminal raw", async () => {
