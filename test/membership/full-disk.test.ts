@@ -6,7 +6,8 @@ async function startPair() {
   for (const { node } of [ann, nas]) await node.membership.join("a node", "1", {});
   await meet(ann, nas);
   const statusAt = ({ members }: TestNode) => members.status(nas.identity.peer);
-  await until(() => statusAt(ann) === "alive");
+  await ann.clock.sleep(30_000); // By then, the two no longer compare their member tables.
+  expect(statusAt(ann)).toBe("alive");
   return { ann, nas, statusAt };
 }
 

@@ -75,7 +75,7 @@ function checkAfterAbsences(
       context.stop();
     }
   });
-  return fc.assert(property, { numRuns: scaled(10) });
+  return fc.assert(property, { numRuns: scaled(60) });
 }
 
 const filters: readonly ((member: Member) => boolean)[] = [
