@@ -138,13 +138,15 @@ describe("on a disk of 32 MiB", () => {
     const again = await daemonOfTest(disk);
     expect(await readAll(again.client)).toEqual(new Map([["kept", "value"]]));
     const status = await again.client.request("GET /v1/status");
-    expect(status.members).toMatchObject({ alive: 0, offline: 1 });
+    expect(status.members).toMatchObject({ alive: 1, offline: 0 });
     expect(status.files).toBeNull();
+    const isStoredAsOffline = async (): Promise<boolean> => {
+      const { out } = await run(disk, "kv", "get", "-n", "sys", `members/${status.peerId}`);
+      return JSON.parse(out).left;
+    };
+    expect(await isStoredAsOffline()).toBe(true);
     disk.free();
-    await until("it is a member again", async () => {
-      const { members } = await again.client.request("GET /v1/status");
-      return members.alive === 1;
-    });
+    await until("it has stored its return", async () => !(await isStoredAsOffline()));
   });
 
   test("read-only: writes are refused with a code, reads go on, and it recovers by itself", async () => {
