@@ -64,17 +64,21 @@ export async function* watchKeys(
 ): AsyncGenerator<readonly WatchedKey[], void> {
   const { state } = context;
   const { cursor, reported = new ReportedExpiries() } = options;
-  let after = cursor === undefined ? state.revision() : parseCursor(state, namespace, cursor);
+  const start = parseCursor(state, namespace, cursor ?? currentCursor(state));
   const { storeId } = state;
   const storeText = toHex(storeId);
+  const cursorAt = (revision: bigint): string =>
+    joinCursor(storeText, revision < start.replayedTo ? [revision, start.replayedTo] : [revision]);
+  let { after } = start;
   const matches = ({ keyRef }: Change): boolean => isSelected(keyRef, namespace, options);
   for await (const page of followChanges(context, after, signal)) {
     if (!equals(storeId, state.storeId)) throw wrongCursor("values were removed from this node");
+    checkDeletions(state, namespace, { ...start, after });
     const changes = lastChangePerKey(page.filter(matches));
     const pages = eventPages(changes, (change) =>
       isRegister(change.keyRef)
-        ? registerEvent(context, storeText, change, reported)
-        : changeEvent(context, storeText, change),
+        ? registerEvent(context, cursorAt, change, reported)
+        : changeEvent(context, cursorAt, change),
     );
     for await (const events of pages) {
       await state.flushSuperseded(after);
@@ -85,7 +89,7 @@ export async function* watchKeys(
     if (last === undefined) continue;
     await state.flushSuperseded(after);
     after = last.revision;
-    options.onPageRead?.(cursorText(storeId, after));
+    options.onPageRead?.(cursorAt(after));
   }
 }
 
@@ -104,12 +108,12 @@ export function lastChangePerKey(page: readonly Change[]): Iterable<Change> {
 /** The change of a register is its only live entry, so nothing else has to be read. */
 function registerEvent(
   context: WatchContext,
-  storeText: string,
+  cursorAt: CursorAt,
   change: Change,
   reported: ReportedExpiries,
 ): WatchedKey | undefined {
   const content = registerText(context.state, change);
-  const event = eventOf(context, storeText, change, content);
+  const event = eventOf(context, cursorAt, change, content);
   if (content !== undefined) return event;
   const entry = decodeEntry(change.encoded);
   if (lifetimeOf(entry) === undefined) return event;
@@ -120,23 +124,23 @@ function registerEvent(
 /** A `WatchEvent`, unless the key has changed again since. */
 function changeEvent(
   context: WatchContext,
-  storeText: string,
+  cursorAt: CursorAt,
   change: Change,
 ): Promise<WatchedKey | undefined> {
   return readKey(context, change.keyRef).then((held) => {
     const { newest = change, content } = held ?? {};
     const isLatest = held !== undefined && newest.revision === change.revision;
-    return isLatest ? eventOf(context, storeText, newest, content) : undefined;
+    return isLatest ? eventOf(context, cursorAt, newest, content) : undefined;
   });
 }
 
 function eventOf(
   { shownAs }: WatchContext,
-  storeText: string,
+  cursorAt: CursorAt,
   newest: Change,
   content: string | undefined,
 ): WatchedKey {
-  const id = joinCursor(storeText, newest.revision);
+  const id = cursorAt(newest.revision);
   const author = peerIdOf(newest.writer.subarray(0, authorBytes));
   const origin = `"author":"${author}","stamp":"${timestampText(newest.stamp)}"`;
   return { id, data: `{"cursor":"${id}",${keyText(newest.keyRef, content, shownAs)},${origin}}` };
@@ -153,24 +157,39 @@ export function currentCursor(state: State): string {
 
 /** The cursor of everything up to a revision. */
 export function cursorText(storeId: Uint8Array, revision: bigint): string {
-  return joinCursor(toHex(storeId), revision);
+  return joinCursor(toHex(storeId), [revision]);
 }
 
-const joinCursor = (storeText: string, revision: bigint): string =>
-  `${storeText}-${revision.toString(16)}`;
+type CursorAt = (revision: bigint) => string;
+
+const joinCursor = (storeText: string, revisions: readonly bigint[]): string =>
+  [storeText, ...revisions.map((revision) => revision.toString(16))].join("-");
+
+/**
+ * A reader that began with cursor 0 needs no deletion that had been collected by then, up to `replayedTo`, since it never saw the deleted
+ * value. Its cursors say so until it has passed that revision.
+ */
+type Position = { readonly after: bigint; readonly replayedTo: bigint };
+
+const cursorPattern = /^([0-9a-f]{16})-([0-9a-f]{1,16})(?:-([0-9a-f]{1,16}))?$/;
 
 /** Throws `BAD_CURSOR`. */
-function parseCursor(state: State, namespace: string, cursor: string): bigint {
-  if (cursor === "0") return 0n;
-  const [, storeId, revision] = /^([0-9a-f]{16})-([0-9a-f]{1,16})$/.exec(cursor) ?? [];
+function parseCursor(state: State, namespace: string, cursor: string): Position {
+  if (cursor === "0") return { after: 0n, replayedTo: collectedRevision(state.signed, namespace) };
+  const [, storeId, revision, replayedTo = "0"] = cursorPattern.exec(cursor) ?? [];
   if (storeId !== undefined && equals(fromHex(storeId), state.storeId)) {
-    const after = BigInt(`0x${revision}`);
-    if (after < collectedRevision(state.signed, namespace)) {
-      throw wrongCursor("this cursor is too old: later deletions are no longer recorded");
-    }
-    if (state.hasRevision(after)) return after;
+    const position = { after: BigInt(`0x${revision}`), replayedTo: BigInt(`0x${replayedTo}`) };
+    checkDeletions(state, namespace, position);
+    if (state.hasRevision(position.after)) return position;
   }
   throw wrongCursor("this cursor is not from this node's store");
+}
+
+/** Throws `BAD_CURSOR` if the change feed no longer has a deletion that the reader needs. */
+function checkDeletions(state: State, namespace: string, { after, replayedTo }: Position): void {
+  const collected = collectedRevision(state.signed, namespace);
+  if (after < collected && replayedTo < collected)
+    throw wrongCursor("this cursor is too old: later deletions are no longer recorded");
 }
 
 function wrongCursor(message: string): CoterieError {

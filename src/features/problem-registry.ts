@@ -208,11 +208,11 @@ export const problemRegistry = {
     meaning: "A hook's command is failing, or the hook cannot read its namespace.",
     fix: "Run the command by hand, or read its output in `coterie logs`. For a namespace, `coterie status` says what is missing.",
   },
-  HOOK_MISSED_MESSAGES: {
+  HOOK_MISSED_EVENTS: {
     severity: "warning",
     meaning:
-      "Messages of a topic reached this node, but not its hook: the hook's queue was full, or the daemon stopped first.",
-    fix: "Make the command faster, or add the hook again with `--batch`. `coterie dismiss` clears the warning.",
+      "Messages of a topic reached this node, but not its hook: the hook's queue was full, or the daemon stopped first. Or a `change` hook fell so far behind that deletions were no longer recorded.",
+    fix: "Make the command faster, or add the hook again with `--batch`. For `change`, compare its results with the keys. `coterie dismiss` clears the warning.",
   },
   INVARIANT_VIOLATED: {
     severity: "error",

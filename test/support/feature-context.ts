@@ -6,6 +6,7 @@ import { loadConfig } from "../../src/config/config.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { publicKeyOf } from "../../src/core/ids.ts";
 import type { PeerId } from "../../src/core/ports.ts";
+import type { Tags } from "../../src/core/tags.ts";
 import type { FeatureContext } from "../../src/features/feature.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { createLog } from "../../src/host/observability/log.ts";
@@ -16,7 +17,13 @@ import { Node } from "../../src/node.ts";
 import { State } from "../../src/state/state.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { Roster } from "../../src/trust/roster.ts";
-import { type Grant, type Rank, ranks, signGrant } from "../../src/trust/statement.ts";
+import {
+  type Grant,
+  type Rank,
+  ranks,
+  signGrant,
+  type Statement,
+} from "../../src/trust/statement.ts";
 import { pluggedIn } from "./machine.ts";
 import { testWriter } from "../state/fixture.ts";
 import { network as testNetwork, root } from "../trust/fixture.ts";
@@ -35,10 +42,19 @@ type ContextNet = TestNet & RunningNet;
 export async function createFeatureContext({
   net: givenNet,
   rank = ranks.owner,
+  testNet,
+  statements,
+  name,
+  labels = {},
   ...given
 }: Partial<Omit<FeatureContext, "net">> & {
   readonly net?: Partial<RunningNet>;
   readonly rank?: Rank;
+  /** For a node that the test connects to others. Its roster then consists of the statements. */
+  readonly testNet?: TestNet;
+  readonly statements?: readonly Statement[];
+  readonly name?: string;
+  readonly labels?: Tags;
 } = {}): Promise<TestContext> {
   const { identity = testWriter("test node").identity } = given;
   const folder = mkdtempSync(join(tmpdir(), "coterie-context-"));
@@ -61,11 +77,11 @@ export async function createFeatureContext({
     metrics: createMetrics(),
     store: memoryStore(),
     identity,
-    net: Object.assign(isolatedNet(identity.peer), givenNet),
+    net: Object.assign(isolatedNet(testNet ?? new TestNet(identity.peer)), givenNet),
     ...given,
   };
   const roster = new OpenRoster(network.id);
-  roster.add([grantTo(identity.peer, rank)]);
+  roster.add(statements ?? [grantTo(identity.peer, rank)]);
   const admission = new Admission({
     ...parts,
     roster,
@@ -84,7 +100,7 @@ export async function createFeatureContext({
   node.start();
   const settings = loadConfig({ env: {}, flags: { "node.name": "falcon" } });
   const { config = () => settings.config } = given;
-  await node.membership.join(config().node.name, "0.1.0", {});
+  await node.membership.join(name ?? config().node.name, "0.1.0", labels);
   return {
     ...parts,
     network,
@@ -130,8 +146,9 @@ export function grantTo(peer: PeerId, rank: Rank = ranks.member): Grant {
 }
 
 /** The network as a node sees it that nobody has found yet. */
-function isolatedNet(self: string): ContextNet {
-  return Object.assign(new TestNet(self), {
+function isolatedNet(net: TestNet): ContextNet {
+  const { self } = net;
+  return Object.assign(net, {
     onFlood: () => undefined,
     setPresence: () => undefined,
     setPublished: () => undefined,

@@ -173,6 +173,9 @@ async function leave(call: CommandContext, { yes }: { readonly yes?: boolean }):
   await out.printWrapped(
     `left network ${escapeText(name)}; everything is kept in ${escapeText(keptIn)}`,
   );
+  await out.printWrapped(
+    "The others list this node as offline. If it will not return, an admin should run: coterie members remove NAME",
+  );
   await out.printWrapped(`Next: ${call.commandLine("join")}`);
   return out.printWrapped(`To return: ${runnableCommands("coterie up", io, keptIn)}`);
 }

@@ -164,9 +164,12 @@ function hookColumns(now: number): readonly Column<Hook>[] {
   ];
 }
 
-function stateText({ problem, missed }: Hook): string {
-  const loss = missed === undefined ? null : `missed ${plural(missed, "message")}`;
-  return [problem, loss].filter(Boolean).join("; ") || "ok";
+function stateText({ problem, missed, missedDeletions }: Hook): string {
+  const losses = [
+    missed && `missed ${plural(missed, "message")}`,
+    missedDeletions && "missed deletions",
+  ];
+  return [problem, ...losses].filter(Boolean).join("; ") || "ok";
 }
 
 function eventText({ event, namespace, prefix, topic, folderName, tags }: Hook): string {

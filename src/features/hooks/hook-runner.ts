@@ -3,7 +3,7 @@ import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import { freeingSpace } from "../../core/headroom.ts";
 import type { Semaphore } from "../../core/semaphore.ts";
-import { runLoggedCommand } from "../../host/process/logged-command.ts";
+import type { runLoggedCommand } from "../../host/process/logged-command.ts";
 import { metaKey } from "../../state/storage/tables.ts";
 import type { FeatureContext } from "../feature.ts";
 import { createReader, type EventReader } from "./event-reader.ts";
@@ -17,6 +17,9 @@ export type HookDefinition = {
   readonly position: string | undefined;
 };
 
+/** How the hooks of a node run their commands. */
+export type HookCommands = { readonly turns: Semaphore; readonly run: typeof runLoggedCommand };
+
 /**
  * Runs the command of a hook for its events, in order and one run at a time. A run that fails is repeated. The position of the reader
  * is in the store, like the change feed.
@@ -25,11 +28,12 @@ export class HookRunner {
   readonly name: string;
   settings: HookSettings;
   readonly #context: FeatureContext;
-  readonly #turns: Semaphore;
+  readonly #commands: HookCommands;
   readonly #reader: EventReader;
   #stopping = new AbortController();
   #running: Promise<void> = Promise.resolve();
   #cancelSave: (() => void) | undefined;
+  #isSaveFailing = false;
   #runs = 0;
   #failures = 0;
   #lastRunAt: number | undefined;
@@ -39,14 +43,14 @@ export class HookRunner {
   /** Continues at `position`; from now on if it is undefined. */
   constructor(
     context: FeatureContext,
-    turns: Semaphore,
+    commands: HookCommands,
     { name, settings, position }: HookDefinition,
   ) {
     this.#context = context;
-    this.#turns = turns;
+    this.#commands = commands;
     this.name = name;
     this.settings = settings;
-    const onSkip = (): void => this.#saveSoon();
+    const onSkip = (delayMs = 0): void => this.#saveAfter(delayMs);
     this.#reader = createReader(context, { settings, position, onSkip });
   }
 
@@ -73,8 +77,8 @@ export class HookRunner {
     this.start();
   }
 
-  forgetMissed(): void {
-    if (this.#reader.missed !== undefined) this.#reader.missed = 0;
+  forgetLoss(): void {
+    this.#reader.forgetLoss?.();
     this.savePosition();
   }
 
@@ -86,35 +90,39 @@ export class HookRunner {
       lastRunAt: this.#lastRunAt ?? null,
       lastRunMs: this.#lastRunMs ?? null,
       failures: this.#failures,
-      ...(this.#reader.missed && { missed: this.#reader.missed }),
+      ...this.#reader.loss,
       problem: this.#obstacle() ?? this.#problem ?? null,
     };
   }
 
-  /** If the store takes no writes, confirmed events come again after a restart. */
+  /** Uses the store's headroom, since a hook that forgot its alert of a full disk would not report the recovery. */
   savePosition(): void {
     this.#cancelSave?.();
     this.#cancelSave = undefined;
     const { log, store } = this.#context;
     const position = encodeUtf8(this.#reader.position);
     try {
-      store.transaction((tx) => tx.put(positionKey(this.name), position));
+      store.transaction((tx) => tx.put(positionKey(this.name), position), freeingSpace);
+      this.#isSaveFailing = false;
     } catch (error) {
+      if (!this.#stopping.signal.aborted) this.#saveAfter(hookLimits.retryMs);
+      if (this.#isSaveFailing) return;
+      this.#isSaveFailing = true;
       const { code, message: reason } = toCoterieError(error);
       log.warn("could not save the position of a hook", { hook: this.name, code, reason });
     }
   }
 
-  #saveSoon(): void {
+  #saveAfter(delayMs: number): void {
     const { clock } = this.#context;
-    this.#cancelSave ??= clock.after(hookLimits.saveDelayMs, () => this.savePosition());
+    this.#cancelSave ??= clock.after(delayMs, () => this.savePosition());
   }
 
   async #run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
         const events = await this.#reader.read(this.settings.batch ?? 1, signal);
-        await this.#turns.run(() => this.#runCommand(events, signal), signal);
+        await this.#commands.turns.run(() => this.#runCommand(events, signal), signal);
         this.#reader.confirm();
         this.savePosition();
         this.#failures = 0;
@@ -166,7 +174,7 @@ export class HookRunner {
       environment: { COTERIE_DATA_DIR: paths.root, COTERIE_EVENT: event, COTERIE_HOOK: hook },
     };
     try {
-      await runLoggedCommand(log, given, signal);
+      await this.#commands.run(log, given, signal);
     } finally {
       this.#lastRunMs = Math.round(clock.monotonicMs() - beganMs);
     }

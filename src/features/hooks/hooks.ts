@@ -4,6 +4,7 @@ import { CommandName } from "../../api/command-settings.ts";
 import { plural } from "../../cli/format.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { Semaphore } from "../../core/semaphore.ts";
+import { runLoggedCommand } from "../../host/process/logged-command.ts";
 import { checkProgram } from "../../host/process/run-command.ts";
 import type { CopyNeed } from "../../scopes/copy-needs.ts";
 import type { Policy } from "../../scopes/policy.ts";
@@ -14,7 +15,7 @@ import { tagFilter } from "../members/filter.ts";
 import type { ReportedNotice } from "../notices/notices.ts";
 import { type Problem, warning } from "../problem.ts";
 import { fileProblems } from "../reporting.ts";
-import { HookRunner, readPosition, removePosition } from "./hook-runner.ts";
+import { type HookCommands, HookRunner, readPosition, removePosition } from "./hook-runner.ts";
 import { hookLimits } from "./limits.ts";
 import { obstacleOf } from "./obstacle.ts";
 import { type Hook, type HookRequest, HookSettings } from "./routes.ts";
@@ -34,11 +35,12 @@ const HooksFile = Type.Object({
 export class Hooks {
   readonly #context: FeatureContext;
   readonly #file: CommandFile<Static<typeof HooksFile>["hooks"][number]>;
-  readonly #turns = new Semaphore(hookLimits.runsAtOnceMax);
+  readonly #commands: HookCommands;
   readonly #runners = new Map<string, HookRunner>();
 
-  constructor(context: FeatureContext) {
+  constructor(context: FeatureContext, run = runLoggedCommand) {
     this.#context = context;
+    this.#commands = { turns: new Semaphore(hookLimits.runsAtOnceMax), run };
     this.#file = new CommandFile({
       path: context.paths.hooks,
       list: "hooks",
@@ -82,22 +84,16 @@ export class Hooks {
           this.#fixFor(hook),
         ),
       );
-    const missing = this.notices().map(({ name, message }) =>
-      warning(
-        "HOOK_MISSED_MESSAGES",
-        message,
-        `a hook with --batch handles more; clear this notice with: coterie dismiss ${name}`,
-      ),
-    );
+    const missing = this.list().flatMap((hook) => lossOf(hook) ?? []);
     return [...fileProblems("HOOKS_UNREADABLE", this.#file.problem), ...failing, ...missing];
   }
 
   notices(): ReportedNotice[] {
     return [...this.#runners.values()].flatMap((runner) => {
-      const { name, missed } = runner.view();
-      if (missed === undefined) return [];
-      const message = `hook ${name} has missed ${plural(missed, "message")}, since it was too slow or the daemon stopped`;
-      return { name, message, dismiss: async () => runner.forgetMissed() };
+      const message = lossOf(runner.view())?.message;
+      return message
+        ? { name: runner.name, message, dismiss: async () => runner.forgetLoss() }
+        : [];
     });
   }
 
@@ -164,7 +160,7 @@ export class Hooks {
   }
 
   #start(name: string, settings: HookSettings, position: string | undefined): HookRunner {
-    const runner = new HookRunner(this.#context, this.#turns, { name, settings, position });
+    const runner = new HookRunner(this.#context, this.#commands, { name, settings, position });
     this.#runners.set(name, runner);
     runner.start();
     return runner;
@@ -198,6 +194,17 @@ export class Hooks {
 }
 
 const removalOf = (name: string): string => `coterie on rm ${name}`;
+
+function lossOf({ name, missed, missedDeletions }: Hook): Problem | undefined {
+  const dismissal = `clear this notice with: coterie dismiss ${name}`;
+  if (missed !== undefined) {
+    const message = `hook ${name} has missed ${plural(missed, "message")}, since it was too slow or the daemon stopped`;
+    return warning("HOOK_MISSED_EVENTS", message, `a hook with --batch handles more; ${dismissal}`);
+  }
+  if (!missedDeletions) return undefined;
+  const message = `hook ${name} has lost its position, so it gets all keys again and may have missed deletions`;
+  return warning("HOOK_MISSED_EVENTS", message, `compare its results with the keys; ${dismissal}`);
+}
 
 function eventsOf(settings: HookSettings): object {
   const { event, namespace, prefix, types, topic, folderName, tags } = settings;

@@ -8,7 +8,7 @@ export const hookLimits = {
   /** Pause after a failed run, which doubles with each further one. */
   retryMs: 1_000,
   retryMsMax: 60_000,
-  /** Positions that moved past events of no interest are saved after this time. */
+  /** Positions that moved past keys of no interest are saved after this time. */
   saveDelayMs: 10_000,
   /** The node's health is checked so often, and a change counts once it has lasted. */
   healthCheckMs: 5_000,

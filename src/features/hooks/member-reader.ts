@@ -14,15 +14,20 @@ import type { HookEvent } from "./routes.ts";
  * Compares the members with those at the position, which has the last confirmed state of each. So a restart repeats nothing, what
  * happened meanwhile is reported, and a member that failed and recovered before its event was read yields none.
  *
+ * The reader also compares while its command runs or fails. Otherwise the hook for recoveries would miss a failure that another hook has
+ * reported, and never report its end.
+ *
  * A state is a status. For `member-updated` it is a hash of the tags and labels instead, or empty if the member does not match.
  */
 export class MemberReader implements EventReader {
+  readonly close: () => void;
   readonly #context: FeatureContext;
   readonly #event: HookEvent;
   readonly #hasTags: (tags: Tags) => boolean;
   readonly #onSkip: () => void;
   readonly #states: Map<PeerId, string>;
-  #read: readonly (readonly [PeerId, string])[] = [];
+  readonly #changed = new BoundedQueue<true>(1);
+  #read = new Map<PeerId, string>();
 
   constructor(context: FeatureContext, event: HookEvent, options: ReaderOptions) {
     const { position, onSkip, settings } = options;
@@ -32,6 +37,9 @@ export class MemberReader implements EventReader {
     this.#onSkip = onSkip;
     const states = position === undefined ? this.#present() : JSON.parse(position);
     this.#states = new Map(states as [PeerId, string][]);
+    this.close = context.members.onChange((peers) => {
+      if (this.#compare(peers).length > 0) this.#changed.put(true);
+    });
   }
 
   get position(): string {
@@ -39,16 +47,12 @@ export class MemberReader implements EventReader {
   }
 
   async read(max: number, signal: AbortSignal): Promise<readonly string[]> {
-    const changed = new BoundedQueue<true>(1);
-    const stop = this.#context.members.onChange(() => changed.put(true));
-    try {
-      for (;;) {
-        this.#read = this.#compare().slice(0, max);
-        if (this.#read.length > 0) return this.#read.map(([peer]) => this.#text(peer));
-        await changed.take(signal);
-      }
-    } finally {
-      stop();
+    for (;;) {
+      this.#read = new Map();
+      const all = new Set([...this.#states.keys(), ...this.#context.members.all()]);
+      this.#read = new Map(this.#compare(all).slice(0, max));
+      if (this.#read.size > 0) return Array.from(this.#read.keys(), (peer) => this.#text(peer));
+      await this.#changed.take(signal);
     }
   }
 
@@ -58,16 +62,23 @@ export class MemberReader implements EventReader {
 
   /** A suspect counts as alive. */
   #present(): [PeerId, string][] {
-    const members = this.#context.members.all().filter((peer) => this.#statusOf(peer));
-    return members.map((peer) => [peer, this.#stateOf(peer) ?? "alive"]);
+    return this.#context.members.all().flatMap((peer) => {
+      const status = this.#statusOf(peer);
+      return status ? [[peer, this.#stateOf(peer, status === "suspect" ? "alive" : status)]] : [];
+    });
   }
 
-  /** The members to which the event has happened. Other changes move the position. */
-  #compare(): [PeerId, string][] {
+  /** Those of the members to which the event has happened. Other changes move the position. */
+  #compare(peers: Iterable<PeerId>): [PeerId, string][] {
     const found: [PeerId, string][] = [];
-    for (const peer of new Set([...this.#states.keys(), ...this.#context.members.all()])) {
-      const [before, now] = [this.#states.get(peer), this.#stateOf(peer)];
-      if (now === undefined || now === before) continue;
+    for (const peer of peers) {
+      const status = this.#statusOf(peer);
+      // A suspect is soon alive again, or has failed.
+      if (status === undefined || status === "suspect" || peer === this.#context.net.self) continue;
+      const [before, now] = [this.#states.get(peer), this.#stateOf(peer, status)];
+      // A status that has passed is not confirmed, so that its return is an event again.
+      if (this.#event !== "member-updated" && this.#read.get(peer) !== now) this.#read.delete(peer);
+      if (now === before) continue;
       if (this.#isEvent(peer, before, now)) {
         found.push([peer, now]);
       } else {
@@ -93,12 +104,9 @@ export class MemberReader implements EventReader {
     return this.#context.admission.roster.proofOf(publicKeyOf(peer))?.tags ?? {};
   }
 
-  /** Undefined for a suspect, which is soon alive again or has failed. */
-  #stateOf(peer: PeerId): string | undefined {
-    const { members, net } = this.#context;
-    const status = peer === net.self ? undefined : this.#statusOf(peer);
-    if (this.#event !== "member-updated") return status === "suspect" ? undefined : status;
-    if (status === undefined) return undefined;
+  #stateOf(peer: PeerId, status: string): string {
+    if (this.#event !== "member-updated") return status;
+    const { members } = this.#context;
     const tags = this.#grantedTags(peer);
     if (!this.#hasTags(tags)) return "";
     const pairs = [tags, members.metadata(peer)?.labels ?? {}].map(formatTags);

@@ -78,6 +78,11 @@ export const Hook = Type.Object(
         description: "messages that it never got, since it was too slow or the daemon stopped",
       }),
     ),
+    missedDeletions: Type.Optional(
+      Type.Literal(true, {
+        description: "it fell too far behind, so it got all keys again, but not the deleted ones",
+      }),
+    ),
   },
   { title: "Hook" },
 );

@@ -6,25 +6,33 @@ import type { EventReader, ReaderOptions } from "./event-reader.ts";
 
 /** Messages of a topic. They are not stored, so the position only says how many the hook has missed if the daemon stops now. */
 export class TopicReader implements EventReader {
-  missed: number;
   readonly close: () => void;
   readonly #topic: string;
   readonly #queue = new EventQueue();
+  #missed: number;
   #read = 0;
 
   constructor(context: FeatureContext, { settings, position, onSkip }: ReaderOptions) {
     const { topic = "" } = settings;
     this.#topic = topic;
-    this.missed = Number(position) || 0;
+    this.#missed = Number(position) || 0;
     this.close = apiOf(context, eventsFeature).listen(topic, this.#queue, (isQueued) => {
-      if (!isQueued && this.missed++ === 0)
+      if (!isQueued && this.#missed++ === 0)
         context.log.warn("a hook is too slow for its topic, and misses messages", { topic });
       onSkip();
     });
   }
 
   get position(): string {
-    return String(this.missed + this.#queue.length);
+    return String(this.#missed + this.#queue.length);
+  }
+
+  get loss(): { readonly missed?: number } {
+    return this.#missed === 0 ? {} : { missed: this.#missed };
+  }
+
+  forgetLoss(): void {
+    this.#missed = 0;
   }
 
   async read(max: number, signal: AbortSignal): Promise<readonly string[]> {

@@ -51,18 +51,22 @@ const Lookup = Type.Object(
 export type Lookup = Static<typeof Lookup>;
 
 export function dhtRoutes(context: FeatureContext) {
-  const { clock, members, net } = context;
+  const { admission, clock, members, net } = context;
   const withName = (peerId: PeerId): Pick<DhtPeer, "peerId" | "name"> => ({
     peerId,
     name: members.name(peerId) ?? null,
   });
   const isConnected = (peer: PeerId): boolean => net.connected().includes(peer);
+  const isRemoved = (peer: PeerId): boolean =>
+    admission.roster.standingOf(peer)?.kind === "removed";
   return [
     defineRoute("GET /v1/dht", {
       summary: "List the peers in this node's routing table",
       response: { as: "json", schema: DhtTable },
       handle: async () => {
-        const peers = (await net.dhtEntries()).map(({ peer, bucket, addresses }) => {
+        // Kademlia evicts a peer only when its bucket is full.
+        const entries = (await net.dhtEntries()).filter(({ peer }) => !isRemoved(peer));
+        const peers = entries.map(({ peer, bucket, addresses }) => {
           const entry = { bucket, connected: isConnected(peer), addresses: [...addresses] };
           return { ...withName(peer), ...entry };
         });
@@ -76,6 +80,11 @@ export function dhtRoutes(context: FeatureContext) {
       handle: async ({ body, signal }) => {
         const peer = findPeer(context, body.value.member);
         if (peer === net.self) throw new CoterieError("BAD_REQUEST", "that member is this node");
+        if (isRemoved(peer)) {
+          throw new CoterieError("NOT_FOUND", "that member was removed from the network", {
+            hint: `to let it back in, run: coterie members readmit ${peer}`,
+          });
+        }
         const startedMs = clock.monotonicMs();
         const wasConnected = isConnected(peer);
         const steps: LookupStep[] = [];

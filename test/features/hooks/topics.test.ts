@@ -64,7 +64,7 @@ test("messages beyond the queue are reported to the command and in the status, u
   await until(() => scene.seen().length === 4);
   expect(scene.seen().map(({ missedAfter = 0 }) => missedAfter)).toEqual([0, 0, 0, 3]);
   expect(scene.hooks.list()).toMatchObject([{ missed: 3 }]);
-  expect(scene.hooks.problems).toMatchObject([{ code: "HOOK_MISSED_MESSAGES" }]);
+  expect(scene.hooks.problems).toMatchObject([{ code: "HOOK_MISSED_EVENTS" }]);
   await scene.hooks.notices()[0]!.dismiss();
   expect(scene.hooks.problems).toEqual([]);
 });

@@ -9,7 +9,7 @@ import { systemClock } from "../../../src/host/system.ts";
 import { InjectedFaults } from "../../../src/features/members/faults.ts";
 import { Invite } from "../../../src/features/members/invitations.ts";
 import { Identity, Member, Members, Peers } from "../../../src/features/members/routes.ts";
-import { ranks, signInvitation } from "../../../src/trust/statement.ts";
+import { ranks, signInvitation, signRemoval } from "../../../src/trust/statement.ts";
 import { root } from "../../trust/fixture.ts";
 import { startFixture } from "../../support/api-server.ts";
 import { codedError } from "../../support/coded-error.ts";
@@ -44,6 +44,18 @@ test("answers have the shape of their schemas", async () => {
   ] as const) {
     expect(Compile(schema).Errors(answer)).toEqual([true, []]);
   }
+});
+
+test("a removed member is neither in the routing table nor searched for", async () => {
+  const { peer, publicKey: subject } = testWriter("thief").identity;
+  const dhtEntries = async () => [{ peer, bucket: 0, addresses: [] }];
+  const { client, context } = await startNode({ dhtEntries });
+  addMember(context, "thief", { name: "owl", version: "1", offline: false });
+  expect((await client.request("GET /v1/dht")).peers).toHaveLength(1);
+  context.admission.roster.add([signRemoval(root, { subject, signedAtMs: Date.now(), keeps: [] })]);
+  expect((await client.request("GET /v1/dht")).peers).toEqual([]);
+  const search = client.request("POST /v1/dht/find", { json: { member: "owl" } });
+  await expect(search).rejects.toThrow("was removed");
 });
 
 test("only a member that failed or left can be forgotten, by a name that only it has", async () => {

@@ -1,12 +1,9 @@
-/** Whatever happens to members, and whenever their readers are away, each stream adds up to the listing. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+/** Which event each change of a member yields. `../streams` checks that the events add up to the listing. */
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemberReader } from "../../../src/features/hooks/member-reader.ts";
 import type { HookEvent } from "../../../src/features/hooks/routes.ts";
-import { listMembers, watchMembers } from "../../../src/features/members/members.ts";
-import type { Member } from "../../../src/features/members/routes.ts";
 import { ranks, signGrant, signRemoval } from "../../../src/trust/statement.ts";
 import { createFeatureContext, type TestContext } from "../../support/feature-context.ts";
 import { scaled } from "../../support/suite.ts";
@@ -58,59 +55,24 @@ function take({ admission, members, membership }: TestContext, [change, index, r
 }
 
 /** Calls `begin` on a new node, and the check that it returns after each absence. */
-function checkAfterAbsences(
-  begin: (context: TestContext, signal: AbortSignal) => () => Promise<void>,
-): Promise<void> {
+function checkAfterAbsences(begin: (context: TestContext) => () => Promise<void>): Promise<void> {
   const property = fc.asyncProperty(absences, async (all) => {
     const context = await createFeatureContext();
-    const ended = new AbortController();
     try {
-      const check = begin(context, ended.signal);
+      const check = begin(context);
       for (const steps of all) {
         for (const each of steps) take(context, each);
         await check();
       }
     } finally {
-      ended.abort();
       context.stop();
     }
   });
   return fc.assert(property, { numRuns: scaled(60) });
 }
 
-const filters: readonly ((member: Member) => boolean)[] = [
-  () => true,
-  ({ status }) => status === "alive",
-  ({ status }) => status === "offline",
-  ({ tags }) => tags["role"] === "web",
-  ({ labels, status }) => labels["role"] === "web" && status === "failed",
-];
-
-const byPeer = (members: Iterable<Member>) =>
-  Object.fromEntries(
-    Array.from(members, (member) => [member.peerId, { ...member, lastHeardAt: 0 }]),
-  );
-
-test("a watch adds up to the listing with each filter, and no departure looks alive", () =>
-  checkAfterAbsences((context, signal) => {
-    const watches = filters.map((filter) => {
-      const lines: Member[] = [];
-      const read = async () => {
-        for await (const line of watchMembers(context, signal, filter)) lines.push(line);
-      };
-      read().catch((error: unknown) => expect(error).toBe(signal.reason));
-      return { filter, lines };
-    });
-    return async () => {
-      await nextTurn();
-      for (const { filter, lines } of watches) {
-        const latest = Object.values(byPeer(lines));
-        const listed = listMembers(context).filter(filter);
-        expect(byPeer(latest.filter(({ gone }) => !gone))).toEqual(byPeer(listed));
-        expect(latest.filter(({ gone, status }) => gone && status !== "offline")).toEqual([]);
-      }
-    };
-  }));
+const isSuspect = ({ admission, members }: TestContext, peer: string) =>
+  admission.roster.isMember(peer) && members.status(peer) === "suspect";
 
 const statusAfter = {
   "member-joined": "alive",
@@ -131,6 +93,7 @@ async function catchUp(
   const reader = new MemberReader(context, event, { settings, position, onSkip: () => undefined });
   const lines = await reader.read(100, AbortSignal.abort()).catch(() => []);
   reader.confirm();
+  reader.close();
   return { position: reader.position, peers: lines.map((line) => JSON.parse(line).peerId) };
 }
 
@@ -164,7 +127,7 @@ test("member-updated reports whose tags or labels differ, if it matched before o
     return async () => {
       const expected = keys.flatMap(({ peer, publicKey }) => {
         const grant = context.admission.roster.proofOf(publicKey);
-        if (grant === undefined) return [];
+        if (grant === undefined || isSuspect(context, peer)) return [];
         const before = known.get(peer);
         const now = { role: grant.tags["role"], labels: context.members.metadata(peer)!.labels };
         known.set(peer, now);
