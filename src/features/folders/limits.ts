@@ -129,6 +129,9 @@ export const folderLimits = {
   textBytesMax: 256 * MiB,
   /** Problems, conflicts or versions in one answer. */
   listedMax: 1_000,
+  /** Recent changes in one answer, and the entries that are read to find them. */
+  recentChangesMax: 50,
+  recentEntriesMax: 2_000,
   /** The files that a restore has left out, and that a message or a terminal shows. */
   leftOutShownMax: 10,
   /** Versions of one path in a comparison, and the text of each. */

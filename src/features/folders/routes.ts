@@ -8,6 +8,7 @@ import type { FeatureContext } from "../feature.ts";
 import { reportProgress } from "../files/progress.ts";
 import { progressSchema } from "../files/schemas.ts";
 import { withLosses } from "../losses/losses.ts";
+import { memberName } from "../namespace-errors.ts";
 import { Compacted, compactFolder } from "./compact.ts";
 import { compare } from "./compare.ts";
 import { checkPath, conflictsOf, explain } from "./explain.ts";
@@ -16,6 +17,7 @@ import type { Folders } from "./folders.ts";
 import { folderLimits } from "./limits.ts";
 import { originalOf } from "./model/paths.ts";
 import { measureOwnSpace } from "./own-space.ts";
+import { recentChanges } from "./recent-changes.ts";
 import { resolveConflict } from "./resolve.ts";
 import { historyOf, restore } from "./restore.ts";
 import * as schema from "./schema.ts";
@@ -179,6 +181,14 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       response: { as: "json", schema: schema.Explanation },
       handle: async ({ params, query }) =>
         jsonReply(await explain(context, folders.get(params.name), checkPath(query.path))),
+    }),
+    defineRoute("GET /v1/folders/{name}/changes", {
+      summary: "List who has recently added, changed or deleted a folder's files",
+      response: { as: "json", schema: schema.RecentChanges },
+      handle: ({ params }) => {
+        const { state } = folders.get(params.name).open();
+        return jsonReply({ changes: recentChanges(state, (peer) => memberName(context, peer)) });
+      },
     }),
     defineRoute("GET /v1/folders/{name}/history", {
       summary: "List the versions that this node has had of a file, or of those in a directory",

@@ -220,6 +220,26 @@ export const FileHistory = Type.Object(
 );
 export type FileHistory = Static<typeof FileHistory>;
 
+const FileChange = Type.Object({
+  path: Type.String(),
+  action: Type.Enum(["added", "changed", "deleted"], {
+    description: "a file that returns after its deletion can count as changed",
+  }),
+  author: Type.String(),
+  authorId: Type.String({ description: "peer id" }),
+  at: Type.Number({ description: "when its author published it, Unix ms" }),
+});
+export type FileChange = Static<typeof FileChange>;
+
+export const RecentChanges = Type.Object(
+  {
+    changes: Type.Array(FileChange, {
+      description: "the last change of up to 50 files, the latest first",
+    }),
+  },
+  { title: "FolderChanges" },
+);
+
 export const Conflicts = Type.Object(
   {
     conflicts: Type.Array(

@@ -2,10 +2,11 @@ import { bytesKey } from "../../core/codec.ts";
 import { authorBytes } from "../../core/ids.ts";
 import type { StoreReader } from "../../core/ports.ts";
 import { BatchLogReader } from "./batch-log.ts";
-import { decodeEntry } from "../format/entry.ts";
+import { decodeEntry, type Entry } from "../format/entry.ts";
+import type { LiveEntry } from "./live-entries.ts";
 import { itemsWithin } from "./range-index.ts";
-import { shardsOf } from "./shards.ts";
-import { descendingTimestamp, type KeyRef, keyRefOf, startBound } from "./tables.ts";
+import { shardOf, shardsOf } from "./shards.ts";
+import { descendingTimestamp, endBound, type KeyRef, keyRefOf, startBound } from "./tables.ts";
 
 /** Entries that are read for one answer. */
 const scannedMax = 20_000;
@@ -35,4 +36,21 @@ export function keysWrittenSince(
     }
   }
   return keys;
+}
+
+export type WrittenEntry = Pick<LiveEntry, "keyRef" | "writer" | "stamp" | "encoded"> & {
+  readonly entry: Entry;
+};
+
+/** Yields the live entries of a namespace, the latest first. It has to pass over those of other namespaces in the same shard. */
+export function* latestEntries(store: StoreReader, namespace: string): Generator<WrittenEntry> {
+  const batches = new BatchLogReader(store);
+  for (const item of itemsWithin(store, shardOf(namespace), startBound, endBound)) {
+    const batch = batches.get(item.batchNumber);
+    const encoded = batch?.entry(item.index);
+    if (batch?.namespace !== namespace || encoded === undefined) continue;
+    const entry = decodeEntry(encoded);
+    const { writer, stamp } = batch;
+    yield { keyRef: keyRefOf(namespace, entry), writer, stamp, encoded, entry };
+  }
 }
