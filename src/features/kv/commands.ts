@@ -145,8 +145,12 @@ async function withOtherType(
   isMulti = false,
 ): Promise<unknown> {
   if (!(error instanceof CoterieError) || error.code !== "NOT_FOUND") return error;
-  const { types } = await client.request("GET /v1/explain/{ns}/{key}", target);
+  const { types, elements } = await client.request("GET /v1/explain/{ns}/{key}", target);
   const other = types.find(({ entries }) => entries.some(({ deletes }) => !deletes));
+  if (other === undefined && elements !== undefined) {
+    const hint = 'there is a set of this name; read it with "set ls"';
+    return new CoterieError(error.code, error.message, { hint, cause: error });
+  }
   if (other === undefined) return error;
   const { noun, readCommand } = typeWords(other.type);
   const advice = readCommand === undefined ? "" : `; read it with "${readCommand}"`;

@@ -6,6 +6,8 @@ import type { NameOf } from "../../cli/member-names.ts";
 import { namespaceOption, type NamespaceOptions } from "../../cli/options.ts";
 import type { Output } from "../../cli/output.ts";
 import type { Column } from "../../cli/table.ts";
+import { defaultNamespace } from "../../core/ids.ts";
+import { quote } from "../../host/platform/shell.ts";
 import type { ExplainedEntry, ExplainedType, QuarantinedEntry } from "./explain.ts";
 import { typeWords } from "./type-words.ts";
 
@@ -90,6 +92,18 @@ async function printType(explained: ExplainedType, out: Output, nameOf: NameOf):
   if (out.tty) await out.printLine("");
 }
 
+function noteSet(
+  call: CommandContext,
+  { ns, key }: { readonly ns: string; readonly key: string },
+  elements: readonly string[],
+): void {
+  const names = elements.map((element) => JSON.stringify(element)).join(", ");
+  call.out.note(`there is a set of this name, with elements such as ${names}`);
+  const namespace = ns === defaultNamespace ? "" : ` -n ${quote(ns)}`;
+  const command = call.commandLine(`explain ${quote(key)}${namespace} --element ELEMENT`);
+  call.out.note(`each element has its own entries; see them with: ${command}`);
+}
+
 async function explain(
   call: CommandContext,
   key: string,
@@ -103,5 +117,6 @@ async function explain(
   for (const type of found.types) await printType(type, out, nameOf);
   if (found.quarantined.length > 0)
     await out.printTable(quarantineColumns(nameOf), found.quarantined);
-  if (found.types.length + found.quarantined.length === 0) out.note("this key has no entries");
+  if (found.elements !== undefined) noteSet(call, { ns, key }, found.elements);
+  else if (found.types.length + found.quarantined.length === 0) out.note("this key has no entries");
 }

@@ -25,7 +25,7 @@ import { counterType, decodeCounterSums } from "../../crdt/counter.ts";
 import { keyOfEveryType } from "../../crdt/key-types.ts";
 import { itemsOf, logType } from "../../crdt/log.ts";
 import { fieldsOf } from "../../crdt/record.ts";
-import { setKey } from "../../crdt/set.ts";
+import { listElements, setKey } from "../../crdt/set.ts";
 import { docEntryProblem, docType, piecesOf } from "../../crdt/text.ts";
 import { kvLimits } from "./limits.ts";
 import { openNamespace, type OpenNamespace, type ResolverContext } from "../namespace-resolver.ts";
@@ -90,6 +90,11 @@ export const Explanation = Type.Object(
     key: Type.String(),
     types: Type.Array(ExplainedType),
     quarantined: Type.Array(QuarantinedEntry),
+    elements: Type.Optional(
+      Type.Array(Type.String(), {
+        description: "the first few of a set with this name; each has entries of its own",
+      }),
+    ),
   },
   { title: "Explanation" },
 );
@@ -139,7 +144,15 @@ async function explainKey(
     dueInMs: Math.max(0, timestampMs(held.stamp) - limits.futureToleranceMs - wallMs),
     bytes: held.bytes,
   }));
-  return { namespace: context.shownAs, key, types, quarantined };
+  const page = { prefix: "", after: undefined, limit: kvLimits.explainElementsMax };
+  const elements = listElements(state, namespace, key, page).items.map(({ element }) => element);
+  return {
+    namespace: context.shownAs,
+    key,
+    types,
+    quarantined,
+    ...(elements.length > 0 && { elements }),
+  };
 }
 
 /** Counts all live entries and returns the newest. Undefined if there are none. */

@@ -7,6 +7,8 @@ export const kvLimits = {
   copiesMs: 25_000,
   /** Live entries of one type shown by `explain`; all are counted. */
   explainEntriesMax: 256,
+  /** Elements of a set that `explain` names. */
+  explainElementsMax: 5,
   /** Connected members that an undo asks for versions that it has missed, and how long it waits for each answer. */
   undoWitnessesMax: 8,
   undoAnswerMs: 2_000,

@@ -67,6 +67,20 @@ test("explain lists each live entry with its type when piped, and why on a termi
   expect(nothing).toMatchObject({ code: 0, out: "", err: "this key has no entries\n" });
 });
 
+test("explain and kv get say that a key is a set", async () => {
+  await outOf("set", "add", "-n", "shop", "fruits", "pear", "苹果", "fig");
+  await outOf("set", "rm", "-n", "shop", "fruits", "fig");
+  const { err } = await here("explain", "-n", "shop", "fruits");
+  expect(err).toContain('there is a set of this name, with elements such as "pear", "苹果"\n');
+  expect(err).toContain("explain fruits -n shop --element ELEMENT");
+  expect(err).not.toContain("no entries");
+  const json = JSON.parse(await outOf("explain", "-n", "shop", "fruits", "--json")) as unknown;
+  expect(json).toMatchObject({ types: [], elements: ["pear", "苹果"] });
+  expect(await outOf("explain", "-n", "shop", "fruits", "--element", "pear")).toMatch(/^set\t/);
+  expect((await here("explain", "-n", "shop", "fruit")).err).toBe("this key has no entries\n");
+  expect((await here("kv", "get", "-n", "shop", "fruits")).err).toContain('read it with "set ls"');
+});
+
 test("a read of the wrong type names the command for the right one", async () => {
   await outOf("kv", "put", "many", "x", "--multi");
   await outOf("kv", "put", "one", "x");
