@@ -134,6 +134,7 @@ test("settings, councils, ranks, hooks and schedules report their effects", asyn
   const { token } = JSON.parse(await run("lease acquire job --json")) as { token: string };
   expect.soft(await run(`lease release jbo --token ${token}`)).toContain("nobody held");
   expect(await run(`lease release job --token ${token}`)).toBe("");
+  expect(JSON.parse(await run(`lease release job --token ${token} --json`))).toEqual({ ok: true });
 
   expect.soft(await run("members promote ann")).toBe("ann stays an owner");
 

@@ -103,7 +103,8 @@ async function release(
     client.request("GET /v1/councils/{council}/leases", { council }),
   );
   const route = "DELETE /v1/councils/{council}/leases/{name}";
-  await client.request(route, { council, name, query: { token } });
+  const answer = await client.request(route, { council, name, query: { token } });
+  if (out.json) return out.printJson(answer);
   if (before?.leases.every((lease) => lease.name !== name))
     out.note(`nobody held the lease ${name} in council ${council}`);
 }

@@ -54,7 +54,7 @@ export function logCommands(log: Command): void {
     .option("--file <file>", "read the item from a file")
     .option("--json-value", "the item is JSON")
     .option("--bytes", "the item is arbitrary bytes")
-    .option("--lines", "with -: append each line of stdin as an item")
+    .option("--lines", "append each line of stdin (-) or of --file as an item")
     .examples(
       "coterie log append diary 'it rains'",
       "make 2>&1 | coterie log append builds - --lines",
@@ -124,9 +124,10 @@ async function appendLines(
   given: string | undefined,
   options: AppendOptions,
 ): Promise<void> {
-  if (given !== "-") {
-    throw new CoterieError("USAGE", "--lines reads stdin", {
-      hint: "usage: coterie log append NAME - --lines",
+  const source = given ?? options.file;
+  if (source === undefined || (given !== undefined && given !== "-")) {
+    throw new CoterieError("USAGE", "--lines reads stdin or a file", {
+      hint: "give - as the value, or --file FILE",
     });
   }
   let written = 0;
@@ -138,7 +139,7 @@ async function appendLines(
     last = await appendItems(client, { ns: options.namespace, key }, items);
     written += items.length;
   };
-  for await (const lines of readLines(readChunks("-", io.stdin), options)) {
+  for await (const lines of readLines(readChunks(source, io.stdin), options)) {
     try {
       for (const line of lines) {
         if (batch.push(toValueInput(line, options)) === logLimits.linesMax) await send();

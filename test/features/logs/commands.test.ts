@@ -1,11 +1,13 @@
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TSchema } from "typebox";
 import { describe, expect, test } from "vitest";
 import { NameList, WriteResult } from "../../../src/api/schema.ts";
 import { LogItemView, LogTail } from "../../../src/features/logs/routes.ts";
-import { start } from "../../support/cli-process.ts";
-import { runOnTerminal } from "../../support/cli-terminal.ts";
+import { start, temporaryFolder } from "../../support/cli-process.ts";
+import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
 import { expectSchema } from "../../support/schema-check.ts";
 import { featureCommands } from "../../support/feature-commands.ts";
 
@@ -22,6 +24,21 @@ describe("--json prints one document of the API's shape", () => {
 });
 
 describe("log", () => {
+  test("--lines reads --file, and says so if it reads stdin instead", async () => {
+    using inputs = temporaryFolder();
+    const file = join(inputs.path, "lines.txt");
+    writeFileSync(file, "one\ntwo\n");
+    const words = ["log", "append", "filed", "--lines", "--file", file];
+    await outOf(...words);
+    expect(await runPiped([...words, "-"], folder.path, "three\n")).toMatchObject({
+      code: 0,
+      err: "warning: --file has no effect when - reads stdin\n",
+    });
+    const lines = (await outOf("log", "tail", "filed")).trimEnd().split("\n");
+    expect(lines.map((line) => line.split("\t")[2])).toEqual(["one", "two", "three"]);
+    await outOf("log", "del", "filed");
+  });
+
   test("is appended to by value and by line, and its last items are printed in order", async () => {
     await outOf("log", "append", "diary", "one");
     await outOf("log", "append", "diary", '{"n": 1.0}', "--json-value");
