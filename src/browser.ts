@@ -1,4 +1,5 @@
 /** `coterie/browser`: web pages use a namespace of a node with a token. It imports nothing of Node. */
+import { checkOptions } from "./api/client/check-options.ts";
 import { type ConnectOptions, createFetchClient } from "./api/client/fetch.ts";
 import { withOldMethods } from "./compat/client.ts";
 import { NodeClient } from "./client/node-client.ts";
@@ -12,6 +13,7 @@ export type { Item, NodeClient, Writes } from "./client/node-client.ts";
 
 /** Sends nothing before the first call. */
 export function connect(options: ConnectOptions): NodeClient {
+  checkOptions("connect of coterie/browser", options);
   const isBrowser = "location" in globalThis;
   return new NodeClient(withOldMethods(createFetchClient(options, isBrowser)));
 }

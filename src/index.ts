@@ -1,5 +1,6 @@
 /// <reference types="node" preserve="true" />
 /** The library: use a running node, or run one in this process. */
+import { checkOptions } from "./api/client/check-options.ts";
 import { CoterieError } from "./core/errors.ts";
 import { requireRecentNode } from "./host/platform/runtime.ts";
 import type { NodeOptions, OpenNode } from "./daemon/node-options.ts";
@@ -32,6 +33,7 @@ const firstSyncMs = 15_000;
  * 22.19 and on 23.
  */
 export async function openNode(options: NodeOptions): Promise<OpenNode> {
+  checkOptions("openNode", options);
   requireRecentNode("openNode", options.dataDir);
   const daemon = await import("./daemon/daemon.ts"); // programs that only connect need none of it
   const node = await daemon.openNode(options);

@@ -3,6 +3,7 @@
  * `DocProvider` shares a whole `Y.Doc`.
  */
 import type * as Y from "yjs";
+import { checkOptions } from "./api/client/check-options.ts";
 import { pause } from "./api/client/pause.ts";
 import type { Client } from "./client/client.ts";
 import { type PinnedNamespace, pinNamespace } from "./features/pin-namespace.ts";
@@ -68,6 +69,7 @@ export class TextBinding {
   #pauseMs = retryMs.first;
 
   constructor(options: TextBindingOptions) {
+    checkOptions("TextBinding", options);
     this.#options = options;
     this.#copy = new EditorCopy(options.text, {
       onEdit: () => {

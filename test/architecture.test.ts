@@ -137,6 +137,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
     "sets",
   ],
   "public-dht": ["sync"],
+  records: ["kv"],
   schedules: ["council"],
   services: ["files"],
   top: ["health"],
@@ -180,6 +181,10 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   "src/client/read-log.ts": [],
   "src/api/plain-value.ts": [],
   "src/api/value-json.ts": [],
+  "src/api/warning.ts": [],
+  "src/api/client/check-input.ts": [],
+  "src/api/client/check-options.ts": [],
+  "src/api/client/option-table.ts": [],
 };
 
 /** Where clocks, timers and randomness may be touched: in the host, in programs of their own, and in the browser. */

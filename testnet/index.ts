@@ -5,6 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { checkOptions } from "../src/api/client/check-options.ts";
 import { daemonClient } from "../src/cli/daemon-client.ts";
 import { NodeClient } from "../src/client/node-client.ts";
 import { parseDuration } from "../src/core/units.ts";
@@ -39,6 +40,7 @@ const script = fileURLToPath(new URL("../bin/coterie.js", import.meta.url));
 
 /** Starts a testnet, which ends with `await using`, by `stop`, or at the latest with this process. */
 export async function testnet(options: TestnetOptions = {}): Promise<Testnet> {
+  checkOptions("testnet", options);
   const driver = new DriverClient(script);
   try {
     return new Testnet(driver, await driver.call("up", options), options);
@@ -92,10 +94,8 @@ export class Testnet {
   }
 
   /** Waits until the running nodes, or those given, agree on all kinds of data. Throws `TIMEOUT` with what differs, by default after `"30s"`. */
-  converge({
-    nodes,
-    timeout,
-  }: { readonly nodes?: Nodes; readonly timeout?: string } = {}): Promise<void> {
+  converge(options: { readonly nodes?: Nodes; readonly timeout?: string } = {}): Promise<void> {
+    const { nodes, timeout } = checkOptions("converge", options);
     const set = nodes === undefined ? [] : [setText(nodes)];
     return this.#crashes.judge(this.#run("converge", ...set, ...flagsOf({ timeout })));
   }
@@ -111,15 +111,15 @@ export class Testnet {
   }
 
   /** Ends the partition; `{ all: true }` ends all faults. */
-  heal({ all = false } = {}): Promise<void> {
+  heal(options: { all?: boolean | undefined } = {}): Promise<void> {
+    const { all = false } = checkOptions("heal", options);
     return this.#run("heal", ...(all ? ["--all"] : []));
   }
 
   /** With `power`, the nodes also lose the data that they have not flushed to disk. */
   kill(nodes: Nodes, options: { readonly power?: boolean } = {}): Promise<void> {
-    return this.#crashes.killing(() =>
-      this.#run("kill", setText(nodes), ...flagsOf({ power: options.power })),
-    );
+    const { power } = checkOptions("kill", options);
+    return this.#crashes.killing(() => this.#run("kill", setText(nodes), ...flagsOf({ power })));
   }
 
   start(nodes: Nodes): Promise<void> {
@@ -168,7 +168,12 @@ export class Testnet {
   }
 
   /** Runs a shell command in the network of a node, for 30 s at most. Resolves with its whole output, whatever its exit code is. */
-  exec(node: number | string, command: string, { timeout = "30s" } = {}): Promise<CommandResult> {
+  exec(
+    node: number | string,
+    command: string,
+    options: { timeout?: string | undefined } = {},
+  ): Promise<CommandResult> {
+    const { timeout = "30s" } = checkOptions("exec", options);
     const { index } = this.#node(node);
     const timeoutMs = parseDuration(timeout, "timeout");
     return this.#driver.call("exec", index, command, timeoutMs);
@@ -184,6 +189,7 @@ export class Testnet {
    * contradiction, and `INCONCLUSIVE` if the history proves nothing.
    */
   check(model: ModelName, options: CheckOptions = {}): HistoryVerdict {
+    checkOptions("check", options);
     this.#crashes.lookSync();
     this.#crashes.report();
     return this.#driver.callSync("check", this.#dir, model, { ...this.#checkDefaults, ...options });
@@ -191,6 +197,7 @@ export class Testnet {
 
   /** Injects random faults, then ends them. Throws `SCENARIO_FAILED` or `INCONCLUSIVE` with the seed. */
   chaos(options: ChaosOptions): Promise<void> {
+    checkOptions("chaos", options);
     const wanted = { ...this.#checkDefaults, ...options };
     return this.#crashes.judge(this.#crashes.killing(() => this.#driver.call("chaos", wanted)));
   }

@@ -3,6 +3,7 @@ import { Readable } from "node:stream";
 import { abortable, createYielder, raceSignal } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { Semaphore } from "../core/semaphore.ts";
+import { withCheckedInput } from "./client/check-input.ts";
 import {
   abortError,
   type HttpRequest,
@@ -38,7 +39,7 @@ export function createDirectClient(
       bytes: Buffer.concat(chunks.map(({ bytes }) => bytes)),
     };
   };
-  return {
+  return withCheckedInput({
     request: async (name, input = {}) => JSON.parse((await fetch(name, input)).bytes.toString()),
     requestBytes: (name, input = {}) => fetch(name, input, valueTypes.bytes),
     async *stream(name, input = {}) {
@@ -52,7 +53,7 @@ export function createDirectClient(
       for await (const { bytes } of answer(shared, queue, toRequest(name, input), input))
         yield bytes;
     },
-  };
+  });
 }
 
 async function* answer(

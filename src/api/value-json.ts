@@ -1,5 +1,6 @@
 /** Writes a program's value as JSON, and reports what `JSON.stringify` drops without a word. Runs in browsers too. */
 import { CoterieError } from "../core/errors.ts";
+import { emitWarning } from "./warning.ts";
 
 /** Something that JSON does not keep. If `isWhole` is false, some or all of its content may survive. */
 type Loss = { readonly type: string; readonly isWhole: boolean };
@@ -131,7 +132,5 @@ function warnOfLosses(name: string, losses: ReadonlyMap<string, Loss>): void {
   reported.set(parts, names.add(name));
   const more = losses.size > shown.length ? ` and ${losses.size - shown.length} more` : "";
   const message = `${JSON.stringify(name)} will not be read as it was written: JSON cannot express ${parts}${more}`;
-  if (typeof globalThis.process?.emitWarning === "function")
-    globalThis.process.emitWarning(message, { type: "CoterieWarning", code: "COTERIE_LOST_VALUE" });
-  else console.warn(`CoterieWarning: ${message}`);
+  emitWarning(message, "COTERIE_LOST_VALUE");
 }

@@ -1,4 +1,5 @@
 /** The client of the control API, typed with all routes of the built-in features. */
+import { checkOptions } from "../api/client/check-options.ts";
 import {
   type Client as ApiClient,
   type ClientOptions,
@@ -20,5 +21,5 @@ export type RouteClient = ApiClient<ServedRoutes>;
 
 /** Talks to the daemon that listens on the socket (see `controlSocketPath`). Connects when it is first used. */
 export function createClient(socketPath: string | (() => string), options?: ClientOptions): Client {
-  return withOldMethods(create(socketPath, options));
+  return withOldMethods(create(socketPath, checkOptions("createClient", options ?? {})));
 }

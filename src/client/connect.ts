@@ -1,3 +1,5 @@
+import { fileURLToPath } from "node:url";
+import { checkOptions } from "../api/client/check-options.ts";
 import { createClient } from "./client.ts";
 import { controlSocketPath, resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { NodeClient } from "./node-client.ts";
@@ -7,10 +9,16 @@ export type ConnectOptions = {
   readonly dataDir?: string;
 };
 
-/** Connects to the daemon that runs on this machine. Throws `NOT_RUNNING` at once if there is none. */
-export async function connect({ dataDir }: ConnectOptions = {}): Promise<NodeClient> {
-  const root = resolveDataDir(dataDir, process.env);
+/** Connects to the daemon that runs on this machine. A path or file URL is its `dataDir`. Throws `NOT_RUNNING` at once if there is none. */
+export async function connect(options: ConnectOptions | string | URL = {}): Promise<NodeClient> {
+  const root = resolveDataDir(dataDirOf(options), process.env);
   const client = createClient(() => controlSocketPath(root)); // a daemon that starts again may choose another
   await client.request("GET /v1/id");
   return new NodeClient(client);
+}
+
+function dataDirOf(given: ConnectOptions | string | URL): string | undefined {
+  if (typeof given === "string") return given || undefined;
+  if (given instanceof URL && given.protocol === "file:") return fileURLToPath(given);
+  return checkOptions("connect", given as ConnectOptions).dataDir;
 }

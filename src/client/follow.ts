@@ -4,6 +4,7 @@
  * A lost connection is opened again and goes on after the last event (`GET /v1/watch/{ns}` with a cursor). If the store is
  * another one, or can no longer tell what was deleted, the cursor is refused, and a new snapshot follows.
  */
+import { adviceFor, warnOnce } from "../api/client/check-options.ts";
 import { eitherSignal } from "../api/client/either-signal.ts";
 import { pause } from "../api/client/pause.ts";
 import { readPlainFields, readPlainValue } from "../api/plain-value.ts";
@@ -87,6 +88,17 @@ export async function* followNamespace(
   }
 }
 
+const builtInTypes = ["register", "multi", "record", "counter", "set", "log", "doc"];
+
+/** An unknown type is no error, since a plugin may have its own. */
+function warnOfUnknownTypes(types: readonly string[]): void {
+  for (const type of types.length === 0 ? [] : types.join(",").split(",")) {
+    if (builtInTypes.includes(type)) continue;
+    const problem = `follow finds no keys of the type ${JSON.stringify(type)} in "types"`;
+    warnOnce(`${problem}, unless a plugin writes them; ${adviceFor(type, builtInTypes)}`);
+  }
+}
+
 /** Reads until the connection is lost, and goes on from there the next time. */
 class NamespaceReader {
   readonly #client: Client;
@@ -102,6 +114,7 @@ class NamespaceReader {
     if (types !== undefined && !Array.isArray(types)) {
       throw new CoterieError("BAD_REQUEST", "types must be a list, such as ['record']");
     }
+    if (types !== undefined) warnOfUnknownTypes(types);
     this.#client = client;
     this.#query = {
       ...(prefix === undefined ? {} : { prefix }),

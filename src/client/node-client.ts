@@ -2,13 +2,15 @@
  * The client for programs: values by their keys, and everything that changes. It works over any `Client`, so this file and
  * what it imports run in browsers too.
  */
-import type { CallOptions } from "../api/client/client.ts";
 import {
-  type PutOptions,
-  refuseCopies,
-  sendWrite,
-  type WriteOptions,
-} from "../api/client/write-options.ts";
+  adviceFor,
+  checkOptions,
+  unknownOptions,
+  warnOfOption,
+} from "../api/client/check-options.ts";
+import type { CallOptions } from "../api/client/client.ts";
+import { methodOptions } from "../api/client/option-table.ts";
+import { type PutOptions, sendWrite, type WriteOptions } from "../api/client/write-options.ts";
 import {
   type Fields,
   isBlob,
@@ -60,6 +62,8 @@ export type SyncOptions = SyncRequest & {
  * A value is a string, bytes (a typed array, `ArrayBuffer` or `Blob`, read as `Uint8Array`), or anything else that JSON can express.
  * Others, such as a `Map`, are refused with `BAD_VALUE`, or cause a warning if they are nested. Any member of the network may have written
  * anything, so values that are read have type `unknown`.
+ *
+ * An option that a method does not take causes a warning.
  */
 export class NodeClient {
   /** Calls all routes of the node by their names. */
@@ -74,7 +78,7 @@ export class NodeClient {
 
   /** The value of a key; undefined if there is none. */
   async get(namespace: string, key: string, options: CallOptions = {}): Promise<unknown> {
-    const input = { ...options, ns: namespace, key };
+    const input = { ...checkOptions("get", options), ns: namespace, key };
     const item = await ifFound(this.client.request("GET /v1/kv/{ns}/{key}", input));
     return item && readPlainValue(item);
   }
@@ -88,13 +92,13 @@ export class NodeClient {
   ): Promise<void> {
     const content = isBlob(value) ? await readBlob(value) : value;
     const target = { ns: namespace, key, ...plainValueBody(content, key) };
-    await sendWrite(options, (input) =>
+    await sendWrite(checkOptions("put", options), (input) =>
       this.client.request("PUT /v1/kv/{ns}/{key}", { ...input, ...target }),
     );
   }
 
   async delete(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
-    await sendWrite({ ...options, ttlMs: undefined }, (input) =>
+    await sendWrite(checkOptions("delete", options), (input) =>
       this.client.request("DELETE /v1/kv/{ns}/{key}", { ...input, ns: namespace, key }),
     );
   }
@@ -102,6 +106,7 @@ export class NodeClient {
   /** Writes and deletes up to 128 keys at once: every member sees all of it or nothing. */
   async write(namespace: string, writes: Writes, options: PutOptions = {}): Promise<void> {
     requireProperties(writes, "the writes");
+    const allOptions = { ...optionsAmong(writes), ...checkOptions("write", options) };
     const put = writes.put ?? {};
     requireProperties(put, "the keys to put");
     const values = Object.values(put).some(isBlob) ? await readBlobs(put) : put;
@@ -113,7 +118,7 @@ export class NodeClient {
       ...(writes.delete ?? []).map((key) => ({ key, delete: true as const })),
     ];
     if (ops.length === 0) return refuseBareValues(writes);
-    await sendWrite(options, (input) => {
+    await sendWrite(allOptions, (input) => {
       const query = { ...input.query, atomic: true };
       return this.client.request("POST /v1/kv/{ns}", {
         ...input,
@@ -130,7 +135,7 @@ export class NodeClient {
     key: string,
     options: CallOptions = {},
   ): Promise<T | undefined> {
-    const input = { ...options, ns: namespace, key };
+    const input = { ...checkOptions("getRecord", options), ns: namespace, key };
     const record = await ifFound(this.client.request("GET /v1/record/{ns}/{key}", input));
     return record && (readPlainFields(record.fields) as T);
   }
@@ -141,7 +146,7 @@ export class NodeClient {
     namespace: string,
     options: ListOptions = {},
   ): AsyncGenerator<{ readonly key: string; readonly value: T }, void> {
-    const items = allItems(options, (input): Promise<RecordList> =>
+    const items = allItems(checkOptions("listRecords", options), (input): Promise<RecordList> =>
       this.client.request("GET /v1/record/{ns}", { ...input, ns: namespace }),
     );
     for await (const { key, fields } of items) yield { key, value: readPlainFields(fields) as T };
@@ -155,22 +160,26 @@ export class NodeClient {
     namespace: string,
     key: string,
     fields: { readonly [Name in keyof T]?: T[Name] | undefined },
-    options: CallOptions = {},
+    options: WriteOptions = {},
   ): Promise<void> {
     requireProperties(fields, "the fields");
     const values = Object.values(fields).some(isBlob) ? await readBlobs(fields) : fields;
-    const input = { ...options, ns: namespace, key, json: plainFieldChanges(values) };
-    await this.client.request("PATCH /v1/record/{ns}/{key}", input);
+    const target = { ns: namespace, key, json: plainFieldChanges(values) };
+    await sendWrite(withoutZeros(checkOptions("updateRecord", options)), (input) =>
+      this.client.request("PATCH /v1/record/{ns}/{key}", { ...input, ...target }),
+    );
   }
 
   /** Deletes a record, together with what others change in it at the same time. */
-  async deleteRecord(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
-    await this.client.request("DELETE /v1/record/{ns}/{key}", { ...options, ns: namespace, key });
+  async deleteRecord(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
+    await sendWrite(withoutZeros(checkOptions("deleteRecord", options)), (input) =>
+      this.client.request("DELETE /v1/record/{ns}/{key}", { ...input, ns: namespace, key }),
+    );
   }
 
   /** All keys that begin with `prefix`, in order. Records and other types have lists of their own. */
   async *list(namespace: string, options: ListOptions = {}): AsyncGenerator<Item, void> {
-    const items = allItems(options, (input): Promise<KvList> =>
+    const items = allItems(checkOptions("list", options), (input): Promise<KvList> =>
       this.client.request("GET /v1/kv/{ns}", { ...input, ns: namespace }),
     );
     for await (const item of items) {
@@ -185,7 +194,7 @@ export class NodeClient {
     key: string,
     options: CallOptions = {},
   ): Promise<number | bigint | undefined> {
-    const input = { ...options, ns: namespace, key };
+    const input = { ...checkOptions("getCounter", options), ns: namespace, key };
     const counter = await ifFound(this.client.request("GET /v1/counter/{ns}/{key}", input));
     return counter && readCounterValue(counter.value);
   }
@@ -200,16 +209,23 @@ export class NodeClient {
     by: number | bigint = 1,
     options: CallOptions = {},
   ): Promise<number | bigint> {
-    refuseCopies(options);
-    const input = { ...options, ns: namespace, key, json: { by: counterStepText(by) } };
+    const input = {
+      ...checkOptions("addToCounter", options),
+      ns: namespace,
+      key,
+      json: { by: counterStepText(by) },
+    };
     const { value } = await this.client.request("POST /v1/counter/{ns}/{key}", input);
     return readCounterValue(value);
   }
 
   /** Deletes a counter, together with what others add to it at the same time. */
   async deleteCounter(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
-    refuseCopies(options);
-    await this.client.request("DELETE /v1/counter/{ns}/{key}", { ...options, ns: namespace, key });
+    await this.client.request("DELETE /v1/counter/{ns}/{key}", {
+      ...checkOptions("deleteCounter", options),
+      ns: namespace,
+      key,
+    });
   }
 
   /** All counters whose keys begin with `prefix`, in order. */
@@ -217,7 +233,7 @@ export class NodeClient {
     namespace: string,
     options: ListOptions = {},
   ): AsyncGenerator<{ readonly key: string; readonly value: number | bigint }, void> {
-    const items = allItems(options, (input) =>
+    const items = allItems(checkOptions("listCounters", options), (input) =>
       this.client.request("GET /v1/counter/{ns}", { ...input, ns: namespace }),
     );
     for await (const { key, value } of items) yield { key, value: readCounterValue(value) };
@@ -230,8 +246,7 @@ export class NodeClient {
     elements: string | Iterable<string>,
     options: CallOptions = {},
   ): Promise<void> {
-    refuseCopies(options);
-    const input = { ...options, ns: namespace, key };
+    const input = { ...checkOptions("addToSet", options), ns: namespace, key };
     for (const add of elementBatches(elements))
       await this.client.request("POST /v1/set/{ns}/{key}", { ...input, json: { add } });
   }
@@ -243,8 +258,7 @@ export class NodeClient {
     elements: string | Iterable<string>,
     options: CallOptions = {},
   ): Promise<void> {
-    refuseCopies(options);
-    const input = { ...options, ns: namespace, key };
+    const input = { ...checkOptions("removeFromSet", options), ns: namespace, key };
     for (const remove of elementBatches(elements))
       await this.client.request("POST /v1/set/{ns}/{key}", { ...input, json: { remove } });
   }
@@ -255,7 +269,12 @@ export class NodeClient {
     element: string,
     options: CallOptions = {},
   ): Promise<boolean> {
-    const input = { ...options, ns: namespace, key, element: requireElement(element) };
+    const input = {
+      ...checkOptions("isInSet", options),
+      ns: namespace,
+      key,
+      element: requireElement(element),
+    };
     const found = await ifFound(this.client.request("GET /v1/set/{ns}/{key}/{element}", input));
     return found !== undefined;
   }
@@ -266,7 +285,7 @@ export class NodeClient {
     key: string,
     options: ListOptions = {},
   ): AsyncGenerator<string, void> {
-    const items = allItems(options, (input) =>
+    const items = allItems(checkOptions("listElements", options), (input) =>
       this.client.request("GET /v1/set/{ns}/{key}", { ...input, ns: namespace, key }),
     );
     for await (const { element } of items) yield element;
@@ -274,7 +293,7 @@ export class NodeClient {
 
   /** The keys that begin with `prefix`, of all sets that have elements. */
   listSets(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
-    return allItems(options, (input) =>
+    return allItems(checkOptions("listSets", options), (input) =>
       this.client.request("GET /v1/set/{ns}", { ...input, ns: namespace }),
     );
   }
@@ -286,26 +305,33 @@ export class NodeClient {
     value: unknown,
     options: CallOptions = {},
   ): Promise<void> {
-    refuseCopies(options);
     const content = isBlob(value) ? await readBlob(value) : value;
-    const input = { ...options, ns: namespace, key, ...plainValueBody(content, key) };
+    const input = {
+      ...checkOptions("appendToLog", options),
+      ns: namespace,
+      key,
+      ...plainValueBody(content, key),
+    };
     await this.client.request("POST /v1/log/{ns}/{key}", input);
   }
 
   /** All items of a log, or the last `limit`, with the oldest first. A missing log is empty. */
   readLog(namespace: string, key: string, options: ReadLogOptions = {}): Promise<LoggedValue[]> {
-    return readLogItems(this.client, { ns: namespace, key }, options);
+    return readLogItems(this.client, { ns: namespace, key }, checkOptions("readLog", options));
   }
 
   /** Deletes a log, together with what others append to it at the same time. */
   async deleteLog(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
-    refuseCopies(options);
-    await this.client.request("DELETE /v1/log/{ns}/{key}", { ...options, ns: namespace, key });
+    await this.client.request("DELETE /v1/log/{ns}/{key}", {
+      ...checkOptions("deleteLog", options),
+      ns: namespace,
+      key,
+    });
   }
 
   /** The keys that begin with `prefix`, of all logs that have items. */
   listLogs(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
-    return allItems(options, (input) =>
+    return allItems(checkOptions("listLogs", options), (input) =>
       this.client.request("GET /v1/log/{ns}", { ...input, ns: namespace }),
     );
   }
@@ -315,14 +341,15 @@ export class NodeClient {
    * restarts of the daemon. See `FollowEvent`.
    */
   follow(namespace: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void> {
-    return followNamespace(this.client, namespace, options, this.#closed);
+    return followNamespace(this.client, namespace, checkOptions("follow", options), this.#closed);
   }
 
   /**
    * Resolves once another member, or those asked for, has on disk all that this node has now, and this node has theirs. Rejects with
    * `TIMEOUT`, whose `cause` is the last progress and says who lacks what.
    */
-  async sync({ signal, onProgress, ...json }: SyncOptions = {}): Promise<SyncProgress> {
+  async sync(options: SyncOptions = {}): Promise<SyncProgress> {
+    const { signal, onProgress, ...json } = checkOptions("sync", options);
     for await (const progress of this.client.stream("POST /v1/sync", {
       json,
       ...(signal && { signal }),
@@ -340,6 +367,22 @@ export class NodeClient {
     }
     throw new CoterieError("SHUTTING_DOWN", "the node stopped before the sync ended");
   }
+}
+
+/** Returns the options that stand beside `put` and `delete` instead of after them, and warns of anything else there. */
+function optionsAmong(writes: Writes): PutOptions {
+  const { takes } = methodOptions.write;
+  const known = ["put", "delete", ...takes];
+  const isBare = !("put" in writes || "delete" in writes); // `refuseBareValues` reports that.
+  for (const option of isBare ? [] : unknownOptions(writes, known))
+    warnOfOption("write", option, adviceFor(option, known));
+  const options = Object.entries(writes).filter(([name]) => takes.some((each) => each === name));
+  return withoutZeros(Object.fromEntries(options));
+}
+
+/** Where earlier releases ignored `copies` and `ttlMs`, programs may pass 0 or null for "none", which the daemon would refuse. */
+function withoutZeros(options: PutOptions): PutOptions {
+  return { ...options, copies: options.copies || undefined, ttlMs: options.ttlMs || undefined };
 }
 
 /** Refuses `write(ns, { key: value })`, which would succeed without writing anything. */

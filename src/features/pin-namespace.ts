@@ -15,10 +15,13 @@ export async function pinNamespace(
   client: Pick<Client, "request">,
   target: { readonly ns: string; readonly signal?: AbortSignal },
 ): Promise<PinnedNamespace> {
-  const { ns } = target;
+  const { ns, signal } = target;
   if (!ns.startsWith("@") || ns.includes(".old-")) return { ns, removed: [] };
   try {
-    const { id, removed } = await client.request("GET /v1/binding/{ns}", target);
+    const { id, removed } = await client.request("GET /v1/binding/{ns}", {
+      ns,
+      ...(signal && { signal }),
+    });
     return { ns: `${ns.split(".")[0]}.${id}`, id, removed };
   } catch (error) {
     if (toCoterieError(error).code !== "NO_ROUTE") throw error;

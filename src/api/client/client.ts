@@ -4,6 +4,7 @@
  */
 import { Agent } from "node:http";
 import type { Static, TObject, TSchema } from "typebox";
+import { withCheckedInput } from "./check-input.ts";
 import { fetchResponse } from "./http.ts";
 import {
   type CallOptions,
@@ -169,5 +170,5 @@ export function createClient<Routes extends Route>(
       yield* streamChunks(opening(input), toRequest(name, input), streamedBody(input));
     },
   };
-  return client as Client<Routes>;
+  return withCheckedInput(client) as Client<Routes>;
 }

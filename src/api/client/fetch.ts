@@ -3,6 +3,7 @@
  * request themselves if a kept connection was closed, so the daemon keeps none of theirs (server.ts).
  */
 import { CoterieError } from "../../core/errors.ts";
+import { withCheckedInput } from "./check-input.ts";
 import type { Client } from "./client.ts";
 import { eventParser } from "./events.ts";
 import { lostWriteError, mayWrite } from "./lost-write.ts";
@@ -74,7 +75,7 @@ export function createFetchClient<Routes extends Route>(
     },
     streamBytes,
   };
-  return client as Client<Routes>;
+  return withCheckedInput(client) as Client<Routes>;
 }
 
 async function openRequest(

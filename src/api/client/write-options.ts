@@ -35,7 +35,7 @@ export async function sendWrite<Result>(
   send: (input: WriteInput) => Promise<Result>,
 ): Promise<Result> {
   try {
-    return await send(inputOf(options));
+    return await send(writeInputOf(options));
   } catch (error) {
     const option = unknownOptionOf(error);
     if (option === undefined) throw error;
@@ -45,21 +45,13 @@ export async function sendWrite<Result>(
   }
 }
 
-/** Refuses `copies` for a write that cannot wait for them, and whose success would then claim too much. */
-export function refuseCopies({ copies }: WriteOptions): void {
-  if (copies === undefined) return;
-  throw new CoterieError("BAD_REQUEST", "this call cannot wait for copies; nothing was written", {
-    hint: "only put, delete and write take the option copies; sync waits for all data of this node",
-  });
-}
-
 /** Returns the query parameter for which a daemon has refused a request, if that is the error. */
 export function unknownOptionOf(error: unknown): string | undefined {
   if (!(error instanceof CoterieError) || error.code !== "BAD_REQUEST") return undefined;
   return /^unknown query parameter "(\w+)"$/.exec(error.message)?.[1];
 }
 
-function inputOf({ copies, ttlMs, ...call }: PutOptions): WriteInput {
+export function writeInputOf({ copies, ttlMs, ...call }: PutOptions): WriteInput {
   const query = ttlMs === undefined ? {} : { ttlMs };
   if (copies === undefined) return { ...call, query };
   const timeoutMs = Math.min(Math.ceil(call.timeoutMs ?? defaultTimeoutMs), timerMsMax);

@@ -1,6 +1,7 @@
 /** A Yjs provider that keeps a whole `Y.Doc` in a log, with the conventions of y-websocket. It runs in browsers and in Node. */
 import { Awareness } from "y-protocols/awareness";
 import * as Y from "yjs";
+import { checkOptions } from "../../api/client/check-options.ts";
 import { pause } from "../../api/client/pause.ts";
 import type { Client } from "../../client/client.ts";
 import { type PinnedNamespace, pinNamespace } from "../pin-namespace.ts";
@@ -88,6 +89,7 @@ export class DocProvider {
   #waiting: { readonly session: Session; readonly wait: DocWait } | undefined;
 
   constructor(options: DocProviderOptions) {
+    checkOptions("DocProvider", options);
     this.doc = options.doc;
     this.#options = options;
     this.#awareness = options.awareness as Awareness | undefined;

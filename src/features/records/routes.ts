@@ -1,6 +1,6 @@
 import { type Static, Type } from "typebox";
-import { jsonReply, listReply } from "../../api/reply.ts";
-import { defineRoute, listOptions, ListQuery, type Reply } from "../../api/route.ts";
+import { listReply } from "../../api/reply.ts";
+import { defineRoute, listOptions, ListQuery } from "../../api/route.ts";
 import { keyParam } from "../../api/router.ts";
 import {
   Author,
@@ -12,7 +12,6 @@ import {
 } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { timestampMs, timestampText } from "../../state/hybrid-clock.ts";
-import type { DeferredWrite } from "../../state/write.ts";
 import {
   type FieldsRecord,
   fieldsJson,
@@ -21,8 +20,9 @@ import {
   recordChange,
   recordDelete,
 } from "../../crdt/record.ts";
+import { copiesWaitMs, writeKeys, WriteQuery } from "../kv/write-keys.ts";
 import { parseChanges, RecordChange } from "./changes.ts";
-import { openNamespace, type OpenNamespace, type ResolverContext } from "../namespace-resolver.ts";
+import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 
 /** `author`, `stamp` and `writtenAt` are those of the latest change. */
 export const RecordItem = Type.Object(
@@ -43,14 +43,6 @@ export const RecordList = Type.Object(
 export type RecordList = Static<typeof RecordList>;
 
 export function recordRoutes(context: ResolverContext) {
-  const write = async (
-    { namespace, node }: OpenNamespace,
-    change: DeferredWrite,
-    signal: AbortSignal,
-  ): Promise<Reply> => {
-    const stamp = await node.write(namespace, [change], signal);
-    return jsonReply({ written: 1, stamp: timestampText(stamp) });
-  };
   return [
     defineRoute("GET /v1/record/{ns}/{key}", {
       summary: "Get the fields of a record",
@@ -64,9 +56,12 @@ export function recordRoutes(context: ResolverContext) {
     }),
     defineRoute("PATCH /v1/record/{ns}/{key}", {
       summary: "Set and remove fields of a record atomically; other fields stay as they are",
+      query: WriteQuery,
+      waitMs: copiesWaitMs,
       body: { as: "json", schema: RecordChange },
       response: { as: "json", schema: WriteResult },
-      handle: ({ params, body, signal }) => {
+      handle: (request) => {
+        const { params, body } = request;
         const open = openNamespace(context, params, "write");
         const change = recordChange(
           open.state,
@@ -74,14 +69,18 @@ export function recordRoutes(context: ResolverContext) {
           keyParam(params),
           parseChanges(body),
         );
-        return write(open, change, signal);
+        return writeKeys(context, request, open, [change]);
       },
     }),
     defineRoute("DELETE /v1/record/{ns}/{key}", {
       summary: "Delete a record; fields that other members edit concurrently are deleted with it",
+      query: WriteQuery,
+      waitMs: copiesWaitMs,
       response: { as: "json", schema: WriteResult },
-      handle: ({ params, signal }) =>
-        write(openNamespace(context, params, "write"), recordDelete(keyParam(params)), signal),
+      handle: (request) => {
+        const open = openNamespace(context, request.params, "write");
+        return writeKeys(context, request, open, [recordDelete(keyParam(request.params))]);
+      },
     }),
     defineRoute("GET /v1/record/{ns}", {
       summary: "List records in key order with their fields; a page ends early when it grows large",

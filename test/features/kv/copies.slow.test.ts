@@ -47,6 +47,14 @@ test.each(namespaces)("the other member has a write to %s when it returns", asyn
   }
 });
 
+test.each(namespaces)("the other member has a record of %s when its change returns", async (ns) => {
+  const there = new NodeClient(other.client);
+  await node.updateRecord(ns, "r", { done: true }, { copies: 1 });
+  expect(await there.getRecord(ns, "r")).toEqual({ done: true });
+  await node.deleteRecord(ns, "r", { copies: 1 });
+  expect(await there.getRecord(ns, "r")).toBeUndefined();
+});
+
 test.each(["0", "-1", "1.5", "all", "10001"])(
   "%s copies are refused before the write",
   async (count) => {
