@@ -8,6 +8,7 @@ export type NodeView = {
   readonly name: string;
   readonly network: string;
   readonly version: string;
+  readonly rank: MemberView["rank"];
   /** The user's home directory. */
   readonly home: string;
   /** Changes with every write. */
@@ -85,7 +86,8 @@ export type Sections = {
   readonly services: ServiceView;
   readonly folders: JoinedFolder;
   readonly otherFolders: OtherFolderView;
-  readonly namespaces: PrivateNamespaceSummary;
+  /** `isManager` is true if this node may change its rules. */
+  readonly namespaces: PrivateNamespaceSummary & { readonly isManager: boolean };
 };
 export type SectionName = keyof Sections;
 

@@ -27,6 +27,7 @@ const allowedRoutes: ReadonlySet<string> = new Set([
   "GET /v1/folders/{name}",
   "GET /v1/folders/{name}/conflicts",
   "GET /v1/folders/{name}/compare",
+  "GET /v1/folders/{name}/changes",
   "GET /v1/folders/{name}/history",
   "GET /v1/namespaces/{ns}",
   "POST /v1/members/losses",

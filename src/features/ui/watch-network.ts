@@ -62,13 +62,17 @@ export function createComparison(): (items: readonly Change[]) => Change[] {
 }
 
 /** A small part of `GET /v1/status`, which costs the daemon much more. */
-function nodeView({ config, net, network, state }: FeatureContext): NodeView {
+function nodeView(
+  { config, net, network, state }: FeatureContext,
+  rank: NodeView["rank"],
+): NodeView {
   const names = state.namespaces(limits.namespacesMax);
   return {
     peerId: net.self,
     name: config().node.name,
     network: network.name,
     version,
+    rank,
     home: homedir(),
     digest: stateHash(state).digest,
     namespaces: names
@@ -84,8 +88,9 @@ async function readNetwork(context: FeatureContext, health: Health): Promise<Cha
   ]);
   const { services } = apiOf(context, servicesFeature).list();
   const [members, namespaces] = [listMembers(context), listNamespaces(context)];
+  const { scopes } = context.node;
   return [
-    ["node", "", nodeView(context)],
+    ["node", "", nodeView(context, members.find(({ self }) => self)?.rank ?? null)],
     ...healthItems(health),
     ...members.map((member): Change => ["members", member.peerId, memberView(member)]),
     ...shares.map(({ owner: _owner, holders: _holders, ...share }): Change => {
@@ -96,7 +101,10 @@ async function readNetwork(context: FeatureContext, health: Health): Promise<Cha
     }),
     ...folders.map((folder): Change => ["folders", folder.name, folder]),
     ...others.map((folder): Change => ["otherFolders", folder.name, folder]),
-    ...namespaces.map((namespace): Change => ["namespaces", namespace.id, namespace]),
+    ...namespaces.map((namespace): Change => {
+      const isManager = scopes.policies.get(namespace.id)?.isManager(scopes.self) === true;
+      return ["namespaces", namespace.id, { ...namespace, isManager }];
+    }),
   ];
 }
 

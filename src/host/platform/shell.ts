@@ -1,10 +1,9 @@
 /** Command lines as text. Hints are for sh, or on Windows for PowerShell; users' scripts run in sh, or in cmd.exe as npm's do. */
+import { quoteForSh } from "../../core/quote-for-sh.ts";
 import { isWindows } from "./os.ts";
 import { windowsProgram } from "./windows-programs.ts";
 
-export function quoteForSh(word: string): string {
-  return /^[\w./@:+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}
+export { quoteForSh };
 
 /**
  * PowerShell also takes typographic quotes for quotes (about_Quoting_Rules), and splits a word such as `-a.b`. It drops a bare

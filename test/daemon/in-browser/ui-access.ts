@@ -73,6 +73,6 @@ export function testAccessToPage(setup: () => Setup): void {
     one.daemon = await launchOne(join(folder, "one"));
     const second = await launch();
     await second.goto(bookmark);
-    await second.getByRole("button", { name: "Tag one" }).waitFor();
+    await second.getByRole("button", { name: "Tag other" }).waitFor();
   });
 }

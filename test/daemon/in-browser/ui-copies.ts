@@ -1,6 +1,6 @@
 /** What the page of `coterie ui` says about who has the data. */
 import { randomBytes } from "node:crypto";
-import { renameSync, utimesSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import {
@@ -43,6 +43,19 @@ export function testCopies(setup: () => Setup): void {
     await press(page, `Leave ${name}`);
     await submit(page, "Leave");
     await told(page, `Left ${name}`);
+    expect(complaints).toEqual([]);
+  });
+
+  test("a folder's recent changes appear as they happen", async () => {
+    const { page, complaints, a, b } = await openFolder({ "计划.doc": "1", old: "2" });
+    const changes = page.getByRole("region", { name: "Recent changes" }).getByRole("listitem");
+    const latest = (text: RegExp) => changes.first().filter({ hasText: text }).waitFor();
+    await latest(/added by one/);
+    write(b, { "计划.doc": "edited" });
+    await latest(/计划.doc.*changed by other/);
+    rmSync(join(a, "old"));
+    await latest(/old.*deleted by one/);
+    expect(await changes.count()).toBe(2);
     expect(complaints).toEqual([]);
   });
 

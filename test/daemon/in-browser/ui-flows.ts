@@ -51,6 +51,9 @@ export function testFlows(setup: () => Setup): void {
     await submit(page, "Save", { Tags: "room=cellar\nrole=<b>" });
     await expect.poll(tags, soon).toEqual({ room: "cellar", role: "<b>" });
     await page.getByText("role=<b>").waitFor();
+    await page.getByRole("link", { name: "Overview" }).press("Enter");
+    await page.getByRole("img", { name: "Map of 3 members" }).waitFor();
+    await page.goBack();
 
     await press(page, `Remove ${name}`);
     await page.getByRole("dialog").waitFor();
@@ -222,15 +225,20 @@ export function testFlows(setup: () => Setup): void {
     };
     await client.request("PUT /v1/schedules/{name}", { name: "yearly", json });
     await client.request("POST /v1/schedules/{name}/runs", { name: "yearly" });
+    await client.request("PUT /v1/schedules/{name}", {
+      name: "daily",
+      json: { ...json, when: { everyMs: 86_400_000 }, command: ["echo", "a b"] },
+    });
     expect(await onOne("run", "--detach", "--", "echo", "<i>")).toMatchObject({ code: 0 });
     const { page, complaints } = await signIn(setup(), "jobs");
+    await page.getByText("echo 'a b' · every day ·").waitFor();
     await page
       .getByRole("listitem")
       .filter({ hasText: /yearly.*0 3 1 1.*failed/ })
       .waitFor();
     await page
       .getByRole("listitem")
-      .filter({ hasText: /echo <i>.*queued/ })
+      .filter({ hasText: /echo '<i>'.*queued/ })
       .waitFor();
 
     await page.getByRole("link", { name: "Health" }).press("Enter");

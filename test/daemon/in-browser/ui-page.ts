@@ -3,8 +3,8 @@ import type { Locator, Page } from "playwright-core";
 import { onTestFinished } from "vitest";
 import type { Setup } from "./setup.ts";
 
-/** A page of `one` in a new browser, its address with the token, and everything that the browser complained about. */
-export async function signIn({ browser, one }: Setup, view = "") {
+/** A page of a member, by default `one`, in a new browser, its address with the token, and everything that the browser complained about. */
+export async function signIn({ browser, one }: Setup, view = "", { client } = one.daemon) {
   const context = await browser.newContext();
   onTestFinished(() => context.close());
   const page = await context.newPage();
@@ -13,7 +13,7 @@ export async function signIn({ browser, one }: Setup, view = "") {
   page.on("console", (line) => {
     if (line.type() === "error") complaints.push(line.text());
   });
-  const { url } = await one.daemon.client.request("POST /v1/ui");
+  const { url } = await client.request("POST /v1/ui");
   await page.goto(url);
   await page.getByRole("navigation").waitFor();
   if (view !== "") await page.goto(`${page.url()}#/${view}`);

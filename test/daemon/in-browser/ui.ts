@@ -7,6 +7,7 @@ import { testAccessToPage } from "./ui-access.ts";
 import { testCopies } from "./ui-copies.ts";
 import { testFlows } from "./ui-flows.ts";
 import { press, signIn } from "./ui-page.ts";
+import { testRanks } from "./ui-ranks.ts";
 
 export function testPage(setup: () => Setup): void {
   const openPage = (view?: string) => signIn(setup(), view);
@@ -26,6 +27,9 @@ export function testPage(setup: () => Setup): void {
     await page.getByRole("row", { name: "other alive" }).waitFor();
     await page.getByRole("row", { name: "alive this node -" }).waitFor();
     expect(page.url()).not.toContain("#");
+    const members = await page.getByRole("region", { name: "Members", exact: true }).boundingBox();
+    expect(members!.height).toBeGreaterThan(100);
+    expect(members!.height).toBeLessThan(200);
 
     await page.getByRole("link", { name: "Keys" }).press("Enter");
     await write("greeting", "<img src=x onerror=alert(1)>");
@@ -34,6 +38,19 @@ export function testPage(setup: () => Setup): void {
     await page.getByText("other: value").waitFor();
     expect(await page.locator("img").count()).toBe(0);
     expect(complaints).toEqual([]);
+  });
+
+  test("the Keys view opens on `default`, although other namespaces sort before it", async () => {
+    const { client } = setup().one.daemon;
+    for (const ns of ["attic", "default"])
+      await client.request("PUT /v1/kv/{ns}/{key}", {
+        ns,
+        key: "room",
+        type: "text/plain",
+        body: ns,
+      });
+    const { page } = await openPage("keys");
+    await page.getByRole("row", { name: "room default" }).waitFor();
   });
 
   test("it shows what sets, logs and documents hold", async () => {
@@ -108,8 +125,7 @@ export function testPage(setup: () => Setup): void {
   });
 
   test("a hidden page closes its stream", async () => {
-    const { page } = await openPage();
-    await page.getByRole("link", { name: "Keys" }).press("Enter");
+    const { page } = await openPage("keys?ns=board");
     let streams = 1;
     page.on("request", (request) => (streams += Number(request.url().endsWith("/v1/updates"))));
     page.on(
@@ -130,5 +146,6 @@ export function testPage(setup: () => Setup): void {
 
   testFlows(setup);
   testCopies(setup);
+  testRanks(setup);
   testAccessToPage(setup);
 }

@@ -63,16 +63,17 @@ export function AccessView(props: ViewProps): JSX.Element {
   );
 }
 
-function Rules({ ns, node, members }: ViewProps & { readonly ns: string }): JSX.Element {
+function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string }): JSX.Element {
   const result = useRequest(
     (signal) => client.request("GET /v1/namespaces/{ns}", { ns, signal }),
     [node.digest],
   );
+  const isManager = result.reply && network.namespaces.get(result.reply.id)?.isManager;
   const list = (names: readonly string[]): string => names.join(", ") || "nobody";
   return (
     <Section
       title={`Access to ${ns}`}
-      actions={<Button text="Add a rule" act={() => setRule(ns, members)} />}
+      actions={isManager && <Button text="Add a rule" act={() => setRule(ns, members)} />}
     >
       <Loaded result={result}>
         {({ rules, writers, readers, managers }) => (
@@ -82,7 +83,9 @@ function Rules({ ns, node, members }: ViewProps & { readonly ns: string }): JSX.
                 const who = whoText(rule.who, members);
                 return (
                   <Row key={rule.who} title={who} detail={levels[rule.access]}>
-                    <Button text="Change" of={who} act={() => setRule(ns, members, rule)} />
+                    {isManager && (
+                      <Button text="Change" of={who} act={() => setRule(ns, members, rule)} />
+                    )}
                   </Row>
                 );
               })}

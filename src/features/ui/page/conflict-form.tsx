@@ -12,7 +12,7 @@ const marks = { first: "- ", second: "+ ", both: "  ", gap: "..." };
 
 const describe = (version: Version): string => versionText({ ...version, at: version.modifiedAt });
 
-/** `original` is given if `path` is a conflict copy. Without one, there is nothing to choose yet. */
+/** `original` is given if `path` is a conflict copy that this node may resolve. Without one, there is nothing to choose. */
 export function compareConflict(name: string, path: string, original?: string): Promise<void> {
   const run = async (fields: Fields, signal: AbortSignal): Promise<string> => {
     const json = { path, keep: fields("keep") as "original" | "copy" };

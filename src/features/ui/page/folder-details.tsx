@@ -1,4 +1,4 @@
-/** What needs attention in a folder, its conflicts, how much of it each member has, and earlier versions of its files. */
+/** What needs attention in a folder, its conflicts and recent changes, how much of it each member has, and earlier versions of its files. */
 import type { JSX } from "preact";
 import { humanAgo } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
@@ -22,6 +22,7 @@ export function FolderDetails(props: Props): JSX.Element {
     <>
       {folder.warnings.length > Math.sign(folder.conflicts) && <Problems {...props} />}
       <Conflicts {...props} />
+      <RecentChanges {...props} />
       <Completion {...props} />
       <Versions {...props} />
     </>
@@ -56,7 +57,7 @@ const conflictTexts = {
     "Waits for the member that has the losing version; if that is gone for good, run coterie folder keep FILE",
 };
 
-function Conflicts({ folder: { name, conflicts: count } }: Props): JSX.Element {
+function Conflicts({ folder: { name, sends, conflicts: count } }: Props): JSX.Element {
   const result = useRequest(
     (signal) => client.request("GET /v1/folders/{name}/conflicts", { name, signal }),
     [count],
@@ -77,12 +78,37 @@ function Conflicts({ folder: { name, conflicts: count } }: Props): JSX.Element {
                   <Button
                     text="Compare"
                     of={original ?? path}
-                    act={() => compareConflict(name, path, original)}
+                    act={() => compareConflict(name, path, sends ? original : undefined)}
                   />
                 )}
               </Row>
             ))}
           </List>
+        )}
+      </Loaded>
+    </Section>
+  );
+}
+
+function RecentChanges({ folder: { name }, members }: Props): JSX.Element {
+  const result = useRequest(
+    (signal) => client.request("GET /v1/folders/{name}/changes", { name, signal }),
+    [],
+    everyMs,
+  );
+  return (
+    <Section title="Recent changes">
+      <Loaded result={result}>
+        {({ changes }) => (
+          <ShortList empty="This node knows of no recent changes.">
+            {changes.map(({ path, action, author, authorId, at }) => (
+              <Row
+                key={path}
+                title={path}
+                detail={`${action} by ${members.get(authorId)?.name ?? author}, ${humanAgo(at)}`}
+              />
+            ))}
+          </ShortList>
         )}
       </Loaded>
     </Section>

@@ -1,9 +1,10 @@
 /** This node's jobs and schedules. The page cannot start programs. */
 import type { JSX } from "preact";
-import { humanAgo, plural } from "../../../cli/format.ts";
+import { humanAgo } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import type { ViewProps } from "./address.ts";
 import { client } from "./client.ts";
+import { commandText, intervalText } from "./job-texts.ts";
 import { nameOf } from "./names.ts";
 import { List, Loaded, Row, Section } from "./parts.tsx";
 
@@ -53,7 +54,7 @@ function Jobs({ members }: Pick<ViewProps, "members">): JSX.Element {
                 return (
                   <Row
                     key={id}
-                    title={spec.command.join(" ")}
+                    title={commandText(spec.command)}
                     detail={facts.filter(Boolean).join(" · ")}
                   >
                     <span class={`status ${tones[state]}`}>{state}</span>
@@ -86,10 +87,8 @@ function Schedules(): JSX.Element {
             {schedules.map(
               ({ name, command, when, nextRunAt, isRunning, lastRuns, problem, warning }) => {
                 const facts = [
-                  command.join(" "),
-                  "cron" in when
-                    ? `${when.cron} (${when.timeZone})`
-                    : `every ${plural(when.everyMs / 60_000, "minute")}`,
+                  commandText(command),
+                  "cron" in when ? `${when.cron} (${when.timeZone})` : intervalText(when.everyMs),
                   lastRuns[0] && `last run ${humanAgo(lastRuns[0].startedAt)}`,
                   nextRunAt && `next ${new Date(nextRunAt).toLocaleString()}`,
                   problem ?? warning,

@@ -9,7 +9,7 @@ import { type KeyDetails, valueText, type Written } from "./keys.ts";
 import { nameOf } from "./names.ts";
 import { Button } from "./parts.tsx";
 
-type Props = Pick<KeyDetails, "members"> & { readonly target: Target };
+type Props = Pick<KeyDetails, "members" | "mayWrite"> & { readonly target: Target };
 type Version = Written & { readonly deleted: boolean };
 
 const versionsShownMax = 20;
@@ -17,7 +17,7 @@ const versionsShownMax = 20;
 export function HistoryButtons(props: Props): JSX.Element {
   return (
     <>
-      <Button text="Undo" act={() => act(() => undoForm(props))} />
+      {props.mayWrite && <Button text="Undo" act={() => act(() => undoForm(props))} />}
       <Button text="History" act={() => act(() => historyForm(props))} />
     </>
   );
@@ -67,7 +67,7 @@ async function undoForm({ target, members }: Props): Promise<Form> {
   };
 }
 
-async function historyForm({ target, members }: Props): Promise<Form> {
+async function historyForm({ target, members, mayWrite }: Props): Promise<Form> {
   const { versions } = await client.request("GET /v1/history/{ns}/{key}", target);
   const choices = versions.slice(0, versionsShownMax).map((version, index) => {
     return [
@@ -85,9 +85,7 @@ async function historyForm({ target, members }: Props): Promise<Form> {
       )}
     </>
   );
-  return {
-    title: `History of ${target.key}`,
-    body,
-    action: { text: "Restore", run: (fields) => undo(target, fields("to")) },
-  };
+  const form = { title: `History of ${target.key}`, body };
+  if (!mayWrite) return form;
+  return { ...form, action: { text: "Restore", run: (fields) => undo(target, fields("to")) } };
 }

@@ -6,6 +6,7 @@ import { replaceAddress, type ViewProps } from "./address.ts";
 import { Contents, hasContents } from "./contents.tsx";
 import { DocumentEditor, type DocumentName } from "./document-editor.tsx";
 import { Explanation } from "./explanation.tsx";
+import { firstNamespace } from "./first-namespace.ts";
 import { createKey, deleteKey, deleteRoutes, editKey } from "./key-forms.tsx";
 import { DeletedKey, HistoryButtons } from "./key-history.tsx";
 import { type Key, type KeyDetails, listKeys } from "./keys.ts";
@@ -21,14 +22,20 @@ export function KeysView({ network, node, members, query }: ViewProps): JSX.Elem
   const held = [...network.namespaces.values()].filter(({ name, copy }) => {
     return copy !== null && !network.folders.has(name.slice(1));
   });
-  const known = [...node.namespaces, ...held].map(({ name }) => name);
-  const { ns: namespace = known[0] ?? "default", prefix = "", key: open } = query;
+  const heldNames = held.map(({ name }) => name);
+  const known = [...node.namespaces.map(({ name }) => name), ...heldNames];
+  const {
+    ns: namespace = firstNamespace(node.namespaces, heldNames),
+    prefix = "",
+    key: open,
+  } = query;
+  const mayWrite = !held.some(({ name, access }) => name === namespace && access !== "write");
   const show = (change: ViewProps["query"]): void =>
     replaceAddress("keys", { ns: namespace, prefix, ...change });
   return (
     <Section
       title="Keys"
-      actions={<Button text="New key" act={() => createKey(namespace, prefix)} />}
+      actions={mayWrite && <Button text="New key" act={() => createKey(namespace, prefix)} />}
     >
       <div class="panel">
         <div class="filters">
@@ -51,7 +58,7 @@ export function KeysView({ network, node, members, query }: ViewProps): JSX.Elem
         </div>
         <KeyTable
           key={namespace}
-          {...{ namespace, prefix, open, members }}
+          {...{ namespace, prefix, open, members, mayWrite }}
           digest={node.digest}
           setOpen={(key) => show({ key })}
           edit={(name) => setEdited({ namespace, name })}
@@ -72,7 +79,7 @@ type KeyTableProps = Omit<KeyDetails, "item"> & {
 };
 
 function KeyTable(props: KeyTableProps): JSX.Element {
-  const { namespace, prefix, digest, members, open, setOpen } = props;
+  const { namespace, prefix, digest, members, mayWrite, open, setOpen } = props;
   const load = (signal: AbortSignal) => listKeys(namespace, prefix, signal);
   const everyMs = namespace.startsWith("@") ? privateEveryMs : undefined;
   const { reply, ...failure } = useRequest(load, [prefix, digest], everyMs);
@@ -80,7 +87,11 @@ function KeyTable(props: KeyTableProps): JSX.Element {
   if (reply === undefined) return <p>Loading...</p>;
   const sought = open ?? prefix;
   const deleted = sought !== "" && !reply.keys.some(({ key }) => key === sought) && (
-    <DeletedKey key={sought} target={{ ns: namespace, key: sought }} {...{ members, digest }} />
+    <DeletedKey
+      key={sought}
+      target={{ ns: namespace, key: sought }}
+      {...{ members, digest, mayWrite }}
+    />
   );
   if (reply.keys.length === 0) {
     return (
@@ -123,28 +134,28 @@ function KeyTable(props: KeyTableProps): JSX.Element {
   );
 }
 
-function NoKeys({ prefix, edit }: KeyTableProps): JSX.Element {
+function NoKeys({ prefix, mayWrite, edit }: KeyTableProps): JSX.Element {
   if (prefix === "") return <p>This namespace has no keys.</p>;
   return (
     <>
       <p>No key begins with this text.</p>
-      <Button text={`New document “${prefix}”`} act={() => edit(prefix)} />
+      {mayWrite && <Button text={`New document “${prefix}”`} act={() => edit(prefix)} />}
     </>
   );
 }
 
 /** The elements of sets and items of logs say themselves who wrote them. */
 function Details(props: KeyDetails & Pick<KeyTableProps, "edit">): JSX.Element {
-  const { item, namespace, edit } = props;
+  const { item, namespace, members, mayWrite, edit } = props;
   const { key, type } = item;
   const target = { ns: namespace, key };
   return (
     <div class="details">
       <div class="actions">
-        {type === "value" && <Button text="Edit" act={() => editKey(target)} />}
-        {type === "value" && <HistoryButtons target={target} members={props.members} />}
-        {type === "doc" && <Button text="Edit" act={() => edit(key)} />}
-        {type in deleteRoutes && (
+        {mayWrite && type === "value" && <Button text="Edit" act={() => editKey(target)} />}
+        {type === "value" && <HistoryButtons {...{ target, members, mayWrite }} />}
+        {mayWrite && type === "doc" && <Button text="Edit" act={() => edit(key)} />}
+        {mayWrite && type in deleteRoutes && (
           <Button text="Delete" act={() => deleteKey(target, type as keyof typeof deleteRoutes)} />
         )}
       </div>

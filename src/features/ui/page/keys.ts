@@ -20,6 +20,8 @@ export type Key = {
 export type KeyDetails = {
   readonly namespace: string;
   readonly item: Key;
+  /** False in a private namespace that this node may only read. */
+  readonly mayWrite: boolean;
   /** Of the state: a new one means that the key may have changed. */
   readonly digest: string;
   readonly members: ReadonlyMap<string, MemberView>;

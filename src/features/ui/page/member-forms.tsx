@@ -4,7 +4,8 @@ import { useState } from "preact/hooks";
 import { plural } from "../../../cli/format.ts";
 import { useRequest } from "../../../pages/shared/use-request.ts";
 import { unchecked } from "../../losses/losses.ts";
-import type { MemberView } from "../messages.ts";
+import type { MemberView, NodeView } from "../messages.ts";
+import type { ViewProps } from "./address.ts";
 import { client } from "./client.ts";
 import {
   CheckField,
@@ -18,6 +19,7 @@ import {
 import { LossList, saveOrAsk } from "./losses.tsx";
 import type { Network } from "./network.ts";
 import { Button } from "./parts.tsx";
+import { outranks } from "./rights.ts";
 
 const hourMs = 3_600_000;
 const tagsLabel = "Tags, one NAME=VALUE on each line";
@@ -31,11 +33,15 @@ const tagsIn = (fields: Fields): string[] =>
     .map((line) => line.trim())
     .filter(Boolean);
 
-export function InviteButton({ network }: { readonly network: Network }): JSX.Element {
-  return <Button text="Invite a machine" act={() => invite(network)} />;
+export function InviteButton({
+  network,
+  node,
+}: Pick<ViewProps, "network" | "node">): JSX.Element | null {
+  if (!outranks(node.rank, "member")) return null;
+  return <Button text="Invite a machine" act={() => invite(network, node)} />;
 }
 
-function invite({ folders, otherFolders }: Network): void {
+function invite({ folders, otherFolders }: Network, { rank }: NodeView): void {
   const open = [...folders.values(), ...otherFolders.values()].filter(({ isOpen }) => isOpen);
   const run = async (fields: Fields): Promise<Form> => {
     const query = {
@@ -64,7 +70,7 @@ function invite({ folders, otherFolders }: Network): void {
         ]}
       />
       <LinesField label={tagsLabel} name="tags" />
-      <CheckField label="Make them admins" name="admin" />
+      {outranks(rank, "admin") && <CheckField label="Make them admins" name="admin" />}
       {open.length > 0 && (
         <p>Every member can join these folders: {open.map(({ name }) => name).join(", ")}.</p>
       )}

@@ -17,6 +17,7 @@ import {
 import { latencyText } from "./member-table.tsx";
 import { byName, nameOf } from "./names.ts";
 import { Button, List, Loaded, Row, Section } from "./parts.tsx";
+import { mayRevoke, outranks } from "./rights.ts";
 
 export function MembersView({ network, node, members }: ViewProps): JSX.Element {
   const invitations = useRequest(
@@ -25,12 +26,13 @@ export function MembersView({ network, node, members }: ViewProps): JSX.Element 
   );
   return (
     <>
-      <Section title="Members" actions={<InviteButton network={network} />}>
+      <Section title="Members" actions={<InviteButton network={network} node={node} />}>
         <List empty="This node has not been admitted yet.">
           {[...members.values()].toSorted(byName).map((member) => (
             <MemberRow
               key={member.peerId}
               member={member}
+              mayManage={outranks(node.rank, member.rank)}
               standing={network.standings.get(member.peerId)}
             />
           ))}
@@ -51,7 +53,9 @@ export function MembersView({ network, node, members }: ViewProps): JSX.Element 
                     `expires ${new Date(expiresAt).toLocaleString()}`,
                   ].join(" · ")}
                 >
-                  <Button text="Revoke" of={id.slice(0, 8)} act={() => revokeInvitation(id)} />
+                  {mayRevoke(node.rank, members.get(invitedBy)?.rank ?? null) && (
+                    <Button text="Revoke" of={id.slice(0, 8)} act={() => revokeInvitation(id)} />
+                  )}
                 </Row>
               ))}
             </List>
@@ -62,10 +66,14 @@ export function MembersView({ network, node, members }: ViewProps): JSX.Element 
   );
 }
 
-type RowProps = { readonly member: MemberView; readonly standing: MemberStanding | undefined };
+type RowProps = {
+  readonly member: MemberView;
+  readonly standing: MemberStanding | undefined;
+  readonly mayManage: boolean;
+};
 
-function MemberRow({ member, standing }: RowProps): JSX.Element {
-  const { name, peerId, rank, tags, self } = member;
+function MemberRow({ member, standing, mayManage }: RowProps): JSX.Element {
+  const { name, peerId, rank, tags } = member;
   const facts = [latencyText(member), rank ?? "not admitted"];
   if (!name.endsWith(shortPeerId(peerId))) facts.push(shortPeerId(peerId));
   if (standing !== undefined)
@@ -85,8 +93,8 @@ function MemberRow({ member, standing }: RowProps): JSX.Element {
   );
   return (
     <Row title={name} detail={detail}>
-      {!self && <Button text="Remove" of={name} act={() => removeMember(member)} />}
-      <Button text="Tag" of={name} act={() => tagMember(member)} />
+      {mayManage && <Button text="Remove" of={name} act={() => removeMember(member)} />}
+      {mayManage && <Button text="Tag" of={name} act={() => tagMember(member)} />}
     </Row>
   );
 }

@@ -5,21 +5,27 @@ import { InviteButton } from "./member-forms.tsx";
 import { MemberMap } from "./member-map.tsx";
 import { MemberTable } from "./member-table.tsx";
 import { Section } from "./parts.tsx";
+import { outranks } from "./rights.ts";
 import { ServicePanel } from "./service-panel.tsx";
 
-export function Overview({ network, members }: ViewProps): JSX.Element {
+/** A map of fewer members shows nothing that the table lacks. */
+const mappedMembersMin = 3;
+
+export function Overview({ network, node, members }: ViewProps): JSX.Element {
   const all = [...members.values()];
   return (
     <>
-      <Section title="Members" actions={<InviteButton network={network} />}>
+      <Section title="Members" actions={<InviteButton network={network} node={node} />}>
         {all.length > 1 ? (
           <div class="members">
-            <MemberMap members={all} />
+            {all.length >= mappedMembersMin && <MemberMap members={all} />}
             <MemberTable members={all} standings={network.standings} />
           </div>
         ) : (
           <p class="panel">
-            To add another machine, invite it here, and run <code>coterie up --join</code> there.
+            To add another machine,{" "}
+            {outranks(node.rank, "member") ? "invite it here" : "have an admin invite it"}, and run{" "}
+            <code>coterie up --join</code> there.
           </p>
         )}
       </Section>
