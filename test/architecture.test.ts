@@ -88,6 +88,7 @@ const belowFeatures = [
     "command-file",
     "content-store",
     "feature",
+    "feature-entries",
     "json-file",
     "member-calls",
     "problem",

@@ -12,6 +12,7 @@ import { encodeValue } from "../core/value.ts";
 import { listRegisters, registerEntry, registerKeyRef, registerType } from "../crdt/register.ts";
 import type { BroughtKeys } from "../features/admin/join-schema.ts";
 import { adminLimits } from "../features/admin/limits.ts";
+import { councilNames } from "../features/council/directory.ts";
 import { entryLifetime } from "../features/kv/expiry/put-lifetime.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { unlockCopy } from "../host/data-dir/passphrase.ts";
@@ -145,7 +146,7 @@ function otherData(state: State, namespaces: readonly string[], paths: DataDirPa
     "private namespaces": existsSync(paths.scopes),
     folders: existsSync(paths.folders),
     shares: state.valueCount("shares") > 0,
-    councils: state.valueCount("councils") > 0,
+    councils: councilNames(state).length > 0,
     services: existsSync(paths.services),
     hooks: existsSync(paths.hooks),
     schedules: existsSync(paths.schedules),

@@ -4,12 +4,20 @@
  */
 import { Check } from "typebox/schema";
 import { type Static, Type } from "typebox";
-import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
+import { bytesKey, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { publicKeyOf, featureNamespaces } from "../../core/ids.ts";
-import { parseJson } from "../../core/value.ts";
-import { getMultiValue, listMultiValues, multiValueWrite } from "../../crdt/multi-value.ts";
+import { encodeValue, parseJson, type Value } from "../../core/value.ts";
+import {
+  getMultiValue,
+  multiValueKeyRef,
+  multiValuesWrite,
+  readMultiValue,
+} from "../../crdt/multi-value.ts";
+import type { State } from "../../state/state.ts";
+import { listKeys } from "../../state/storage/list-keys.ts";
 import { ranks } from "../../trust/statement.ts";
 import type { FeatureContext } from "../feature.ts";
+import { isFeatureEntry } from "../feature-entries.ts";
 import { councilLimits } from "./limits.ts";
 import { VoterSet } from "./voters.ts";
 
@@ -39,10 +47,7 @@ export function directoryInState({
 }: Pick<FeatureContext, "admission" | "node" | "state">): Directory {
   const namespace = directoryNamespace;
   return {
-    names() {
-      const options = { prefix: "", limit: councilLimits.listed };
-      return listMultiValues(state, namespace, options).items.map(({ key }) => key);
-    },
+    names: () => councilNames(state),
     read: (name) =>
       (getMultiValue(state, namespace, name)?.values ?? []).flatMap(({ author, value }) => {
         const { rank = ranks.member } = admission.roster.proofOf(publicKeyOf(author)) ?? {};
@@ -50,9 +55,26 @@ export function directoryInState({
       }),
     write(name, record) {
       const value = { kind: "json", bytes: encodeUtf8(JSON.stringify(record)) } as const;
-      return node.write(namespace, [multiValueWrite(state, namespace, name, value)]);
+      const values = [value, ...usersValues(state, name)];
+      return node.write(namespace, multiValuesWrite(state, namespace, name, values));
     },
   };
+}
+
+/** The keys of users do not count towards the limit, or they could hide a council. */
+export function councilNames(state: State): string[] {
+  const options = { prefix: "", limit: councilLimits.listed, keysMax: Infinity };
+  return listKeys(state, multiValueKeyRef(directoryNamespace, ""), options, (key, live) => {
+    const { values = [] } = readMultiValue(key, live) ?? {};
+    return values.some((part) => isFeatureEntry(directoryNamespace, key, part)) ? key : undefined;
+  }).items;
+}
+
+/** What users have stored under the name of a council. Each value counts once, since several admins may have carried it over. */
+function usersValues(state: State, name: string): Value[] {
+  const { values = [] } = getMultiValue(state, directoryNamespace, name) ?? {};
+  const others = values.filter((part) => !isFeatureEntry(directoryNamespace, name, part));
+  return [...new Map(others.map(({ value }) => [bytesKey(encodeValue(value)), value])).values()];
 }
 
 /** Returns the latest record of each council that was not replaced. */

@@ -1,7 +1,7 @@
 /** Writes the lines of an export, a page of keys at a time. It is no snapshot: each key is as it was when its turn came. */
 import { createYielder } from "../../core/concurrency.ts";
 import { toCoterieError } from "../../core/errors.ts";
-import { systemNamespaces } from "../../core/ids.ts";
+import { featureNamespaces, systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { Clock } from "../../core/ports.ts";
 import { decodeValue } from "../../core/value.ts";
@@ -17,6 +17,7 @@ import { type MergeClass, mergeClasses } from "../../state/format/entry.ts";
 import { listKeys, type Page } from "../../state/storage/list-keys.ts";
 import type { LiveEntry } from "../../state/storage/live-entries.ts";
 import type { State } from "../../state/state.ts";
+import { isFeatureEntry, type Part } from "../feature-entries.ts";
 import { endLine, headerLine, type Item, itemLine, type LeftOut, type Origin } from "./format.ts";
 import { exportLimits } from "./limits.ts";
 import type { ItemType, Selection } from "./selection.ts";
@@ -51,10 +52,10 @@ const classes: Readonly<Record<ItemType, MergeClass>> = {
 };
 
 /** What daemons keep in ordinary namespaces. It names members, so it would mislead another network. */
-const bookkeeping: Readonly<Record<string, string>> = {
-  "councils multi": "the voters of councils",
-  "schedules record": "the runs of schedules",
-};
+const bookkeeping = new Map<string, string>([
+  [featureNamespaces.councils, "the voters of councils"],
+  [featureNamespaces.schedules, "the runs of schedules"],
+]);
 
 /** Yields whole lines. The end comes only if all of them were read. */
 export async function* exportLines(input: ExportInput): AsyncGenerator<string, void> {
@@ -99,14 +100,19 @@ async function* itemPages(
   for (const type of otherTypes(source)) {
     skip(type === "path" ? "the files of a synced folder" : `keys of the unknown type ${type}`);
   }
+  let hasBookkeeping = false;
+  const isExported: PartFilter = (key, part) => {
+    if (isNamed || !isFeatureEntry(shownAs, key, part)) return true;
+    hasBookkeeping = true;
+    return false;
+  };
   for (const type of types) {
-    const reason = isNamed ? undefined : bookkeeping[`${shownAs} ${type}`];
-    if (reason !== undefined) skip(reason);
-    else if (type === "log") yield* logItems(source, prefix);
+    if (type === "log") yield* logItems(source, prefix);
     else if (type === "doc") yield* documents(source, prefix, leftOut);
     else if (type === "register") yield* registers(source, prefix, skip);
-    else yield* keyPages(source, type, prefix, readers[type]);
+    else yield* keyPages(source, type, prefix, (key, live) => readers[type](key, live, isExported));
   }
+  if (hasBookkeeping) skip(bookkeeping.get(shownAs)!);
 }
 
 function otherTypes({ state, namespace }: Source): string[] {
@@ -116,15 +122,23 @@ function otherTypes({ state, namespace }: Source): string[] {
 }
 
 type KeyReader<T> = (key: string, live: Iterable<LiveEntry>) => T | undefined;
+type PartFilter = (key: string, part: Part) => boolean;
+type ItemReader = (
+  key: string,
+  live: Iterable<LiveEntry>,
+  isExported: PartFilter,
+) => Item | undefined;
 
-const readers: Readonly<Record<"multi" | "record" | "counter" | "set", KeyReader<Item>>> = {
-  multi: (key, live) => {
-    const values = readMultiValue(key, live)?.values.map(({ value }) => value);
-    return values && { type: "multi", key, values };
+const readers: Readonly<Record<"multi" | "record" | "counter" | "set", ItemReader>> = {
+  multi: (key, live, isExported) => {
+    const parts = readMultiValue(key, live)?.values.filter((part) => isExported(key, part));
+    return parts?.length
+      ? { type: "multi", key, values: parts.map(({ value }) => value) }
+      : undefined;
   },
-  record: (key, live) => {
-    const fields = readRecord(key, live)?.fields;
-    return fields && { type: "record", key, fields };
+  record: (key, live, isExported) => {
+    const fields = readRecord(key, live)?.fields.filter((part) => isExported(key, part));
+    return fields?.length ? { type: "record", key, fields } : undefined;
   },
   counter: (key, live) => {
     const counter = readCounter(key, live);

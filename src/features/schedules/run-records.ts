@@ -9,9 +9,17 @@ import { featureNamespaces } from "../../core/ids.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { parseJsonFields } from "../../core/value.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
+import { listKeys } from "../../state/storage/list-keys.ts";
 import type { DeferredWrite } from "../../state/write.ts";
-import { type FieldsRecord, listRecords, recordChange, recordDelete } from "../../crdt/record.ts";
+import {
+  type FieldsRecord,
+  readRecord,
+  recordChange,
+  recordDelete,
+  recordKeyRef,
+} from "../../crdt/record.ts";
 import type { FeatureContext } from "../feature.ts";
+import { isFeatureEntry } from "../feature-entries.ts";
 import { scheduleLimits } from "./limits.ts";
 import { Run } from "./routes.ts";
 
@@ -36,8 +44,15 @@ export async function recordRun(
     .slice(scheduleLimits.ticksShownMax - 1);
   await context.node.write(schedulesNamespace, [
     runChange(context, key, run),
-    ...old.slice(0, scheduleLimits.ticksShownMax).map((tickRuns) => recordDelete(tickRuns.key)),
+    ...old.slice(0, scheduleLimits.ticksShownMax).map((tickRuns) => removal(context, tickRuns)),
   ]);
+}
+
+/** Fields that users have added to the record stay. */
+function removal({ state }: Context, { key, runs, hasOtherFields }: TickRuns): DeferredWrite {
+  if (!hasOtherFields) return recordDelete(key);
+  const fields = runs.map(({ peerId }) => ({ name: peerId, value: undefined }));
+  return recordChange(state, schedulesNamespace, key, fields);
 }
 
 /**
@@ -88,28 +103,41 @@ function hasEnded({ ms, problem }: RunField): boolean {
 }
 
 type RunOfPeer = RunField & { readonly peerId: PeerId };
-type TickRuns = { readonly key: string; readonly runs: readonly RunOfPeer[] };
+type TickRuns = {
+  readonly key: string;
+  readonly runs: readonly RunOfPeer[];
+  readonly hasOtherFields: boolean;
+  readonly at: number;
+};
 
 /** By the start of their last run, but not later than it was written: the clock of the machine may have been wrong. */
 function latestTicks({ state }: Context, schedule: string): TickRuns[] {
-  const options = { prefix: `${schedule}/`, limit: listedMax };
-  const { items } = listRecords(state, schedulesNamespace, options);
-  const ticks = items.map((record) => {
-    const runs = ownFields(record, RunField).map(({ peerId, value }) => ({ peerId, ...value }));
-    const lastStart = Math.max(0, ...runs.map(({ startedAt }) => startedAt));
-    return { key: record.key, runs, at: Math.min(lastStart, timestampMs(record.stamp)) };
+  const options = { prefix: `${schedule}/`, limit: listedMax, keysMax: Infinity };
+  const { items } = listKeys(state, recordKeyRef(schedulesNamespace, ""), options, (key, live) => {
+    const record = readRecord(key, live);
+    return record && tickRunsOf(record);
   });
-  return ticks.toSorted((a, b) => b.at - a.at);
+  return items.toSorted((a, b) => b.at - a.at);
+}
+
+/** Undefined for a record of a user. */
+function tickRunsOf(record: FieldsRecord): TickRuns | undefined {
+  const { key, fields, stamp } = record;
+  const runs = ownFields(record, RunField).map(({ peerId, value }) => ({ peerId, ...value }));
+  if (runs.length === 0) return undefined;
+  const at = Math.min(Math.max(...runs.map(({ startedAt }) => startedAt)), timestampMs(stamp));
+  return { key, runs, hasOtherFields: runs.length < fields.length, at };
 }
 
 /** What each machine has written in its own name. Fields of another shape are left out, since members may write what they like. */
 export function ownFields<Shape extends TSchema>(
-  { fields }: FieldsRecord,
+  { key, fields }: FieldsRecord,
   shape: Shape,
 ): { readonly peerId: PeerId; readonly value: Static<Shape> }[] {
-  return fields.flatMap(({ name, author, value: { bytes } }) => {
-    const value = name === author ? parseJsonFields(bytes) : undefined;
-    return Check(shape, value) ? [{ peerId: author, value }] : [];
+  return fields.flatMap((field) => {
+    if (!isFeatureEntry(schedulesNamespace, key, field)) return [];
+    const value = parseJsonFields(field.value.bytes);
+    return Check(shape, value) ? [{ peerId: field.author, value }] : [];
   });
 }
 

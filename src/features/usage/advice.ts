@@ -22,7 +22,7 @@ export const deletionAdvice = new Map([
 
 /** Names of private namespaces begin with `@`. */
 export const advice = {
-  internalData: "Coterie maintains these entries itself",
+  internalData: "Coterie maintains its own entries here",
   ownCopy: (namespace: string) =>
     `delete this node's copy with: coterie namespace purge ${quote(namespace)}`,
   shardedData: "move this node's copies to other members with: coterie namespace drain",

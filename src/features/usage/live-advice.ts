@@ -7,8 +7,11 @@ import type { Tally } from "./count-entries.ts";
 import type { Survey } from "./survey.ts";
 
 export function publicAdvice(name: string, tally: Tally): string | null {
-  if (Object.hasOwn(featureNamespaces, name)) return advice.internalData;
-  return deleteLargestType(name, tally) ?? null;
+  const deletion = deleteLargestType(name, tally);
+  if (!Object.hasOwn(featureNamespaces, name)) return deletion ?? null;
+  return deletion
+    ? `${advice.internalData}; if you have added others, ${deletion}`
+    : advice.internalData;
 }
 
 export function privateAdvice(
