@@ -266,14 +266,16 @@ async function backupToFolder(
 
 /** Lets the daemon run this command again and again; resolves with the next time. */
 async function repeat(
-  { client, io, options: { timeout } }: CommandContext,
+  { client, io, out, options: { timeout } }: CommandContext,
   folder: string,
   { keep, every }: { readonly keep: number | undefined; readonly every: number },
   recipients: readonly string[],
 ): Promise<number | null> {
   const words = ["--to", folder, ...(keep === undefined ? [] : ["--keep", String(keep)])];
   for (const recipient of recipients) words.push("--recipient", recipient);
-  const { nextRunAt } = await client.request("PUT /v1/schedules/{name}", {
+  const { schedules } = await client.request("GET /v1/schedules");
+  const earlier = schedules.find(({ name }) => name === "backup")?.command;
+  const { nextRunAt, command } = await client.request("PUT /v1/schedules/{name}", {
     name: "backup",
     json: {
       when: { everyMs: every },
@@ -283,6 +285,9 @@ async function repeat(
       ...(timeout === undefined ? {} : { timeoutMs: timeout }),
     },
   });
+  // The paths of Node and Coterie change with upgrades.
+  if (earlier !== undefined && earlier.slice(2).join(" ") !== command.slice(2).join(" "))
+    out.note(`warning: replaced the schedule backup, which ran: ${earlier.join(" ")}`);
   return nextRunAt;
 }
 
@@ -385,7 +390,7 @@ async function printRestoreReport(call: CommandContext, report: RestoreReport): 
       `The state is ${humanDuration(leadMs)} ahead of this machine's clock. If the clock is wrong, set it.`,
     );
   }
-  for (const note of report.notes) call.out.note(escapeText(note));
+  for (const note of report.notes) call.out.note(escapeText(call.runnable(note)));
   await call.out.printWrapped(`Next: ${call.commandLine("up")}`);
 }
 

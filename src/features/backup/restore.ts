@@ -11,11 +11,13 @@ import { join } from "node:path";
 import type { Decryption } from "../../cli/age/decrypt.ts";
 import { digestOf } from "../../compat/namespace-digests.ts";
 import { equals } from "uint8arrays/equals";
+import { encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { formatKeyFile, type Identity, identityFromSeed } from "../../core/identity.ts";
 import { invariant } from "../../core/invariant.ts";
 import { formatNetworkFile, parseNetworkFile } from "../../core/network-file.ts";
 import type { Store } from "../../core/ports.ts";
+import { parseJsonFields } from "../../core/value.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { encryptFile } from "../../host/data-dir/passphrase.ts";
 import {
@@ -173,11 +175,21 @@ export async function restoreBackup(options: {
       identity: newIdentity ? "new" : "same",
       needsTicket: newIdentity && issuerIn(content) === undefined,
       ...restored,
-      notes: [...restored.notes, ...damaged],
+      notes: [...restored.notes, ...damaged, ...(newIdentity ? duplicatedCommands(content) : [])],
     };
   } finally {
     await backup.close();
   }
+}
+
+/** The old node may still run, and then both run these commands. */
+function duplicatedCommands({ files }: StoredContent): string[] {
+  const listings = { schedules: "schedule ls", hooks: "on ls" };
+  return Object.entries(listings).flatMap(([kind, listing]) => {
+    const commands = parseJsonFields(encodeUtf8(files.get(`${kind}.json`) ?? ""))?.[kind];
+    if (!Array.isArray(commands) || commands.length === 0) return [];
+    return `the old node's ${kind} will also run on this one; list them with: coterie ${listing}`;
+  });
 }
 
 function reportOf({ path }: BackupFile, content: StoredContent): BackupReport {

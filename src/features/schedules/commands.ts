@@ -8,6 +8,7 @@ import { choiceOption, parseLifetimeOption } from "../../cli/options.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { CatchUp, Schedule, ScheduleSettings, When } from "./routes.ts";
+import { unreadableError } from "./unreadable.ts";
 
 export function scheduleCommands(schedule: Command): void {
   schedule.synonyms({ new: "add", start: "run" });
@@ -21,7 +22,11 @@ export function scheduleCommands(schedule: Command): void {
     .argument("<command...>", "the program and its arguments, after --")
     .option("--cron <expression>", "minute, hour, day, month and day of the week")
     .option("--tz <zone>", "time zone of --cron, such as Europe/Berlin (UTC)")
-    .option("--every <time>", "instead of --cron: such as 15m, 6h or 1d", parseLifetimeOption)
+    .option(
+      "--every <time>",
+      "instead of --cron: such as 15m, 6h or 1d, counted from 1970 in UTC",
+      parseLifetimeOption,
+    )
     .addOption(
       choiceOption("--catch-up <rule>", "which missed runs to catch up on", [
         "none",
@@ -100,9 +105,25 @@ async function add(
     }
   }
   noteWarnings(call, [added]);
+  const zone = localZone();
+  if (zone !== undefined && options.cron !== undefined && options.tz === undefined)
+    out.note(`the times of --cron are in UTC; for local time, add --tz ${zone}`);
+  const local = added.nextRunAt === null ? "" : ` (${localTime(added.nextRunAt)})`;
   out.note(
-    `next run: ${nextText(added)}; remove it with: ${call.commandLine(`schedule rm ${name}`)}`,
+    `next run: ${nextText(added)}${local}; remove it with: ${call.commandLine(`schedule rm ${name}`)}`,
   );
+}
+
+/** Undefined if it is UTC, or has no name. */
+function localZone(): string | undefined {
+  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
+  return !timeZone || /UTC|Unknown/.test(timeZone) ? undefined : timeZone;
+}
+
+/** Such as `Thursday 08:00 local time`. */
+function localTime(at: number): string {
+  const format = { weekday: "long", hour: "2-digit", minute: "2-digit" } as const;
+  return `${new Date(at).toLocaleString("en-GB", format)} local time`;
 }
 
 function noteWarnings({ out }: CommandContext, schedules: readonly Schedule[]): void {
@@ -168,9 +189,12 @@ function resultText({ lastRuns, problem }: Schedule): string {
 async function ls(call: CommandContext): Promise<void> {
   const { client, out } = call;
   const list = await client.request("GET /v1/schedules");
-  if (out.json) return out.printJson(list);
-  await out.printTable(columns(Date.now()), list.schedules);
-  noteWarnings(call, list.schedules);
+  if (out.json) await out.printJson(list);
+  else {
+    await out.printTable(columns(Date.now()), list.schedules);
+    noteWarnings(call, list.schedules);
+  }
+  if (list.problem !== undefined) throw unreadableError(list.problem);
 }
 
 const pollMs = 250;

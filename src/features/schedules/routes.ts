@@ -80,7 +80,8 @@ export const Schedule = Type.Object(
       description: "why the last tick failed or did not run here",
     }),
     warning: Type.Union([Type.String(), Type.Null()], {
-      description: "another machine of the council runs it at other times",
+      description:
+        "its last run is missing from lastRuns, or another machine of the council runs it at other times",
     }),
   },
   { title: "Schedule" },
@@ -88,7 +89,10 @@ export const Schedule = Type.Object(
 export type Schedule = Static<typeof Schedule>;
 
 export const ScheduleList = Type.Object(
-  { schedules: Type.Array(Schedule) },
+  {
+    schedules: Type.Array(Schedule),
+    problem: Type.Optional(Type.String({ description: "why schedules are missing from the list" })),
+  },
   { title: "Schedules" },
 );
 
@@ -97,7 +101,13 @@ export function scheduleRoutes(schedules: Schedules) {
     defineRoute("GET /v1/schedules", {
       summary: "List this node's schedules",
       response: { as: "json", schema: ScheduleList },
-      handle: () => jsonReply({ schedules: schedules.list() }),
+      handle: () => {
+        const problem = schedules.fileProblem;
+        return jsonReply({
+          schedules: schedules.list(),
+          ...(problem !== undefined && { problem }),
+        });
+      },
     }),
     defineRoute("PUT /v1/schedules/{name}", {
       summary: "Run a command on a schedule; replaces the schedule of that name",

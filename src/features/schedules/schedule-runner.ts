@@ -31,9 +31,11 @@ export class ScheduleRunner {
   readonly #ticks: Ticks;
   readonly #runner: TickRunner;
   readonly #stopping = new AbortController();
-  #starting: Promise<void> = Promise.resolve();
+  #starting: Promise<unknown> = Promise.resolve();
   #current: Promise<void> | undefined;
   #problem: string | undefined;
+  /** Why the replicated state lacks the result of the last run. */
+  #unrecorded: string | undefined;
 
   constructor(
     context: FeatureContext,
@@ -102,7 +104,7 @@ export class ScheduleRunner {
       isRunning: this.isRunning,
       lastRuns: lastRuns(this.#context, name),
       problem: this.#problem ?? null,
-      warning: this.#timesProblem ?? null,
+      warning: this.#unrecorded ?? this.#timesProblem ?? null,
     };
   }
 
@@ -144,9 +146,10 @@ export class ScheduleRunner {
     const { command, folder, path, timeoutMs = scheduleLimits.timeoutMs } = this.settings;
     const schedule = this.name;
     const began = { startedAt: Math.round(clock.wallMs()), monotonicMs: clock.monotonicMs() };
-    const record = (ms: number | null, problem: string | null): Promise<void> => {
+    const record = async (ms: number | null, problem: string | null): Promise<void> => {
       const run = { startedAt: began.startedAt, ms, problem };
-      return this.#record(() => recordRun(this.#context, schedule, tick, run));
+      const reason = await this.#record(() => recordRun(this.#context, schedule, tick, run));
+      this.#unrecorded = reason && `the run of ${tickText(tick)} could not be recorded: ${reason}`;
     };
     await record(null, null);
     const environment = {
@@ -167,16 +170,18 @@ export class ScheduleRunner {
     await record(ms, problem ?? null);
   }
 
-  /** Never rejects. */
-  async #record(write: () => Promise<void>): Promise<void> {
+  /** Never rejects. Resolves with the reason if the write failed. */
+  async #record(write: () => Promise<void>): Promise<string | undefined> {
     try {
       await write();
+      return undefined;
     } catch (error) {
       const reason = toCoterieError(error).message;
       this.#context.log.warn("could not tell the members about a schedule", {
         schedule: this.name,
         reason,
       });
+      return reason;
     }
   }
 

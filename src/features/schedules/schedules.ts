@@ -18,6 +18,7 @@ import { type Schedule, ScheduleSettings } from "./routes.ts";
 import { claimPast, removeClaims, ScheduleRunner } from "./schedule-runner.ts";
 import { openTicks } from "./ticks.ts";
 import { recordTimes } from "./times-records.ts";
+import { unreadableError } from "./unreadable.ts";
 
 const SchedulesFile = Type.Object({
   version: Type.Literal(1),
@@ -76,6 +77,11 @@ export class Schedules {
 
   get count(): number {
     return this.#runners.size;
+  }
+
+  /** @internal Why the stored schedules could not be read, if so. */
+  get fileProblem(): string | undefined {
+    return this.#file.problem;
   }
 
   get problems(): Problem[] {
@@ -145,6 +151,7 @@ export class Schedules {
   #find(name: string): ScheduleRunner {
     const runner = this.#runners.get(name);
     if (runner !== undefined) return runner;
+    if (this.fileProblem !== undefined) throw unreadableError(this.fileProblem);
     throw new CoterieError("NOT_FOUND", `there is no schedule ${JSON.stringify(name)}`, {
       hint: "list them with: coterie schedule ls",
     });

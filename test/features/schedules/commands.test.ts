@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Ok } from "../../../src/api/schema.ts";
 import { Schedule, ScheduleList } from "../../../src/features/schedules/routes.ts";
 import { featureCommands } from "../../support/feature-commands.ts";
@@ -54,4 +54,14 @@ test("what is missing or does not fit is said", async () => {
   expect(await errorOf("run", "nothing")).toMatch(
     /there is no schedule "nothing"; .* schedule ls$/m,
   );
+});
+
+test("the next run is also shown in local time, and --cron says that it means UTC", async () => {
+  vi.stubEnv("TZ", "Asia/Shanghai");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const add = async (...when: string[]) =>
+    (await here("schedule", "add", "local", ...when, "--", ...nodeCommand("0"))).err;
+  expect(await add("--every", "7d")).toContain("T00:00:00.000Z (Thursday 08:00 local time)");
+  expect(await add("--cron", "30 2 * * 1")).toMatch(/add --tz Asia\/Shanghai\n.*Monday 10:30/);
+  expect(await add("--cron", "30 2 * * 1", "--tz", "UTC")).not.toContain("--tz");
 });
