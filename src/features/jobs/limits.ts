@@ -78,6 +78,10 @@ export const jobLimits = {
   logPollMs: 100,
   /** Output up to this size needs no transfer of its own. */
   inlineBytesMax: 4_096,
+  /** Of each stream of a cancelled job, which may have been cancelled because it wrote without end. */
+  cancelledBytesMax: MiB,
+  /** How long a request for output waits for a worker, or for a result that is on its way. */
+  outputWaitMs: 5_000,
   /** Text that says why a job failed. Paths in it can be long. */
   reasonCharsMax: 1_000,
   leaseMs: 20_000,

@@ -82,6 +82,12 @@ export const Outcome = Type.Object(
     files: NullableContent,
     stdout: Output,
     stderr: Output,
+    droppedBytes: Type.Optional(
+      Type.Object(
+        { stdout: Bytes, stderr: Bytes },
+        { description: "how much is missing from the beginning of the output" },
+      ),
+    ),
   },
   { title: "JobOutcome" },
 );
@@ -115,14 +121,16 @@ export const SubmitterLine = Type.Union([
   /** The first line. The worker then reports all attempts, and from then on each change. */
   Type.Object({ list: Type.Literal(true) }),
   Type.Object({ start: Type.Object({ id: Id, spec: JobSpec }) }),
-  /** Ends it if it runs, and removes its result. */
-  Type.Object({ forget: Id }),
+  /** Ends it if it runs, and removes its result. With `keepsOutput`, it is reported as ended instead, and stays until it is forgotten. */
+  Type.Object({ forget: Id, keepsOutput: Type.Optional(Type.Boolean()) }),
 ]);
 export type SubmitterLine = Static<typeof SubmitterLine>;
 
 export const WorkerLine = Type.Object({
   /** The answer to `list`: all attempts of this submitter. A line for each of them follows, and then the first offer. */
   attempts: Type.Optional(Type.Array(Id)),
+  /** Beside `attempts`. Workers up to 0.7.0 do not say it, and ignore `keepsOutput`. */
+  canKeepOutput: Type.Optional(Type.Boolean()),
   attempt: Type.Optional(AttemptReport),
   offer: Type.Optional(Offer),
 });

@@ -71,6 +71,42 @@ test("a program reads standard input, and says why it failed", async () => {
   expect(sorted).toMatchObject({ code: 0, out: "a\nb\n" });
   const { code, err } = await command("", "--", "no-such-program");
   expect([code, err]).toEqual([127, expect.stringMatching(/no-such-program.* on other$/m)]);
+  expect(err).toMatch(/^no-such-program: No such file or directory$/m);
+});
+
+const jobs = (...words: string[]) => runPiped(["jobs", ...words], submitterDir);
+
+/** Resolves with the id once the script has printed `stuck` to stderr. */
+async function stuckJob(script: string): Promise<string> {
+  const { out } = await run("-d", "--", "sh", "-c", `${script}; echo stuck >&2; sleep 500`);
+  const id = out.trim();
+  await until("it is stuck", async () => (await jobs("logs", id)).err === "stuck\n");
+  return id;
+}
+
+test("a cancelled job keeps its output", async () => {
+  const id = await stuckJob("echo step 7");
+  const followed = jobs("logs", "-f", id);
+  expect(await jobs("cancel", id)).toMatchObject({ code: 0, err: "the job was cancelled\n" });
+  const whole = { code: 0, out: "step 7\n", err: "stuck\n" };
+  expect(await jobs("logs", id)).toMatchObject(whole);
+  expect(await followed).toMatchObject(whole);
+});
+
+test("a cancelled job keeps the end of long output, and says so", async () => {
+  const id = await stuckJob("head -c 2097152 /dev/zero; printf end");
+  await jobs("cancel", id);
+  const { out, err } = await jobs("logs", id);
+  expect([out.length, out.slice(-3)]).toEqual([2 ** 20, "end"]);
+  expect(err).toMatch(/warning: the first 1.* MiB of its stdout were not kept/);
+});
+
+test("a list of jobs counts those that it leaves out", async () => {
+  const listed = async (limit: string) =>
+    JSON.parse((await jobs("ls", "--json", "--limit", limit)).out);
+  await Promise.all([run("--", "true"), run("--", "true")]);
+  const all = await listed("1000");
+  expect([all.omitted, (await listed("1")).omitted]).toEqual([undefined, all.jobs.length - 1]);
 });
 
 test("a job is reported once its result is here", async () => {
@@ -144,6 +180,10 @@ test("a job that can run nowhere says why, and can be cancelled", async () => {
   await until("the worker was asked", async () => {
     const why = await runPiped(["jobs", "why", id], submitterDir);
     return /^other\tis not tag:gpu/m.test(why.out) && /^one\taccepts no/m.test(why.out);
+  });
+  expect(await jobs("logs", id)).toMatchObject({
+    code: 0,
+    err: "warning: the program has not started yet\n",
   });
   expect((await runPiped(["jobs", "cancel", id], submitterDir)).code).toBe(0);
   const hint = "on the machine that should run it: coterie lend --to MEMBER";

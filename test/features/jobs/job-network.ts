@@ -14,6 +14,7 @@ import { jobLimits } from "../../../src/features/jobs/limits.ts";
 import { LocalWorker } from "../../../src/features/jobs/worker/local-worker.ts";
 import type { JobSpec, Outcome } from "../../../src/features/jobs/protocol.ts";
 import { serveSubmitters } from "../../../src/features/jobs/worker/worker-server.ts";
+import { cancellation } from "../../../src/features/jobs/worker/workplace.ts";
 import { channelPair, type TunnelChannel } from "../../../src/features/services/tunnel.ts";
 import { Prng } from "../../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
@@ -295,7 +296,14 @@ export class Member {
         }
         if (this.isStuck) await clock.sleep(Number.MAX_SAFE_INTEGER, signal);
         const [, ms = prng.between(programMs.from, programMs.to)] = spec.command;
-        await clock.sleep(Number(ms), signal);
+        try {
+          await clock.sleep(Number(ms), signal);
+        } catch (error) {
+          if (signal.reason !== cancellation) throw error;
+          const stdout = { cid: `log of ${id}`, bytes: 10 };
+          this.content.add(stdout.cid);
+          return { exitCode: 137, reason: cancellation.message, files: null, stdout, stderr: null };
+        }
         const files = spec.command[0] === "true" ? null : { cid: `output of ${id}`, bytes: 10 };
         if (files !== null) this.content.add(files.cid);
         const exitCode = prng.chance(failing) ? 1 : 0;

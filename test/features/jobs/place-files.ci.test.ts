@@ -251,3 +251,12 @@ test("only the downloads of commands that have ended are removed as leftovers", 
   await removeLeftovers(folder);
   expect(readdirSync(folder).toSorted()).toEqual(stay);
 });
+
+test("--replace spares another input's result whose name differs only in case", async () => {
+  const { place, edit, read } = await outFolder();
+  await place({ "Beach.jpg": "first" }, { name: "Beach.png" });
+  edit({ "beach.jpg": "first" }); // On macOS and Windows, this is the same file.
+  const second = { name: "beach.tif", siblings: ["Beach.png"], replaces: "all" } as const;
+  await expect(place({ "beach.jpg": "second" }, second)).rejects.toThrow("Beach.png");
+  expect(read("beach.jpg")).toBe("first");
+});

@@ -53,6 +53,9 @@ const recordsFolder = "batches";
 /** A record is removed after this time without use, if its folder is gone. */
 const unusedMsMax = 30 * 86_400_000;
 
+/** Many file systems take names that differ in this way for one file. */
+export const folded = (path: string): string => path.normalize().toLowerCase();
+
 export class BatchRecord {
   /** A real path. */
   readonly folder: string;
@@ -62,6 +65,8 @@ export class BatchRecord {
   readonly #submitted = new Map<string, Submitted>();
   /** By path: the last two versions, since an interruption may have left either. */
   readonly #placed = new Map<string, Placed[]>();
+  /** By folded path: the spelling under which a file was last placed. */
+  readonly #spellings = new Map<string, string>();
   readonly #delivered = new Map<string, Delivered>();
   readonly #deliveredKeyByTask = new Map<string, string>();
   readonly #pathsByName = new Map<string | null, Set<string>>();
@@ -148,6 +153,11 @@ export class BatchRecord {
     return this.#placed.get(path)?.findLast((version) => version.hash === hash);
   }
 
+  /** As `originOf`, under the spelling that was placed last, which may be the same file. */
+  originOfNamesake(path: string, hash: string): Placed | undefined {
+    return this.originOf(this.#spellings.get(folded(path)) ?? path, hash);
+  }
+
   /** True if the job's files are all still there, and no other job has replaced one. The user may have edited them. */
   isDelivered(key: string): boolean {
     const files = this.#delivered.get(key)?.files;
@@ -193,6 +203,7 @@ export class BatchRecord {
     } else if ("placed" in line) {
       const paths = this.#pathsByName.get(line.name) ?? new Set();
       this.#pathsByName.set(line.name, paths.add(line.placed));
+      this.#spellings.set(folded(line.placed), line.placed);
       const other = this.#placed.get(line.placed)?.findLast(({ hash }) => hash !== line.hash);
       this.#placed.set(line.placed, other === undefined ? [line] : [other, line]);
     }

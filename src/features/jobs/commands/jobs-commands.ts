@@ -7,8 +7,9 @@ import { requestNames } from "../../../cli/request-names.ts";
 import { limitOption } from "../../../cli/options.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { limitAdvice } from "./limit-advice.ts";
-import { printStreams } from "./print-job.ts";
-import type { ResultPart } from "../submitter/job.ts";
+import { outputGaps, printStreams } from "./print-job.ts";
+import { sayWhyWaiting } from "./waiter.ts";
+import { awaitedAttempt, type ResultPart } from "../submitter/job.ts";
 import type { JobView } from "../submitter/routes.ts";
 
 const idShown = 8;
@@ -38,6 +39,7 @@ export function jobsCommands(jobs: Command): void {
   jobs
     .command("cancel")
     .summary("cancel a job")
+    .description("What its program has printed is kept for coterie jobs logs. Its files are not.")
     .argument(...idArgument)
     .examples("coterie jobs cancel 3f2a")
     .run(cancel);
@@ -89,6 +91,8 @@ async function ls(call: CommandContext, { limit }: { readonly limit?: number }):
   if (out.json) await out.printJson(list);
   else await out.printTable(columns(Date.now(), await requestNames(call, 24)), list.jobs);
   if (list.jobs.length === 0) out.noteOnTerminal("this node has submitted no jobs");
+  if (list.omitted !== undefined && limit === undefined)
+    out.noteUnlessJson(`${plural(list.omitted, "older job")} not shown; raise --limit to see more`);
 }
 
 async function show(call: CommandContext, id: string): Promise<void> {
@@ -120,10 +124,13 @@ async function show(call: CommandContext, id: string): Promise<void> {
   }
 }
 
-function partText({ delivered, evicted, outcome }: JobView, part: ResultPart): string {
+function partText(job: JobView, part: ResultPart): string {
+  const { delivered, evicted, outcome } = job;
+  if (part !== "files" && awaitedAttempt(job) !== undefined) return "not fetched yet";
   const found = outcome?.[part];
   if (!found) return "-";
-  const size = humanBytes(found.bytes);
+  const isCut = part !== "files" && outcome?.droppedBytes?.[part];
+  const size = `${isCut ? "the last " : ""}${humanBytes(found.bytes)}`;
   const text = "cid" in found ? `${found.cid}  ${size}` : size;
   if (evicted?.includes(part)) return `${text}, delivered and then evicted`;
   return delivered?.includes(part) ? `${text}, delivered` : text;
@@ -134,7 +141,12 @@ async function logs(
   id: string,
   { follow = false }: { readonly follow?: boolean },
 ): Promise<void> {
-  await printStreams(call, id, { follow });
+  const { client, out } = call;
+  const job = await client.request("GET /v1/jobs/{id}", { id });
+  using _reasons = sayWhyWaiting(call, () => (follow ? job : undefined));
+  await printStreams(call, job, { follow });
+  const latest = await client.request("GET /v1/jobs/{id}", { id: job.id });
+  for (const gap of outputGaps(latest)) out.note(`warning: ${gap}`);
 }
 
 async function cancel({ client, out }: CommandContext, id: string): Promise<void> {
@@ -144,6 +156,8 @@ async function cancel({ client, out }: CommandContext, id: string): Promise<void
     out.note(
       job.state === "cancelled" ? "the job was cancelled" : `the job had already ${job.state}`,
     );
+  for (const { output, problem } of job.attempts)
+    if (output !== undefined && problem !== null) out.noteUnlessJson(`warning: ${problem}`);
 }
 
 async function rm(

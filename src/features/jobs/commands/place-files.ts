@@ -127,7 +127,7 @@ async function planFolder(folder: string, planning: Planning, isMoved = false): 
 
 /** Returns the other input of this batch whose result is at the path. */
 function rivalOf(path: string, present: string, { job, out, batch }: Planning): string | undefined {
-  const origin = out.record.originOf(path, present);
+  const origin = out.record.originOfNamesake(path, present) ?? out.record.originOf(path, present);
   const isRival =
     origin?.isGood && origin.name !== job.name && batch?.hasResult(origin, out.isResumed);
   return isRival ? origin.name! : undefined;

@@ -1,25 +1,46 @@
 import type { CommandContext } from "../../../cli/context.ts";
-import { escapeText } from "../../../cli/format.ts";
+import { escapeText, humanBytes } from "../../../cli/format.ts";
 import { memberNames } from "../../../cli/member-names.ts";
+import { outcomeAttempt } from "../submitter/job.ts";
 import type { JobView } from "../submitter/routes.ts";
 import { acceptsNoJobs } from "../submitter/why.ts";
 
 /** What the program of a job that has ended wrote, to stdout and stderr as it did. With a label, each line begins with it and a tab. */
 export async function printOutput(
   call: CommandContext,
-  { id, outcome }: JobView,
+  { id, outcome, spec }: JobView,
   label?: string,
 ): Promise<void> {
   for (const stream of ["stdout", "stderr"] as const) {
     const output = outcome?.[stream];
     if (!output) continue;
-    const chunks =
+    const written =
       "base64" in output ? [Buffer.from(output.base64, "base64")] : outputOf(call, id, { stream });
+    const chunks = stream === "stderr" ? withoutStarter(written, spec) : written;
     await printChunks(call, stream, label === undefined ? chunks : labelled(chunks, label));
   }
 }
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/** If a program cannot be started, all of stderr is one line from `prlimit` or `nice`, which the user never asked for. */
+async function* withoutStarter(
+  chunks: Chunks,
+  { command: [program] }: JobView["spec"],
+): AsyncGenerator<Uint8Array> {
+  const starters = [
+    `prlimit: failed to execute ${program}: `,
+    `nice: '${program}': `,
+    `nice: ‘${program}’: `,
+  ];
+  let isFirst = true;
+  for await (const chunk of chunks) {
+    const text = isFirst ? Buffer.from(chunk).toString() : "";
+    const starter = starters.find((start) => text.startsWith(start));
+    yield starter === undefined ? chunk : Buffer.from(`${program}: ${text.slice(starter.length)}`);
+    isFirst = false;
+  }
+}
 
 /** A last line gets its line feed, or the next label would continue it. */
 async function* labelled(chunks: Chunks, label: string): AsyncGenerator<Uint8Array> {
@@ -34,15 +55,43 @@ async function* labelled(chunks: Chunks, label: string): AsyncGenerator<Uint8Arr
   if (!isLineStart) yield Buffer.from("\n");
 }
 
-/** Both streams. With `follow` until the job has ended. */
+/** Both streams, each even if the other cannot be had. With `follow` until the job has ended. */
 export async function printStreams(
   call: CommandContext,
-  id: string,
+  { id, spec }: JobView,
   options: Omit<StreamOptions, "stream">,
 ): Promise<void> {
-  const print = (stream: StreamOptions["stream"]): Promise<void> =>
-    printChunks(call, stream, outputOf(call, id, { stream, ...options }));
-  await Promise.all([print("stdout"), print("stderr")]);
+  const read = (stream: StreamOptions["stream"]): Chunks =>
+    outputOf(call, id, { stream, ...options });
+  const printed = [
+    printChunks(call, "stdout", read("stdout")),
+    printChunks(call, "stderr", withoutStarter(read("stderr"), spec)),
+  ];
+  await Promise.allSettled(printed);
+  await Promise.all(printed);
+}
+
+/** Says what the stored output of a job lacks. */
+export function droppedOutput({ outcome }: JobView): string[] {
+  return Object.entries(outcome?.droppedBytes ?? {}).flatMap(([stream, bytes]) =>
+    bytes > 0 ? `the first ${humanBytes(bytes)} of its ${stream} were not kept` : [],
+  );
+}
+
+/** Says why the output that can be read now is not all that the job's latest attempt has printed. */
+export function outputGaps(job: JobView): string[] {
+  const { attempts } = job;
+  const last = attempts.at(-1);
+  if (attempts.some(({ state }) => state === "accepted")) return droppedOutput(job);
+  if (last === undefined || last.state === "starting" || last.state === "preparing")
+    return [job.endedAt === null ? "the program has not started yet" : "the program never ran"];
+  if (last === outcomeAttempt(job)) return droppedOutput(job);
+  if (["running", "paused", "ended"].includes(last.state)) return [];
+  const worker = last.name ?? last.peerId;
+  if (last.output === "awaited") return [`the rest of its output is still on ${worker}`];
+  return [
+    `no output was kept of the attempt on ${worker}${last.problem ? ` (${last.problem})` : ""}`,
+  ];
 }
 
 type StreamOptions = {

@@ -19,6 +19,7 @@ import { leftOutWarning, refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { jobLimits } from "../limits.ts";
 import { BatchRecord } from "./batch-record.ts";
+import { inputWarnings } from "./input-warnings.ts";
 import { type RequestOptions, requestsOf, saveStdin } from "./job-requests.ts";
 import { openBatch } from "./open-batch.ts";
 import { type OutFolder, removeLeftovers } from "./place-files.ts";
@@ -71,6 +72,9 @@ async function run(
   checkOptions(options);
   await using stdin = await saveStdin(call, options.in ?? []);
   const { requests, refused } = await requestsOf(call, words, { ...options, stdin: stdin.path });
+  const { fd } = call.io.stdin as { readonly fd?: number };
+  for (const warning of inputWarnings(words, options.in ?? [], fd))
+    call.out.noteUnlessJson(`warning: ${warning}`);
   const folder = await openOutFolder(call, options); // before anything runs
   if (options.each === undefined)
     return await runJobs(call, requests, { ...options, folder, batch: undefined });

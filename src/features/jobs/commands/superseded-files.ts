@@ -1,13 +1,10 @@
 /** Deals with the files of an earlier result that the new result for the same input lacks. */
 import { realpath, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Hashes, Placed } from "./batch-record.ts";
+import { folded, type Hashes, type Placed } from "./batch-record.ts";
 import { contentOf, type OutFolder } from "./place-files.ts";
 
 type Result = { readonly name: string; readonly task: string; readonly files: Hashes };
-
-/** Many file systems take names that differ in this way for one file. */
-const folded = (path: string): string => path.normalize().toLowerCase();
 
 /**
  * Removes the unedited files that only this task wrote. The others stay, since another command for the same input may as well be a

@@ -13,7 +13,7 @@ import { DeliveryReports } from "./delivery-reports.ts";
 import { pathsText } from "./job-requests.ts";
 import { limitAdvice } from "./limit-advice.ts";
 import { type OutFolder, placeFiles } from "./place-files.ts";
-import { printOutput, printStreams, waitingText } from "./print-job.ts";
+import { droppedOutput, printOutput, printStreams, waitingText } from "./print-job.ts";
 import { removeSuperseded } from "./superseded-files.ts";
 
 export type Delivery = {
@@ -37,6 +37,20 @@ function isFlushed(stream: NodeJS.WriteStream): Promise<boolean> {
 
 const reasonsEveryMs = 2_000;
 
+/** Until it is disposed of, says whenever there is a new reason why the job that `jobOf` returns makes no progress. */
+export function sayWhyWaiting(call: CommandContext, jobOf: () => JobView | undefined): Disposable {
+  let said = "";
+  const say = async (): Promise<void> => {
+    const job = jobOf();
+    if (job === undefined) return;
+    const text = await waitingText(call, job).catch(() => said);
+    if (text !== "" && text !== said) call.out.noteUnlessJson(text);
+    said = text;
+  };
+  const timer = setInterval(() => void say(), reasonsEveryMs);
+  return { [Symbol.dispose]: () => clearInterval(timer) };
+}
+
 export class Waiter {
   readonly #call: CommandContext;
   readonly #delivery: Delivery;
@@ -50,8 +64,6 @@ export class Waiter {
   #failures = 0;
   /** What a single job writes is printed at once on a terminal. */
   #live: Promise<void> | undefined;
-  /** What was said last about jobs that wait. */
-  #waitingFor = "";
 
   constructor(call: CommandContext, jobs: readonly JobView[], delivery: Delivery) {
     this.#call = call;
@@ -77,9 +89,9 @@ export class Waiter {
     const [first] = this.#jobs.values();
     // elsewhere the output must not begin again if the job does
     if (this.#jobs.size === 1 && this.#call.out.tty && !this.#delivery.label)
-      this.#live = printStreams(this.#call, first!.id, { follow: true, signal: stopped });
+      this.#live = printStreams(this.#call, first!, { follow: true, signal: stopped });
     this.#live?.catch(() => undefined); // awaited when the job has ended
-    const reasons = setInterval(() => void this.#sayWhyWaiting(), reasonsEveryMs);
+    const reasons = sayWhyWaiting(this.#call, () => this.#firstWaiting());
     try {
       await this.#deliverEnded([...this.#jobs.values()], stopped);
       for (const [group, jobs] of Map.groupBy(this.unfinished(), (job) => job.group))
@@ -87,7 +99,7 @@ export class Waiter {
     } catch (error) {
       if (!stopped.aborted) throw error;
     } finally {
-      clearInterval(reasons);
+      reasons[Symbol.dispose]();
       this.#progress.clear();
       await this.#reports.flush();
     }
@@ -103,7 +115,9 @@ export class Waiter {
       for (const job of jobs)
         if (job.state === "succeeded") this.#delivery.batch?.onDelivered(job, {});
     }
-    if (this.#delivery.batch === undefined) return jobs[0]?.outcome?.exitCode || this.#failures;
+    // The outcome of a cancelled job may or may not have arrived.
+    const exitCode = jobs[0]?.state === "cancelled" ? undefined : jobs[0]?.outcome?.exitCode;
+    if (this.#delivery.batch === undefined) return exitCode || this.#failures;
     const { refused = 0 } = this.#delivery;
     const [failures, count] = [this.#failures + refused, jobs.length + doneBefore + refused];
     if (failures > 0) out.note(`${failures} of ${plural(count, "job")} failed`);
@@ -156,6 +170,7 @@ export class Waiter {
     else if (hasArrived.stdout || this.#delivery.folder !== undefined)
       batch?.onDelivered(job, files);
     await this.#reports.add(job, (part) => hasArrived[part]);
+    for (const gap of droppedOutput(job)) out.note(`warning: ${prefixOf(job)}${gap}`);
     if (job.state !== "succeeded") await this.#sayWhyFailed(job);
   }
 
@@ -227,7 +242,10 @@ export class Waiter {
     const problem =
       accepted?.problem?.replace(/^(exit code \d+): .*/s, "$1") ?? job.problem ?? job.state;
     const where = accepted === undefined ? "" : ` on ${await this.#workerOf(accepted)}`;
-    const advice = limitAdvice(accepted?.problem);
+    const hasUnprinted = this.#live === undefined && job.attempts.some(({ output }) => output);
+    const advice = hasUnprinted
+      ? `see its output with: ${this.#call.commandLine(`jobs logs ${job.id.slice(0, 8)}`)}`
+      : limitAdvice(accepted?.problem);
     this.#call.out.note(`error: ${prefixOf(job)}${problem}${where}${advice ? `; ${advice}` : ""}`);
   }
 
@@ -260,12 +278,10 @@ export class Waiter {
     return (await requestNames(this.#call))(peerId, name ?? peerId);
   }
 
-  async #sayWhyWaiting(): Promise<void> {
+  /** One job stands for all only while they are in the same state. */
+  #firstWaiting(): JobView | undefined {
     const [job, ...others] = this.unfinished();
-    if (job === undefined || others.some(({ state }) => state !== job.state)) return;
-    const text = await waitingText(this.#call, job).catch(() => this.#waitingFor);
-    if (text !== "" && text !== this.#waitingFor) this.#call.out.noteUnlessJson(text);
-    this.#waitingFor = text;
+    return others.every(({ state }) => state === job?.state) ? job : undefined;
   }
 }
 

@@ -1,17 +1,17 @@
 /** What the program of a job writes: from its worker while it runs, then from the accepted result, which has everything. */
 import { encodeJsonLine } from "../../../api/json-lines.ts";
 import { withDeadline } from "../../../core/concurrency.ts";
-import { toCoterieError } from "../../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { BulkChannel } from "../../../core/ports.ts";
 import type { FeatureContext } from "../../feature.ts";
 import type { ContentStore } from "../../content-store.ts";
-import type { Attempt } from "./job.ts";
+import { type Attempt, type Job, outcomeAttempt } from "./job.ts";
 import type { Jobs } from "./jobs.ts";
 import { jobLimits } from "../limits.ts";
 import type { LocalWorker } from "../worker/local-worker.ts";
 import { jobLogsPurpose, type LogRequest, type Outcome } from "../protocol.ts";
 
-export type OutputDeps = Pick<FeatureContext, "clock" | "log" | "net"> & {
+export type OutputDeps = Pick<FeatureContext, "clock" | "log" | "members" | "net"> & {
   readonly content: Pick<ContentStore, "read">;
   readonly jobs: Pick<Jobs, "get">;
   readonly localWorker: Pick<LocalWorker, "readOutput">;
@@ -21,7 +21,7 @@ type OutputOptions = { readonly stream: "stdout" | "stderr"; readonly follows: b
 
 /**
  * Yields the output from its beginning; with `follows` until the job has ended. If the job runs again elsewhere, the output of the next
- * attempt follows that of the last one.
+ * attempt follows that of the last one. Without `follows`, throws `UNREACHABLE` or `NOT_FOUND` if there is output that cannot be had.
  */
 export async function* readJobOutput(
   deps: OutputDeps,
@@ -29,26 +29,72 @@ export async function* readJobOutput(
   { follows, stream }: OutputOptions,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void> {
+  const { clock, jobs, log } = deps;
   let [attemptId, sentBytes] = ["", 0];
+  let deadlineMs: number | undefined;
   for (;;) {
-    const job = deps.jobs.get(id);
-    const attempt = job.attempts.findLast(({ state }) =>
-      ["accepted", "running", "paused"].includes(state),
-    );
+    const job = jobs.get(id);
+    const isOver = job.endedAt !== null; // it may end while what it wrote before is read
+    const waits = follows && !isOver;
+    // A follower does not begin with the result of an attempt that is being retried.
+    const attempt =
+      job.attempts.findLast(hasOutputOnWorker) ?? (waits ? undefined : outcomeAttempt(job));
     if (attempt !== undefined && attempt.id !== attemptId) {
       [attemptId, sentBytes] = [attempt.id, 0];
     }
-    const isOver = job.endedAt !== null; // it may end while what it wrote before is read
-    const chunks = isOver
-      ? finalOutput(deps, job.outcome?.[stream] ?? null, signal)
-      : liveOutput(deps, attempt, { stream, follows }, signal);
-    for await (const chunk of skipBytes(chunks, sentBytes)) {
-      yield chunk;
-      sentBytes += chunk.length;
+    if (attempt !== undefined && hasOutputOnWorker(attempt)) {
+      try {
+        const chunks = liveOutput(deps, job, attempt, { stream, follows }, signal);
+        for await (const chunk of skipBytes(chunks, sentBytes)) {
+          yield chunk;
+          sentBytes += chunk.length;
+        }
+        if (!follows) return;
+      } catch (error) {
+        const { message: reason } = toCoterieError(error);
+        log.debug("the output of a job is interrupted", { peer: attempt.peerId, reason });
+        if (
+          !waits &&
+          clock.monotonicMs() >= (deadlineMs ??= clock.monotonicMs() + jobLimits.outputWaitMs)
+        ) {
+          if (follows) return; // The stream has begun, and so cannot carry a reason.
+          throw onWorkerError(deps, job, attempt, reason);
+        }
+      }
+    } else if (!waits) {
+      if (job.outcome === null && isOver && !follows) refuseLostOutput(job);
+      const { [stream]: output = null, droppedBytes } = job.outcome ?? {};
+      const seenBytes = Math.max(0, sentBytes - (droppedBytes?.[stream] ?? 0));
+      return yield* skipBytes(finalOutput(deps, output, signal), seenBytes);
     }
-    if (isOver || !follows) return;
-    await deps.clock.sleep(jobLimits.logPollMs, signal);
+    await clock.sleep(jobLimits.logPollMs, signal);
   }
+}
+
+function hasOutputOnWorker({ state, output }: Attempt): boolean {
+  return ["running", "paused", "ended"].includes(state) || output === "awaited";
+}
+
+function onWorkerError(
+  { members }: OutputDeps,
+  job: Job,
+  { peerId }: Attempt,
+  reason: string,
+): CoterieError {
+  const worker = members.name(peerId) ?? peerId;
+  const message = `the output of job ${job.id.slice(0, 8)} is still on ${worker}: ${reason}`;
+  return new CoterieError("UNREACHABLE", message, { hint: "try again later" });
+}
+
+/** Throws unless the job, which has ended without a result, never ran. */
+function refuseLostOutput({ id, attempts }: Job): void {
+  const last = attempts.findLast(({ state }) => state === "unneeded" || state === "lost");
+  if (last === undefined) return;
+  const reason = last.output === "lost" ? last.problem : "its output was not kept";
+  throw new CoterieError(
+    "NOT_FOUND",
+    `job ${id.slice(0, 8)} ended without a result, and ${reason}`,
+  );
 }
 
 async function* finalOutput(
@@ -61,14 +107,16 @@ async function* finalOutput(
   else yield Buffer.from(output.base64, "base64");
 }
 
+/** Throws if the worker cannot be reached, or the program has ended. */
 async function* liveOutput(
-  { clock, localWorker, log, net }: OutputDeps,
-  attempt: Attempt | undefined,
+  { clock, localWorker, net }: OutputDeps,
+  job: Job,
+  { id, peerId, state }: Attempt,
   options: OutputOptions,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void> {
-  if (attempt === undefined || attempt.state === "accepted") return;
-  const { id, peerId } = attempt;
+  if (state !== "running" && state !== "paused")
+    throw new CoterieError("UNREACHABLE", job.problem ?? "it has not been fetched yet");
   const request: LogRequest = { id, ...options };
   if (peerId === net.self) {
     yield* localWorker.readOutput(net.self, request, signal);
@@ -84,9 +132,6 @@ async function* liveOutput(
     await channel.write(encodeJsonLine(request));
     await channel.end();
     yield* channel.chunks;
-  } catch (error) {
-    const { message: reason } = toCoterieError(error);
-    log.debug("the output of a job is interrupted", { peer: peerId, reason });
   } finally {
     signal.removeEventListener("abort", abort);
   }

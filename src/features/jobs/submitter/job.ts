@@ -18,6 +18,11 @@ export const Attempt = Type.Object(
     }),
     startedAt: Type.Number({ description: "Unix ms" }),
     problem: NullableText,
+    output: Type.Optional(
+      Type.Enum(["awaited", "kept", "lost"], {
+        description: "of the attempt that a cancellation has ended",
+      }),
+    ),
   },
   { title: "JobAttempt" },
 );
@@ -77,6 +82,19 @@ export function storedParts({ delivered = [], outcome }: Job) {
 /** The parts of the result that the user does not have yet, whatever their size. */
 export function undeliveredParts({ delivered = [], outcome }: Job): ResultPart[] {
   return resultParts.filter((part) => outcome?.[part] && !delivered.includes(part));
+}
+
+/** The attempt whose result is the job's `outcome`. */
+export function outcomeAttempt({ attempts }: Pick<Job, "attempts">): Attempt | undefined {
+  return (
+    attempts.find(({ state, output }) => state === "accepted" || output === "kept") ??
+    attempts.findLast(({ state }) => state === "failed")
+  );
+}
+
+/** The attempt of a cancelled job whose output is still on its worker. */
+export function awaitedAttempt({ attempts }: Job): Attempt | undefined {
+  return attempts.find(({ output }) => output === "awaited");
 }
 
 /** Why the program failed; undefined if it did not. */

@@ -18,12 +18,13 @@ import {
   storedParts,
   undeliveredParts,
 } from "./job.ts";
+import { Cancellations } from "./cancellations.ts";
 import { InputChecks } from "./input-checks.ts";
 import { JsonRows, type RowWriter } from "../json-rows.ts";
 import type { Lenders } from "../lenders.ts";
 import { jobLimits } from "../limits.ts";
 import type { LocalWorker } from "../worker/local-worker.ts";
-import type { Outcome, WorkerLine } from "../protocol.ts";
+import type { Outcome, SubmitterLine, WorkerLine } from "../protocol.ts";
 import { Results } from "./results.ts";
 import { Scheduler } from "./scheduler.ts";
 import { WorkerLinks } from "./worker-links.ts";
@@ -53,6 +54,7 @@ export class Jobs {
   readonly #results: Results;
   readonly #inputChecks: InputChecks;
   readonly #scheduler: Scheduler;
+  readonly #cancellations: Cancellations;
   readonly #links: WorkerLinks;
   readonly #collecting = new Semaphore(jobLimits.collectedAtOnce);
   /** End the downloads of results when their job has ended. */
@@ -77,12 +79,22 @@ export class Jobs {
     this.#rows = new JsonRows(rows, "job");
     this.#results = new Results(deps);
     this.#inputChecks = new InputChecks(deps);
+    const send = (peer: PeerId, line: SubmitterLine): void => {
+      if (!this.#links.send(peer, line)) this.#uninformed.add(peer);
+    };
+    this.#cancellations = new Cancellations({
+      send,
+      isConnected: (peer) => !this.#stopping.signal.aborted && this.#links.isConnected(peer),
+      keep: (job, peer, outcome) => this.#keepOutput(job, peer, outcome),
+      settled: (job, { id, peerId }) => {
+        this.#rows.put(job.id, job);
+        void this.#forgetOnceSaved(peerId, id, job.id);
+      },
+    });
     this.#scheduler = new Scheduler({
       clock,
       newId: () => toHex(random.bytes(16)),
-      send: (peer, line) => {
-        if (!this.#links.send(peer, line)) this.#uninformed.add(peer);
-      },
+      send,
       changed: (job) => this.#changed(job),
       collect: (job, attempt, outcome) => void this.#collect(job, attempt, outcome),
       checkInputs: (job) => void this.#checkInputs(job),
@@ -105,6 +117,7 @@ export class Jobs {
     for (const job of this.#rows.all().toSorted((a, b) => a.submittedAt - b.submittedAt)) {
       this.#jobs.set(job.id, job);
       this.#results.add(job);
+      this.#cancellations.add(job);
       if (job.endedAt !== null) continue;
       uses.add(job.spec.inputs);
       this.#scheduler.add(job);
@@ -129,7 +142,8 @@ export class Jobs {
   /** Whether `tick` has more to do than to remove old jobs. */
   get isBusy(): boolean {
     const isConnected = this.#deps.clock.monotonicMs() < this.#connectedUntilMs;
-    return this.unfinished > 0 || isConnected || this.#uninformed.size > 0;
+    const waitsForWorker = this.#uninformed.size > 0 || this.#cancellations.peers().length > 0;
+    return this.unfinished > 0 || isConnected || waitsForWorker;
   }
 
   /** The beginning of an id is enough if there is only one. Throws `NOT_FOUND`. */
@@ -139,8 +153,12 @@ export class Jobs {
     const similar = this.list().filter((job) => id !== "" && job.id.startsWith(id));
     if (similar.length === 1) return similar[0]!;
     const problem = similar.length === 0 ? "there is no job" : "several jobs begin with";
+    const expiry =
+      similar.length === 0
+        ? "jobs are removed a week after they end, or earlier to make room; "
+        : "";
     throw new CoterieError("NOT_FOUND", `${problem} ${JSON.stringify(id)}`, {
-      hint: "list them with: coterie jobs ls",
+      hint: `${expiry}list them with: coterie jobs ls`,
     });
   }
 
@@ -172,7 +190,7 @@ export class Jobs {
     this.#scheduler.place();
   }
 
-  /** Ends its program. A job that has ended already stays as it is. */
+  /** Ends its program, whose output follows later. A job that has ended already stays as it is. */
   async cancel(id: string): Promise<Job> {
     const job = this.get(id);
     this.#scheduler.cancel(job.id);
@@ -286,8 +304,8 @@ export class Jobs {
     }
     const isUsed = nowMs < this.#connectedUntilMs;
     const wanted = isUsed ? [...lenders.list(), ...this.#scheduler.usedPeers()] : [];
-    const present = [...wanted, ...this.#uninformed].filter((peer) =>
-      ["alive", "suspect"].includes(members.status(peer)),
+    const present = [...wanted, ...this.#uninformed, ...this.#cancellations.peers()].filter(
+      (peer) => ["alive", "suspect"].includes(members.status(peer)),
     );
     this.#links.connect(new Set(present));
   }
@@ -297,11 +315,16 @@ export class Jobs {
     this.#scheduler.place();
   }
 
-  #receive(peer: PeerId, { attempt, attempts, offer }: WorkerLine): void {
-    if (attempts !== undefined) this.#scheduler.connected(peer, attempts);
+  #receive(peer: PeerId, line: WorkerLine): void {
+    const { attempt, attempts, offer } = line;
+    if (attempts !== undefined) {
+      this.#scheduler.connected(peer, attempts);
+      this.#cancellations.connected(peer, line);
+    }
     if (attempt !== undefined && this.#unsaved.has(attempt.id))
       void this.#forgetOnceSaved(peer, attempt.id, this.#unsaved.get(attempt.id)!);
-    else if (attempt !== undefined) this.#scheduler.reported(peer, attempt);
+    else if (attempt !== undefined && !this.#cancellations.reported(peer, attempt))
+      this.#scheduler.reported(peer, attempt);
     if (offer === undefined) return;
     this.#uninformed.delete(peer);
     this.#scheduler.offered(peer, offer);
@@ -335,6 +358,7 @@ export class Jobs {
     if (job.endedAt !== null) {
       this.#deps.uses.remove(job.spec.inputs);
       this.#downloads.get(job)?.abort();
+      this.#cancellations.add(job);
     }
     this.#rows.put(job.id, job);
     if (job.endedAt === null) this.#tell(job);
@@ -352,23 +376,15 @@ export class Jobs {
 
   /** The worker keeps the result until this node has saved that it is accepted. */
   async #collect(job: Job, attempt: Attempt, outcome: Outcome): Promise<void> {
-    const { content, uses } = this.#deps;
+    const { uses } = this.#deps;
     const { id, peerId } = attempt;
     const download = this.#downloads.get(job) ?? new AbortController();
     this.#downloads.set(job, download);
     const signal = AbortSignal.any([this.#stopping.signal, download.signal]);
-    const kept: Content[] = [];
     try {
-      await this.#collecting.run(async () => {
-        for (const one of contentOf(outcome)) {
-          await content.keep(one, [peerId], signal);
-          uses.add([one]);
-          kept.push(one);
-        }
-      }, signal);
+      await this.#fetch(outcome, peerId, signal);
     } catch (error) {
       if (this.#stopping.signal.aborted) return; // it is collected after the next start
-      uses.remove(kept);
       const { code, message } = toCoterieError(error);
       const isOwnFault = code === "FILES_QUOTA" || code.startsWith("STORE_");
       const reason = `its result could not be fetched: ${message}`;
@@ -376,8 +392,35 @@ export class Jobs {
       return;
     }
     const replaced = contentOf(job.outcome);
-    uses.remove(this.#scheduler.collected(job, attempt, outcome) ? replaced : kept);
-    await this.#forgetOnceSaved(peerId, id, job.id);
+    uses.remove(this.#scheduler.collected(job, attempt, outcome) ? replaced : contentOf(outcome));
+    if (attempt.output !== "awaited") await this.#forgetOnceSaved(peerId, id, job.id);
+  }
+
+  /** Adds a use of each part of the outcome, or of none if it rejects. */
+  async #fetch(outcome: Outcome, peer: PeerId, signal: AbortSignal): Promise<void> {
+    const { content, uses } = this.#deps;
+    const kept: Content[] = [];
+    try {
+      await this.#collecting.run(async () => {
+        for (const one of contentOf(outcome)) {
+          await content.keep(one, [peer], signal);
+          uses.add([one]);
+          kept.push(one);
+        }
+      }, signal);
+    } catch (error) {
+      if (!this.#stopping.signal.aborted) uses.remove(kept);
+      throw error;
+    }
+  }
+
+  /** The output of a cancelled job replaces the result of an earlier attempt, as any later result does. */
+  async #keepOutput(job: Job, peer: PeerId, outcome: Outcome): Promise<void> {
+    await this.#fetch(outcome, peer, this.#stopping.signal);
+    if (!this.#jobs.has(job.id)) return this.#deps.uses.remove(contentOf(outcome));
+    this.#results.remove(job);
+    job.outcome = outcome;
+    delete job.delivered;
   }
 
   async #forgetOnceSaved(peerId: PeerId, id: string, jobId: string): Promise<void> {
@@ -394,7 +437,9 @@ export class Jobs {
     await this.#deps.rows.saved();
     const attempts = this.#rows.get(jobId)?.attempts ?? [];
     invariant(
-      !attempts.some((attempt) => attempt.id === attemptId && isLive(attempt)),
+      !attempts.some(
+        (attempt) => attempt.id === attemptId && (isLive(attempt) || attempt.output === "awaited"),
+      ),
       "a worker forgets only a result that its submitter has saved",
     );
   }
@@ -416,5 +461,6 @@ export class Jobs {
     this.#jobs.delete(job.id);
     this.#rows.remove(job.id);
     this.#results.remove(job);
+    this.#cancellations.remove(job);
   }
 }

@@ -29,7 +29,13 @@ const SubmittedJob = Type.Object(
   { ...JobView.properties, leftOut: LeftOut },
   { title: "SubmittedJob" },
 );
-export const JobList = Type.Object({ jobs: Type.Array(JobView) }, { title: "Jobs" });
+export const JobList = Type.Object(
+  {
+    jobs: Type.Array(JobView),
+    omitted: Type.Optional(Type.Integer({ description: "older jobs beyond the limit" })),
+  },
+  { title: "Jobs" },
+);
 
 export const WhyView = Type.Object(
   {
@@ -109,8 +115,11 @@ export function jobRoutes(deps: JobRoutesDeps) {
       summary: "List the latest jobs of this node",
       query: ListQuery,
       response: { as: "json", schema: JobList },
-      handle: ({ query: { limit = 100 } }) =>
-        jsonReply({ jobs: jobs.list().slice(-limit).map(view) }),
+      handle: ({ query: { limit = 100 } }) => {
+        const all = jobs.list();
+        const omitted = all.length - limit;
+        return jsonReply({ jobs: all.slice(-limit).map(view), ...(omitted > 0 && { omitted }) });
+      },
     }),
     defineRoute("POST /v1/jobs", {
       summary: "Run programs on members that accept jobs",
@@ -155,12 +164,14 @@ export function jobRoutes(deps: JobRoutesDeps) {
       response: { as: "bytes" },
       handle: ({ params: { id }, query: { follow = false, stream = "stdout" }, signal }) => {
         const job = jobs.get(id);
-        // A stream of bytes cannot carry the reason.
         if (evictedParts(job, cache).includes(stream)) throw evictionError(job);
+        const follows = follow && job.endedAt === null;
         return {
           kind: "stream",
           type: "application/octet-stream",
-          chunks: readJobOutput(deps, job.id, { stream, follows: follow }, signal),
+          chunks: readJobOutput(deps, job.id, { stream, follows }, signal),
+          // A stream of bytes cannot carry a reason once it has begun.
+          firstWithinMs: follows ? 0 : 2 * jobLimits.connectMs + jobLimits.outputWaitMs,
         };
       },
     }),

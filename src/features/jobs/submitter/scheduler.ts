@@ -91,10 +91,12 @@ export class Scheduler {
     for (const peer of this.#workers.keys()) this.#rests.shorten(placementOf(job, peer));
   }
 
-  /** Returns false if it has ended already. */
+  /** Returns false if it has ended already. The output of its latest live attempt is then `awaited`, and `deps.changed` must see to it. */
   cancel(id: string): boolean {
     const job = this.#jobs.get(id);
     if (job === undefined) return false;
+    const latest = job.attempts.findLast(isLive);
+    if (latest !== undefined) latest.output = "awaited";
     this.#end(job, "cancelled");
     return true;
   }
@@ -362,7 +364,7 @@ export class Scheduler {
       this.#uncollected.delete(attempt.id);
       if (!isLive(attempt)) continue;
       attempt.state = "unneeded";
-      this.#deps.send(attempt.peerId, { forget: attempt.id });
+      if (attempt.output === undefined) this.#deps.send(attempt.peerId, { forget: attempt.id });
     }
     this.#deps.changed(job);
   }

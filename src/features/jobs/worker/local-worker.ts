@@ -23,7 +23,7 @@ import {
   type WorkerLine,
 } from "../protocol.ts";
 import type { WorkerLease } from "./worker-lease.ts";
-import type { Workplace } from "./workplace.ts";
+import { cancellation, notRunning, type Workplace } from "./workplace.ts";
 
 /** As the store keeps it, once it has ended or if its executor outlives the daemon. */
 type AttemptRow = {
@@ -154,14 +154,14 @@ export class LocalWorker {
     };
   }
 
-  /** What the program of a running attempt writes, until it has ended. Nothing for others: the outcome has their output. */
+  /** What the program of a running attempt writes, until it has ended. Throws `NOT_FOUND` for others: the outcome has their output. */
   async *readOutput(
     submitter: PeerId,
     request: LogRequest,
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array> {
     const attempt = this.#attempts.get(request.id);
-    if (attempt?.submitter !== submitter) return;
+    if (attempt?.submitter !== submitter) throw notRunning();
     const isRunning = (): boolean => {
       return request.follows && attempt.stop !== undefined && !signal.aborted;
     };
@@ -200,12 +200,15 @@ export class LocalWorker {
         ({ submitter }) => submitter === session.peer,
       );
       this.#sessions.add(session);
-      session.send({ attempts: own.map(({ report }) => report.id) });
+      session.send({ attempts: own.map(({ report }) => report.id), canKeepOutput: true });
       for (const { report } of own) session.send({ attempt: report });
       session.send({ offer: this.#offer(session) });
     } else if ("forget" in line) {
       const attempt = this.#attempts.get(line.forget);
-      if (attempt?.submitter === session.peer) this.#forget(attempt);
+      if (attempt?.submitter !== session.peer) return;
+      if (line.keepsOutput !== true) this.#forget(attempt);
+      else if (attempt.stop === undefined) session.send({ attempt: attempt.report });
+      else attempt.stop.abort(cancellation);
     } else {
       session.seen++;
       this.#accept(session, line.start);

@@ -2,9 +2,9 @@
  * Where jobs run: gets their inputs, lets an executor run their programs, and adds what these write to the content of this node. The folder
  * has one for each job, and one for inputs.
  */
-import { appendFile, mkdir, open, readdir, readFile, rm, stat, symlink } from "node:fs/promises";
+import { appendFile, mkdir, open, readdir, rm, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { type ErrorCode, toCoterieError } from "../../../core/errors.ts";
+import { CoterieError, type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId } from "../../../core/ports.ts";
 import { leftOutWarning } from "../../../host/data-dir/guard.ts";
 import { errnoOf } from "../../../host/files.ts";
@@ -12,6 +12,7 @@ import type { Content, ContentStore } from "../../content-store.ts";
 import type { Executor, ExecutorReport, JobExit, JobToRun } from "../executors/executor.ts";
 import { removeJobFolder } from "../executors/job-folder.ts";
 import { diskReason } from "../executors/usage.ts";
+import { collectOutput } from "./collect-output.ts";
 import { InputCache } from "./input-cache.ts";
 import { jobLimits } from "../limits.ts";
 import { followFile } from "./output-reader.ts";
@@ -37,10 +38,21 @@ export const inputsFolder = "inputs";
 /** The exit code of a program that SIGXFSZ has ended. */
 const fileTooLarge = 153;
 
+/** A job that is aborted for this reason ends with what it has printed so far. */
+export const cancellation = new CoterieError("ABORTED", "it was cancelled");
+/** As SIGKILL is reported. */
+const cancelledExit = { exitCode: 137, reason: cancellation.message, files: null };
+
+export function notRunning(): CoterieError {
+  return new CoterieError("NOT_FOUND", "the job does not run here any more");
+}
+
 export class Workplace {
   readonly #deps: WorkplaceDeps;
   readonly #inputs: InputCache;
   readonly #stopping = new AbortController();
+  /** The attempts whose folders have their output. */
+  readonly #readable = new Set<string>();
 
   constructor(deps: WorkplaceDeps) {
     this.#deps = deps;
@@ -87,6 +99,7 @@ export class Workplace {
     const { content, executor } = this.#deps;
     const folder = this.#folderOf(id);
     const used: string[] = [];
+    this.#readable.add(id);
     try {
       const inputs: JobToRun["inputs"][number][] = [];
       for (const input of spec.inputs) {
@@ -104,14 +117,23 @@ export class Workplace {
       const reason =
         exit.reason ?? (exit.exitCode === fileTooLarge ? diskReason(job.diskBytes) : null);
       return await collect(content, folder, { ...exit, reason }, signal);
+    } catch (error) {
+      if (signal.reason !== cancellation) throw error;
+      const add = (path: string) => content.add(path, this.#stopping.signal, { isWorkplace: true });
+      return {
+        ...cancelledExit,
+        ...(await collectOutput(folder, add, jobLimits.cancelledBytesMax)),
+      };
     } finally {
+      this.#readable.delete(id);
       await this.#cleanUp(() => removeFolder(folder));
       await this.#cleanUp(() => this.#inputs.release(used));
     }
   }
 
-  /** What the program has written; while it runs also what follows. */
+  /** What the program has written; while it runs also what follows. Throws `NOT_FOUND` once the attempt has ended. */
   readOutput({ id, stream }: LogRequest, isRunning: () => boolean): AsyncIterable<Uint8Array> {
+    if (!this.#readable.has(id)) throw notRunning();
     return followFile(join(this.#folderOf(id), stream), isRunning, this.#deps.clock);
   }
 
@@ -161,9 +183,9 @@ async function collect(
   const onLeftOut = (path: string): void => {
     warnings += `${leftOutWarning(relative(join(folder, "work"), path))}\n`;
   };
-  const add = async (name: string): Promise<Content | null> => {
+  const add = async (path: string): Promise<Content | null> => {
     try {
-      return await content.add(join(folder, name), signal, {
+      return await content.add(path, signal, {
         keepsExecutableBits: true,
         isWorkplace: true,
         onLeftOut,
@@ -171,20 +193,17 @@ async function collect(
     } catch (error) {
       const { code, message } = toCoterieError(error);
       if (!resultErrors.has(code)) throw error;
-      problem ??= `its result cannot be returned: ${message}`;
+      const text = `its result cannot be returned: ${message}`;
+      if (problem === null) problem = text;
+      else warnings += `warning: ${text}\n`;
       return null;
     }
   };
-  const output = async (name: "stdout" | "stderr"): Promise<Outcome["stdout"]> => {
-    const { size: bytes } = await stat(join(folder, name));
-    if (bytes > jobLimits.inlineBytesMax) return add(name);
-    return bytes === 0 ? null : { bytes, base64: await readFile(join(folder, name), "base64") };
-  };
   const isEmpty = (await readdir(join(folder, "work"))).length === 0;
-  const files = isEmpty ? null : await add("work");
+  const files = isEmpty ? null : await add(join(folder, "work"));
   if (warnings !== "") await appendFile(join(folder, "stderr"), warnings);
-  const [stdout, stderr] = [await output("stdout"), await output("stderr")];
-  return { exitCode, reason: problem, files, stdout, stderr };
+  const output = await collectOutput(folder, add);
+  return { exitCode, reason: problem, files, ...output };
 }
 
 /** With the last line that the program wrote to stderr, which often says why it failed. */
