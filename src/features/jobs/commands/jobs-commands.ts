@@ -143,7 +143,7 @@ async function logs(
 ): Promise<void> {
   const { client, out } = call;
   const job = await client.request("GET /v1/jobs/{id}", { id });
-  using _reasons = sayWhyWaiting(call, () => (follow ? job : undefined));
+  using _ = sayWhyWaiting(call, () => (follow ? job : undefined));
   await printStreams(call, job, { follow });
   const latest = await client.request("GET /v1/jobs/{id}", { id: job.id });
   for (const gap of outputGaps(latest)) out.note(`warning: ${gap}`);

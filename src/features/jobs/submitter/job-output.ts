@@ -53,10 +53,8 @@ export async function* readJobOutput(
       } catch (error) {
         const { message: reason } = toCoterieError(error);
         log.debug("the output of a job is interrupted", { peer: attempt.peerId, reason });
-        if (
-          !waits &&
-          clock.monotonicMs() >= (deadlineMs ??= clock.monotonicMs() + jobLimits.outputWaitMs)
-        ) {
+        if (!waits) deadlineMs ??= clock.monotonicMs() + jobLimits.outputWaitMs;
+        if (clock.monotonicMs() >= (deadlineMs ?? Infinity)) {
           if (follows) return; // The stream has begun, and so cannot carry a reason.
           throw onWorkerError(deps, job, attempt, reason);
         }
@@ -65,7 +63,8 @@ export async function* readJobOutput(
       if (job.outcome === null && isOver && !follows) refuseLostOutput(job);
       const { [stream]: output = null, droppedBytes } = job.outcome ?? {};
       const seenBytes = Math.max(0, sentBytes - (droppedBytes?.[stream] ?? 0));
-      return yield* skipBytes(finalOutput(deps, output, signal), seenBytes);
+      yield* skipBytes(finalOutput(deps, output, signal), seenBytes);
+      return;
     }
     await clock.sleep(jobLimits.logPollMs, signal);
   }
