@@ -1,4 +1,5 @@
 import type { Command } from "../../cli/command.ts";
+import { quote } from "../../host/platform/shell.ts";
 import { readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { commandForDaemon } from "../../cli/daemon-command.ts";
@@ -142,7 +143,7 @@ async function add(
 }
 
 function hookText(hook: Hook): string {
-  return `on ${eventText(hook)}: ${hook.command.join(" ")}`;
+  return `on ${eventText(hook)}: ${hook.command.map(quote).join(" ")}`;
 }
 
 function hookColumns(now: number): readonly Column<Hook>[] {
@@ -160,7 +161,7 @@ function hookColumns(now: number): readonly Column<Hook>[] {
       plain: stateText,
       style: (hook) => (stateText(hook) === "ok" ? "green" : "red"),
     },
-    { title: "COMMAND", plain: ({ command }) => command.join(" "), widthMax: 48 },
+    { title: "COMMAND", plain: ({ command }) => command.map(quote).join(" "), widthMax: 48 },
   ];
 }
 

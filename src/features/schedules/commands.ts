@@ -1,4 +1,5 @@
 import { unknownOptionOf } from "../../api/client/write-options.ts";
+import { quote } from "../../host/platform/shell.ts";
 import type { Command } from "../../cli/command.ts";
 import { readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
@@ -95,8 +96,11 @@ async function add(
     timeoutMs: 30_000,
   });
   if (out.json) return out.printJson(added);
-  const earlier = before?.schedules.find((each) => each.name === name)?.command.join(" ");
-  if (earlier !== undefined && earlier !== added.command.join(" "))
+  const earlier = before?.schedules
+    .find((each) => each.name === name)
+    ?.command.map(quote)
+    .join(" ");
+  if (earlier !== undefined && earlier !== added.command.map(quote).join(" "))
     out.note(`replaced the schedule that ran: ${earlier}`);
   if (council !== undefined) {
     const { councils } = await client.request("GET /v1/councils");
@@ -165,7 +169,7 @@ function columns(now: number): readonly Column<Schedule>[] {
       plain: resultText,
       style: (schedule) => (/^(?:ok|running|-)$/.test(resultText(schedule)) ? "green" : "red"),
     },
-    { title: "COMMAND", plain: ({ command }) => command.join(" "), widthMax: 40 },
+    { title: "COMMAND", plain: ({ command }) => command.map(quote).join(" "), widthMax: 40 },
   ];
 }
 

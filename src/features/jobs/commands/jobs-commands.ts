@@ -1,5 +1,6 @@
 /** `coterie jobs`: the jobs that this node submitted. */
 import type { Command } from "../../../cli/command.ts";
+import { quote } from "../../../host/platform/shell.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanBytes, humanDuration, isoTime, plural } from "../../../cli/format.ts";
 import type { NameOf } from "../../../cli/member-names.ts";
@@ -75,7 +76,7 @@ function columns(now: number, nameOf: NameOf): readonly Column<JobView>[] {
       human: ({ endedAt, submittedAt }) => humanDuration((endedAt ?? now) - submittedAt),
       right: true,
     },
-    { title: "COMMAND", plain: ({ spec }) => spec.command.join(" "), widthMax: 48 },
+    { title: "COMMAND", plain: ({ spec }) => spec.command.map(quote).join(" "), widthMax: 48 },
   ];
 }
 
@@ -104,7 +105,7 @@ async function show(call: CommandContext, id: string): Promise<void> {
   const lines = [
     ["job", job.id],
     ["state", job.problem === null ? job.state : `${job.state}: ${job.problem}`],
-    ["command", command.join(" ")],
+    ["command", command.map(quote).join(" ")],
     ["limits", `${cpus} CPUs, ${humanBytes(memoryBytes)}, ${humanDuration(timeoutMs)}`],
     ["submitted", isoTime(job.submittedAt)],
     ["ended", job.endedAt === null ? "-" : isoTime(job.endedAt)],

@@ -1,5 +1,6 @@
 /** `coterie lend`: lets members run programs on this machine. */
 import { resolve } from "node:path";
+import { quote } from "../../../host/platform/shell.ts";
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanBytes, plural } from "../../../cli/format.ts";
@@ -126,7 +127,7 @@ function linesOf(
     }),
     ...jobs.map(({ command, name, submitter }) => [
       "job",
-      `${nameOf(submitter, name || submitter)}: ${command.join(" ")}`,
+      `${nameOf(submitter, name || submitter)}: ${command.map(quote).join(" ")}`,
     ]),
   ];
 }
