@@ -8,7 +8,7 @@ import {
 import { CoterieError } from "../../core/errors.ts";
 import { lostWriteError, mayWrite } from "./lost-write.ts";
 import { abortError, type HttpRequest, type HttpResponse, refusalOf } from "./request.ts";
-import { endpointOf } from "../../host/platform/network/control-pipe.ts";
+import { endpointOf, refusedConnectionHint } from "../../host/platform/network/control-pipe.ts";
 import { isBrokenPipe } from "../../host/platform/os.ts";
 
 export type Connection = {
@@ -141,7 +141,7 @@ function brokenOff(
     case "EACCES":
     case "EPERM":
       return new CoterieError("REFUSED", `not allowed to open ${socketPath}`, {
-        hint: "run this as the user who started the daemon",
+        hint: refusedConnectionHint,
         cause,
       });
     case "EAGAIN":

@@ -9,6 +9,7 @@ import { UnknownDirectory } from "./engine/marker.ts";
 import type { Folder } from "./folder.ts";
 import { noticeProblems } from "./notice-texts.ts";
 import { pathProblems } from "./path-problems.ts";
+import { filePrivacyAdvice } from "../../host/platform/files/privacy-advice.ts";
 
 export const count = (items: Iterable<unknown>): number =>
   Iterator.from(items).reduce((sum: number) => sum + 1, 0);
@@ -39,8 +40,10 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
   const cause = engine === undefined ? folder.obstacle : engine.failure;
   if (cause !== undefined) {
     const rejoin = `to merge what is in ${quote(settings.path)} now with the other members' files, run: ${command("confirm")} --rejoin`;
+    const advice = cause.message.includes("not permitted") ? filePrivacyAdvice : undefined;
     const fix =
-      (cause instanceof UnknownDirectory ? rejoin : cause.hint) ?? "it is retried every minute";
+      (cause instanceof UnknownDirectory ? rejoin : (advice ?? cause.hint)) ??
+      "it is retried every minute";
     const isFilling = held !== undefined && held.access !== "none" && !held.current.isReady;
     return yield isFilling
       ? {

@@ -1,8 +1,16 @@
 /** The three ways to start at login, with stand-ins for the system's programs. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test, vi } from "vitest";
-import { launchdOf } from "../../../src/host/platform/autostart/launchd.ts";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { join, resolve } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { launchdAgent, launchdOf } from "../../../src/host/platform/autostart/launchd.ts";
 import {
   startupFolderOf,
   startupScript,
@@ -50,6 +58,41 @@ test("an agent that launchd refuses is not left behind, and does not replace an 
   expect(readFileSync(manager.enabledFile(job.name)!, "utf8")).toContain("<string>daemon</string>");
 });
 
+test("only the user may write to an agent, whatever the umask and the earlier file's mode", async () => {
+  const manager = launchdOf(homeWith({ launchctl }));
+  const umask = process.umask(0o002);
+  onTestFinished(() => void process.umask(umask));
+  await manager.enable(job, false);
+  const file = manager.enabledFile(job.name)!;
+  expect(statSync(file).mode & 0o777).toBe(0o644);
+  chmodSync(file, 0o660);
+  await manager.enable(job, false);
+  expect(statSync(file).mode & 0o777).toBe(0o640);
+});
+
+test.each([
+  ["node", "node/daemon.log"],
+  ["Documents/node", "Library/Logs/coterie.log"],
+  ["/dev", "Library/Logs/coterie.log"], // another volume
+])("an agent with the data directory %s logs to %s", async (path, logPath) => {
+  const home = homeWith({ launchctl });
+  const [dataDir, log] = [resolve(home, path), join(home, logPath)];
+  mkdirSync(dataDir, { recursive: true });
+  const manager = launchdOf(dataDir);
+  await manager.enable(job, false);
+  const agent = readFileSync(manager.enabledFile(job.name)!, "utf8");
+  expect(agent).toContain(`StandardErrorPath</key><string>${log}<`);
+  expect(statSync(log).mode & 0o777).toBe(0o600);
+  expect(manager.drawbackOf!(agent)).toBeUndefined();
+
+  const isApart = !log.startsWith(dataDir);
+  const earlier = launchdAgent(job, join(dataDir, "daemon.log"));
+  expect(manager.drawbackOf!(earlier) !== undefined).toBe(isApart);
+  writeFileSync(log, "one\ntwo\n");
+  const tail = await manager.supervisor!.readLog!(job.name);
+  expect(tail?.lines).toEqual(isApart ? ["one", "two"] : undefined);
+});
+
 test.each([
   ["state = spawn scheduled\n\tlast exit code = 78: EX_CONFIG", "retrying"],
   ["state = spawn scheduled\n\tlast terminating signal = Killed: 9", "retrying"],
@@ -71,8 +114,10 @@ test("stopping an agent cancels its retries, and keeps it for the next login", a
 test("an entry that launchctl or Task Manager has disabled is off until it is enabled again", async () => {
   const home = homeWith({
     launchctl: `case $1 in enable) rm -f off;; print-disabled) [ ! -e off ] || echo '"coterie" => disabled';; esac`,
-    reg: 'case $1 in delete) rm off;; query) [ -e off ] && echo "  $4  REG_BINARY  03000000";; esac',
+    "reg.exe":
+      'case $1 in delete) rm off;; query) [ -e off ] && echo "  $4  REG_BINARY  03000000";; esac',
   });
+  writeFileSync(join(home, "reg"), "#!/bin/sh\nexit 1", { mode: 0o755 }); // found by the bare name
   for (const manager of [launchdOf(home), startupFolderOf({ APPDATA: home })]) {
     await manager.enable(job, false);
     writeFileSync(join(home, "off"), "");

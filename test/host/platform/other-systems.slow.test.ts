@@ -14,6 +14,8 @@ import { fakePrograms, prints } from "../../support/fake-programs.ts";
 import { needsLinux } from "../../support/skipping.ts";
 import { patient, Testnet } from "../../support/testnet.ts";
 import { macOs } from "./recorded-output.ts";
+import { daemonOfTest } from "../../support/daemon-of-test.ts";
+import { write } from "../../features/folders/folder-of-test.ts";
 
 beforeEach(({ skip }) => needsLinux({ skip }));
 
@@ -78,7 +80,27 @@ test("a daemon on macOS knows its battery and network, and runs jobs", patient, 
   const autostart = await coterie(["autostart", "on"], place);
   expect(autostart.out).toContain(join(home, "Library/LaunchAgents"));
   expect(autostart.err).toContain("Local Network");
+  expect(autostart.err).toContain("Full Disk Access");
   expect(procReads()).toBe("");
+});
+
+test("a folder that macOS denies to the daemon names the setting", patient, async () => {
+  const { env, home } = pretend("darwin");
+  const place = { dataDir: join(home, "node"), env };
+  const folder = join(home, "Documents/plans");
+  write(folder, { "plan.md": "first" });
+  const start = async (variables: Record<string, string>) => {
+    const through = ["env", ...Object.entries(variables).map((pair) => pair.join("="))];
+    return daemonOfTest({ ...place, through });
+  };
+  const inTerminal = await start(env);
+  await coterieJson(["folder", "add", folder], place);
+  await coterie(["down"], place);
+  await inTerminal.ended;
+  await start({ ...env, FAKED_PLATFORM_DENIED: join(home, "Documents") });
+  await expect
+    .poll(async () => (await coterie(["doctor"], place)).out)
+    .toMatch(/folder plans: .*Full Disk Access/);
 });
 
 test("a testnet on macOS is partitioned, heals and converges", patient, async () => {
@@ -114,6 +136,17 @@ test.each([
   const { code, err } = await new Testnet(undefined, pretend("darwin").env).run("up", ...words);
   expect(code).not.toBe(0);
   expect(err).toMatch(refusal);
+});
+
+test("a refused connection on Windows mentions the elevated shell", async () => {
+  const module = new URL("../../../src/client/client.ts", import.meta.url);
+  const script = `import net from "node:net";
+    const { createClient } = await import("${module.href}");
+    net.Socket.prototype.connect = function () {
+      return this.destroy(Object.assign(new Error("denied"), { code: "EPERM" }));
+    };
+    await createClient("control.sock").request("GET /v1/status").catch(({ hint }) => console.log(hint));`;
+  expect(await runScript(script, pretend("win32").env)).toContain("started as administrator");
 });
 
 test("Windows is not lent, and learns what to do instead", async () => {

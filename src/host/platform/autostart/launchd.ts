@@ -1,7 +1,7 @@
 /** Starts the daemon by a launchd agent of the user, which launchd loads at each login. */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { homedir, userInfo } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { CoterieError } from "../../../core/errors.ts";
 import { lockHolder } from "../../data-dir/lock.ts";
 import { waitUntil } from "../../wait.ts";
@@ -12,13 +12,25 @@ import {
   type JobManager,
   type JobState,
   type JobSupervisor,
+  type LogTail,
   query,
   runTool,
   succeeds,
 } from "./manager.ts";
+import { agentLogFile } from "./agent-log.ts";
+import { resolveLinks, unlessFailing } from "../../files.ts";
+import { logEndBytes, readLogEnd } from "../../observability/log-file.ts";
+import { filePrivacyAdvice } from "../files/privacy-advice.ts";
 
 /** The time between SIGTERM and SIGKILL, which must cover a drain. */
 const exitSeconds = 20;
+const protectedFolders = [
+  "Desktop",
+  "Documents",
+  "Downloads",
+  "Library/CloudStorage",
+  "Library/Mobile Documents",
+];
 
 /**
  * The text of the agent's property list. `logFile` gets what the daemon logs. Without a
@@ -69,9 +81,30 @@ function environmentIn(agent: string): Record<string, string> {
   return Object.fromEntries(pairs.map(([, key = "", value = ""]) => [key, unescapeXml(value)]));
 }
 
-function drawbackOf(agent: string): string | undefined {
-  if (agent.includes("ExitTimeOut")) return undefined;
-  return "the agent is from an earlier release: launchd may kill the daemon while it drains";
+function drawbackOf(agent: string, dataDir: string): string | undefined {
+  if (!agent.includes("ExitTimeOut"))
+    return "the agent is from an earlier release: launchd may kill the daemon while it drains";
+  if (agent.includes(escapeXml(join(dataDir, "daemon.log"))) && !canLogIn(dataDir))
+    return "the agent logs to the data directory, which launchd may be unable to open";
+  return undefined;
+}
+
+/**
+ * launchd opens the log before it starts the program, and gives up with code 78 if it cannot. That happens on other volumes, and in the
+ * folders that macOS protects for privacy.
+ */
+function canLogIn(dataDir: string): boolean {
+  const [home, path] = [resolveLinks(homedir()), resolveLinks(dataDir)];
+  const isProtected = protectedFolders.some((name) => `${path}/`.startsWith(`${home}/${name}/`));
+  return !isProtected && unlessFailing(() => statSync(path).dev === statSync(home).dev) === true;
+}
+
+/** Returns the agent's log, after creating it: launchd would let everybody read a new one. */
+function prepareLog(name: string, dataDir: string): string {
+  const file = canLogIn(dataDir) ? join(dataDir, "daemon.log") : agentLogFile(name);
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  appendFileSync(file, "", { mode: 0o600 });
+  return file;
 }
 
 const domain = (): string => `gui/${userInfo().uid}`;
@@ -124,6 +157,15 @@ function activityIn(printed: string, dataDir: string): Pick<JobState, "phase" | 
   return { phase: printed.includes("last terminating signal") ? "retrying" : "starting" };
 }
 
+function readAgentLog(name: string): LogTail | undefined {
+  const file = agentLogFile(name);
+  const text = readLogEnd(file).trimEnd();
+  if (text === "") return undefined;
+  const { size, mtimeMs } = statSync(file);
+  // The end of a longer file begins within a line.
+  return { file, lines: text.split("\n").slice(size > logEndBytes ? 1 : 0), writtenAt: mtimeMs };
+}
+
 const supervisor: JobSupervisor = {
   title: "launchd",
   start: load,
@@ -133,6 +175,7 @@ const supervisor: JobSupervisor = {
   isParent: (name) => process.env["XPC_SERVICE_NAME"] === name,
   stopCommand: (name) => `launchctl bootout ${serviceOf(name)}`,
   logCommand: () => "coterie logs",
+  readLog: async (name) => readAgentLog(name),
 };
 
 export function launchdOf(dataDir: string): JobManager {
@@ -141,16 +184,16 @@ export function launchdOf(dataDir: string): JobManager {
     stateOf: (name) => agentState(name, dataDir),
     enable: (job, startsNow) => {
       const file = fileOf(job.name);
-      return installFile(file, launchdAgent(job, join(dataDir, "daemon.log")), async () => {
+      return installFile(file, launchdAgent(job, prepareLog(job.name, dataDir)), async () => {
         await succeeds(["launchctl", "enable", serviceOf(job.name)]); // `launchctl disable` outlasts the file.
         if (startsNow) await load(job.name);
       });
     },
     disable: async (name) => rmSync(fileOf(name), { force: true }),
     enabledFile,
-    drawbackOf,
+    drawbackOf: (agent) => drawbackOf(agent, dataDir),
     commandIn,
     startsAtBoot: () => false,
-    advice: localNetworkAdvice,
+    advice: localNetworkAdvice && `${localNetworkAdvice}; ${filePrivacyAdvice}`,
   };
 }

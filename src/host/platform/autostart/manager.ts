@@ -1,6 +1,14 @@
 /** What starts programs at login: systemd on Linux, launchd on macOS, the Startup folder on Windows. */
 import { execFile } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { CoterieError } from "../../../core/errors.ts";
@@ -117,15 +125,19 @@ export function succeeds(words: readonly string[]): Promise<boolean> {
   );
 }
 
-/** Writes the file of a job. If `activate` then rejects, it puts back what was there. */
+/**
+ * Writes the file of a job. If `activate` then rejects, it puts back what was there. Whatever the umask, only the user may write to the
+ * file, as launchctl(1) requires.
+ */
 export async function installFile(
   file: string,
   text: string,
   activate: () => Promise<void>,
 ): Promise<void> {
   const before = existsSync(file) ? readFileSync(file) : undefined;
-  mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(file, text);
+  mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
+  writeFileSync(file, text, { mode: 0o644 });
+  chmodSync(file, statSync(file).mode & 0o755); // An existing file has kept its mode.
   try {
     await activate();
   } catch (error) {

@@ -7,6 +7,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import type { Env } from "../os.ts";
 import { installFile, type Job, type JobManager, query, runTool } from "./manager.ts";
+import { windowsProgram } from "../windows-programs.ts";
 
 const detached = ({ command }: Job): string[] => [...command, "--detach"];
 
@@ -35,7 +36,13 @@ const approvalsKey = String.raw`HKCU\Software\Microsoft\Windows\CurrentVersion\E
 
 /** Task Manager disables an entry by a registry value whose first byte is odd. Most entries have no value. */
 async function isDisabled(name: string): Promise<boolean> {
-  const value = await query(["reg", "query", approvalsKey, "/v", `${name}.cmd`]).catch(() => "");
+  const value = await query([
+    windowsProgram("reg.exe"),
+    "query",
+    approvalsKey,
+    "/v",
+    `${name}.cmd`,
+  ]).catch(() => "");
   return /REG_BINARY\s+\w[13579BDF]/i.test(value);
 }
 
@@ -56,7 +63,7 @@ export function startupFolderOf(env: Env): JobManager {
         if (startsNow) await runTool(detached(job), hint, { ...env, ...job.environment });
         if (!(await isDisabled(job.name))) return;
         await runTool(
-          ["reg", "delete", approvalsKey, "/v", `${job.name}.cmd`, "/f"],
+          [windowsProgram("reg.exe"), "delete", approvalsKey, "/v", `${job.name}.cmd`, "/f"],
           "enable it in Settings > Apps > Startup",
         );
       }),

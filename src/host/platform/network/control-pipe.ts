@@ -11,6 +11,11 @@ import { isWindows } from "../os.ts";
 
 export const usesControlPipe = isWindows;
 
+/** The pipe of an elevated process belongs to the Administrators group, so the user's ordinary shells cannot write to it (nodejs/node#19154). */
+export const refusedConnectionHint = isWindows
+  ? "run this as the user who started the daemon; if it was started as administrator, run coterie down in an elevated shell, and then coterie up in an ordinary one"
+  : "run this as the user who started the daemon";
+
 /** `UV_FS_O_TEMPORARY` and `UV_FS_O_EXLOCK` of libuv's win.h, which Node does not export. */
 const deleteOnClose = 0x40;
 const exclusive = 0x1000_0000;
