@@ -3,16 +3,18 @@
  * The last one restores a checkout's Node, which npm removes whenever it changes `node_modules`.
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, unlinkSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readdirSync, readFileSync, unlinkSync } from "node:fs";
+import { homedir } from "node:os";
+import { basename, join, resolve } from "node:path";
 import { npm } from "./npm.js";
 import { pinCheckout } from "./pinned-node.js";
 
 const { env } = process;
+const isGlobal = env["npm_config_global"] === "true" || env["npm_config_location"] === "global";
 
 if (env["npm_lifecycle_event"] === "prepare") prepareGlobalInstall();
 if (existsSync("src")) await pinCheckout().catch(reportMissingNode);
-else if (env["npm_lifecycle_event"] === "postinstall") provideNode();
+else if (env["npm_lifecycle_event"] === "postinstall" && usesCommand()) provideNode();
 
 /**
  * Without the pinned Node, a checkout needs the user's own to be as recent.
@@ -32,7 +34,6 @@ function reportMissingNode(error) {
  * tools. It also moves the folder that npm is unpacking dependencies into, which is why package.json bundles them.
  */
 function prepareGlobalInstall() {
-  const isGlobal = env["npm_config_global"] === "true" || env["npm_config_location"] === "global";
   if (!isGlobal || existsSync("dist")) return;
   delete env["npm_config_global"];
   delete env["npm_config_location"];
@@ -43,6 +44,49 @@ function prepareGlobalInstall() {
   if (!isLinked) return;
   unlinkSync(join(npm("root --global", ".").trim(), "coterie"));
   npm("install --global --install-links --ignore-scripts .", ".");
+}
+
+/**
+ * A project may want only the library, which needs no newer Node; its first command downloads one. But autostart entries and scheduled
+ * backups run the pinned Node by its path, so an upgrade must put it back.
+ */
+function usesCommand() {
+  // npm keeps the previous installation under a hidden name until the scripts have run.
+  const previous = pathsIn("..", `.${basename(resolve("."))}-`);
+  return isGlobal || previous.some((path) => existsSync(join(path, "runtime"))) || startsAtLogin();
+}
+
+/** True if an autostart entry runs the pinned Node of this installation. `npm ci` leaves no other trace of that. */
+function startsAtLogin() {
+  const folders = [
+    join(env["XDG_CONFIG_HOME"] || join(homedir(), ".config"), "systemd/user"),
+    join(homedir(), "Library/LaunchAgents"),
+    join(env["APPDATA"] || homedir(), "Microsoft/Windows/Start Menu/Programs/Startup"),
+  ];
+  return folders
+    .flatMap((folder) => pathsIn(folder, "coterie"))
+    .some((entry) => {
+      try {
+        return readFileSync(entry, "utf8").includes(resolve("runtime"));
+      } catch {
+        return false; // It is a directory of drop-ins, or a broken link.
+      }
+    });
+}
+
+/**
+ * Lists the entries of a folder whose names have this prefix; none if the folder cannot be read.
+ * @param {string} folder
+ * @param {string} prefix
+ */
+function pathsIn(folder, prefix) {
+  try {
+    return readdirSync(folder).flatMap((name) =>
+      name.startsWith(prefix) ? join(folder, name) : [],
+    );
+  } catch {
+    return [];
+  }
 }
 
 /**

@@ -3,8 +3,18 @@
  * over 100 MB, and its `node` command would replace the user's own in the npm scripts of every project that installs Coterie.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, writeFileSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { copyFile, link, rm, symlink } from "node:fs/promises";
+import { homedir } from "node:os";
 import { delimiter, dirname, isAbsolute, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { downloadPackage, npm } from "./npm.js";
@@ -66,10 +76,35 @@ export async function pinnedNode() {
   if (existsSync(ofCheckout)) return ofCheckout;
   if (existsSync(ofPackage)) return ofPackage;
   const installed = newerInstalledNode();
+  if (!canWrite(root)) return installed ?? (await cachedNode());
   if (installed === undefined) await download(dirname(ofPackage));
   else await linkProgram(installed, ofPackage);
   await linkProgram(ofPackage, ofPackageBefore060);
   return ofPackage;
+}
+
+/**
+ * The pinned Node in the user's cache directory, for a project that another user has installed or that is read-only.
+ * @returns {Promise<string>}
+ */
+async function cachedNode() {
+  const cache = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
+  const folder = join(cache, "coterie", `node-${wanted?.version}`);
+  // Under sudo, the directory may belong to another user, who must not supply our program.
+  const owner = statSync(existsSync(cache) ? cache : dirname(cache)).uid;
+  if (owner !== (process.getuid?.() ?? 0)) throw new Error(`${cache} belongs to another user`);
+  if (!existsSync(join(folder, fileName))) await download(folder);
+  return join(folder, fileName);
+}
+
+/** @param {string} folder */
+function canWrite(folder) {
+  try {
+    accessSync(folder, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /**

@@ -6,10 +6,11 @@ import {
   globSync,
   mkdirSync,
   readFileSync,
+  realpathSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { basename, delimiter, join } from "node:path";
+import { basename, delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { nodePackages } from "../../bin/pinned-node.js";
 import { outcomeOf, temporaryFolder } from "../support/cli-process.ts";
@@ -141,6 +142,59 @@ test.each([
   // Autostart entries of earlier releases have the first two paths.
   for (const path of ["runtime/24.18.1", "node_modules/node/bin", "node_modules/.bin"])
     expect(existsSync(join(folder.path, path, "node")), path).toBe(isUsed);
+});
+
+test.each([
+  ["a project", false, {}, {}],
+  ["the global directory", true, { npm_config_global: "true" }, {}],
+  ["a project that had it", true, {}, { "node_modules/.coterie-Ab3dEf9h/runtime/node": "" }],
+  [
+    "a project that autostart runs",
+    true,
+    {},
+    { "Library/LaunchAgents/coterie.plist": "PACKAGE/runtime/node" },
+  ],
+  [
+    "a project beside another autostart",
+    false,
+    {},
+    { ".config/systemd/user/coterie.service": "/opt/runtime/node" },
+  ],
+])(
+  "installing into %s provides the pinned Node: %s",
+  async (_place, isProvided, variables, files) => {
+    using folder = temporaryFolder();
+    const cwd = join(realpathSync(folder.path), "node_modules/coterie");
+    checkout(cwd, undefined);
+    writeFileSync(join(cwd, "bin/coterie.js"), 'console.log("the launcher ran")');
+    for (const [path, text] of Object.entries<string>(files)) {
+      mkdirSync(dirname(join(folder.path, path)), { recursive: true });
+      writeFileSync(join(folder.path, path), join(text.replace("PACKAGE", cwd)));
+    }
+    const home = { HOME: folder.path, USERPROFILE: folder.path };
+    const env = { ...home, npm_lifecycle_event: "postinstall", ...variables };
+    const { code, out } = await outcomeOf(
+      spawn(process.execPath, ["bin/install.js"], { cwd, env }),
+    );
+    expect([code, out]).toEqual([0, isProvided ? "the launcher ran\n" : ""]);
+  },
+);
+
+test("a read-only installation uses the pinned Node in the user's cache", async () => {
+  needsUnix("sh");
+  using folder = temporaryFolder();
+  checkout(folder.path, echo);
+  const { version } = nodePackages[`${process.platform}-${process.arch}`]!;
+  const cache = join(folder.path, `.cache/coterie/node-${version}`);
+  mkdirSync(cache, { recursive: true });
+  symlinkSync(process.execPath, join(cache, "node"));
+  writeProgram(join(folder.path, "npm"), "process.exit(1)");
+  // Permissions would not stop root.
+  const readOnly = `${old};const{getBuiltinModule:m}=process;m('fs').accessSync=()=>{throw 0};m('module').syncBuiltinESMExports()`;
+  expect(await outcomeOf(launch(folder.path, ["--import", readOnly]))).toMatchObject({
+    code: 5,
+    err: "",
+  });
 });
 
 test("an old Node hands over to the pinned one", async () => {

@@ -57,6 +57,12 @@ test.each(process.env["COTERIE_INSTALL_ALL"] === "1" ? all : some)(
 
     const commands = join(home, isGlobal ? "bin" : "node_modules/.bin");
     expect(existsSync(join(commands, "node")), "the user's own Node stays in use").toBe(false);
+    if (!isGlobal) {
+      expect(existsSync(join(home, "node_modules/coterie/runtime")), "a Node was added").toBe(
+        false,
+      );
+      await run(home, "npx", "coterie", "version"); // The steps below are offline.
+    }
     const program = join(home, "program.mjs");
     writeFileSync(program, entryPointsProgram);
     const also = isGlobal ? [] : ["node", program];
