@@ -4,9 +4,11 @@
  */
 import { copyFileSync, globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { build, type BuildOptions, type Plugin } from "rolldown";
+import { pageFileTypes } from "../src/pages/page-files.ts";
 import { daemonScript } from "./daemon-script.ts";
+import { writeLateArchive } from "./late-archive.ts";
 import { leanCommander, leanDht } from "./library-rewrites.ts";
 import { licencesOf } from "./licences.ts";
 import { componentOf, optionalComponentsOf, sbomFile, sbomOf } from "./sbom.ts";
@@ -102,6 +104,10 @@ for (const path of globSync("dist/*", { cwd: root, exclude }))
   rmSync(join(root, path), { recursive: true });
 
 const commandLine = /src[\\/]cli[\\/]main\.ts$/;
+/** What a daemon may need after its start, by paths within `dist`. */
+const lateFiles = new Map<string, string | Buffer>();
+const keepForDaemon = (path: string): void =>
+  void lateFiles.set(path, readFileSync(join(root, "dist", path)));
 
 await build({
   ...forNode,
@@ -109,13 +115,14 @@ await build({
     ...forNode.plugins,
     leanCommander,
     leanDht,
-    daemonScript(/src[\\/]daemon[\\/]daemon\.ts$/, commandLine),
+    daemonScript(/src[\\/]daemon[\\/]daemon\.ts$/, commandLine, lateFiles),
   ],
   input: {
     cli: "src/cli/main.ts",
     "code-cache": "src/host/process/code-cache.ts",
     features: "src/commands.ts",
     index: "src/index.ts",
+    "late-files": "src/host/process/late-files.ts",
     plugin: "src/plugin.ts",
     testnet: "testnet/index.ts",
   },
@@ -139,6 +146,7 @@ for (const input of [
   "testnet/scenario/check-worker.ts",
 ]) {
   await build({ ...forNode, input, output: { dir: "dist", comments: false } });
+  if (input.startsWith("src/")) keepForDaemon(`${basename(input, ".ts")}.js`);
 }
 
 copyFileSync(
@@ -179,6 +187,9 @@ for (const [name, source] of [
     logLevel: "warn",
   });
 }
+
+for (const name of Object.keys(pageFileTypes)) keepForDaemon(`ui/${name}`);
+writeLateArchive(join(root, "dist"), lateFiles);
 
 const packages = [...bundled].toSorted();
 writeFileSync(join(root, "dist/licences.txt"), licencesOf(packages));

@@ -56,7 +56,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/migrations/",
   ],
   "src/compat/": ["src/"],
-  "src/pages/": [core, platform, "src/api/", "src/pages/"],
+  "src/pages/": [core, platform, "src/api/", "src/host/process/late-files.ts", "src/pages/"],
   "testnet/": [
     core,
     platform,
@@ -155,6 +155,7 @@ const usesCompat = [
   "src/config/",
   "src/daemon/commands/stop-commands.ts",
   "src/features/backup/",
+  "src/features/health/older-daemon-problem.ts",
   "src/features/logs/commands.ts",
   "src/host/net/libp2p/encryption.ts",
   "src/migrations/",

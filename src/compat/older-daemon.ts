@@ -8,6 +8,9 @@ const stopHint = "to upgrade it, run: coterie down; then: coterie up";
 /** A daemon of 4c7cefb stops only at once, and refuses a request with options. */
 export const stopsOnlyAtOnce = (status: object): boolean => !("membership" in status);
 
+export const upgradeHint = (status: object): string =>
+  stopsOnlyAtOnce(status) ? stopHint : restartHint;
+
 export function cannotRestartError(): CoterieError {
   return new CoterieError("BAD_RUNTIME", "the running daemon is too old to restart itself", {
     hint: stopHint,
@@ -43,7 +46,7 @@ export async function explainOlderDaemon(
     const text = `the running daemon may be older than this command, or lack its plugin: ${message}`;
     return explained(text, `to load a plugin or ${restartHint}`);
   }
-  const upgrade = stopsOnlyAtOnce(status) ? stopHint : restartHint;
+  const upgrade = upgradeHint(status);
   const daemon = `the running daemon (${status.version})`;
   if (code === "NO_ROUTE")
     return explained(`${daemon} is too old for this command: ${message}`, upgrade);
@@ -55,7 +58,7 @@ export async function explainOlderDaemon(
   return explained(message, hint === undefined ? note : `${hint}; ${note}`);
 }
 
-async function isOlder(other: string): Promise<boolean> {
+export async function isOlder(other: string): Promise<boolean> {
   const { version } = await import("../host/system.ts"); // Most commands start without it.
   return version.localeCompare(other, "en", { numeric: true }) > 0;
 }

@@ -69,6 +69,7 @@ import { Scrubber } from "../state/storage/scrubber.ts";
 import { Roster } from "../trust/roster.ts";
 import { checkClaim } from "../host/data-dir/claim.ts";
 import { watchDataDir } from "./watch-data-dir.ts";
+import { allowSpareScripts } from "../host/process/spare-scripts.ts";
 
 /**
  * Starts a node in this process, which keeps its signals, exception handlers and output. Throws a coded error if it cannot start.
@@ -174,6 +175,7 @@ class RunningNode {
     this.#lock = lock;
     lock.claim.onLoss = (error) => this.#fail(error);
     this.#onStop("lock", () => lock.release());
+    this.#onStop("spare scripts", allowSpareScripts(options.dataDir));
   }
 
   get isDamaged(): boolean {
@@ -440,6 +442,7 @@ class RunningNode {
         shutdown:
           this.#options.onShutdown ?? ((ms) => void this.drain.run(ms).then(() => this.stop())),
         restart: this.#options.onRestart ?? refuseRestart,
+        canRestart: this.#options.onRestart !== undefined,
         ...(joins && { joins }),
         waitingFor: () => this.drain.waitingFor,
       },

@@ -136,6 +136,8 @@ export type DaemonControl = {
   shutdown(drainMs: number): void;
   /** As `shutdown`, but then starts the program again. Rejects if this process cannot do that. */
   restart(drainMs: number): Promise<void>;
+  /** @internal False for a node inside another program. */
+  readonly canRestart?: boolean;
   /** Moves the node into the network of a ticket; absent if this process cannot do that. */
   readonly joins?: Joins;
   /** What a shutdown waits for. */

@@ -421,6 +421,12 @@ export const problemRegistry = {
       "No node of the public DHT answers: this machine is offline, UDP is blocked, or the bootstrap nodes are down.",
     fix: "Allow outgoing UDP and check `network.publicDhtBootstrap`, or add a member that both machines can reach.",
   },
+  RESTART_NEEDED: {
+    severity: "warning",
+    meaning:
+      "Another version or build is installed, or the daemon's program or its Node was moved or removed. The daemon keeps running the version that it started with.",
+    fix: "Run `coterie restart`. If the program has moved, run `coterie down` and `coterie up --detach`. For a node inside another program, restart that program.",
+  },
   SCHEDULES_UNREADABLE: {
     severity: "warning",
     meaning: "The file that lists this node's schedules cannot be read.",

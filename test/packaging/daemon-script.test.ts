@@ -6,6 +6,7 @@ import { expect, test } from "vitest";
 import { daemonScript } from "../../scripts/daemon-script.ts";
 import { root } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import { writeLateArchive } from "../../scripts/late-archive.ts";
 
 /** A program that loads the modules that its arguments name, each of which prints `next()`. */
 async function bundle(shared: string) {
@@ -13,20 +14,27 @@ async function bundle(shared: string) {
   const user = 'import { next } from "./shared.js"; console.log(next());';
   const files = {
     "package.json": '{ "type": "module" }',
-    "main.js": `const load = { daemon: () => import("./daemon.js"), command: () => import("./command.js") };
+    "main.js": `const load = { daemon: () => import("./daemon.js"), command: () => import("./command.js"),
+        late: () => import("./late.js"), later: () => later() };
       for (const name of process.argv.slice(2)) await load[name]();`,
-    "daemon.js": user,
+    "daemon.js": `${user} globalThis.later = () => import("./late.js");`,
+    "late.js": user,
     "command.js": user,
     "shared.js": shared,
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text);
+  const lateFiles = new Map<string, string>();
   await build({
     cwd,
     platform: "node",
-    input: ["main.js", join(root, "src/host/process/code-cache.ts")],
+    input: [
+      "main.js",
+      ...["code-cache", "late-files"].map((name) => join(root, `src/host/process/${name}.ts`)),
+    ],
     transform: { target: "node22" },
-    plugins: [daemonScript(/daemon\.js$/, /main\.js$/)],
+    plugins: [daemonScript(/daemon\.js$/, /main\.js$/, lateFiles)],
   });
+  writeLateArchive(join(cwd, "dist"), lateFiles);
   return {
     run: (...names: string[]) =>
       execFileSync(process.execPath, ["dist/main.js", ...names], { cwd, encoding: "utf8" }),
@@ -51,6 +59,16 @@ test.each([
   const { run, remove } = await bundle(counter);
   remove(pattern);
   expect(run(name)).toBe("1\n");
+});
+
+test("a late chunk needs no file, and runs once even if a command imports it too", async () => {
+  const { run, remove } = await bundle(counter);
+  expect([run("daemon", "later", "late"), run("late", "daemon", "later")]).toEqual([
+    "1\n2\n",
+    "1\n2\n",
+  ]);
+  remove("dist/late-????????.js");
+  expect(run("daemon", "later")).toBe("1\n2\n");
 });
 
 test("an export that may be assigned later fails the build", async () => {

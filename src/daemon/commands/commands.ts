@@ -107,7 +107,8 @@ async function doctor(call: CommandContext): Promise<number> {
 /** From the daemon; without one that answers, from the data directory. */
 async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
   try {
-    return await call.client.request("GET /v1/doctor");
+    const { withOlderDaemonCheck } = await import("../../features/health/older-daemon-problem.ts");
+    return await withOlderDaemonCheck(await call.client.request("GET /v1/doctor"), call.client);
   } catch (thrown) {
     const error = toCoterieError(thrown);
     await unlockNode(call).catch(async (refusal: unknown) => {

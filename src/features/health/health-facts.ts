@@ -27,6 +27,7 @@ import {
 import { quotaProblems } from "./quota.ts";
 import type { CopiesSummary, Health, HealthProblem } from "./schema.ts";
 import { stateProblems } from "./status-problems.ts";
+import { versionProblems } from "./version-problems.ts";
 
 /** First audits the neighbours whose receipts are outdated. */
 export async function currentHealth(context: FeatureContext): Promise<Health> {
@@ -51,6 +52,7 @@ export function nodeProblems(context: FeatureContext): Problem[] {
       ...forkProblems(context),
       ...invariantProblems(),
       ...absenceProblems(context),
+      ...versionProblems(context.daemon.canRestart === true),
     ]),
   );
 }
@@ -67,6 +69,7 @@ export function healthFacts(context: FeatureContext, reports: readonly DataRepor
       ...invariantProblems(),
       ...diskProblems(context.paths),
       ...absenceProblems(context),
+      ...versionProblems(context.daemon.canRestart === true),
     ]),
     copies: summarizeCopies(reports, comparedMembers(context)),
   };

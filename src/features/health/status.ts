@@ -7,6 +7,7 @@ import { checkHealth } from "./check-command.ts";
 import type { Status } from "./schema.ts";
 import { detailLines, statusPage } from "./status-details.ts";
 import { overviewLines } from "./status-overview.ts";
+import { withOlderDaemonProblem } from "./older-daemon-problem.ts";
 
 export function statusCommand(command: Command): void {
   command
@@ -87,7 +88,8 @@ async function pageLines(call: CommandContext, verbose: boolean): Promise<string
     requestStatus(call),
     out.tty && Promise.all([client.request("GET /v1/members"), client.request("GET /v1/peers")]),
   ]);
-  const health = status.verdict ?? (await client.request("GET /v1/health"));
+  const verdict = status.verdict ?? (await client.request("GET /v1/health"));
+  const health = await withOlderDaemonProblem(verdict, status);
   const look = { columns: 80, rows: 24, now: Date.now(), paint: out.paint };
   const runnable = (text: string): string => call.runnable(text);
   if (lists === false) return statusPage(health, status, look, runnable);

@@ -27,6 +27,7 @@ const nodeNames = [
   "daemon.log",
   "doctor.probe",
   "edits",
+  "spare-scripts",
 ].filter((name) => name !== names.dropped);
 
 const statOf = (path: string): Stats | undefined =>

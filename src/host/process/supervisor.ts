@@ -5,7 +5,6 @@
 import type { ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 import { constants } from "node:os";
-import { fileURLToPath } from "node:url";
 import { isWindows } from "../platform/os.ts";
 import type { GatedTree, StartedTree, TreeOptions } from "../platform/processes/processes.ts";
 import * as unix from "../platform/processes/unix-spawn.ts";
@@ -13,6 +12,8 @@ import * as windows from "../platform/processes/windows-spawn.ts";
 import { waitUntil } from "../wait.ts";
 import { entryUrl } from "./entry-url.ts";
 import { hasMembers, membersOf, type ProcessIdentity } from "./process-tree.ts";
+import { nodeProgram } from "../platform/node-program.ts";
+import { matchingScript } from "./spare-scripts.ts";
 
 export type SupervisedTree = StartedTree & {
   /** Dismisses the watchdog. Whatever still runs may outlive this process. */
@@ -22,8 +23,8 @@ export type SupervisedTree = StartedTree & {
 const system: typeof windows = isWindows ? windows : unix;
 
 function watchdogCommand(tree: ProcessIdentity): string[] {
-  const script = fileURLToPath(entryUrl("watchdog", import.meta.url));
-  return [process.execPath, script, JSON.stringify(tree)];
+  const script = matchingScript(entryUrl("watchdog", import.meta.url));
+  return [nodeProgram(), script, JSON.stringify(tree)];
 }
 
 /** Starts a tree that outlives this process. The command begins only after `record` has returned, so a kill cannot leave it running unrecorded. */

@@ -1,6 +1,7 @@
 /**
  * The watchdog program of `supervisor.ts`. It kills the tree in its argument when its input ends or a deadline passes. Each line of
- * input replaces the deadline, in milliseconds of `process.hrtime`, which all processes of a machine share.
+ * input replaces the deadline, in milliseconds of `process.hrtime`, which all processes of a machine share. It may start only after an upgrade
+ * has replaced this file, so it must accept the argument of earlier releases.
  */
 import { createInterface } from "node:readline";
 import { avoidExitDeadlock } from "../platform/garbage-collector.ts";

@@ -7,6 +7,7 @@ import { Worker } from "node:worker_threads";
 import { CoterieError, isErrorCode } from "../../core/errors.ts";
 import { systemClock } from "../system.ts";
 import { leaveDeletedDirectory } from "./start-directory.ts";
+import { matchingScript } from "./spare-scripts.ts";
 
 type WorkerThreadDeps = {
   readonly entry: URL;
@@ -110,7 +111,7 @@ export class WorkerThread {
   #start(): Worker {
     const { entry, heapMiBMax, youngMiBMax } = this.#options;
     leaveDeletedDirectory();
-    const worker = new Worker(entry, {
+    const worker = new Worker(matchingScript(entry), {
       resourceLimits: { maxOldGenerationSizeMb: heapMiBMax, maxYoungGenerationSizeMb: youngMiBMax },
     });
     worker.on("message", (answer: WorkerAnswer) => {

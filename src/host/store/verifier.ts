@@ -3,7 +3,6 @@
  * SQLite cannot be interrupted in a thread. A checkpoint, a vacuum or a stop ends the process, so nothing waits for it.
  */
 import { type ChildProcess, execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import type { Log } from "../../core/ports.ts";
 import { entryUrl } from "../process/entry-url.ts";
 import { environmentForPrograms } from "../process/service-manager.ts";
@@ -11,6 +10,8 @@ import { systemClock } from "../system.ts";
 import { keyFilterBytes } from "./key-filter.ts";
 import { fileStamp, isRecent, sealedBytesMin } from "./seal.ts";
 import { sizeOf } from "./store-folder.ts";
+import { nodeProgram } from "../platform/node-program.ts";
+import { matchingScript } from "../process/spare-scripts.ts";
 
 const intervalMs = 3 * 86_400_000;
 const afterFailureMs = 3_600_000;
@@ -106,7 +107,7 @@ export class Verifier {
 
   #verify(): void {
     const { file, log, onDamage, onWhole } = this.#deps;
-    const script = fileURLToPath(entryUrl("verifier-child", import.meta.url));
+    const script = matchingScript(entryUrl("verifier-child", import.meta.url));
     const env = environmentForPrograms();
     const options = {
       encoding: "buffer",
@@ -114,7 +115,7 @@ export class Verifier {
       maxBuffer: keyFilterBytes,
       windowsHide: true,
     } as const;
-    const child = execFile(process.execPath, [script, file], options, (error, output) => {
+    const child = execFile(nodeProgram(), [script, file], options, (error, output) => {
       if (running?.child !== child) return;
       running = undefined;
       if (error === null && output.length === 0) return onDamage();

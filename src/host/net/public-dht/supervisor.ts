@@ -1,7 +1,6 @@
 /** Runs `dht-child.ts` whenever it may run, and replaces it if it exits or hangs. */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { fileURLToPath } from "node:url";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { settledWithin } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
@@ -12,6 +11,8 @@ import { DhtError } from "./causes.ts";
 import { dhtLimits } from "./limits.ts";
 import { type FromChild, movedExitCode, type ToChild } from "./messages.ts";
 import { packageIn, packageProblem } from "./package.ts";
+import { nodeProgram } from "../../platform/node-program.ts";
+import { matchingScript } from "../../process/spare-scripts.ts";
 
 export type DhtState = "starting" | "online" | DhtError;
 export type PunchedSocket = { readonly socket: Socket; readonly address: string };
@@ -120,11 +121,11 @@ export class DhtSupervisor {
 
   #spawn(): Child {
     const { bootstrap, clock, folder } = this.#deps;
-    const script = fileURLToPath(entryUrl("dht-child", import.meta.url));
+    const script = matchingScript(entryUrl("dht-child", import.meta.url));
     // The child mostly waits, and the optimizing compilers would only add to its memory.
     const flags = ["--max-semi-space-size=1", "--max-opt=1"];
     const words = [...flags, script, packageIn(folder), ...bootstrap];
-    const spawned = spawn(process.execPath, words, {
+    const spawned = spawn(nodeProgram(), words, {
       // The daemon's environment may hold a ticket or a passphrase.
       env: { LD_LIBRARY_PATH: process.env["LD_LIBRARY_PATH"] },
       stdio: ["ignore", "ignore", "pipe", "ipc"],

@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { raceSignal } from "../../../core/concurrency.ts";
 import { netLimits } from "../limits.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
+import { nodeProgram } from "../../platform/node-program.ts";
 
 /** `lacks` says which certificates could not be included. */
 export type Trust = {
@@ -53,7 +54,7 @@ async function readExtraCertificates(path: string): Promise<Source> {
  */
 async function readSystemCertificates(): Promise<string[]> {
   const script = 'JSON.stringify(require("node:tls").getCACertificates("system"))';
-  const { stdout } = await promisify(execFile)(process.execPath, ["--print", script], {
+  const { stdout } = await promisify(execFile)(nodeProgram(), ["--print", script], {
     env: { ...process.env, NODE_OPTIONS: "" },
     timeout: netLimits.certificatesReadMs,
     maxBuffer: netLimits.certificatesBytesMax,
