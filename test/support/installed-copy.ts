@@ -14,8 +14,9 @@ type Difference = {
 
 /** Installs the program into a folder, over another version if there is one. Returns the script to run. */
 export function installCopy(folder: string, { version, protocol, schema }: Difference): string {
+  const filter = (path: string): boolean => path !== join(root, "dist/types"); // Most files are there.
   for (const name of ["bin", "dist", "package.json"]) {
-    cpSync(join(root, name), join(folder, name), { recursive: true });
+    cpSync(join(root, name), join(folder, name), { recursive: true, filter });
   }
   if (!readdirSync(folder).includes("node_modules")) {
     symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
