@@ -123,9 +123,12 @@ describe("doctor", () => {
     const { code, out } = await runPiped(["doctor"], folder.path);
     expect({ code, out }).toEqual({
       code: 1,
-      out: "warn\tclock\t3 s off\tset the clock\nfail\tdisk\tfull\tfree some space\n",
+      // The stand-in has version 0.1.0.
+      out: expect.stringMatching(
+        /^warn\tclock\t3 s off\tset the clock\nfail\tdisk\tfull\tfree some space\nwarn\thealth\ta newer version is installed.* restart\n$/,
+      ),
     });
-    const summary = /free some space.*2 checks: 1 failed \(disk\), 1 with a warning \(clock\)/s;
+    const summary = /free some space.*3 checks: 1 failed \(disk\), 2 with .*\(clock, health\)/s;
     expect((await terminal("doctor")).out).toMatch(summary);
   });
 
