@@ -31,7 +31,7 @@ export type Step =
   | readonly ["write" | "delete", Name, (typeof types)[number], Key]
   | readonly ["publish", Name, count: number]
   | readonly ["log", count: number]
-  /** Ann forgets the deletions of registers, as every node does after some weeks. */
+  /** The members forget the deletions of registers, as they do after some weeks. */
   | readonly ["collect"]
   | readonly ["folder", "idle" | "syncing" | "warning"]
   | readonly ["wait", ms: number];
@@ -118,7 +118,7 @@ export class Group {
         for (let at = 0; at < step[1]; at++) context.log.error(`record ${++this.#count}`);
         return undefined;
       case "collect":
-        return collectDeletions(context);
+        return this.machines.map(({ daemon }) => daemon && collectDeletions(daemon.context));
     }
   }
 

@@ -86,7 +86,7 @@ async function run(steps: readonly AnyStep[]): Promise<void> {
           members.status(machine.identity.peer),
         );
   };
-  // Only documents wait for something real, which is their thread.
+  // Documents wait for a real thread.
   const hasThread = steps.some((step) => step[2] === "doc");
   /** Disks stay as they are. */
   const check = async (): Promise<void> => {

@@ -1,5 +1,5 @@
 /** Programs that fold ann's streams. Each returns a check that what it has folded equals the listing. */
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import * as Y from "yjs";
 import { followNamespace } from "../../../src/client/follow.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
@@ -138,7 +138,7 @@ export class Watchers {
     });
   }
 
-  /** The library connects again by itself. */
+  /** The library connects again by itself, after a pause in real time. */
   #followNamespace(): void {
     const { client } = this.#group.ann;
     const follow = async (known: KeyTable, isOnce: boolean): Promise<void> => {
@@ -158,7 +158,7 @@ export class Watchers {
     this.checks.push(async () => {
       const listed = new KeyTable();
       await follow(listed, true);
-      expect(known, "follow").toEqual(listed);
+      await vi.waitFor(() => expect(known, "follow").toEqual(listed), 10_000);
     });
   }
 
