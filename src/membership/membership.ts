@@ -106,12 +106,12 @@ export class Membership {
     this.#detector.feed({ kind: "offline" });
     try {
       await this.#metadata.setOffline(this.#detector.recordOf(identity.peer)?.incarnation);
-      await clock.sleep(offlinePropagationMs);
     } catch (error) {
-      log.warn("could not publish that this node is going offline", {
+      log.warn("could not store that this node is going offline", {
         reason: toCoterieError(error).message,
       });
     }
+    await clock.sleep(offlinePropagationMs);
   }
 
   /** Call this right before the machine sleeps. The node is offline until it wakes. */

@@ -41,6 +41,10 @@ const ofMembers = [
     of(...hookEvents.filter((it) => it.startsWith("member-"))),
   ),
 ];
+/** Between two events that a hook can see, a member may start and end several times. */
+const absence = fc
+  .array(fc.tuple(of("start", "stop", "crash"), of("nas", "bob")), { minLength: 2, maxLength: 6 })
+  .map((steps) => [["stop", "ann"], ...steps.flatMap((it) => [it, ["wait", 1_000]]), ["check"]]);
 const ofKeys = [
   fc.tuple(of("write", "write", "delete"), name, of(...types), of(...keys)),
   fc.tuple(of("write", "delete"), of("ann"), of("register"), of(...keys)),
@@ -56,6 +60,7 @@ const ofOthers = [
     of("quick", "slow", "failing"),
     of("event", "health-changed", "folder-changed"),
   ),
+  fc.tuple(of("pace"), of("failing"), of("event")),
   fc.tuple(of("add"), fc.oneof(of("event"), hookEvent)),
 ];
 const ofAll = [
@@ -67,8 +72,11 @@ const ofAll = [
 
 /** Most cases keep to one subject, since a fault takes several steps about it. */
 const cases = fc.oneof(
-  ...[ofMembers, ofKeys, ofOthers, [...ofMembers, ...ofKeys, ...ofOthers]].map((steps) =>
-    fc.array(fc.oneof(...steps, ...ofAll) as fc.Arbitrary<AnyStep>, { maxLength: 40, size: "max" }),
+  ...[[...ofMembers, absence], ofKeys, ofOthers, [...ofMembers, ...ofKeys, ...ofOthers]].map(
+    (steps) =>
+      fc
+        .array(fc.oneof(...steps, ...ofAll), { maxLength: 40, size: "max" })
+        .map((drawn) => drawn.flatMap((it) => (Array.isArray(it[0]) ? it : [it])) as AnyStep[]),
   ),
 );
 
@@ -122,6 +130,7 @@ const settleMs = 90_000;
 const stories = {
   "a member starts on a full disk, and crashes":
     "stop nas, disk nas full, start nas, check, crash nas",
+  "a member stops on a full disk": "disk nas full, stop nas",
   "a member starts and crashes while the hooks are away":
     "stop nas, wait 1000, stop ann, start nas, wait 1000, crash nas, wait 30000",
   "a member is removed, and another gets a new tag": "remove nas, tag bob db",
