@@ -284,19 +284,19 @@ export class HiddenMembers {
 
   /** Throws the store's errors. Beyond `membershipLimits.hiddenMembersMax` the oldest are shown again after a restart. */
   add(peer: PeerId): void {
+    // It is saved first, so that a refused change hides nobody.
+    this.#save([...this.#peers].filter((other) => other !== peer).concat(peer));
     this.#peers.delete(peer);
-    this.#peers.add(peer);
-    this.#save();
+    this.#members.setHidden(this.#peers.add(peer));
   }
 
   /** Throws the store's errors. */
   delete(peer: PeerId): void {
-    if (this.#peers.delete(peer)) this.#save();
+    if (this.#peers.delete(peer)) this.#save([...this.#peers]);
   }
 
-  #save(): void {
-    const saved = [...this.#peers].slice(-membershipLimits.hiddenMembersMax);
+  #save(peers: readonly PeerId[]): void {
+    const saved = peers.slice(-membershipLimits.hiddenMembersMax);
     this.#store.transaction((tx) => tx.put(hiddenMembersKey, encodeUtf8(saved.join(" "))));
-    this.#members.setHidden(this.#peers);
   }
 }

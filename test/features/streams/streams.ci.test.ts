@@ -131,6 +131,7 @@ const stories = {
   "a member starts on a full disk, and crashes":
     "stop nas, disk nas full, start nas, check, crash nas",
   "a member stops on a full disk": "disk nas full, stop nas",
+  "a full disk refuses to forget a member": "stop nas, disk ann full, wait 1000, forget nas",
   "a member starts and crashes while the hooks are away":
     "stop nas, wait 1000, stop ann, start nas, wait 1000, crash nas, wait 30000",
   "a member is removed, and another gets a new tag": "remove nas, tag bob db",
