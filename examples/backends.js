@@ -10,7 +10,7 @@ const [path] = process.argv.slice(2);
 const backends = new Map();
 
 function save() {
-  const names = [...backends.values()].toSorted();
+  const names = [...backends.values()].toSorted((a, b) => a.localeCompare(b));
   writeFileSync(`${path}.new`, names.map((name) => `${name}\n`).join(""));
   renameSync(`${path}.new`, path);
 }

@@ -5,6 +5,11 @@ import { typeTagOf } from "../value-json.ts";
 import { emitWarning } from "../warning.ts";
 import { functionOptions, methodOptions, type OptionRow, testnetOptions } from "./option-table.ts";
 
+const refusalReasons = new Map([
+  ["ttlMs", "only plain values can have a lifetime"],
+  ["copies", "this call cannot wait for copies, but sync waits for all data of this node"],
+]);
+
 const rows = { ...methodOptions, ...functionOptions, ...testnetOptions };
 
 /** Returns the options that `name` takes, and warns of the others. Throws `BAD_REQUEST` for those that its row refuses. */
@@ -20,7 +25,10 @@ export function checkOptions<Options extends object>(
   for (const option of type === "Object" ? unknownOptions(options, takes) : []) {
     if (refuses === "all others" || refuses.includes(option)) {
       const message = `${name} cannot take the option "${option}", and did nothing`;
-      throw new CoterieError("BAD_REQUEST", message, { hint: adviceFor(option, takes) });
+      const reason = refusalReasons.get(option);
+      throw new CoterieError("BAD_REQUEST", reason ? `${message}: ${reason}` : message, {
+        hint: adviceFor(option, takes),
+      });
     }
     warnOfOption(name, option, adviceFor(option, takes));
   }

@@ -117,7 +117,7 @@ export class Group {
       case "log":
         for (let at = 0; at < step[1]; at++) context.log.error(`record ${++this.#count}`);
         return undefined;
-      case "collect":
+      default:
         return this.machines.map(({ daemon }) => daemon && collectDeletions(daemon.context));
     }
   }

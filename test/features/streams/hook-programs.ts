@@ -37,7 +37,7 @@ export class HookPrograms {
         this.#hooks = new Hooks(context, async (_log, { fields, input }, signal) => {
           const { apply, pace } = this.#programs.get(fields["hook"] as string)!;
           if (pace === "failing") throw new Error("exit code 1");
-          const events = input!.trimEnd().split("\n");
+          const events = input.trimEnd().split("\n");
           for (const line of events) apply(JSON.parse(line));
           await context.clock.sleep(runMs[pace], signal).catch((error: unknown) => {
             if (fields["hook"] === "event") this.#unconfirmed += events.length;

@@ -76,7 +76,7 @@ const cases = fc.oneof(
     (steps) =>
       fc
         .array(fc.oneof(...steps, ...ofAll), { maxLength: 40, size: "max" })
-        .map((drawn) => drawn.flatMap((it) => (Array.isArray(it[0]) ? it : [it])) as AnyStep[]),
+        .map((drawn) => drawn.flatMap((it: any): AnyStep[] => (Array.isArray(it[0]) ? it : [it]))),
   ),
 );
 
