@@ -1,7 +1,7 @@
 /** Lists the faults that a testnet has at the moment. */
 import { wrongClocks } from "./clock.ts";
 import { formatShape } from "./faults.ts";
-import { formatPartition } from "./partition.ts";
+import { formatPartition, isolatedNodes } from "./partition.ts";
 import type { NodeState } from "../processes/nodes.ts";
 import type { Link, TestnetRecord } from "../record/schema.ts";
 
@@ -13,6 +13,8 @@ export type ActiveFault = {
   readonly kind: FaultKind;
   readonly label: string;
   readonly node: number | null;
+  /** Of a cut: the nodes that it leaves without a majority. */
+  readonly isolated?: readonly number[];
 };
 
 function directionsText(links: readonly Link[]): string {
@@ -34,9 +36,15 @@ export function activeFaults(record: TestnetRecord, states: readonly NodeState[]
       formatPartition({ partition: null, oneWay: [each], silent }).replace(">", "→"),
     ),
   ];
+  const isolated = isolatedNodes(record, states.length);
   const shapes = Map.groupBy(links, ({ shape }) => formatShape(shape));
   return [
-    ...cuts.map((text): ActiveFault => ({ kind: "cut", label: `cut ${text}`, node: null })),
+    ...cuts.map((text): ActiveFault => ({
+      kind: "cut",
+      label: `cut ${text}`,
+      node: null,
+      isolated,
+    })),
     ...[...shapes].map(([shape, same]): ActiveFault => {
       return { kind: "link", label: `link ${directionsText(same)}: ${shape}`, node: null };
     }),

@@ -31,6 +31,24 @@ export function blockedSenders(oneWay: Partition["oneWay"], index: number): numb
   return [...new Set(unheard)].filter((other) => other !== index);
 }
 
+/** The nodes that hear this one and that it hears, with itself. */
+export function reachableNodes(
+  { partition, oneWay }: Partition,
+  count: number,
+  index: number,
+): number[] {
+  const cutOff = [...partitionedFrom(partition, index), ...blockedSenders(oneWay, index)];
+  return Array.from({ length: count }, (_, other) => other).filter(
+    (other) => !cutOff.includes(other) && !blockedSenders(oneWay, other).includes(index),
+  );
+}
+
+export function isolatedNodes(cuts: Partition, count: number): number[] {
+  return Array.from({ length: count }, (_, index) => index).filter(
+    (index) => reachableNodes(cuts, count, index).length <= count / 2,
+  );
+}
+
 /**
  * Of `0-4 5-9` (apart), `0-5 5-9` (node 5 is a bridge), `0-4>5-9` (one way), or both kinds. A single set is apart from all other nodes.
  * Throws `USAGE`.

@@ -5,7 +5,7 @@
 import { statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ActiveFault, activeFaults, type FaultKind } from "../faults/active-faults.ts";
-import { blockedSenders, partitionedFrom } from "../faults/partition.ts";
+import { reachableNodes } from "../faults/partition.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { historyPath } from "../record/history-file.ts";
 import type { GossipFigures } from "../maelstrom/figures.ts";
@@ -42,6 +42,8 @@ export type Lane = { readonly node: number; readonly stretches: readonly StateSp
 export type FaultSpan = {
   readonly kind: FaultKind;
   readonly label: string;
+  /** See `ActiveFault`. */
+  readonly isolated?: readonly number[];
   readonly fromMs: number;
   readonly toMs: number;
 };
@@ -266,7 +268,11 @@ export class Recorder {
     }
     if (state === "paused") return { state, ...nothing };
     if (record.program?.isAlone === true) {
-      return { ...nothing, state: "runs", group: reachableFrom(record, index) };
+      return {
+        ...nothing,
+        state: "runs",
+        group: formatNodeSet(reachableNodes(record, record.nodes.length, index)),
+      };
     }
     if (node.socketPath === null) return { state: "silent", ...nothing };
     try {
@@ -295,18 +301,6 @@ function hasSameState(a: ShownState, b: ShownState): boolean {
   return a.state === b.state && a.version === b.version && a.group === b.group;
 }
 
-/** Nodes that hear this one and that it hears, with itself. */
-function reachableFrom({ nodes, partition, oneWay }: TestnetRecord, index: number): string {
-  const cutOff = new Set([
-    ...partitionedFrom(partition, index),
-    ...blockedSenders(oneWay, index),
-    ...nodes.flatMap(({ index: other }) => {
-      return blockedSenders(oneWay, other).includes(index) ? [other] : [];
-    }),
-  ]);
-  return formatNodeSet(nodes.map((node) => node.index).filter((other) => !cutOff.has(other)));
-}
-
 /** Each up to where the next begins. */
 function closeSpans(stretches: readonly StateSpan[], endMs: number): StateSpan[] {
   return stretches.map((stretch, at) => ({
@@ -324,10 +318,10 @@ function mergeFaultSpans(
   );
   return [...groups.values()]
     .map((same): FaultSpan => {
-      const { kind, label, fromMs, toMs } = same[0]!;
+      const { kind, label, isolated, fromMs, toMs } = same[0]!;
       const nodes = same.flatMap(({ node }) => node ?? []).toSorted((a, b) => a - b);
       const text = nodes.length === 0 ? label : `${kind} ${formatNodeSet(nodes)}`;
-      return { kind, label: text, fromMs, toMs };
+      return { kind, label: text, ...(isolated && { isolated }), fromMs, toMs };
     })
     .toSorted((a, b) => a.fromMs - b.fromMs || a.toMs - b.toMs);
 }
