@@ -11,14 +11,10 @@ import {
   type HistoryVerdict,
   type ModelName,
   modelNames,
-  transactionWriteOf,
 } from "../checkers/check.ts";
 import { countsText } from "../checkers/inconclusive.ts";
+import { checkOptionsApply, modelOptions } from "../checkers/options.ts";
 import { orders } from "../checkers/order.ts";
-import {
-  consistencyModelNames,
-  parseConsistencyModels,
-} from "../checkers/transactions/consistency-models.ts";
 import { testnetLimits } from "../limits.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
@@ -26,21 +22,16 @@ import { CheckThread } from "../scenario/check-thread.ts";
 import { strictHelp, warningText } from "../scenario/warnings.ts";
 
 export function checkCommand(testnet: Command): void {
-  testnet
+  const command = testnet
     .command("check")
     .summary("check a client history against a consistency model")
     .description(
       "Reads a history in Jepsen's format, as lines or an array of JSON or EDN, and names operations that contradict each other. The exit code is 1 if there are any, or if the history is inconclusive, as when no read succeeded.",
     )
     .addArgument(new Argument("<model>", "consistency model").choices(modelNames))
-    .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet")
-    .option(
-      "--consistency-models <models>",
-      `what transactions must satisfy, separated by commas: ${consistencyModelNames.join(", ")} (the default)`,
-      parseConsistencyModels,
-    )
-    .option("--last-reads", "only the last read of each process must be right")
-    .option("--independent", "each value is [key, value], as jepsen.independent writes it")
+    .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet");
+  for (const option of modelOptions()) command.addOption(option);
+  command
     .addOption(
       new Option(
         "--order <by>",
@@ -58,20 +49,6 @@ type CommandOptions = CheckOptions & {
   readonly allowInconclusive?: boolean;
   readonly strict?: boolean;
 };
-
-function checkOptionsApply(model: ModelName, options: CheckOptions): void {
-  const hasTransactions = transactionWriteOf(model) !== undefined;
-  if (hasTransactions && options.lastReads === true) {
-    throw new CoterieError("USAGE", "--last-reads does not apply to transactions", {
-      hint: "choose a weaker model with --consistency-models",
-    });
-  }
-  if (!hasTransactions && options.consistencyModels !== undefined) {
-    throw new CoterieError("USAGE", `--consistency-models does not apply to the model ${model}`, {
-      hint: "leave it out, or check txn-rw-register or txn-list-append",
-    });
-  }
-}
 
 /** So short a history is checked sooner than a thread starts. */
 const shortHistoryCharsMax = 2_000;

@@ -9,6 +9,8 @@ import {
 } from "../../src/cli/options.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { type ModelName, modelNames } from "../checkers/check.ts";
+import { availabilityOption, checkOptionsApply, modelOptions } from "../checkers/options.ts";
+import type { ConsistencyModel } from "../checkers/transactions/consistency-models.ts";
 import { leftOutText, parseFaultKindsOrNone, possibleFaultKinds } from "../faults/fault-kinds.ts";
 import {
   parseWorkload,
@@ -65,11 +67,10 @@ export function testCommand(testnet: Command): void {
     )
     .addOption(
       choiceOption("--model <model>", "consistency model to check the history against", modelNames),
-    )
-    .option(
-      "--last-reads",
-      "for eventually consistent programs: only the last read of each client must be right",
-    )
+    );
+  for (const option of modelOptions()) command.addOption(option);
+  command
+    .addOption(availabilityOption())
     .option("--strict", strictHelp)
     .option("--allow-inconclusive", allowInconclusiveHelp)
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
@@ -84,6 +85,7 @@ export function testCommand(testnet: Command): void {
     )
     .option("--faults <kinds>", `none, ${faultKindsHelp}`, parseFaultKindsOrNone)
     .option("--repeat <n>", "how often the reduced test is repeated (5)", countTo(1_000))
+    .option("--no-shrink", "do not look for the fewest faults that cause a failure")
     .option(
       "--jobs <n>",
       "how many testnets to run at the same time (half the cores)",
@@ -110,7 +112,7 @@ export function testCommand(testnet: Command): void {
 }
 
 const maelstromFlags =
-  "-w --workload --bin --node-count --time-limit --latency --nemesis --concurrency --availability --topology --consistency-models".split(
+  "-w --workload --bin --node-count --time-limit --latency --nemesis --concurrency --topology".split(
     " ",
   );
 
@@ -122,6 +124,9 @@ type TestOptions = {
   readonly eventually?: readonly string[];
   readonly model?: ModelName;
   readonly lastReads?: boolean;
+  readonly independent?: boolean;
+  readonly consistencyModels?: readonly ConsistencyModel[];
+  readonly availability?: number;
   readonly allowInconclusive?: boolean;
   readonly strict?: boolean;
   readonly seed?: number;
@@ -130,6 +135,7 @@ type TestOptions = {
   readonly rate?: number;
   readonly faults?: readonly RandomFaultKind[];
   readonly repeat?: number;
+  readonly shrink: boolean;
   readonly jobs?: number;
   readonly daemon?: boolean;
   readonly net?: NetKind;
@@ -146,13 +152,15 @@ function faultKindsOf({ faults, rate, maelstrom, n }: TestOptions): readonly Ran
 
 /** Returns how the workload of `--maelstrom` is checked. */
 function workloadChecks(workload: WorkloadName, options: TestOptions): Partial<ProgramTest> {
-  if (options.model !== undefined || options.lastReads === true) {
+  if (options.model !== undefined || options.lastReads === true || options.independent === true) {
     throw new CoterieError("USAGE", "--maelstrom chooses the model itself", {
-      hint: "omit --model and --last-reads",
+      hint: "omit --model, --last-reads and --independent",
     });
   }
   const { model, checks } = workloads[workload];
-  const maelstrom = { workload };
+  checkOptionsApply(model, options);
+  const { consistencyModels } = options;
+  const maelstrom = { workload, ...(consistencyModels && { consistencyModels }) };
   if (checks === "at the end") return { maelstrom, ending: "finish" };
   return { maelstrom, model, lastReads: checks === "last reads" };
 }
@@ -168,6 +176,11 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
     jobs = jobsUsual,
     report,
   } = options;
+  if (!options.shrink && options.repeat !== undefined) {
+    throw new CoterieError("USAGE", "--repeat applies to the reduced test", {
+      hint: "omit --repeat or --no-shrink",
+    });
+  }
   const kinds = faultKindsOf(options);
   if (options.maelstrom !== undefined && options.rate !== undefined) {
     call.out.noteUnlessJson(
@@ -190,10 +203,16 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
     forMs,
     seed: options.seed,
     runs,
-    repeat,
+    repeat: options.shrink ? repeat : 0,
     jobs,
     report,
   });
+}
+
+function refuseModelOptions(options: TestOptions): void {
+  const given = modelOptions().find((option) => option.attributeName() in options);
+  if (given !== undefined)
+    throw new CoterieError("USAGE", `${given.long} needs a model`, { hint: "add --model" });
 }
 
 /** What is the same for all seeds. */
@@ -219,10 +238,9 @@ function programTest(options: TestOptions): ProgramTest {
       hint: "add --always, --eventually or --model",
     });
   }
-  const { lastReads, allowInconclusive, strict } = options;
-  if (lastReads === true && model === undefined) {
-    throw new CoterieError("USAGE", "--last-reads needs a model", { hint: "add --model" });
-  }
+  const { lastReads, independent, consistencyModels, availability } = options;
+  if (model !== undefined) checkOptionsApply(model, options);
+  else if (maelstrom === undefined) refuseModelOptions(options);
   const eventuallyMs = options.timeout ?? 30_000;
   return {
     nodes,
@@ -235,8 +253,11 @@ function programTest(options: TestOptions): ProgramTest {
     eventuallyMs,
     model,
     lastReads,
-    allowInconclusive,
-    strict,
+    independent,
+    consistencyModels,
+    availability,
+    allowInconclusive: options.allowInconclusive,
+    strict: options.strict,
     ...ofWorkload,
   };
 }

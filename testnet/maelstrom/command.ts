@@ -8,6 +8,7 @@ import { escapeText } from "../../src/cli/format.ts";
 import { countTo } from "../../src/cli/options.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { quote, scriptOf } from "../../src/host/platform/shell.ts";
+import { availabilityOption } from "../checkers/options.ts";
 import { runsMax, testSeeds } from "../commands/test-seeds.ts";
 import { parseFaultKindsOrNone, type RandomFaultKind } from "../faults/fault-kinds.ts";
 import { nodesMax } from "../processes/launch.ts";
@@ -53,11 +54,7 @@ export function maelstromCommands(maelstrom: Command): void {
       "mean length of a fault, and of the pause after it (10)",
       seconds,
     )
-    .option(
-      "--availability <share>",
-      "fraction of requests that must succeed: total, or 0 to 1",
-      parseAvailability,
-    );
+    .addOption(availabilityOption());
   for (const option of flagOptions()) command.addOption(option);
   command
     .option("--recovery-time <seconds>", "pause before the final reads (10)", seconds)
@@ -91,12 +88,6 @@ function parseNodes(text: string): string[] {
   throw new InvalidArgumentError(
     `It must be up to ${nodesMax} different names, such as n1,n2. For a number, use --node-count.`,
   );
-}
-
-function parseAvailability(text: string): number {
-  if (text === "total") return 1;
-  if (/^\d*\.?\d+$/.test(text) && Number(text) <= 1) return Number(text);
-  throw new InvalidArgumentError("It must be total, or a number from 0 to 1.");
 }
 
 type TestOptions = MaelstromFlags & {

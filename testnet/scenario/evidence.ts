@@ -1,7 +1,12 @@
 /** Decides whether the clients' operations prove anything: a history without answers fits every model. */
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { plural } from "../../src/cli/format.ts";
-import { type Operation, parseHistory, parseHistoryGradually } from "../checkers/history.ts";
+import {
+  type Operation,
+  parseHistory,
+  parseHistoryGradually,
+  withIndependentKey,
+} from "../checkers/history.ts";
 import { hasSucceeded, outcomesText } from "../checkers/inconclusive.ts";
 import { hasHistory, historyPath, readHistory, stopWritesPath } from "../record/history-file.ts";
 import { CheckThread } from "./check-thread.ts";
@@ -17,6 +22,10 @@ import { whyUnproven } from "./unproven.ts";
 export type Moment = { readonly at: number; readonly historyBytes: number };
 
 const noHistory = "no client has written to the file COTERIE_HISTORY";
+
+function withKeys(all: readonly Operation[], { independent }: ModelAction): readonly Operation[] {
+  return independent === true ? all.map(withIndependentKey) : all;
+}
 
 export class Evidence {
   readonly dir: string;
@@ -95,10 +104,11 @@ export class Evidence {
 
   /** Only the scenario's last model needs evidence: an earlier one may precede the first read. */
   async checkModel(action: ModelAction): Promise<CheckResult> {
-    const operations = await this.readOperations();
+    const operations = withKeys(await this.readOperations(), action);
     if (operations.length === 0) return inconclusive(noHistory);
     const verdict = await this.checks.run("checkOperations", operations, action.model, {
       lastReads: action.lastReads,
+      consistencyModels: action.consistencyModels,
     });
     if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
     const held = {
@@ -122,11 +132,11 @@ export class Evidence {
   }
 
   /** Clients are asked not to write meanwhile. A program of the library may go on afterwards. */
-  async waitForLastReads({ model }: ModelAction, options: EventualOptions): Promise<CheckResult> {
-    const judge = new LastReads(model, this.stage(options.withinMs));
+  async waitForLastReads(action: ModelAction, options: EventualOptions): Promise<CheckResult> {
+    const judge = new LastReads(action.model, this.stage(options.withinMs));
     writeFileSync(stopWritesPath(this.dir), "");
     try {
-      return await untilSettled(judge, () => this.operations(), options);
+      return await untilSettled(judge, () => withKeys(this.operations(), action), options);
     } finally {
       rmSync(stopWritesPath(this.dir), { force: true });
     }

@@ -5,6 +5,10 @@ import { currentDuration, currentStatus } from "../../src/compat/words.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
 import { type ModelName, modelNames, transactionWriteOf } from "../checkers/check.ts";
+import {
+  type ConsistencyModel,
+  parseConsistencyModels,
+} from "../checkers/transactions/consistency-models.ts";
 import { chaosCommand } from "../commands/chaos.ts";
 import { parseDirections } from "../faults/faults.ts";
 import { parsePartition } from "../faults/partition.ts";
@@ -76,6 +80,8 @@ export type StepAction =
       readonly kind: "model";
       readonly model: ModelName;
       readonly lastReads: boolean;
+      readonly independent?: boolean;
+      readonly consistencyModels?: readonly ConsistencyModel[] | undefined;
     } & Repetition)
   /** The program must not end by itself. Every scenario with a program begins with this step. */
   | { readonly kind: "program" }
@@ -242,7 +248,7 @@ const stepKeys: Readonly<Record<string, readonly string[]>> = {
   availability: [],
   expect: ["type", "key", "value", "missing", "who", "are", ...commonKeys],
   run: ["always", "eventually", ...commonKeys],
-  model: ["last-reads", "always", "eventually"],
+  model: ["last-reads", "independent", "consistency-models", "always", "eventually"],
   parallel: [],
 };
 const stepKinds = Object.keys(stepKeys);
@@ -432,7 +438,7 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     const repeat = always ? "always " : eventually ? "eventually " : "";
     return { action: { kind: "run", command, always, eventually }, text: `${repeat}${command}` };
   },
-  model: (table, { mayBranch }) => {
+  model: (table, { mayBranch, maelstrom }) => {
     const model = table.choice("model", modelNames) ?? "register";
     const lastReads = table.flag("last-reads");
     const repetition = parseRepetition(table, mayBranch);
@@ -440,7 +446,10 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
       table.fail("last-reads does not apply to transactions", "last-reads");
     if (repetition.always && lastReads)
       table.fail("the last reads are known only at the end, so always cannot check them", "always");
-    return { action: { kind: "model", model, lastReads, ...repetition }, text: `model ${model}` };
+    const independent = table.flag("independent");
+    const consistencyModels = readConsistencyModels(table, model) ?? maelstrom?.consistencyModels;
+    const options = { lastReads, independent, consistencyModels };
+    return { action: { kind: "model", model, ...options, ...repetition }, text: `model ${model}` };
   },
   parallel: (table, context) => {
     if (!context.mayBranch) table.fail("parallel steps cannot be nested", "parallel");
@@ -449,6 +458,23 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     return { action: { kind: "parallel", steps }, text: `${steps.length} steps at once` };
   },
 };
+
+/** Reads a list of names, or one string with commas as on the command line. */
+function readConsistencyModels(table: TomlTable, model: ModelName): ConsistencyModel[] | undefined {
+  const key = "consistency-models";
+  return table.take(key, (value) => {
+    if (value === undefined) return undefined;
+    if (transactionWriteOf(model) === undefined)
+      table.fail(`${key} does not apply to the model ${model}`, key);
+    const names: unknown[] = [value].flat();
+    if (names.every((name) => typeof name === "string"))
+      return parseConsistencyModels(names.join(","));
+    return table.fail(
+      `${key} must be a name such as "snapshot-isolation", or a list of names`,
+      key,
+    );
+  });
+}
 
 function parseRepetition(table: TomlTable, mayBranch: boolean): Repetition {
   const always = table.flag("always");

@@ -1,6 +1,7 @@
 /** Writes a scenario that tests a program under random faults. The same text is run, reported and kept for later. */
 import { stringify } from "smol-toml";
 import type { ModelName } from "../checkers/check.ts";
+import type { ConsistencyModel } from "../checkers/transactions/consistency-models.ts";
 import { flagsText, type MaelstromSettings } from "../maelstrom/settings.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { faultCommandText, type ScheduledFault } from "../faults/random-faults.ts";
@@ -25,6 +26,8 @@ export type ProgramTest = {
   readonly eventuallyMs: number;
   readonly model: ModelName | undefined;
   readonly lastReads?: boolean | undefined;
+  readonly independent?: boolean | undefined;
+  readonly consistencyModels?: readonly ConsistencyModel[] | undefined;
   readonly strict?: boolean | undefined;
   readonly allowInconclusive?: boolean | undefined;
 };
@@ -40,6 +43,12 @@ export function randomScenario(
   const { maelstrom, availability, ending = "recovery" } = test;
   const initMs = Math.round(1_000 * (maelstrom?.initTimeout ?? 0));
   const healthy = test.eventually.map((run) => ({ run, eventually }));
+  const modelStep = {
+    model,
+    ...(test.independent === true && { independent: true }),
+    ...(test.consistencyModels && { "consistency-models": test.consistencyModels.join(",") }),
+    eventually,
+  };
   const times = [0, ...faults.map(({ atMs }) => atMs), forMs];
   // no wait is 0, also if two faults begin at once
   const waits = times
@@ -63,7 +72,7 @@ export function randomScenario(
       ...always.map((run) => ({ run, eventually, always: true })),
       ...(model === undefined
         ? []
-        : [lastReads ? { ready: eventually } : { model, eventually, always: true }]),
+        : [lastReads ? { ready: eventually } : { ...modelStep, always: true }]),
       ...(ending === "finish" ? [{ ready: eventually }] : []),
       ...faults.flatMap(({ command }, index) => [
         waits[index]!,
@@ -73,7 +82,7 @@ export function randomScenario(
       ending === "finish" ? { finish: eventually } : { testnet: "heal --all" },
       ...(availability === undefined ? [] : [{ availability }]),
       ...healthy,
-      ...(lastReads ? [{ model, "last-reads": true, eventually }] : []),
+      ...(lastReads ? [{ ...modelStep, "last-reads": true }] : []),
     ],
   });
 }
