@@ -46,8 +46,35 @@ test("a single cause is found in short runs with one fault each, the latest firs
     ["kill"],
     ["pause"],
   ]);
-  expect(fewest).toEqual({ faults: [fault(3_000, "pause", "1")], forMs: 9_000 });
+  expect(fewest).toEqual({ faults: [fault(5_000, "pause", "1")], forMs: 12_000 });
 });
+
+test.each([
+  ["partition", "heal", 20_000, 10_000],
+  ["kill", "start", 20_000, 10_000],
+  ["partition", "heal", 1_000, 3_000],
+] as const)(
+  "a lone %s lasts until its %s would have come after %d ms",
+  async (verb, end, ms, atMs) => {
+    const faults = [
+      fault(40_000, verb, "0"),
+      fault(40_000 + ms, end, "all"),
+      fault(70_000, "pause", "1"),
+    ];
+    const neededMs = Math.max(ms, 6_000);
+    const fewest = await reduceFaults(
+      { faults, forMs: 75_000 },
+      {
+        fails: async ({ faults: [first], forMs }) =>
+          first?.command.verb === verb && forMs - first.atMs >= neededMs,
+        controlMs: 75_000,
+        jobs: 1,
+        onPhase: async () => undefined,
+      },
+    );
+    expect(fewest).toEqual({ faults: [fault(atMs, verb, "0")], forMs: atMs + neededMs });
+  },
+);
 
 test("faults that only together cause the failure keep their times", async () => {
   const { fewest, runs } = await reduce((commands) => {

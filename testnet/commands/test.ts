@@ -12,6 +12,7 @@ import { type ModelName, modelNames } from "../checkers/check.ts";
 import { availabilityOption, checkOptionsApply, modelOptions } from "../checkers/options.ts";
 import type { ConsistencyModel } from "../checkers/transactions/consistency-models.ts";
 import { leftOutText, parseFaultKindsOrNone, possibleFaultKinds } from "../faults/fault-kinds.ts";
+import { planFaults } from "../faults/fault-plan.ts";
 import {
   parseWorkload,
   type WorkloadName,
@@ -20,19 +21,12 @@ import {
 } from "../maelstrom/workloads/workloads.ts";
 import { nodesMax } from "../processes/launch.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
-import {
-  type RandomFaultKind,
-  faultKindsHelp,
-  type ScheduledFault,
-  randomFaults,
-  seedMax,
-} from "../faults/random-faults.ts";
+import { type RandomFaultKind, faultKindsHelp, seedMax } from "../faults/random-faults.ts";
 import type { ProgramTest } from "../scenario/random-scenario.ts";
 import { allowInconclusiveHelp } from "../scenario/summary.ts";
 import { strictHelp } from "../scenario/warnings.ts";
 import { runsMax, testSeeds } from "./test-seeds.ts";
 
-const forUsualMs = 30_000;
 const outageKinds: ReadonlySet<RandomFaultKind> = new Set(["all", "outage", "power"]);
 const jobsMax = 8;
 /** Programs under test need some of the machine, too. */
@@ -79,7 +73,20 @@ export function testCommand(testnet: Command): void {
       "how many seeds to test, from --seed on, until a check fails (1)",
       countTo(runsMax),
     )
-    .option("--for <time>", "how long to inject faults, for each seed (30s)", parseDurationOption)
+    .option(
+      "--isolate <time>",
+      "first cut off each node in turn for this long, which should be twice a failover (20s, unless --for or --rate is given)",
+      parseDurationOption,
+    )
+    .option(
+      "--leader <command>",
+      "prints the number, name or address of the current leader, at which faults are then aimed",
+    )
+    .option(
+      "--for <time>",
+      "how long to inject random faults, for each seed (30s)",
+      parseDurationOption,
+    )
     .option("--rate <n>", "faults per minute (30)", (text) =>
       text === "0" ? 0 : countTo(6_000)(text),
     )
@@ -102,6 +109,7 @@ export function testCommand(testnet: Command): void {
       "coterie testnet test --program ./server --model register --seed 7 --for 60s",
       "coterie testnet test --program ./server --model register --seed 1 --runs 20",
       "coterie testnet test --program ./server --model set --faults kill,partition",
+      "coterie testnet test --program ./server --model set --leader ./who-leads --isolate 60s",
     )
     .run(test);
   for (const flag of maelstromFlags)
@@ -131,6 +139,8 @@ type TestOptions = {
   readonly strict?: boolean;
   readonly seed?: number;
   readonly runs?: number;
+  readonly isolate?: number;
+  readonly leader?: string;
   readonly for?: number;
   readonly rate?: number;
   readonly faults?: readonly RandomFaultKind[];
@@ -148,6 +158,10 @@ function faultKindsOf({ faults, rate, maelstrom, n }: TestOptions): readonly Ran
   if (rate === 0) return [];
   if (faults !== undefined || maelstrom === undefined) return faults ?? possibleFaultKinds;
   return n === 1 ? [] : possibleFaultKinds.filter((kind) => kind !== "kill");
+}
+
+function wantsFaults(options: TestOptions): boolean {
+  return faultKindsOf(options).length > 0 || options.isolate !== undefined;
 }
 
 /** Returns how the workload of `--maelstrom` is checked. */
@@ -168,20 +182,12 @@ function workloadChecks(workload: WorkloadName, options: TestOptions): Partial<P
 async function test(call: CommandContext, options: TestOptions): Promise<number> {
   const program = programTest(options);
   const { nodes } = program;
-  const {
-    for: forMs = forUsualMs,
-    rate: perMinute = 30,
-    runs = 1,
-    repeat = 5,
-    jobs = jobsUsual,
-    report,
-  } = options;
+  const { runs = 1, repeat = 5, jobs = jobsUsual, report } = options;
   if (!options.shrink && options.repeat !== undefined) {
     throw new CoterieError("USAGE", "--repeat applies to the reduced test", {
       hint: "omit --repeat or --no-shrink",
     });
   }
-  const kinds = faultKindsOf(options);
   if (options.maelstrom !== undefined && options.rate !== undefined) {
     call.out.noteUnlessJson(
       "--rate is faults per minute here; for requests a second, use: coterie maelstrom test",
@@ -194,12 +200,20 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
   }
   const leftOut = leftOutText(options.faults, { nodes });
   if (leftOut !== undefined) call.out.noteUnlessJson(leftOut);
-  const faultsOf = (seed: number): ScheduledFault[] =>
-    kinds.length === 0 ? [] : randomFaults({ seed, nodes, forMs, perMinute, kinds });
+  const { faultsOf, forMs, canAim } = planFaults({
+    nodes,
+    kinds: faultKindsOf(options),
+    forMs: options.for,
+    perMinute: options.rate,
+    isolateMs: options.isolate,
+    aimsAtLeader: options.leader !== undefined,
+  });
+  if (options.leader !== undefined && !canAim)
+    call.out.note("warning: --leader has no effect with these faults; add --isolate");
   return testSeeds(call, {
     program,
     faultsOf,
-    wantsFaults: kinds.length > 0,
+    wantsFaults: wantsFaults(options),
     forMs,
     seed: options.seed,
     runs,
@@ -245,7 +259,8 @@ function programTest(options: TestOptions): ProgramTest {
   return {
     nodes,
     program,
-    ending: faultKindsOf(options).length === 0 ? "none" : "recovery",
+    ending: wantsFaults(options) ? "recovery" : "none",
+    leader: options.leader,
     daemon,
     net,
     always,

@@ -8,6 +8,9 @@ export type FaultCommand = {
   readonly options: Readonly<Record<string, string | true>>;
 };
 
+/** In a set of nodes, it stands for the one that leads when the fault begins. */
+export const leaderWord = "leader";
+
 type WeightedCommand = { readonly weight: number; readonly draw: () => FaultCommand };
 
 /** What is broken so far, as drawn. */
@@ -20,9 +23,16 @@ export class FaultGenerator {
   /** Ends of shaped links, as written. */
   readonly #links = new Map<string, readonly string[]>();
   readonly #wrongClocks = new Set<number>();
+  readonly #aimsAtLeader: boolean;
   #isCut = false;
 
-  constructor(nodes: number, random: () => number, kinds: ReadonlySet<SingleFaultKind>) {
+  constructor(
+    nodes: number,
+    random: () => number,
+    kinds: ReadonlySet<SingleFaultKind>,
+    aimsAtLeader = false,
+  ) {
+    this.#aimsAtLeader = aimsAtLeader;
     this.#nodes = nodes;
     this.#random = random;
     this.#kinds = kinds;
@@ -84,6 +94,11 @@ export class FaultGenerator {
     return ends;
   }
 
+  #isCalm(): boolean {
+    const broken = [this.#killed, this.#paused, this.#links, this.#wrongClocks];
+    return !this.#isCut && broken.every(({ size }) => size === 0);
+  }
+
   #majority(): number {
     return Math.floor(this.#nodes / 2) + 1;
   }
@@ -115,6 +130,8 @@ export class FaultGenerator {
   }
 
   #partition(): FaultCommand {
+    // During other faults there may be no leader to wait for.
+    const isAimed = this.#aimsAtLeader && this.#isCalm();
     this.#isCut = true;
     const shuffled = this.#shuffled();
     const others = this.#weight("partition", 1) + this.#weight("one-way", 1);
@@ -129,7 +146,10 @@ export class FaultGenerator {
         weight: canBridge ? this.#weight("bridge", 2) : 0,
         draw: cut([setOf(left), setOf([...right, left[0]!])]),
       },
-      { weight: this.#weight("partition", canBridge ? 5 : 7), draw: cut(sides) },
+      {
+        weight: this.#weight("partition", canBridge ? 5 : 7),
+        draw: cut(isAimed ? [leaderWord] : sides),
+      },
     ]);
   }
 

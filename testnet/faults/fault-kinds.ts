@@ -3,6 +3,7 @@ import { Option } from "commander";
 import { CoterieError } from "../../src/core/errors.ts";
 import { hasSignals } from "../../src/host/process/process-tree.ts";
 import { isNodeSet, parseNodeSet } from "../record/node-set.ts";
+import { leaderWord } from "./fault-generator.ts";
 import { checkPower, tmpdirForPower } from "./power.ts";
 import { powerObstacle } from "./unflushed.ts";
 
@@ -111,7 +112,11 @@ export function untriedKinds(commands: readonly Words[], nodes: number): SingleF
   const down = new Set<number>();
   for (const words of commands) {
     const [verb = "", ...args] = words;
-    const sets = (): number[][] => args.filter(isNodeSet).map((set) => parseNodeSet(set, nodes));
+    const sets = (): number[][] =>
+      args
+        .map(anyLeader)
+        .filter(isNodeSet)
+        .map((set) => parseNodeSet(set, nodes));
     if (verb === "partition") tried.add(partitionKind(sets()));
     else if (!args.includes("--clear")) tried.add(verb === "sleep" ? "pause" : verb);
     if (verb === "partition" && args.some((arg) => arg.includes(">"))) tried.add("one-way");
@@ -123,6 +128,9 @@ export function untriedKinds(commands: readonly Words[], nodes: number): SingleF
   }
   return faultKinds.filter((kind) => !tried.has(kind));
 }
+
+/** The kind of a fault does not depend on which node leads. */
+const anyLeader = (word: string): string => (word === leaderWord ? "0" : word);
 
 function partitionKind(groups: readonly number[][]): SingleFaultKind {
   if (groups.length === 0) return "one-way";

@@ -28,6 +28,8 @@ export type RandomFaultsOptions = FaultPlace & {
   readonly perMinute: number;
   /** `possibleFaultKinds` by default. */
   readonly kinds?: readonly RandomFaultKind[] | undefined;
+  /** A partition that begins while no other fault holds then cuts off the leader. */
+  readonly aimsAtLeader?: boolean;
 };
 
 export const seedMax = 999_999_999;
@@ -52,7 +54,7 @@ export function randomFaults(options: RandomFaultsOptions): ScheduledFault[] {
   const { seed, nodes, forMs, perMinute } = options;
   const kinds = resolveFaultKinds(options.kinds ?? possibleFaultKinds, options);
   const random = seededRandom(seed);
-  const drawn = new FaultGenerator(nodes, random, new Set(kinds));
+  const drawn = new FaultGenerator(nodes, random, new Set(kinds), options.aimsAtLeader);
   const others = kinds.filter((kind) => !isOutage(kind));
   const hasOutages = others.length < kinds.length;
   const steps = hasOutages ? inRounds(drawn, random, others.length > 0) : steadily(drawn, random);

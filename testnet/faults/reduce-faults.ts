@@ -4,7 +4,7 @@
  */
 import { findInBatches } from "./batches.ts";
 import { minimize, minimizeRunsMax } from "./minimize.ts";
-import { endsFaults, type ScheduledFault } from "./random-faults.ts";
+import { endsFaults, type FaultCommand, type ScheduledFault } from "./random-faults.ts";
 
 /** Faults, and how long the test lasts until all of them end. */
 export type Schedule = { readonly faults: readonly ScheduledFault[]; readonly forMs: number };
@@ -29,8 +29,10 @@ export type ReductionOptions = {
 };
 
 /** When a fault is tried alone, the program gets this long to start, and the fault this long to show. */
-const aloneAtMsMax = 3_000;
-const aloneForMsMax = 6_000;
+const aloneAtMs = 3_000;
+const aloneForMs = 6_000;
+/** A fault that lasted longer keeps its length, since it may need a failover. A cluster also takes longer to be ready for one. */
+const longAloneAtMs = 10_000;
 const leavingOutRunsMax = 40;
 
 /** `failed` is the schedule until the failure. */
@@ -54,10 +56,16 @@ async function findSingleCause(
   { fails, jobs, onPhase }: ReductionOptions,
 ): Promise<Schedule | undefined> {
   const candidates = faults
-    .filter(({ command }) => !endsFaults(command))
-    .map(({ atMs, command }): Schedule => {
-      const alone = { atMs: Math.min(atMs, aloneAtMsMax), command };
-      return { faults: [alone], forMs: alone.atMs + Math.min(endMs - atMs, aloneForMsMax) };
+    .flatMap(({ atMs, command }, index): Schedule[] => {
+      if (endsFaults(command)) return [];
+      const end = faults.slice(index + 1).find((later) => ends(later.command, command));
+      const lastedMs = (end?.atMs ?? endMs) - atMs;
+      const alone = {
+        atMs: Math.min(atMs, lastedMs > aloneForMs ? longAloneAtMs : aloneAtMs),
+        command,
+      };
+      const lastsMs = Math.min(endMs - atMs, Math.max(lastedMs, aloneForMs));
+      return [{ faults: [alone], forMs: alone.atMs + lastsMs }];
     })
     .toReversed();
   const forMs = Math.max(...candidates.map((candidate) => candidate.forMs));
@@ -65,6 +73,14 @@ async function findSingleCause(
   return findInBatches(candidates, jobs, async (candidate) => {
     return (await fails(candidate)) ? candidate : undefined;
   });
+}
+
+const endingVerbs = { kill: "start", pause: "resume", link: "link", clock: "clock" } as const;
+
+function ends(later: FaultCommand, { verb, args }: FaultCommand): boolean {
+  if (!(verb in endingVerbs)) return later.verb === "heal" || later.verb === "partition";
+  const isSame = later.args[0] === args[0] || later.args[0] === "all";
+  return isSame && later.verb === endingVerbs[verb as keyof typeof endingVerbs];
 }
 
 async function leaveOut(

@@ -19,6 +19,7 @@ import { nodesMax } from "../processes/launch.ts";
 import { type DataType, dataTypes } from "../model/snapshot.ts";
 import { type NetKind, netKinds } from "../netns/namespaces.ts";
 import { parseStep as parseTestnetWords, stepCommands } from "../commands/steps.ts";
+import { namesLeader, withLeader } from "./leader.ts";
 import {
   finishes,
   injectsFault,
@@ -119,6 +120,8 @@ export type Scenario = {
   readonly program: string | undefined;
   /** If set, the program speaks Maelstrom's protocol, and the tester is its client. */
   readonly maelstrom?: MaelstromSettings | undefined;
+  /** A command that prints the current leader, for steps that aim at it. */
+  readonly leader?: string | undefined;
   /** False if the nodes have no daemons, only the program. */
   readonly daemon: boolean;
   /** Whether a step changes clocks. */
@@ -225,6 +228,7 @@ const fileKeys = [
   "nodes",
   "net",
   "program",
+  "leader",
   "maelstrom",
   "maelstrom-flags",
   "daemon",
@@ -259,6 +263,7 @@ type ParseContext = {
   readonly nodes: number;
   readonly daemon: boolean;
   readonly hasProgram: boolean;
+  readonly hasLeader: boolean;
   readonly maelstrom: MaelstromSettings | undefined;
 };
 
@@ -279,7 +284,14 @@ export function parseScenario(file: string, text: string): Scenario {
   if (maelstrom !== undefined && program === undefined)
     table.fail("maelstrom needs a program", "maelstrom");
   const daemon = table.flag("daemon") || program === undefined;
-  const context = { nodes, daemon, hasProgram: program !== undefined, maelstrom };
+  const leader = table.text("leader");
+  const context = {
+    nodes,
+    daemon,
+    hasProgram: program !== undefined,
+    hasLeader: leader !== undefined,
+    maelstrom,
+  };
   const steps = table.tables("step").map((step) => parseStep(step, context, true));
   const timeLimitMs = readDuration(table, "time-limit");
   const isTimed = steps.some(finishes) && steps.some(({ action }) => action.kind === "ready");
@@ -299,6 +311,7 @@ export function parseScenario(file: string, text: string): Scenario {
       table.choice("net", netKinds) ??
       (maelstrom && steps.some(needsNamespaces) ? "netns" : undefined),
     program,
+    leader,
     maelstrom,
     daemon,
     timeoutMs: readDuration(table, "timeout") ?? timeoutDefaultMs,
@@ -373,14 +386,17 @@ type ActionParser = (
 ) => ParsedAction;
 
 const actionParsers: Readonly<Record<string, ActionParser>> = {
-  testnet: (table, { nodes, hasProgram }) => {
+  testnet: (table, { nodes, hasProgram, hasLeader }) => {
     const text = table.text("testnet") ?? "";
     return table.take("testnet", () => {
       const words = shellWords(text);
       if (words.some((word) => word.startsWith("--dir"))) {
         table.fail("a scenario creates its own testnet: omit --dir", "testnet");
       }
-      const { command } = parseTestnetWords(words, scenarioCommands);
+      if (namesLeader(words) && !hasLeader)
+        table.fail("to aim at the leader, set leader to a command that prints it", "testnet");
+      const standIn = [...Array(nodes).keys()].find((node) => !words.includes(`${node}`)) ?? 0;
+      const { command } = parseTestnetWords(withLeader(words, standIn), scenarioCommands);
       checkNodes(command.name(), command.args, nodes);
       if (command.name() === "clock" && !hasProgram) {
         table.fail("only a program's clock can be skewed: set program", "testnet");

@@ -78,7 +78,12 @@ export async function testProgram(
   const lastedMs =
     (finish?.fromMs ?? (failure.kind === "recovery" ? failure.fromMs : failure.toMs)) - begunMs;
   const controlMs = Math.max(0, lastedMs) + laterMs;
-  const schedule = { faults: injected, forMs: Math.min(options.forMs, controlMs) };
+  // The last fault keeps its planned length, since a failover may take longer next time.
+  const plannedMs = options.faults[injected.length]?.atMs ?? 0;
+  const schedule = {
+    faults: injected,
+    forMs: Math.min(options.forMs, Math.max(controlMs, plannedMs)),
+  };
   const otherMs = performance.now() - startedAt - Math.min(options.forMs, lastedMs);
   const failed = new FailedTest(call, options, { failure, schedule, controlMs, otherMs });
   return { report, failed };

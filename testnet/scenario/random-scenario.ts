@@ -5,6 +5,7 @@ import type { ConsistencyModel } from "../checkers/transactions/consistency-mode
 import { flagsText, type MaelstromSettings } from "../maelstrom/settings.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 import { faultCommandText, type ScheduledFault } from "../faults/random-faults.ts";
+import { leaderWaitMs, namesLeader } from "./leader.ts";
 
 export type ProgramTest = {
   readonly nodes: number;
@@ -18,6 +19,8 @@ export type ProgramTest = {
   /** The share of operations that must succeed. */
   readonly availability?: number | undefined;
   readonly daemon: boolean;
+  /** A command that prints the current leader. */
+  readonly leader?: string | undefined;
   /** If undefined, `testnet up` chooses. */
   readonly net?: NetKind | undefined;
   /** Commands. */
@@ -49,6 +52,8 @@ export function randomScenario(
     ...(test.consistencyModels && { "consistency-models": test.consistencyModels.join(",") }),
     eventually,
   };
+  const electionsMs =
+    leaderWaitMs * faults.filter(({ command }) => namesLeader(command.args)).length;
   const times = [0, ...faults.map(({ atMs }) => atMs), forMs];
   // no wait is 0, also if two faults begin at once
   const waits = times
@@ -58,9 +63,14 @@ export function randomScenario(
     nodes,
     ...(net !== undefined && { net }),
     ...(program !== undefined && { program, daemon }),
+    ...(test.leader !== undefined && { leader: test.leader }),
     ...(maelstrom && { maelstrom: maelstrom.workload, "maelstrom-flags": flagsText(maelstrom) }),
     timeout: durationText(
-      forMs + (2 * healthy.length + always.length + 1) * test.eventuallyMs + initMs + marginMs,
+      forMs +
+        (2 * healthy.length + always.length + 1) * test.eventuallyMs +
+        initMs +
+        electionsMs +
+        marginMs,
     ),
     ...(ending === "finish" && { "time-limit": durationText(forMs) }),
     ...(ending === "recovery" && { recovery: eventually }),

@@ -22,6 +22,7 @@ import { growingHistoryCheck, programCheck, type RepeatedCheck, runAlways } from
 import { runEventually } from "./eventually.ts";
 import { Evidence } from "./evidence.ts";
 import { checkExpectation, type CheckResult, inconclusive } from "./expect.ts";
+import { findLeader, namesLeader, withLeader } from "./leader.ts";
 import { type Scenario, scenarioCommands, type Step, type StepAction } from "./parse.ts";
 import type { StepResult } from "./recorder.ts";
 import { effectOf, finishes } from "./recovery-step.ts";
@@ -95,7 +96,8 @@ const actionRunners: {
     doing: StepContext,
   ) => Promise<CheckResult>;
 } = {
-  testnet: runTestnetCommand,
+  testnet: (action, doing) =>
+    (namesLeader(action.words) ? runAtLeader : runTestnetCommand)(action, doing),
   exec: runExec,
   write: runWrites,
   load: startOrStopLoad,
@@ -172,6 +174,17 @@ export function runAction(action: SingleAction, doing: StepContext): Promise<Che
     doing: StepContext,
   ) => Promise<CheckResult>;
   return performer(action, doing);
+}
+
+async function runAtLeader(action: ActionOf<"testnet">, doing: StepContext): Promise<CheckResult> {
+  const { context, signal } = doing;
+  const leader = await findLeader(context.scenario.leader!, { ...context.surroundings, signal });
+  if (typeof leader === "string") return inconclusive(leader);
+  const result = await runTestnetCommand(
+    { ...action, words: withLeader(action.words, leader) },
+    doing,
+  );
+  return result.seen === "" ? { ...result, seen: `the leader was node ${leader}` } : result;
 }
 
 async function runTestnetCommand(
