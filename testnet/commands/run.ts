@@ -14,6 +14,7 @@ import {
   headline,
   inconclusiveError,
   operationsText,
+  printDamage,
   printFiles,
   printIdleFaults,
   printLogEnds,
@@ -68,6 +69,7 @@ export async function run(
       if (repeat > 1) await printText(call, `run ${runs} of ${repeat}`);
       const report = await runOnce(call, scenario, { ...options, source }, signal);
       if (report.history !== null) await printText(call, operationsText(report));
+      await printDamage(call, report);
       await printWarnings(call, report.steps);
       const isLast = runs === repeat || !report.ok || signal.aborted;
       if (isLast) return reportResult(call, folder, report, signal);
@@ -87,6 +89,7 @@ function runOnce(
     dir,
     signal,
     keep,
+    settles: !keep, // A testnet that is kept stays as it failed.
     keepFiles: () => ({ folder, scenario: source }),
     onUp: (ms) => {
       isUp = true;

@@ -18,6 +18,7 @@ import {
   headline,
   inconclusiveError,
   operationsText,
+  printDamage,
   printFiles,
   printIdleFaults,
   printLogEnds,
@@ -29,6 +30,8 @@ import {
 } from "../scenario/summary.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 import { warningsOf } from "../scenario/warnings.ts";
+import type { WriteFates } from "../scenario/write-fates.ts";
+import { timedFaults, type TimedFault } from "../scenario/write-report.ts";
 
 export const runsMax = 10_000;
 
@@ -90,6 +93,8 @@ type TestedSeed = {
   readonly steps: readonly StepResult[];
   readonly gossip: GossipFigures | undefined;
   readonly activity: readonly Activity[];
+  readonly writeCounts: WriteFates | undefined;
+  readonly faults: readonly TimedFault[];
   files: RunFiles | undefined;
   readonly ok: boolean;
   readonly inconclusive: string | undefined;
@@ -130,6 +135,7 @@ async function testSeed(
   const result = failed === undefined ? held : `FAILED ${failed.failure.text}`;
   const operations = operationsText(report);
   await printText(call, isAlone ? operations : `${text}: ${result}; ${operations}`);
+  if (isAlone || failed !== undefined) await printDamage(call, report);
   await printWarnings(call, report.steps);
   if (!signal.aborted) await printLogEnds(call, report);
   return {
@@ -142,6 +148,8 @@ async function testSeed(
     steps: report.steps,
     gossip: report.gossip,
     activity: activityOf(report.operations, nodes),
+    writeCounts: report.writeCounts,
+    faults: timedFaults(report),
     files: report.files,
     failed,
     printed: isAlone ? failed?.failure.seen : undefined,
@@ -161,8 +169,8 @@ async function reportResult(
   if (wantsFaults) await printUntried(call, untried);
   const steps = tested.flatMap((each) => each.steps);
   await printIdleFaults(call, steps);
-  const runs = tested.map(({ seed, ok, page, gossip, activity, files }) => {
-    return { seed, ok, page, gossip, activity, files };
+  const runs = tested.map(({ seed, ok, page, gossip, activity, writeCounts, faults, files }) => {
+    return { seed, ok, page, gossip, activity, writeCounts, faults, files };
   });
   const details = { warnings: warningsOf(steps), runs };
   const wrong = tested.find(({ failed }) => failed !== undefined);

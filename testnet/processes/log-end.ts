@@ -18,9 +18,16 @@ export function logEnd({ dataDir }: Pick<NodeRecord, "dataDir">): string {
   return readLogEnd(logPath(dataDir));
 }
 
+const faultMark = /^(?:=== testnet \S+ |\{.*"component":"testnet","message":")fault .*\n/gm;
+
+/** Removes the lines that `scenario/log-marks.ts` has added, which are not the program's words. */
+export function withoutMarks(log: string): string {
+  return log.replaceAll(faultMark, "");
+}
+
 /** What a program says last often explains why it has ended. Empty if it has said nothing. */
 export function lastLogLine(node: Pick<NodeRecord, "dataDir">): string {
-  return (logEnd(node).trimEnd().split("\n").at(-1) ?? "").slice(0, lineCharsMax);
+  return (withoutMarks(logEnd(node)).trimEnd().split("\n").at(-1) ?? "").slice(0, lineCharsMax);
 }
 
 /** How Go, Rust, Python, Node.js and Java begin the line that names a fatal error. */

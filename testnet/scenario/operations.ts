@@ -62,7 +62,7 @@ export function operationSpans(
 }
 
 /** Of each line, evenly between two looks at the file. */
-function lineTimes(history: string, sizes: readonly HistorySize[]): number[] {
+export function lineTimes(history: string, sizes: readonly HistorySize[]): number[] {
   let bytes = 0;
   let next = 0;
   return history.split("\n").map((line) => {

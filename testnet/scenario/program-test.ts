@@ -63,7 +63,12 @@ export async function testProgram(
   const startedAt = performance.now();
   const { onStep: onDone, onNotYet } = options;
   const keepFiles = (): KeepOptions => keepOptions(options, options);
-  const report = await runSchedule(call, options, options, { onDone, onNotYet, keepFiles });
+  const report = await runSchedule(call, options, options, {
+    onDone,
+    onNotYet,
+    keepFiles,
+    settles: true,
+  });
   const kept = keepFailure(dirname(options.file), options.file);
   if (kept !== undefined) {
     await options.onProgress(`the previous failure is kept as ${kept}.toml`);
@@ -187,17 +192,17 @@ export class FailedTest {
     const schedule = this.#fewest;
     await this.#announce({ what: "repeating it", runsMax: repeat, jobs, forMs: schedule.forMs });
     await findInBatches(Array.from({ length: repeat }), jobs, async () => {
-      if (await this.#fails(schedule)) this.#failed++;
+      if (await this.#fails(schedule, true)) this.#failed++;
       this.#runs++;
     });
   }
 
   /** Runs the test with this schedule, and keeps it if the same check fails. */
-  async #fails(schedule: Schedule): Promise<boolean> {
+  async #fails(schedule: Schedule, settles = false): Promise<boolean> {
     const startedAt = performance.now();
     const keepFiles = (ended: ScenarioReport): KeepOptions | undefined =>
       this.#sameFailure(ended) && { ...keepOptions(this.#options, schedule), isReduced: true };
-    const report = await runSchedule(this.#call, this.#options, schedule, { keepFiles });
+    const report = await runSchedule(this.#call, this.#options, schedule, { keepFiles, settles });
     this.#options.signal.throwIfAborted();
     const failure = this.#sameFailure(report);
     if (failure !== undefined) {
@@ -247,7 +252,7 @@ async function runSchedule(
   call: CommandContext,
   options: ProgramTestOptions,
   schedule: Schedule,
-  listeners: Pick<ScenarioOptions, "onDone" | "onNotYet" | "keepFiles">,
+  listeners: Pick<ScenarioOptions, "onDone" | "onNotYet" | "keepFiles" | "settles">,
 ): Promise<ScenarioReport> {
   const { file, signal } = options;
   signal.throwIfAborted();

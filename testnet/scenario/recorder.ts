@@ -4,7 +4,12 @@
  */
 import { statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type ActiveFault, activeFaults, type FaultKind } from "../faults/active-faults.ts";
+import {
+  type ActiveFault,
+  activeFaults,
+  type FaultKind,
+  faultText,
+} from "../faults/active-faults.ts";
 import { reachableNodes } from "../faults/partition.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { historyPath } from "../record/history-file.ts";
@@ -18,7 +23,9 @@ import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { versionOf } from "../verdict/compare.ts";
 import { type NodeData, readNodeData } from "../verdict/node-data.ts";
 import { groupByDigest } from "./agreement.ts";
+import { markLogs } from "./log-marks.ts";
 import type { HistorySize, OperationSpan } from "./operations.ts";
+import type { WriteFates } from "./write-fates.ts";
 
 /** `runs`: a program without a daemon that could answer. */
 export type LaneState = "answers" | "runs" | "silent" | "paused" | "stopped";
@@ -103,6 +110,8 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly inconclusive?: string;
   readonly nodes: number;
   readonly net: NetKind;
+  /** The time of day from which all other times count. */
+  readonly startedAt?: string;
   /** Of all steps, without the start of the daemons. */
   readonly tookMs: number;
   readonly upMs: number;
@@ -110,6 +119,8 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   /** What the clients of the program under test wrote; null if nothing. */
   readonly history: string | null;
   readonly operations: readonly OperationSpan[];
+  /** Only for a set or a log. */
+  readonly writeCounts?: WriteFates;
   /** Only for a Maelstrom program. */
   readonly gossip?: GossipFigures;
   /** The messages of a Maelstrom program that are drawn. */
@@ -135,6 +146,8 @@ type ShownState = Pick<StateSpan, "state" | "digest" | "entries" | "version" | "
 type OngoingFault = ActiveFault & { readonly fromMs: number };
 
 export class Recorder {
+  /** `startedAt` in milliseconds since 1970. */
+  readonly epochMs: number;
   readonly #dir: string;
   readonly #startedAt: number;
   readonly #isKilling: () => boolean;
@@ -157,6 +170,7 @@ export class Recorder {
     this.#dir = dir;
     this.#isKilling = isKilling;
     this.#startedAt = startedAt;
+    this.epochMs = Date.now() - this.#now();
     this.#record = readRecord(dir).record;
     const { nodes } = this.#record;
     this.#everyMs = Math.max(recordMsMin, recordMsPerNode * nodes.length);
@@ -184,10 +198,18 @@ export class Recorder {
       if (found.has(key)) continue;
       this.#holding.delete(key);
       this.#ended.push({ ...begun, toMs: now });
+      this.#mark("ends", begun, now);
     }
     for (const [key, fault] of found) {
-      if (!this.#holding.has(key)) this.#holding.set(key, { ...fault, fromMs: now });
+      if (this.#holding.has(key)) continue;
+      this.#holding.set(key, { ...fault, fromMs: now });
+      this.#mark("begins", fault, now);
     }
+  }
+
+  #mark(change: "begins" | "ends", fault: ActiveFault, atMs: number): void {
+    if (fault.kind === "ended") return; // Nobody injected it.
+    markLogs(this.#record, change, faultText(fault), this.epochMs + atMs);
   }
 
   /** Resolves when every node was asked once more. */

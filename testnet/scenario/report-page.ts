@@ -1,6 +1,7 @@
 /** The report of a scenario as a page for people. */
 import { basename, relative, sep } from "node:path";
 import { plural } from "../../src/cli/format.ts";
+import { writeCountsText } from "../checkers/write-counts.ts";
 import { testnetLimits } from "../limits.ts";
 import { gossipText } from "../maelstrom/figures.ts";
 import { clientName } from "../maelstrom/journal.ts";
@@ -11,8 +12,10 @@ import { element, escapeXml, seconds, type Span } from "./picture/svg.ts";
 import { findFailure, historyMs, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { recoveryCriterion, type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
 import { idleFaultsText } from "./summary.ts";
+import { periodText, timeAfter } from "./time-of-day.ts";
 import { timelineSvg } from "./timeline.ts";
 import { otherWarningsOf } from "./warnings.ts";
+import { doubtText, groupCountText } from "./write-fates.ts";
 
 const style = `
   body { font: 15px/1.5 system-ui, sans-serif; color: #24292f; max-width: 1200px; margin: 2rem auto; padding: 0 1rem; }
@@ -33,7 +36,7 @@ const messagesPerPicture = 30;
 
 /** Links are relative to `folder`, in which the page will be. */
 export function reportPage(report: ScenarioReport, folder = "."): string {
-  const { title, file, nodes, tookMs, steps, logs, gossip } = report;
+  const { title, file, nodes, tookMs, steps, logs, gossip, startedAt } = report;
   const moment = failureSpan(report);
   const checks = marksOf(steps).map((mark) => {
     const attributes = mark.ok ? {} : { class: "failed" };
@@ -41,14 +44,19 @@ export function reportPage(report: ScenarioReport, folder = "."): string {
   });
   const body = [
     element("h1", {}, escapeXml(title)),
-    facts(`${basename(file)}, ${plural(nodes, "node")}, ${seconds(tookMs)}`),
+    facts(
+      `${basename(file)}, ${plural(nodes, "node")}, ${seconds(tookMs)}${startedAt === undefined ? "" : ` from ${startedAt}`}`,
+    ),
     verdict(report),
     ...otherWarningsOf(steps).map((warning) => banner("warning", "Warning", warning)),
     ...[idleFaultsText(steps), gossip && gossipText(gossip)].flatMap((text) =>
       text ? text.split("\n").map(facts) : [],
     ),
     ...filesSection(report, folder),
+    ...writesSection(report),
+    ...timesSection(report),
     ...messagesSection(report),
+    element("h2", {}, "Timeline"),
     timelineSvg(report),
     ...(moment === undefined
       ? []
@@ -122,6 +130,40 @@ function filesSection({ files, isAbridged }: ScenarioReport, folder: string): st
   ];
 }
 
+function writesSection({ writeCounts }: ScenarioReport): string[] {
+  if (writeCounts === undefined) return [];
+  const rows = writeCounts.groups.map((group) => {
+    const { when, from, to, count, examples } = group;
+    const values = examples.map(({ value, line }) => `${value} (line ${line})`);
+    const more = count > examples.length ? ", …" : "";
+    return [groupCountText(group), when, periodText(from, to), values.join(", ") + more];
+  });
+  return [
+    element("h2", {}, "Writes"),
+    element("p", {}, escapeXml(`${writeCountsText(writeCounts)}.`)),
+    ...doubtText(writeCounts).map((text) => facts(`The run ${text}.`)),
+    rows.length === 0 ? "" : table(["Writes", "Acknowledged", "Time of day", "Values"], rows),
+  ];
+}
+
+/** Lists the faults and the operations that the failure cites, so that they can be found in a server's log. */
+function timesSection({ startedAt, faults, operations }: ScenarioReport): string[] {
+  const cited = operations.filter(({ isWrong }) => isWrong);
+  const events = [...faults, ...cited.map((each) => ({ ...each, label: each.text }))];
+  if (startedAt === undefined || events.length === 0) return [];
+  const rows = events
+    .toSorted((a, b) => a.fromMs - b.fromMs)
+    .map(({ label, fromMs, toMs }) => {
+      const period = periodText(timeAfter(startedAt, fromMs), timeAfter(startedAt, toMs));
+      return [label, period, `${seconds(fromMs)} to ${seconds(toMs)}`];
+    });
+  return [
+    element("h2", {}, "Times of day"),
+    facts('Search the log of any node for "fault begins" and "fault ends".'),
+    table(["Fault or cited operation", "Time of day", "In the timeline"], rows),
+  ];
+}
+
 function firstMessagesSection(
   { messages, faults, files }: ScenarioReport,
   folder: string,
@@ -147,7 +189,6 @@ function messagesSection({ messages, faults }: ScenarioReport): string[] {
       "The first messages after each operation that is named above, or else the last of the run. Hover over one to read it.",
     ),
     messagesSvg(messages.aroundFailure, faults),
-    element("h2", {}, "Timeline"),
   ];
 }
 

@@ -13,13 +13,18 @@ import type { NetKind } from "../netns/namespaces.ts";
 import { readRecord } from "../record/testnet.ts";
 import { liveNodes } from "../processes/nodes.ts";
 import type { Operation } from "../checkers/history.ts";
+import { hasWriteCounts, noProof } from "../checkers/write-counts.ts";
+import { workloads } from "../maelstrom/workloads/workloads.ts";
 import type { Evidence } from "./evidence.ts";
-import { operationSpans } from "./operations.ts";
+import { lineTimes, operationSpans } from "./operations.ts";
 import type { Scenario } from "./parse.ts";
 import { findFailure, Recorder, type ScenarioReport, type StepResult } from "./recorder.ts";
-import { finishes } from "./recovery-step.ts";
+import { finishes, lastModel } from "./recovery-step.ts";
 import { runSteps, ScenarioContext } from "./run.ts";
 import { type KeepOptions, keepRun } from "./runs/keep-run.ts";
+import { settle, type Settled, settlingText } from "./settle.ts";
+import { timeOfDay, withTimesOfDay } from "./time-of-day.ts";
+import { proofOfLastReads, writeFates } from "./write-fates.ts";
 
 /** After Ctrl-C, a longer history is saved, but not drawn. */
 const hurriedHistoryCharsMax = 200_000;
@@ -30,6 +35,8 @@ export type ScenarioOptions = {
   readonly signal: AbortSignal;
   /** Leaves the testnet running. */
   readonly keep?: boolean;
+  /** After a set or log has failed its check, ends the faults and waits to count what is lost; see `settle.ts`. */
+  readonly settles?: boolean;
   /** Says where the files of the run are kept, if at all. */
   readonly keepFiles?: (report: ScenarioReport) => KeepOptions | undefined;
   readonly onUp?: (tookMs: number) => Promise<void>;
@@ -93,6 +100,7 @@ export async function runInTestnet(
     signal: interrupted,
     onDone,
     onNotYet,
+    settles = false,
     upMs = 0,
   }: ScenarioOptions & { readonly upMs?: number },
 ): Promise<ScenarioReport> {
@@ -130,6 +138,25 @@ export async function runInTestnet(
   await context.evidence.checks.stop();
   await printing;
   await context.workload.stop();
+  const failure = findFailure(results);
+  const checked = lastModel(steps);
+  const model = checked?.model ?? (maelstrom && workloads[maelstrom.workload].model);
+  const wrong = failure?.inconclusive ? undefined : failure;
+  const hasWaited =
+    wrong?.kind === "finish" ||
+    (wrong?.kind === "model" && checked !== undefined && context.evidence.awaitsLastReads(checked));
+  let settled: Settled | undefined;
+  if (
+    settles &&
+    hasWriteCounts(model) &&
+    wrong?.kind === "model" &&
+    !hasWaited &&
+    !interrupted.aborted
+  ) {
+    call.out.noteUnlessJson(settlingText);
+    const onHealed = (): void => recorder.recordFaults();
+    settled = await settle(context, model, { signal: interrupted, onHealed });
+  }
   const { historySizes, ...recording } = await recorder.stop();
   const problems = results
     .filter(({ kind }) => kind === "model" || kind === "finish")
@@ -146,7 +173,12 @@ export async function runInTestnet(
   const parsed = isAbridged ? [] : read;
   const sizes = [...(maelstrom ? exactSizes(text, startedAt) : []), ...historySizes];
   const operations = operationSpans(text, sizes, problems, nodes, parsed);
-  const failure = findFailure(results);
+  const began = timeOfDay(recorder.epochMs);
+  const timed = { nodes, startedAt: began, faults: recording.faults, operations };
+  const proof = settled ?? (wrong && hasWaited ? proofOfLastReads(wrong, timed) : noProof);
+  const hasOperations = parsed.length > 0;
+  const writeCounts =
+    hasOperations && hasWriteCounts(model) && writeFates(parsed, model, proof, timed);
   const finished = {
     history: text,
     operations: parsed,
@@ -160,10 +192,26 @@ export async function runInTestnet(
   const tookMs = Math.round(performance.now() - startedAt);
   const writes = countByType(context.workload.segments);
   const net: NetKind = record.netns === undefined ? "loopback" : "netns";
-  const run = { title, file, ok, nodes, net, tookMs, upMs, steps: results, writes };
+  const run = {
+    title,
+    file,
+    ok,
+    nodes,
+    net,
+    startedAt: began,
+    tookMs,
+    upMs,
+    steps: results,
+    writes,
+  };
   const decisive = failure ?? results.find((each) => each.inconclusive);
   const verdict = decisive?.inconclusive && { inconclusive: decisive.seen };
-  const ofClients = { history, operations, ...(isAbridged && { isAbridged }) };
+  const ofClients = {
+    history: hasOperations ? withTimesOfDay(text, began, lineTimes(text, sizes)) : history,
+    operations,
+    ...(writeCounts && { writeCounts }),
+    ...(isAbridged && { isAbridged }),
+  };
   return { ...run, ...verdict, ...ofMaelstrom, ...ofClients, logs, ...recording };
 }
 

@@ -8,13 +8,17 @@ import { outcomesText } from "../checkers/inconclusive.ts";
 import { isPowerFailure, type SingleFaultKind, untriedKinds } from "../faults/fault-kinds.ts";
 import { noLossText } from "../faults/power.ts";
 import { gossipText } from "../maelstrom/figures.ts";
+import { withoutMarks } from "../processes/log-end.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { shellWords } from "./parse.ts";
 import { findFailure, type RunFiles, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { logsFolderName } from "./runs/manifest.ts";
+import { periodText, timeAfter } from "./time-of-day.ts";
 import { skippedText } from "./timetable.ts";
 import { otherWarningsOf, warningText } from "./warnings.ts";
+import { writeFatesText } from "./write-fates.ts";
 
+const faultsMax = 3;
 const logsMax = 5;
 const logLinesMax = 6;
 const logLineCharsMax = 300;
@@ -40,6 +44,19 @@ export function operationsText({
   } catch (error) {
     return `operations not counted: ${toCoterieError(error).message}`;
   }
+}
+
+/** Prints what became of the writes and, after a failure, the times of day of the last faults. */
+export async function printDamage(call: CommandContext, report: ScenarioReport): Promise<void> {
+  const { writeCounts, startedAt, faults, ok, inconclusive } = report;
+  if (writeCounts !== undefined) await printText(call, writeFatesText(writeCounts));
+  if (ok || inconclusive !== undefined || startedAt === undefined || faults.length === 0) return;
+  const lines = faults.slice(-faultsMax).map(({ label, fromMs, toMs }) => {
+    return `${label}: ${periodText(timeAfter(startedAt, fromMs), timeAfter(startedAt, toMs))}`;
+  });
+  const which =
+    faults.length > faultsMax ? `the last ${faultsMax} of ${faults.length} faults` : "faults";
+  await printText(call, [`${which}, as marked in the nodes' logs:`, ...lines].join("\n  "));
 }
 
 function wasCommandRun({ kind, ok, seen }: StepResult): boolean {
@@ -114,7 +131,7 @@ export async function printLogEnds(call: CommandContext, report: ScenarioReport)
   const failure = findFailure(report.steps);
   if (failure?.inconclusive !== true && failure?.kind !== "recovery") return;
   const ends = report.logs.map((log) =>
-    log.trimEnd().split(/\r?\n/).slice(-logLinesMax).join("\n"),
+    withoutMarks(log).trimEnd().split(/\r?\n/).slice(-logLinesMax).join("\n"),
   );
   const groups = Map.groupBy(ends.keys(), (node) => ends[node] ?? "");
   // Maelstrom's libraries log every message, which would bury the reason.

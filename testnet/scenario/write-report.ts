@@ -12,9 +12,10 @@ import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { timeInName } from "../record/history-file.ts";
 import { type Activity, activityOf } from "./activity.ts";
 import { element, escapeXml } from "./picture/svg.ts";
-import { isCheck, type ScenarioReport } from "./recorder.ts";
+import { type FaultSpan, isCheck, type ScenarioReport } from "./recorder.ts";
 import { type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
 import { reportPage } from "./report-page.ts";
+import { timeAfter } from "./time-of-day.ts";
 import { timelineSvg } from "./timeline.ts";
 import { warningsOf } from "./warnings.ts";
 
@@ -67,6 +68,20 @@ export function writeReport(dir: string, report: ScenarioReport): ReportPaths {
   return paths;
 }
 
+/** `from` and `to` are times of day. */
+export type TimedFault = FaultSpan & { readonly from?: string; readonly to?: string };
+
+export function timedFaults({ faults, startedAt }: ScenarioReport): readonly TimedFault[] {
+  if (startedAt === undefined) return faults;
+  return faults.map((fault) => {
+    return {
+      ...fault,
+      from: timeAfter(startedAt, fault.fromMs),
+      to: timeAfter(startedAt, fault.toMs),
+    };
+  });
+}
+
 type Figures = Omit<ScenarioReport, "operations" | "logs" | "history" | "messages"> & {
   readonly warnings: readonly string[];
   readonly activity: readonly Activity[];
@@ -79,6 +94,7 @@ export function figuresOf(report: ScenarioReport): Figures {
   const activity = activityOf(operations, report.nodes);
   return {
     ...figures,
+    faults: timedFaults(report),
     warnings: warningsOf(report.steps),
     activity,
     recoveries: recoveryTimes(report),
