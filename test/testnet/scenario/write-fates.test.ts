@@ -75,7 +75,7 @@ test("a log may repeat an item as often as it was appended, and keys are apart",
     [0, "read", ["a", "a", "b", "b"]],
     [0, "read", []],
   );
-  const all = one.with(-1, { ...one.at(-1)!, key: "other" });
+  const all = one.with(4, { ...one[4]!, key: "other" });
   expect(countWrites(all, "log").counts).toMatchObject({ timely: 2, lost: 0, duplicated: 1 });
 });
 
