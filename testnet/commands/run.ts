@@ -7,6 +7,7 @@ import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
 import { testnetLimits } from "../limits.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
+import { summarizeCuts } from "../scenario/cuts.ts";
 import { parseScenario, type Scenario } from "../scenario/parse.ts";
 import { findFailure, isCheck, type ScenarioReport } from "../scenario/recorder.ts";
 import { runScenario } from "../scenario/run-scenario.ts";
@@ -14,6 +15,7 @@ import {
   headline,
   inconclusiveError,
   operationsText,
+  printCuts,
   printDamage,
   printFiles,
   printIdleFaults,
@@ -128,7 +130,8 @@ async function reportResult(
   const kept = keepFailure(folder, report.file);
   if (kept !== undefined) call.out.noteUnlessJson(`the previous failure is kept as ${kept}.html`);
   const paths = writeReport(folder, report);
-  if (call.out.json) await call.out.printJson({ ...figuresOf(report), paths });
+  const cuts = summarizeCuts(report.faults, report.nodes);
+  if (call.out.json) await call.out.printJson({ ...figuresOf(report), cuts, paths });
   const expected = report.steps.filter(isCheck);
   const held = expected.filter(({ ok, inconclusive }) => ok && !inconclusive).length;
   const { file, inconclusive } = report;
@@ -136,6 +139,7 @@ async function reportResult(
   // chaos draws its own faults, which the steps do not show
   if (!report.steps.some(({ text }) => text.startsWith("chaos")))
     await printUntried(call, untriedIn(report));
+  if (report.ok) await printCuts(call, cuts);
   await printIdleFaults(call, report.steps);
   await printFiles(call, report.files);
   const doubt = inconclusive === undefined ? "" : `; inconclusive: ${headline(inconclusive)}`;

@@ -11,6 +11,7 @@ import { replaysNeeded } from "../faults/reduce-faults.ts";
 import type { GossipFigures } from "../maelstrom/figures.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { type Activity, activityOf } from "../scenario/activity.ts";
+import { summarizeCuts } from "../scenario/cuts.ts";
 import { type FailedTest, type ProgramTestOptions, testProgram } from "../scenario/program-test.ts";
 import type { ProgramTest } from "../scenario/random-scenario.ts";
 import type { RunFiles, StepResult } from "../scenario/recorder.ts";
@@ -18,6 +19,7 @@ import {
   headline,
   inconclusiveError,
   operationsText,
+  printCuts,
   printDamage,
   printFiles,
   printIdleFaults,
@@ -160,7 +162,7 @@ async function testSeed(
 async function reportResult(
   call: CommandContext,
   tested: readonly TestedSeed[],
-  { report: folder, wantsFaults }: SeedsOptions,
+  { report: folder, wantsFaults, program }: SeedsOptions,
   signal: AbortSignal,
 ): Promise<number> {
   const untried = (tested[0]?.untried ?? []).filter((kind) =>
@@ -175,6 +177,11 @@ async function reportResult(
   const details = { warnings: warningsOf(steps), runs };
   const wrong = tested.find(({ failed }) => failed !== undefined);
   if (wrong?.failed !== undefined) return reportFailure(call, wrong, wrong.failed, details, signal);
+  const cuts = summarizeCuts(
+    tested.flatMap(({ faults }) => faults),
+    program.nodes,
+  );
+  await printCuts(call, cuts);
   const shown = tested.find(({ ok }) => !ok) ?? tested.at(-1);
   if (shown !== undefined) await printFiles(call, shown.files, `seed ${shown.seed}`);
   const only = tested.length === 1 ? tested[0] : undefined;
@@ -191,6 +198,7 @@ async function reportResult(
       failure: null,
       inconclusive,
       untried,
+      cuts,
       ...details,
     });
   }

@@ -89,7 +89,8 @@ export async function testProgram(
     faults: injected,
     forMs: Math.min(options.forMs, Math.max(controlMs, plannedMs)),
   };
-  const otherMs = performance.now() - startedAt - Math.min(options.forMs, lastedMs);
+  const settledMs = report.tookMs - Math.max(...report.steps.map(({ toMs }) => toMs));
+  const otherMs = performance.now() - startedAt - settledMs - Math.min(options.forMs, lastedMs);
   const failed = new FailedTest(call, options, { failure, schedule, controlMs, otherMs });
   return { report, failed };
 }

@@ -10,6 +10,7 @@ import { noLossText } from "../faults/power.ts";
 import { gossipText } from "../maelstrom/figures.ts";
 import { withoutMarks } from "../processes/log-end.ts";
 import { formatNodeSet } from "../record/node-set.ts";
+import { type CutSummary, cutsText } from "./cuts.ts";
 import { shellWords } from "./parse.ts";
 import { findFailure, type RunFiles, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { logsFolderName } from "./runs/manifest.ts";
@@ -59,8 +60,8 @@ export async function printDamage(call: CommandContext, report: ScenarioReport):
   await printText(call, [`${which}, as marked in the nodes' logs:`, ...lines].join("\n  "));
 }
 
-function wasCommandRun({ kind, ok, seen }: StepResult): boolean {
-  return kind === "testnet" && ok && seen !== skippedText;
+function wasCommandRun({ kind, ok, inconclusive, seen }: StepResult): boolean {
+  return kind === "testnet" && ok && !inconclusive && seen !== skippedText;
 }
 
 export function untriedIn({ steps, nodes }: ScenarioReport): SingleFaultKind[] {
@@ -120,6 +121,11 @@ export async function printFiles(
       "  operations are cited by their lines in history.jsonl; processes 0, 0-1 and so on are clients of n0",
     );
   for (const cut of cuts) await printText(call, `  ${cut}`);
+}
+
+export async function printCuts(call: CommandContext, cuts: CutSummary): Promise<void> {
+  const text = cutsText(cuts);
+  if (text !== undefined) await printText(call, text);
 }
 
 export async function printUntried(call: CommandContext, kinds: readonly string[]): Promise<void> {
