@@ -82,7 +82,11 @@ export class HookPrograms {
       if (request.event === event) await this.#hooks.add(request).catch(unlessFull);
   }
 
-  #define(name: string, settings: Pick<HookRequest, "event"> & object, apply: Program["apply"]) {
+  #define(
+    name: string,
+    settings: Omit<HookRequest, "command" | "folder">,
+    apply: Program["apply"],
+  ) {
     const request = { name, command: [process.execPath], folder: process.cwd(), ...settings };
     this.#programs.set(name, { request, apply, pace: "quick" });
   }
