@@ -32,7 +32,7 @@ export type RouterApi = {
   /** Resolves when the clients have begun, and never after a problem. */
   waitUntilStarted(): Promise<null>;
   /** Applies the partitions and link faults on record. */
-  applyFaults(): null;
+  applyFaults(): Promise<null>;
   /** While polling, clients only read. Every earlier write is in the history when this returns. */
   setPolling(isPolling: boolean): null;
   /** Lets the open requests end, and resolves with the number of operations so far. */

@@ -43,6 +43,7 @@ describe.each<[workload: string, flags: string, bug: Bug, anomaly: RegExp]>([
   ["broadcast", partitions, "no-retry", /is missing/],
   ["g-set", partitions, "replaces-set", /is missing/],
   ["g-counter", "--node-count 7 --rate 50", "stale-sum", /wrong count/],
+  ["g-counter", partitions, "resent-delta-counts-twice", /wrong count/],
   ["pn-counter", partitions, "one-total", /wrong count/],
   ["lin-kv", failovers, "cas-creates-key", /nobody had written|stale (read|cas)|no order of/],
   ["kafka", contention, "send-without-cas", /offset \d+ holds two messages/],

@@ -3,6 +3,7 @@ import { shapeOfLink } from "../../faults/faults.ts";
 import type { LinkShape, TestnetRecord } from "../../record/schema.ts";
 import { isClient, type JournalEntry, journalText, monotonicMs } from "../journal.ts";
 import type { MaelstromFlags } from "../settings.ts";
+import { Healing } from "./healing.ts";
 import { excerpt, type Message } from "./message.ts";
 
 export type Endpoint = {
@@ -33,12 +34,15 @@ export class Network {
   /** The links that have faults, by `FROM>TO`. Clients and services have none. */
   readonly #faults = new Map<string, LinkShape>();
   readonly #busyUntilMs = new Map<string, number>();
+  readonly #healing: Healing;
 
   constructor(options: NetworkOptions) {
     this.#options = options;
+    this.#healing = new Healing(options.latency ?? 0);
   }
 
-  applyFaults(record: TestnetRecord): void {
+  /** New faults apply at once. Resolves when the cuts that have ended lose no more messages. */
+  applyFaults(record: TestnetRecord): Promise<void> {
     this.#faults.clear();
     for (const from of record.nodes.keys()) {
       for (const to of record.nodes.keys()) {
@@ -46,6 +50,7 @@ export class Network {
         if (shape !== undefined) this.#faults.set(`${nodeId(from)}>${nodeId(to)}`, shape);
       }
     }
+    return this.#healing.heal((from, to) => this.#isCut(from, to));
   }
 
   /** `from` is the real sender, since a forwarded request keeps its client in `src`. */
@@ -70,7 +75,9 @@ export class Network {
     message: Message,
     { sentMs, from, to }: Pick<JournalEntry, "sentMs" | "from" | "to">,
   ): void {
-    const receiver = this.#loses(`${from}>${to}`) ? undefined : this.endpoints.get(message.dest);
+    if (this.#isCut(from, to) && this.#isCut(to, from)) this.#healing.noteLoss(from, to);
+    const isLost = this.#loses(`${from}>${to}`) || this.#healing.loses(from, to, message);
+    const receiver = isLost ? undefined : this.endpoints.get(message.dest);
     const { type } = message.body;
     this.#options.record({
       sentMs,
@@ -82,6 +89,10 @@ export class Network {
       text: journalText(message.line),
     });
     receiver?.receive(message, from);
+  }
+
+  #isCut(from: string, to: string): boolean {
+    return this.#faults.get(`${from}>${to}`)?.stall === true;
   }
 
   #loses(link: string): boolean {

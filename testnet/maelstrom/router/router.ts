@@ -101,8 +101,8 @@ export class Router implements RouterApi {
     return this.#started.promise;
   }
 
-  applyFaults(): null {
-    this.#network.applyFaults(readRecord(this.#dir).record);
+  async applyFaults(): Promise<null> {
+    await this.#network.applyFaults(readRecord(this.#dir).record);
     return null;
   }
 

@@ -68,7 +68,25 @@ export function gSet(bug?: Bug): Handlers {
   };
 }
 
+/** Sends each addition to all peers. It would be correct if they ignored the ids that they have seen. */
+function deltaCounter(): Handlers {
+  const outbox = createOutbox<{ id: string; delta: number }>();
+  let value = 0;
+  return {
+    add({ delta }) {
+      value += delta;
+      const addition = { id: crypto.randomUUID(), delta };
+      for (const peer of node.peers) outbox.sendSoon(peer, addition);
+    },
+    gossip({ items }) {
+      for (const { delta } of items) value += delta;
+    },
+    read: () => ({ value }),
+  };
+}
+
 export function gCounter(bug?: Bug): Handlers {
+  if (bug === "resent-delta-counts-twice") return deltaCounter();
   const store = storeOf("seq-kv", 0);
   const update = bug === "add-without-cas" ? store.overwrite : store.update;
   let reads = 0;

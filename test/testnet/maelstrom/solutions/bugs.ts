@@ -29,6 +29,7 @@ export const bugs = {
     "stale-sum": "trusts a read of seq-kv",
     "add-without-cas": "adds by reading and then writing",
     "add-ignores-conflict": "acknowledges an addition whose compare-and-swap failed",
+    "resent-delta-counts-twice": "resends additions until acknowledged, and applies every copy",
   },
   "5a": {
     "poll-skips-first": "polls from after the requested offset",
