@@ -5,11 +5,18 @@ import { expect, test } from "vitest";
 import { checkHistory } from "../../testnet/checkers/check.ts";
 import { historyPath } from "../../testnet/record/history-file.ts";
 import { identify } from "../../src/host/process/process-tree.ts";
-import { changeNodes, changeRecord, createRecord } from "../../testnet/record/testnet.ts";
+import {
+  changeNodes,
+  changeRecord,
+  createRecord,
+  readRecord,
+} from "../../testnet/record/testnet.ts";
+import { findCrashes } from "../../testnet/processes/crashes.ts";
+import { nodeState } from "../../testnet/processes/nodes.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { runMain } from "./run-command.ts";
 
-test("a leader that is killed has ended before another one can notice it", async () => {
+test("a leader that is killed has ended before another one can notice it, and never looks crashed", async () => {
   const program = { command: "sleep 60", folder: "/", isAlone: true };
   const listen = ["/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/tcp/0"];
   const dir = createRecord(join(temporaryFolder(), "net"), listen, { program });
@@ -24,11 +31,15 @@ test("a leader that is killed has ended before another one can notice it", async
   changeNodes(dir, [0], { program: { ...identify(leader.pid!)!, leadsGroup: true } });
   changeRecord(dir, (record) => ({ ...record, phase: "up" }));
   lead(0);
-  const ended = new Promise<void>((resolve) => {
-    leader.once("exit", () => resolve(lead(1)));
+  const ended = new Promise((resolve) => {
+    leader.once("exit", () => {
+      lead(1);
+      const { nodes } = readRecord(dir).record;
+      resolve([nodeState(nodes[0]!), findCrashes(nodes)]);
+    });
   });
   await runMain(["kill", "0", "--dir", dir]);
-  await ended;
+  expect(await ended).toEqual(["stopped", []]);
   const history = readFileSync(historyPath(dir), "utf8");
   expect(checkHistory(history, "leader").problems).toEqual([]);
 });

@@ -3,7 +3,6 @@ import { activeFaults, faultText } from "../faults/active-faults.ts";
 import { changeClocks, wrongClocks } from "../faults/clock.ts";
 import { changeFaults } from "../faults/faults.ts";
 import { formatNodeSet } from "../record/node-set.ts";
-import { applyLinks } from "../netns/shaping.ts";
 import { commandFor, openTestnet, readRecord } from "../record/testnet.ts";
 import { hasProcess, nodeState } from "../processes/nodes.ts";
 import { resume, start } from "./start-stop.ts";
@@ -25,14 +24,11 @@ export async function heal(
       if (nodes.length > 0) await command(silent(call), set, { dir });
     }
   }
-  await changeFaults(dir, () => ({ ...cut, silent: false, ...(all && { links: [] }) }));
+  await changeFaults(call, dir, () => ({ ...cut, silent: false, ...(all && { links: [] }) }));
   if (all && wrongClocks(record).length > 0) {
     await changeClocks(dir, [...record.nodes.keys()], 0);
   }
-  const { io, out } = call;
-  if (all && record.links.length > 0) {
-    await applyLinks(readRecord(dir).record, { dir, launcher: io.script, env: io.env });
-  }
+  const { out } = call;
   if (out.json) return out.printJson(cut);
   const { record: healed } = readRecord(dir);
   const left = activeFaults(healed, healed.nodes.map(nodeState));

@@ -10,10 +10,10 @@ import {
   parseDirections,
   type ShapeOptions,
   toShape,
+  withAppliedFaults,
   withShape,
 } from "../faults/faults.ts";
 import { formatPartition, parsePartition } from "../faults/partition.ts";
-import { applyLinks } from "../netns/shaping.ts";
 import { printNodes, reportNodes } from "./status-report.ts";
 import { openTestnet, readRecord } from "../record/testnet.ts";
 import { liveNodes } from "../processes/nodes.ts";
@@ -22,28 +22,27 @@ type DirOption = { readonly dir: string };
 
 /** Replaces earlier faults of the same link; `--clear` alone clears all links. */
 export async function link(
-  { io, out }: CommandContext,
+  call: CommandContext,
   nodes: readonly string[],
   options: DirOption & ShapeOptions & { readonly clear?: boolean },
 ): Promise<void> {
+  const { out } = call;
   const { dir, record } = openTestnet(options.dir);
   if (nodes.length === 0) {
     if (!options.clear) {
       throw new CoterieError("USAGE", "which link?", { hint: "for example: link 0 1, or --clear" });
     }
-    await changeFaults(dir, () => ({ links: [] }));
+    await changeFaults(call, dir, () => ({ links: [] }));
   } else {
     const directions = parseDirections(nodes, record.nodes.length);
     const shape = options.clear ? undefined : toShape(options);
-    await changeFaults(dir, ({ links }) => ({ links: withShape(links, directions, shape) }));
+    await changeFaults(call, dir, ({ links }) => ({ links: withShape(links, directions, shape) }));
     const replaced = record.links.filter(
       (before) => shape !== undefined && isAmong(directions, before),
     );
     for (const before of replaced) out.noteUnlessJson(`replaced ${formatLink(before)}`);
   }
-  const changed = readRecord(dir).record;
-  await applyLinks(changed, { dir, launcher: io.script, env: io.env });
-  const { links } = changed;
+  const { links } = readRecord(dir).record;
   if (out.json) return out.printJson({ links });
   return out.printWrapped(
     links.length === 0 ? "no link has faults" : links.map(formatLink).join("\n"),
@@ -51,19 +50,21 @@ export async function link(
 }
 
 export async function partition(
-  { out }: CommandContext,
+  call: CommandContext,
   sets: readonly string[],
   options: DirOption & { readonly silent?: boolean },
 ): Promise<void> {
+  const { out } = call;
   const { silent = false } = options;
   const { dir, record } = openTestnet(options.dir);
   const cut = { ...parsePartition(sets, record.nodes.length), ...(silent && { silent }) };
-  await changeFaults(dir, () => ({ ...cut, silent }));
+  await changeFaults(call, dir, () => ({ ...cut, silent }));
   await (out.json ? out.printJson(cut) : out.printWrapped(`cut: ${formatPartition(cut)}`));
 }
 
 export async function status({ out }: CommandContext, options: DirOption): Promise<void> {
-  const { dir, record } = readRecord(options.dir);
+  const { dir, record: stored } = readRecord(options.dir);
+  const record = withAppliedFaults(stored);
   const { phase, oneWay, links, netns } = record;
   const net = netns === undefined ? "loopback" : "netns";
   const live = liveNodes(record.nodes);

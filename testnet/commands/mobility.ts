@@ -10,7 +10,7 @@ import { changeAddress, nextAddress, setCables } from "../netns/mobility.ts";
 import { addressOf } from "../netns/namespaces.ts";
 import type { NatKind } from "../netns/nat.ts";
 import { applyLinks } from "../netns/shaping.ts";
-import { changeRecord, commandFor, openTestnet } from "../record/testnet.ts";
+import { changeNodes, changeRecord, commandFor, openTestnet } from "../record/testnet.ts";
 import { connect, nodeState, selectedNodes } from "../processes/nodes.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { pause, resume } from "./start-stop.ts";
@@ -79,14 +79,17 @@ export async function roam(
   const netns = namespacesOf(record, "roam");
   const { env, script: launcher } = call.io;
   const chosen = new Set(selectedNodes(set, record).map(({ index }) => index));
-  const changed = changeRecord(dir, (current) => ({
-    ...(options.nat === undefined ? current : withNat(current, chosen, options.nat)),
-    nodes: current.nodes.map((node) => (chosen.has(node.index) ? withNextAddress(node) : node)),
-  }));
-  const moved = changed.nodes.filter(({ index }) => chosen.has(index));
   await Promise.all(
-    moved.map((node) => changeAddress(netns, record.nodes[node.index]!, node, env)),
+    selectedNodes(set, record).map(async (node) => {
+      const after = withNextAddress(node);
+      await changeAddress(netns, node, after, env);
+      changeNodes(dir, [node.index], { listen: after.listen, addresses: after.addresses });
+    }),
   );
+  const changed = changeRecord(dir, (current) =>
+    options.nat === undefined ? current : withNat(current, chosen, options.nat),
+  );
+  const moved = changed.nodes.filter(({ index }) => chosen.has(index));
   await applyPartition(changed, env);
   await applyLinks(changed, { dir, launcher, env });
   const addresses = moved.map((node) => ({ node: node.index, address: addressOf(node) }));

@@ -6,7 +6,13 @@ import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { applyFaults, faultFailuresText, leaveStartFaults } from "../faults/faults.ts";
-import { checkPower, dropUnflushed, lossLines, mapFiles } from "../faults/power.ts";
+import {
+  checkPower,
+  dropUnflushed,
+  lossLines,
+  type MappedFile,
+  mapFiles,
+} from "../faults/power.ts";
 import { recordKilledPids, waitUntilReaped } from "../faults/zombies.ts";
 import { disownTestnet } from "../processes/owned-testnets.ts";
 import { formatNodeSet } from "../record/node-set.ts";
@@ -18,6 +24,7 @@ import { runInterruptibly } from "../processes/interruptible.ts";
 import {
   killProcess,
   hasSignals,
+  identify,
   isRunning,
   membersOf,
   pauseProcess,
@@ -153,17 +160,25 @@ export async function kill(
   const chosen = selectedNodes(set, record);
   if (options.power) checkPower(dir);
   const running = chosen.filter(hasProcess);
-  if (hasSignals) freeze(running);
-  if (hasSignals && (options.power || record.program !== undefined))
-    await Promise.all(running.map((node) => changeAll(node, pauseProcess)));
-  // a suspended client can add nothing to the history, and the others notice its end only after that
-  if (record.program !== undefined && record.router === undefined) recordKilled(dir, running);
-  const files = options.power ? await mapFiles(dir, nodeIndexes(chosen)) : undefined;
-  await Promise.all(running.map((node) => changeAll(node, killProcess)));
+  changeNodes(dir, nodeIndexes(running), { killedBy: identify(process.pid) ?? null });
+  let files: MappedFile[] | undefined;
+  try {
+    if (hasSignals) freeze(running);
+    if (hasSignals && (options.power || record.program !== undefined))
+      await Promise.all(running.map((node) => changeAll(node, pauseProcess)));
+    // a suspended client can add nothing to the history, and the others notice its end only after that
+    if (record.program !== undefined && record.router === undefined) recordKilled(dir, running);
+    files = options.power ? await mapFiles(dir, nodeIndexes(chosen)) : undefined;
+    await Promise.all(running.map((node) => changeAll(node, killProcess)));
+  } catch (error) {
+    changeNodes(dir, nodeIndexes(running), { killedBy: null });
+    throw error;
+  }
   const left = chosen.filter(hasProcess);
   const stopped = chosen.filter((node) => !left.includes(node));
-  changeNodes(dir, nodeIndexes(stopped), { process: null, program: null });
+  changeNodes(dir, nodeIndexes(stopped), { process: null, program: null, killedBy: null });
   if (left.length > 0) {
+    changeNodes(dir, nodeIndexes(left), { killedBy: null });
     throw new CoterieError(
       "PARTIAL",
       `these cannot be stopped: ${formatNodeSet(nodeIndexes(left))}`,

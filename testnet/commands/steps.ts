@@ -1,4 +1,5 @@
 /** The commands of `coterie testnet` that scenarios and other commands can run too. */
+import { Option } from "commander";
 import type { Command, Invocation } from "../../src/cli/command.ts";
 import { CommandContext, silent } from "../../src/cli/context.ts";
 import { createRoot } from "../../src/cli/main.ts";
@@ -14,10 +15,12 @@ import { kill, pause, resume, start } from "./start-stop.ts";
 import { parseClockOffset } from "../faults/clock.ts";
 import { parseProbability, parseRate } from "../faults/faults.ts";
 import { natKinds } from "../netns/nat.ts";
-import { defaultDir } from "../record/testnet.ts";
+import { defaultDir, dirVariable } from "../record/testnet.ts";
 
 export function stepCommands(testnet: Command): void {
-  testnet.option("--dir <dir>", "folder of the testnet", defaultDir);
+  testnet.addOption(
+    new Option("--dir <dir>", "folder of the testnet").default(defaultDir).env(dirVariable),
+  );
   testnet
     .command("status")
     .summary("show the nodes and active faults")

@@ -23,7 +23,7 @@ import {
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { startForwarder } from "../loopback/forwarder-control.ts";
 import { type RouterSettings, startRouter } from "../maelstrom/router-control.ts";
-import { findFirewallTool } from "../netns/firewall.ts";
+import { findFirewallTool, turnOffIpv6 } from "../netns/firewall.ts";
 import { holdNamespaces, namespaceAddresses, type NetKind } from "../netns/namespaces.ts";
 import type { NatKind } from "../netns/nat.ts";
 import { applyLinks } from "../netns/shaping.ts";
@@ -224,6 +224,7 @@ async function createInNamespaces(
   const holder = await holdNamespaces(count, env);
   try {
     const cutBy = await findFirewallTool(holder.process.pid, env);
+    if (cutBy === "route") await turnOffIpv6(holder.process.pid, count, env);
     const nat = options.nat && natOfNodes(options.nat, count);
     const netns = { holder: holder.process, cutBy, ...(nat === undefined ? {} : { nat }) };
     const parts = { ...programRecord(options, clock), netns };

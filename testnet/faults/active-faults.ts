@@ -1,6 +1,6 @@
 /** Lists the faults that a testnet has at the moment. */
 import { wrongClocks } from "./clock.ts";
-import { formatShape } from "./faults.ts";
+import { formatShape, withAppliedFaults } from "./faults.ts";
 import { formatPartition, isolatedNodes } from "./partition.ts";
 import type { NodeState } from "../processes/nodes.ts";
 import type { Link, TestnetRecord } from "../record/schema.ts";
@@ -29,14 +29,15 @@ function directionsText(links: readonly Link[]): string {
 }
 
 export function activeFaults(record: TestnetRecord, states: readonly NodeState[]): ActiveFault[] {
-  const { partition, oneWay, links, silent = false } = record;
+  const applied = withAppliedFaults(record);
+  const { partition, oneWay, links, silent = false } = applied;
   const cuts = [
     ...(partition === null ? [] : [formatPartition({ partition, oneWay: [], silent })]),
     ...oneWay.map((each) =>
       formatPartition({ partition: null, oneWay: [each], silent }).replace(">", "→"),
     ),
   ];
-  const isolated = isolatedNodes(record, states.length);
+  const isolated = isolatedNodes(applied, states.length);
   const shapes = Map.groupBy(links, ({ shape }) => formatShape(shape));
   return [
     ...cuts.map((text): ActiveFault => ({

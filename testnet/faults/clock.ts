@@ -22,7 +22,7 @@ import { clocksRefusal } from "../../src/host/platform/refusals.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import type { Env } from "../netns/namespaces.ts";
 import { membersOf } from "../../src/host/process/process-tree.ts";
-import { changeNodes } from "../record/testnet.ts";
+import { changeNodes, readRecord } from "../record/testnet.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 
 /** The path of libfaketime, which the `faketime` command knows. Throws `NOT_FOUND` if it is not installed. */
@@ -107,8 +107,12 @@ export async function changeClocks(
   chosen: readonly number[],
   offsetMs: number,
 ): Promise<TestnetRecord> {
-  const record = changeNodes(dir, chosen, { clockOffsetMs: offsetMs });
-  for (const index of chosen) writeClockOffset(record.nodes[index]!);
+  let record = readRecord(dir).record;
+  // Each clock goes on record only once it is changed, since the next one may fail.
+  for (const index of chosen) {
+    writeClockOffset({ ...record.nodes[index]!, clockOffsetMs: offsetMs });
+    record = changeNodes(dir, [index], { clockOffsetMs: offsetMs });
+  }
   await sleep(1_001 - (Date.now() % 1_000)); // the library reads it again in the next second
   return record;
 }

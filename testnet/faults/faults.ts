@@ -1,16 +1,25 @@
 /** Link faults as people write them (`--latency 50ms`), and how the daemons are told of all faults. */
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import type { CommandContext } from "../../src/cli/context.ts";
 import type { InjectedFaults, LinkFaults } from "../../src/client/client.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { parseByteRate } from "../../src/core/units.ts";
 import { applyForwardedFaults } from "../loopback/forwarder-control.ts";
 import { callRouter } from "../maelstrom/router-control.ts";
 import { applyPartition, blockedSendersOf } from "../netns/firewall.ts";
+import { applyLinks } from "../netns/shaping.ts";
 import { parseNodeSet } from "../record/node-set.ts";
-import { changeRecord } from "../record/testnet.ts";
-import { type LiveNode, liveNodes } from "../processes/nodes.ts";
-import type { Link, LinkShape, NodeRecord, TestnetRecord } from "../record/schema.ts";
+import { changeRecord, readRecord } from "../record/testnet.ts";
+import { type LiveNode, liveNodes, nodeState } from "../processes/nodes.ts";
+import type {
+  Link,
+  LinkShape,
+  NetworkFaults,
+  NodeRecord,
+  TestnetRecord,
+} from "../record/schema.ts";
 import { parseOneWay, partitionedFrom, blockedSenders } from "./partition.ts";
 
 /** After an outage, all daemons start at once and answer slowly. */
@@ -88,20 +97,70 @@ export function faultFailuresText(failures: readonly FaultFailure[]): string {
   return failures.map(({ index, reason }) => `node ${index}: ${reason}`).join("; ");
 }
 
+/** The record with the faults that are known to hold, which is what reports show. */
+export function withAppliedFaults(record: TestnetRecord): TestnetRecord {
+  return { ...record, ...record.applied };
+}
+
+function networkFaultsOf({
+  partition,
+  oneWay,
+  silent = false,
+  links,
+}: NetworkFaults): NetworkFaults {
+  return { partition, oneWay, silent, links };
+}
+
+/** Notes that these faults hold. The record has others only if another command is changing them. */
+function confirmed({ applied: _, ...record }: TestnetRecord, faults: NetworkFaults): TestnetRecord {
+  const applied = networkFaultsOf(faults);
+  return isDeepStrictEqual(applied, networkFaultsOf(record)) ? record : { ...record, applied };
+}
+
 /**
- * Puts a change of faults on record, and then tells the running nodes: one that is started or resumed from now on
- * keeps to it. Throws `PARTIAL` with who did not take it.
+ * Changes the faults of the network, or throws and leaves them as they were. The change goes on record first, where the processes that
+ * apply it read it, as does a node that starts meanwhile. Until it has succeeded, `applied` keeps the earlier faults.
  */
 export async function changeFaults(
+  { io }: CommandContext,
   dir: string,
-  change: (record: TestnetRecord) => Partial<Omit<FaultPlan, "nodes">>,
+  change: (record: TestnetRecord) => Partial<NetworkFaults>,
 ): Promise<void> {
-  const record = changeRecord(dir, (before) => ({ ...before, ...change(before) }));
-  await applyPartition(record, process.env);
-  if (record.forwarder !== undefined) await applyForwardedFaults(record.forwarder);
-  if (record.router !== undefined) await callRouter(dir, "applyFaults");
+  let changed: Partial<NetworkFaults> = {};
+  const wanted = changeRecord(dir, (before) => {
+    changed = change(before);
+    return { ...before, ...changed, applied: networkFaultsOf(withAppliedFaults(before)) };
+  });
+  const apply = async (record: TestnetRecord): Promise<void> => {
+    await applyPartition(record, io.env);
+    if (changed.links !== undefined)
+      await applyLinks(record, { dir, launcher: io.script, env: io.env });
+    if (record.forwarder !== undefined) await applyForwardedFaults(record.forwarder);
+    if (record.router !== undefined) await callRouter(dir, "applyFaults");
+    if (record.netns === undefined) await applyToDaemons(dir, record);
+  };
+  try {
+    await apply(wanted);
+  } catch (error) {
+    const earlier = Object.entries(wanted.applied!).filter(([name]) => name in changed);
+    const restored = changeRecord(dir, (current) =>
+      confirmed({ ...current, ...Object.fromEntries(earlier) }, withAppliedFaults(current)),
+    );
+    // What refused the change is likely to refuse this too, and the first error says why.
+    await apply(restored).catch(() => undefined);
+    throw error;
+  }
+  changeRecord(dir, (current) => confirmed(current, { ...withAppliedFaults(current), ...changed }));
+}
+
+/** Throws `PARTIAL`. A daemon that is starting, or was killed or paused meanwhile, gets its faults when it runs again. */
+async function applyToDaemons(dir: string, record: TestnetRecord): Promise<void> {
   const nodes = liveNodes(record.nodes);
-  const failures = await applyFaults(nodes, record);
+  const isServing = (node: NodeRecord): boolean =>
+    node.addresses.length > 0 && nodeState(node) === "running";
+  const failures = (await applyFaults(nodes, record)).filter(({ index }) =>
+    [record, readRecord(dir).record].every((each) => isServing(each.nodes[index]!)),
+  );
   if (failures.length === 0) return;
   throw new CoterieError(
     "PARTIAL",

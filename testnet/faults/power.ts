@@ -17,7 +17,7 @@ import { killedPidsFile } from "./zombies.ts";
 export type PowerLoss = { readonly node: number; readonly path: string; readonly bytes: number };
 
 type NodeFile = { readonly node: number; readonly path: string; readonly stats: Stats };
-type MappedFile = NodeFile & { readonly extents: readonly Extent[] };
+export type MappedFile = NodeFile & { readonly extents: readonly Extent[] };
 
 /** Throws `REFUSED` if power failures cannot be simulated in this folder. */
 export function checkPower(folder: string): void {

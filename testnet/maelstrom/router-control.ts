@@ -1,11 +1,13 @@
-/** Starts the process of `router/main.ts`, and calls it: one connection on loopback for each call. */
-import { connect } from "node:net";
+/** Starts the process of `router/main.ts`, and calls it: one connection for each call. */
+import { closeSync, existsSync, openSync } from "node:fs";
+import { connect, type Socket } from "node:net";
+import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { startInBackground } from "../processes/background-process.ts";
 import { sharedAddress } from "../processes/launch.ts";
-import { readRecord } from "../record/testnet.ts";
+import { readRecord, routerSocketName } from "../record/testnet.ts";
 import type { MaelstromSettings } from "./settings.ts";
 
 /** With a time limit, the clients begin only at `waitUntilStarted`, and stop on time however busy the tester is. */
@@ -31,7 +33,7 @@ export type RouterApi = {
   start(indexes: readonly number[]): Promise<null>;
   /** Resolves when the clients have begun, and never after a problem. */
   waitUntilStarted(): Promise<null>;
-  /** Applies the partitions and link faults on record. */
+  /** Applies the partitions and link faults on record. See `Healing` for why this can take a moment. */
   applyFaults(): Promise<null>;
   /** While polling, clients only read. Every earlier write is in the history when this returns. */
   setPolling(isPolling: boolean): null;
@@ -61,6 +63,18 @@ export async function startRouter(
   await router.release();
 }
 
+/** The path of the router's Unix socket, given a descriptor of the testnet's folder, whose own path may be too long. Linux only. */
+export function routerSocketPath(folder: number): string {
+  return `/proc/self/fd/${folder}/${routerSocketName}`;
+}
+
+/** Steps in network namespaces cannot reach the router's port, so there it also has a Unix socket. */
+function connectToRouter(dir: string, port: number): Socket {
+  if (!existsSync(join(dir, routerSocketName))) return connect({ host: sharedAddress, port });
+  const folder = openSync(dir, "r");
+  return connect(routerSocketPath(folder)).once("close", () => closeSync(folder));
+}
+
 /** Throws `INCONCLUSIVE`, since a broken router says nothing about the program. */
 export async function callRouter<Method extends keyof RouterApi>(
   dir: string,
@@ -68,7 +82,7 @@ export async function callRouter<Method extends keyof RouterApi>(
   ...[argument]: Parameters<RouterApi[Method]>
 ): Promise<Awaited<ReturnType<RouterApi[Method]>>> {
   const { port, token } = readRecord(dir).record.router!;
-  const socket = connect({ host: sharedAddress, port });
+  const socket = connectToRouter(dir, port);
   socket.end(JSON.stringify({ token, method, argument } satisfies RouterCall));
   const answer = (await json(socket).catch((error: unknown) => ({
     error: `its process has ended (${toCoterieError(error).message})`,

@@ -1,12 +1,14 @@
 /**
  * Partitions between network namespaces. Packets are dropped, as on a real network: by nftables at the receiver, or, where that is
- * missing, at the sender by routes to a device that drops them.
+ * missing, at the sender by routes to a device that drops them. Routes cannot stop IPv6 multicast, so nodes then have no IPv6.
  */
+import { existsSync } from "node:fs";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { blockedSenders, partitionedFrom } from "../faults/partition.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import {
   addressOf,
+  bridgedMacOf,
   dropDevice,
   enterNamespaceWords,
   type Env,
@@ -29,8 +31,11 @@ function addressesOf(nodes: readonly NodeRecord[], indexes: readonly number[]): 
   return indexes.flatMap((index) => [addressOf(nodes[index]!), routerAddressOf(nodes[index]!)]);
 }
 
-/** A whole rule set; the one before goes in the same step. */
-export function nftScript(unheard: readonly string[]): string {
+/**
+ * A whole rule set; the one before goes in the same step. IPv6 is matched by the senders' MAC addresses, since a node can have any
+ * number of IPv6 addresses. Neighbour discovery passes as ARP does: otherwise a one-way cut would stop both directions.
+ */
+export function nftScript(unheard: readonly string[], macs: readonly string[]): string {
   const fresh = "table inet coterie\ndelete table inet coterie\n";
   if (unheard.length === 0) return fresh;
   return [
@@ -38,6 +43,8 @@ export function nftScript(unheard: readonly string[]): string {
     "  chain input {",
     "    type filter hook input priority 0;",
     `    ip saddr { ${unheard.join(", ")} } drop`,
+    "    icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
+    `    meta nfproto ipv6 ether saddr { ${macs.join(", ")} } drop`,
     "  }",
     "}",
     "",
@@ -57,8 +64,9 @@ function commandOf(
   tool: FirewallTool,
 ): { words: string[]; input: string } {
   if (tool === "nft") {
-    const unheard = addressesOf(plan.nodes, blockedSendersOf(plan, index));
-    return { words: ["nft", "-f", "-"], input: nftScript(unheard) };
+    const unheard = blockedSendersOf(plan, index);
+    const input = nftScript(addressesOf(plan.nodes, unheard), unheard.map(bridgedMacOf));
+    return { words: ["nft", "-f", "-"], input };
   }
   const others = plan.nodes.map((node) => node.index);
   const unreached = others.filter((other) => blockedSendersOf(plan, other).includes(index));
@@ -73,18 +81,33 @@ export async function findFirewallTool(holderPid: number, env: Env): Promise<Fir
   try {
     await runWithInput(
       [...enterNamespaceWords(holderPid, 0), "nft", "-f", "-"],
-      nftScript([switchAddress]),
+      nftScript([switchAddress], [bridgedMacOf(0)]),
       env,
     );
     await runWithInput(
       [...enterNamespaceWords(holderPid, 0), "nft", "-f", "-"],
-      nftScript([]),
+      nftScript([], []),
       env,
     );
     return "nft";
   } catch {
     return "route"; // which `ip` can, and without `ip` there are no namespaces
   }
+}
+
+/** Takes away the nodes' link-local addresses, without which they cannot send IPv6 to each other. `::1` remains. */
+export async function turnOffIpv6(holderPid: number, count: number, env: Env): Promise<void> {
+  if (!existsSync("/proc/net/if_inet6")) return; // The kernel has no IPv6.
+  const lines = "link set eth0 addrgenmode none\naddress flush dev eth0\n";
+  await Promise.all(
+    Array.from({ length: count }, (_, index) =>
+      runWithInput(
+        [...enterNamespaceWords(holderPid, index), "ip", "-6", "-batch", "-"],
+        lines,
+        env,
+      ),
+    ),
+  );
 }
 
 /** Makes the namespaces keep to the cut on record, whether their daemons run or not. Throws `PARTIAL`. */

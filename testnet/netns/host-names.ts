@@ -12,7 +12,9 @@ const readOrEmpty = (path: string): string => ifPresent(() => readFileSync(path,
 export function hostNameWords(node: NodeRecord, nodes: readonly NodeRecord[]): string[] {
   const file = join(node.dataDir, "hosts");
   const lines = nodes.map((each) => `${addressOf(each)} ${each.name}\n`);
-  const hosts = lines.join("") + readOrEmpty("/etc/hosts");
+  // A command that runs on a node finds these lines in /etc/hosts already.
+  const others = readOrEmpty("/etc/hosts").replaceAll(/^10\.77\.\S+ node-\d+\n/gm, "");
+  const hosts = lines.join("") + others;
   if (readOrEmpty(file) !== hosts) writeFileSync(file, hosts); // in place: running programs have it mounted
   return ["unshare", "--uts", "--mount", "sh", "-c", script, "sh", node.name, file];
 }

@@ -5,9 +5,11 @@
  */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync, readlinkSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError } from "../../src/core/errors.ts";
+import { ifPresent } from "../../src/host/files.ts";
 import { detachChild, firstLine, type BackgroundProcess } from "../processes/background-process.ts";
 import { isLinux } from "../../src/host/platform/os.ts";
 import { identify, stopProcess } from "../../src/host/process/process-tree.ts";
@@ -25,20 +27,38 @@ export function toolEnvironment(env: Env): Record<string, string> {
 export function enterNamespaceWords(holderPid: number, index?: number): string[] {
   const proc = `/proc/${holderPid}`;
   const net = index === undefined ? `${proc}/ns/net` : `${proc}/root${namespacePath(index)}`;
-  return ["nsenter", `--user=${proc}/ns/user`, `--net=${net}`, "--preserve-credentials", "--"];
+  // A scenario's step is in the user namespace already, and the kernel refuses to enter it twice.
+  const isInside = userNamespaceOf(holderPid) === userNamespaceOf("self");
+  const user = isInside ? [] : [`--user=${proc}/ns/user`];
+  return ["nsenter", ...user, `--net=${net}`, "--preserve-credentials", "--"];
+}
+
+function userNamespaceOf(pid: number | "self"): string {
+  return ifPresent(() => readlinkSync(`/proc/${pid}/ns/user`), "");
 }
 
 /**
  * A shell command without the privileges that it has in a namespace. There, the user who runs us is root, and many servers refuse to
  * run as root. The result sees that user's own id, or `nobody` for root.
  */
-export function withoutRoot(command: string): string {
-  const [user = 0, group = 0] = [process.getuid?.(), process.getgid?.()];
+export function withoutRoot(
+  command: string,
+  [user = 0, group = 0] = [process.getuid?.(), process.getgid?.()],
+): string {
   const ids = user === 0 ? [nobody, nobody] : [user, group];
   return `exec unshare --map-user=${ids[0]} --map-group=${ids[1]} -- sh -c ${quote(command)}`;
 }
 
 const nobody = 65_534;
+
+/** The user and group who made the namespaces. A step cannot ask for its own ids, since it is root in them. */
+export function ownerOf(holderPid: number): [user: number, group: number] {
+  const outerId = (map: string): number => {
+    const line = ifPresent(() => readFileSync(`/proc/${holderPid}/${map}`, "utf8"), "0 0");
+    return Number(line.trim().split(/\s+/)[1]);
+  };
+  return [outerId("uid_map"), outerId("gid_map")];
+}
 
 /** Rejects with the error output of a command that fails. */
 export async function runWithInput(
@@ -97,6 +117,13 @@ export function macOf(index: number): string {
   return `02:00:00:00:00:${index.toString(16).padStart(2, "0")}`;
 }
 
+const bridgedMacPrefix = "02:00:00:00:01";
+
+/** The MAC address of a node's device on the bridge. */
+export function bridgedMacOf(index: number): string {
+  return `${bridgedMacPrefix}:${index.toString(16).padStart(2, "0")}`;
+}
+
 /** Of the nodes in their namespaces. */
 export function namespaceAddresses(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `/ip4/${namespaceNetwork}.${index + 1}/tcp/0`);
@@ -124,7 +151,7 @@ ip address add ${observerAddress}/16 dev bridge
 index=0
 while [ $index -lt $1 ]; do
   ip netns add node-$index
-  ip link add port-$index type veth peer name eth0 netns node-$index
+  ip link add port-$index type veth peer name eth0 address ${bridgedMacPrefix}:$(printf %02x $index) netns node-$index
   ip link set port-$index master bridge up
   ip -n node-$index link set lo up
   ip -n node-$index address add ${namespaceNetwork}.$((index + 1))/16 dev eth0

@@ -3,7 +3,6 @@
  * measures the time until all nodes show the same, and checks that against the history of the writes.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { CoterieError } from "../../src/core/errors.ts";
 import type { Finding } from "../model/check-history.ts";
 import {
   countByKind,
@@ -156,22 +155,9 @@ async function flapPartition(
 ): Promise<void> {
   for (let times = 0; times < flapCount; times++) {
     await sleep((forMs / flapCount) * (1 - flapAway));
-    await runOnReachable(testnet, "heal");
+    await testnet.run("heal");
     await sleep((forMs / flapCount) * flapAway);
-    await runOnReachable(testnet, "partition", ...words);
-  }
-}
-
-/** A node that is being killed or started misses the command, and gets its faults when it is up. */
-async function runOnReachable(
-  testnet: TemporaryTestnet,
-  verb: string,
-  ...words: readonly string[]
-): Promise<void> {
-  try {
-    await testnet.run(verb, ...words);
-  } catch (error) {
-    if (!(error instanceof CoterieError) || error.code !== "PARTIAL") throw error;
+    await testnet.run("partition", ...words);
   }
 }
 

@@ -5,12 +5,11 @@ import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { NodeRecord } from "../record/schema.ts";
 import { lastLogLine, logEnd } from "./log-end.ts";
-import { processState } from "./nodes.ts";
+import { isBeingKilled, processState } from "./nodes.ts";
 import { programExit } from "./program.ts";
 
 export type Crash = { readonly pid: number; readonly text: string };
 
-/** No `kill` may be under way, since its victims look crashed until it updates the record. */
 export function findCrashes(nodes: readonly NodeRecord[]): Crash[] {
   return nodes.flatMap((node) => [...daemonCrash(node), ...programCrash(node)]);
 }
@@ -29,7 +28,8 @@ export function checkDaemons(nodes: readonly NodeRecord[], options?: { hint: str
 
 /** A daemon that stops in an orderly way, as on `coterie down`, removes its `lock.pid`. */
 function daemonCrash(node: NodeRecord): Crash[] {
-  if (node.process === null || processState(node.process) !== "ended") return [];
+  if (node.process === null || isBeingKilled(node) || processState(node.process) !== "ended")
+    return [];
   const { pid } = node.process;
   const lock = join(node.dataDir, "lock.pid");
   const wasAbrupt = existsSync(lock) && Number(readFileSync(lock, "utf8")) === pid;
@@ -39,7 +39,8 @@ function daemonCrash(node: NodeRecord): Crash[] {
 
 /** A program that exits with 0 may have done its work. */
 function programCrash(node: NodeRecord): Crash[] {
-  if (node.program === null || processState(node.program) !== "ended") return [];
+  if (node.program === null || isBeingKilled(node) || processState(node.program) !== "ended")
+    return [];
   const exit = programExit(node) ?? "a signal";
   if (exit === "exit code 0") return [];
   const text = withLog(`the program on node ${node.index} crashed with ${exit}`, node);

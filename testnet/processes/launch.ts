@@ -22,7 +22,7 @@ import {
   type ProcessIdentity,
   stopProcess,
 } from "../../src/host/process/process-tree.ts";
-import { changeNodes, readRecord } from "../record/testnet.ts";
+import { changeNodes, dirVariable, readRecord } from "../record/testnet.ts";
 import { connect, type LiveNode } from "./nodes.ts";
 import type { NodeRecord } from "../record/schema.ts";
 
@@ -87,10 +87,13 @@ export function logPath(dataDir: string): string {
 
 /**
  * The environment of whatever runs on a node. `coterie` and `connect()` reach that node, even if it has no daemon, and never the
- * user's own. The user's COTERIE_ variables, whose case Windows ignores, are left out.
+ * user's own. The user's COTERIE_ variables, whose case Windows ignores, are left out, and so is the wrong clock of a node on which we run.
  */
 export function nodeEnvironment(env: LaunchOptions["env"], dataDir: string): NodeJS.ProcessEnv {
-  const inherited = Object.entries(env).filter(([name]) => !/^COTERIE_/i.test(name));
+  const dir = env[dirVariable];
+  const hasNodeClock = dir !== undefined && env["LD_PRELOAD"]?.startsWith(dir) === true;
+  const omitted = hasNodeClock ? /^COTERIE_|^LD_PRELOAD$/i : /^COTERIE_/i;
+  const inherited = Object.entries(env).filter(([name]) => !omitted.test(name));
   return { ...Object.fromEntries(inherited), COTERIE_DATA_DIR: dataDir };
 }
 
@@ -208,7 +211,7 @@ export class DaemonLauncher {
       { launcher, env, within, joins: ticket !== undefined },
     );
     this.#launched.add(launched);
-    changeNodes(dir, [node.index], { process: launched.process });
+    changeNodes(dir, [node.index], { process: launched.process, addresses: [] });
     try {
       if (ticket !== undefined) launched.join(await ticket);
       const { peerId, socketPath, addresses } = await launched.ready(readyMs, signal);

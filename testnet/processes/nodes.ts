@@ -27,8 +27,12 @@ export type LiveNode = { readonly node: NodeRecord; readonly client: Client };
 export type NodeState = "running" | "paused" | "stopped" | "ended";
 
 /** The state of the daemon, or of the program if the node has no daemon. */
-export function nodeState({ process, program }: NodeRecord): NodeState {
-  return processState(process ?? program);
+export function nodeState(node: NodeRecord): NodeState {
+  return isBeingKilled(node) ? "stopped" : processState(node.process ?? node.program);
+}
+
+export function isBeingKilled({ killedBy = null }: NodeRecord): boolean {
+  return killedBy !== null && isRunning(killedBy);
 }
 
 export function processState(process: ProcessIdentity | null): NodeState {

@@ -20,11 +20,17 @@ import { waitUntil } from "../../src/host/wait.ts";
 import { hostNameWords } from "../netns/host-names.ts";
 import { historyPath, stopWritesPath } from "../record/history-file.ts";
 import { logPath, nodeEnvironment, sharedAddress } from "./launch.ts";
-import { addressOf, enterNamespaceWords, type Env, withoutRoot } from "../netns/namespaces.ts";
+import {
+  addressOf,
+  enterNamespaceWords,
+  type Env,
+  ownerOf,
+  withoutRoot,
+} from "../netns/namespaces.ts";
 import { lastLogLine, limitedLogScript } from "./log-end.ts";
 import { checkLoopbackCommand, checkVariables, fillPlaceholders } from "./placeholders.ts";
 import { hasMembers } from "../../src/host/process/process-tree.ts";
-import { changeNodes, nodeDir, programDir, readRecord } from "../record/testnet.ts";
+import { changeNodes, dirVariable, nodeDir, programDir, readRecord } from "../record/testnet.ts";
 import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
 import { callRouter } from "../maelstrom/router-control.ts";
 import type { StartedTree } from "../../src/host/platform/processes/processes.ts";
@@ -110,7 +116,12 @@ export function programCommand(
   const dataDir = nodeDir(dir, node?.index ?? 0);
   return {
     words: [...within, ...named, ...clock.words, ...toWords(filled)],
-    env: { ...nodeEnvironment(env, dataDir), ...Object.fromEntries(variables), ...clock.env },
+    env: {
+      ...nodeEnvironment(env, dataDir),
+      [dirVariable]: dir,
+      ...Object.fromEntries(variables),
+      ...clock.env,
+    },
   };
 }
 
@@ -163,7 +174,8 @@ export function spawnProgram(
   rmSync(exitPath(node), { force: true });
   const log = openSync(logPath(node.dataDir), "a", 0o600);
   const { words, env: variables } = programCommand(dir, node, program.command, env, (filled) => {
-    const command = record.netns === undefined ? filled : withoutRoot(filled);
+    const command =
+      record.netns === undefined ? filled : withoutRoot(filled, ownerOf(record.netns.holder.pid));
     const script = isWindows
       ? command
       : `${limitedLogScript(node, streams === "log" ? 1 : 2)}\n${command}`;

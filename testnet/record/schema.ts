@@ -36,11 +36,14 @@ export const NodeRecord = Type.Object({
   process: Type.Union([ProcessIdentity, Type.Null()]),
   /** Of the program under test; null likewise, and if there is none. */
   program: Type.Union([ProcessIdentity, Type.Null()]),
+  /** The command that is killing the node, whose processes look paused and then crashed meanwhile. */
+  killedBy: Type.Optional(Type.Union([ProcessIdentity, Type.Null()])),
   /** Of the clock that the program sees. */
   clockOffsetMs: Type.Integer(),
   /** Reported by the daemon when it was ready. */
   peerId: NullableText,
   socketPath: NullableText,
+  /** Empty while the daemon is starting. */
   addresses: Type.Array(Type.String()),
 });
 export type NodeRecord = Static<typeof NodeRecord>;
@@ -90,6 +93,16 @@ const Program = Type.Object({
 });
 export type Program = Static<typeof Program>;
 
+const NetworkFaults = Type.Object({
+  /** Nodes in different groups cannot reach each other; null when healed. */
+  partition: Type.Union([Type.Array(NodeIndexes), Type.Null()]),
+  oneWay: Type.Array(OneWayCut),
+  /** Whether daemons on loopback imitate dropped packets. Other partitions are always silent. */
+  silent: Type.Optional(Type.Boolean()),
+  links: Type.Array(Link),
+});
+export type NetworkFaults = Static<typeof NetworkFaults>;
+
 export const TestnetRecord = Type.Object({
   version: Type.Literal(1),
   /** Lets the reaper tell its testnet from a later one in the same folder. */
@@ -98,12 +111,9 @@ export const TestnetRecord = Type.Object({
   /** `starting` until `up` has let its daemons go. `failed`: only logs are left, and the next `up` removes them. */
   phase: Type.Enum(["starting", "up", "failed"]),
   nodes: Type.Array(NodeRecord, { minItems: 1, maxItems: 254 }),
-  /** Nodes in different groups cannot reach each other; null when healed. */
-  partition: Type.Union([Type.Array(NodeIndexes), Type.Null()]),
-  oneWay: Type.Array(OneWayCut),
-  /** Whether daemons on loopback imitate dropped packets. Other partitions are always silent. */
-  silent: Type.Optional(Type.Boolean()),
-  links: Type.Array(Link),
+  ...NetworkFaults.properties,
+  /** Present while the faults above are still being applied: those that are known to hold. See `changeFaults`. */
+  applied: Type.Optional(NetworkFaults),
   /** Absent when the nodes are on loopback. */
   netns: Type.Optional(Netns),
   /** Absent unless programs are on loopback. */

@@ -32,6 +32,7 @@ import { renameSync } from "../../src/host/platform/files/rename.ts";
 
 const recordFileName = "testnet.json";
 const appliedLinksFileName = "applied-links.json";
+export const routerSocketName = "router.sock";
 /** The lock of the record, and what a command that was killed was writing. */
 const remains = /^testnet\.(?:json\.\d+|lock)$/;
 
@@ -235,6 +236,7 @@ export function removeFiles(dir: string, record: TestnetRecord): void {
       firstPartPath(journalFileName),
       stopWritesFileName,
       appliedLinksFileName,
+      routerSocketName,
     ].includes(name);
     if (isOurs || remains.test(name)) rmSync(join(dir, name));
   }
@@ -252,6 +254,8 @@ export function openTestnet(folder: string): { dir: string; record: TestnetRecor
 }
 
 export const defaultDir = "./coterie-testnet";
+/** Replaces the default of `--dir`. A testnet sets it for the commands that it runs. */
+export const dirVariable = "COTERIE_TESTNET_DIR";
 
 /** `coterie testnet COMMAND ...` for the testnet in this folder. */
 export function commandFor(dir: string, words: string): string {

@@ -10,6 +10,7 @@ import {
   type FaultKind,
   faultText,
 } from "../faults/active-faults.ts";
+import { withAppliedFaults } from "../faults/faults.ts";
 import { reachableNodes } from "../faults/partition.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { historyPath } from "../record/history-file.ts";
@@ -188,7 +189,7 @@ export class Recorder {
     // The victims of a kill look paused, and then crashed, until it has finished.
     if (this.#isKilling()) return;
     const { record } = readRecord(this.#dir);
-    this.#record = record;
+    this.#record = withAppliedFaults(record);
     this.#states = record.nodes.map(nodeState);
     const found = new Map(
       activeFaults(record, this.#states).map((fault) => [`${fault.kind} ${fault.label}`, fault]),

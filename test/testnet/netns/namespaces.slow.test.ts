@@ -92,6 +92,8 @@ test("between namespaces, the network makes the faults and not the daemons", () 
   });
   const inside = { ...plan, netns: { holder, cutBy: "nft" as const } };
   expect(faultsForNode(inside, 1)).toEqual({ blockedPeers: [], links: [] });
-  expect(nftScript(["10.77.0.2", "10.79.0.2"])).toContain("ip saddr { 10.77.0.2, 10.79.0.2 } drop");
-  expect(nftScript([])).not.toContain("drop");
+  expect(nftScript(["10.77.0.2", "10.79.0.2"], [])).toContain(
+    "ip saddr { 10.77.0.2, 10.79.0.2 } drop",
+  );
+  expect(nftScript([], [])).not.toContain("drop");
 });

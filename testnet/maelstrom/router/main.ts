@@ -1,6 +1,7 @@
 /** The router's process. It is apart from the tester, so that checking a history delays no message. */
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { openSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import type { CommandContext } from "../../../src/cli/context.ts";
 import { readInput } from "../../../src/cli/input.ts";
@@ -8,8 +9,13 @@ import { toCoterieError } from "../../../src/core/errors.ts";
 import { identify } from "../../../src/host/process/process-tree.ts";
 import { sharedAddress } from "../../processes/launch.ts";
 import { runReaper } from "../../processes/reaper.ts";
-import { changeRecord } from "../../record/testnet.ts";
-import type { RouterAnswer, RouterCall, RouterSettings } from "../router-control.ts";
+import { changeRecord, readRecord } from "../../record/testnet.ts";
+import {
+  type RouterAnswer,
+  type RouterCall,
+  type RouterSettings,
+  routerSocketPath,
+} from "../router-control.ts";
 import { Router } from "./router.ts";
 
 const callBytesMax = 4_096;
@@ -26,11 +32,16 @@ export async function runRouter(
     router.halt("inconclusive", `the router failed: ${toCoterieError(error).message}`);
   });
   const token = randomUUID();
-  const server = createServer({ allowHalfOpen: true }, (socket) => {
+  const serve = (socket: Socket): void => {
     socket.on("error", () => undefined); // The caller was interrupted.
     void answer(router, socket, token).then((result) => socket.end(JSON.stringify(result)));
-  });
+  };
+  const server = createServer({ allowHalfOpen: true }, serve);
   await once(server.listen(0, sharedAddress), "listening");
+  if (readRecord(dir).record.netns !== undefined) {
+    const path = routerSocketPath(openSync(dir, "r"));
+    await once(createServer({ allowHalfOpen: true }, serve).listen(path), "listening");
+  }
   const { port } = server.address() as AddressInfo;
   const self = identify(process.pid)!;
   changeRecord(dir, (record) => ({
