@@ -112,7 +112,9 @@ function networkFaultsOf({
 }
 
 /** Notes that these faults hold. The record has others only if another command is changing them. */
-function confirmed({ applied: _, ...record }: TestnetRecord, faults: NetworkFaults): TestnetRecord {
+function confirmed(current: TestnetRecord, faults: NetworkFaults): TestnetRecord {
+  const record = { ...current };
+  delete record.applied;
   const applied = networkFaultsOf(faults);
   return isDeepStrictEqual(applied, networkFaultsOf(record)) ? record : { ...record, applied };
 }
