@@ -32,6 +32,7 @@ export type * from "./library/options.ts";
 export type { NodeClient } from "../src/client/node-client.ts";
 export type { CommandResult } from "./processes/run-command.ts";
 export type { HistoryVerdict, ModelName } from "./checkers/check.ts";
+export type { ConsistencyModel } from "./checkers/transactions/consistency-models.ts";
 export type { NatKind } from "./netns/nat.ts";
 export type { RandomFaultKind } from "./faults/random-faults.ts";
 export { CoterieError } from "../src/core/errors.ts";
@@ -186,7 +187,7 @@ export class Testnet {
 
   /**
    * Checks what clients have written to the file `COTERIE_HISTORY`. Throws `SCENARIO_FAILED` for a
-   * contradiction, and `INCONCLUSIVE` if the history proves nothing.
+   * contradiction, or with `strict` for a warning, and `INCONCLUSIVE` if the history proves nothing.
    */
   check(model: ModelName, options: CheckOptions = {}): HistoryVerdict {
     checkOptions("check", options);

@@ -4,7 +4,16 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { clientsOf } from "./clients.ts";
 import { checkCounter } from "./counter.ts";
 import {
+  checkEventualCounter,
+  checkEventualLog,
+  checkEventualRegister,
+  checkEventualSet,
+  eventualCounterWarnings,
+  type EventualHistory,
+} from "./eventual.ts";
+import {
   historyError,
+  isAnswer,
   isPair,
   type Operation,
   parseHistory,
@@ -16,9 +25,10 @@ import { checkKafka, whyKafkaInconclusive } from "./kafka.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
 import { type Order, putInOrder } from "./order.ts";
+import { refusalWarnings } from "./refusals.ts";
 import { checkRegister } from "./register.ts";
 import { checkEcho, checkUniqueIds } from "./replies.ts";
-import { checkSet } from "./set.ts";
+import { checkSet, duplicateWarnings } from "./set.ts";
 import { checkRequests, type WriteName } from "./transactions/accesses.ts";
 import {
   checkTransactions,
@@ -35,6 +45,10 @@ type Model = {
   check(operations: readonly Operation[], consistency: ConsistencyModel): string | undefined;
   /** Returns what the model permits in the operations of one key, but is hardly intended. */
   warnings?(operations: readonly Operation[], consistency: ConsistencyModel): string[];
+  /** Returns what is wrong with the last reads of one key, although they have passed `check`. */
+  checkEventual?(history: EventualHistory): string | undefined;
+  /** Replaces `warnings` if only the last reads must be right. */
+  eventualWarnings?(history: EventualHistory): string[];
   /** What the operations take; `read` returns that. */
   readonly operations: Readonly<Record<string, Shape>>;
   /** The state before the first change, as JSON. */
@@ -56,16 +70,30 @@ function transactionModel(write: WriteName): Model {
 const models = {
   register: {
     check: checkRegister,
+    checkEventual: checkEventualRegister,
     empty: "null",
     operations: { read: "anything", write: "anything", cas: "pair" },
   },
-  counter: { check: checkCounter, empty: "0", operations: { read: "number", add: "number" } },
+  counter: {
+    check: checkCounter,
+    checkEventual: checkEventualCounter,
+    eventualWarnings: eventualCounterWarnings,
+    empty: "0",
+    operations: { read: "number", add: "number" },
+  },
   set: {
     check: checkSet,
+    warnings: duplicateWarnings,
+    checkEventual: checkEventualSet,
     empty: "[]",
     operations: { read: "list", add: "anything", remove: "anything" },
   },
-  log: { check: checkLog, empty: "[]", operations: { read: "list", append: "anything" } },
+  log: {
+    check: checkLog,
+    checkEventual: checkEventualLog,
+    empty: "[]",
+    operations: { read: "list", append: "anything" },
+  },
   leader: { check: checkLeader, empty: "null", operations: { lead: "anything" } },
   echo: { check: checkEcho, empty: "null", operations: { echo: "anything" } },
   "unique-ids": { check: checkUniqueIds, empty: "null", operations: { generate: "anything" } },
@@ -105,6 +133,8 @@ export type HistoryVerdict = {
 export type CheckOptions = {
   /** Only the last read of each process counts, as for programs that promise to agree after a partition. */
   readonly lastReads?: boolean;
+  /** @internal With `lastReads`, the last reads are all those from this index on. */
+  readonly finalFrom?: number;
   /** Each value is `[key, value]`. */
   readonly independent?: boolean;
   /** What orders the events. The default, `lines`, is right for a file that all clients append to. */
@@ -129,8 +159,15 @@ export function checkHistory(
 export function checkOperations(
   parsed: readonly Operation[],
   name: ModelName,
-  { lastReads = false, independent = false, order = "lines", consistencyModels }: CheckOptions = {},
+  options: CheckOptions = {},
 ): HistoryVerdict {
+  const {
+    lastReads = false,
+    finalFrom,
+    independent = false,
+    order = "lines",
+    consistencyModels,
+  } = options;
   const operations = independent ? parsed.map(withIndependentKey) : parsed;
   if (operations.length === 0) {
     throw new CoterieError("NOT_FOUND", "the history is empty, so nothing was checked", {
@@ -141,13 +178,15 @@ export function checkOperations(
   const looksIndependent = operations.some((one) => one.name === "read" && isPair(one.input));
   const advice = looksIndependent ? "; if each value is [key, value], use --independent" : "";
   const ordering = putInOrder(operations, order);
-  const considered = lastReads ? withoutEarlierReads(ordering.operations) : ordering.operations;
-  const problems = problemsIn(considered, name, { advice, consistencyModels });
+  const { considered, earlierReads } = lastReads
+    ? splitReads(ordering.operations, lastReadsOf(ordering.operations, finalFrom))
+    : { considered: ordering.operations };
+  const problems = problemsIn(considered, name, { advice, consistencyModels, earlierReads });
   const hasProblems = problems.length > 0;
   const warnings =
     hasProblems || ordering.doubt !== undefined
       ? []
-      : warningsIn(considered, name, strongestOf(consistencyModels));
+      : warningsIn(considered, name, { consistencyModels, earlierReads });
   const write = transactionWriteOf(name);
   const caveat = hasProblems
     ? ordering.doubt
@@ -163,18 +202,22 @@ export function checkOperations(
   };
 }
 
+type Rules = Pick<CheckOptions, "consistencyModels"> & {
+  /** If given, the reads among the operations are the last ones of an eventually consistent program, and these are its others. */
+  readonly earlierReads?: readonly Operation[] | undefined;
+};
+
 /** Returns one text for each key with a contradiction. `advice` follows the headline of a history without keys. Throws `TOO_LARGE`. */
 export function problemsIn(
   operations: readonly Operation[],
   name: ModelName,
-  {
-    advice = "",
-    consistencyModels,
-  }: Pick<CheckOptions, "consistencyModels"> & { readonly advice?: string } = {},
+  { advice = "", consistencyModels, earlierReads }: Rules & { readonly advice?: string } = {},
 ): string[] {
   const model: Model = models[name];
-  return [...Map.groupBy(operations, ({ key }) => key)].flatMap(([key, ofKey]) => {
-    const problem = model.check(ofKey, strongestOf(consistencyModels));
+  return keysOf(operations, earlierReads).flatMap(({ key, ofKey, eventual }) => {
+    const problem =
+      model.check(ofKey, strongestOf(consistencyModels)) ??
+      (eventual && model.checkEventual?.(eventual));
     if (problem === undefined) return [];
     return [
       key === "" ? problem.replace("\n", `${advice}\n`) : `key ${escapeText(key)}: ${problem}`,
@@ -182,15 +225,36 @@ export function problemsIn(
   });
 }
 
-function warningsIn(
+/** The operations must have no problems. */
+export function warningsIn(
   operations: readonly Operation[],
   name: ModelName,
-  consistency: ConsistencyModel,
+  { consistencyModels, earlierReads }: Rules,
 ): string[] {
+  if (name === "register" && earlierReads === undefined) return refusalWarnings(operations);
   const model: Model = models[name];
-  return [...Map.groupBy(operations, ({ key }) => key)].flatMap(([key, ofKey]) => {
-    const warnings = model.warnings?.(ofKey, consistency) ?? [];
+  return keysOf(operations, earlierReads).flatMap(({ key, ofKey, eventual }) => {
+    const all = [...ofKey, ...(eventual?.earlierReads ?? [])];
+    const warnings =
+      (eventual && model.eventualWarnings?.(eventual)) ??
+      model.warnings?.(all, strongestOf(consistencyModels)) ??
+      [];
     return key === "" ? warnings : warnings.map((text) => `key ${escapeText(key)}: ${text}`);
+  });
+}
+
+function keysOf(
+  operations: readonly Operation[],
+  earlierReads: Rules["earlierReads"],
+): { key: string; ofKey: Operation[]; eventual: EventualHistory | undefined }[] {
+  const earlier = earlierReads && Map.groupBy(earlierReads, ({ key }) => key);
+  return [...Map.groupBy(operations, ({ key }) => key)].map(([key, ofKey]) => {
+    const eventual = earlier && {
+      changes: ofKey.filter(({ name }) => name !== "read"),
+      earlierReads: earlier.get(key) ?? [],
+      lastReads: ofKey.filter(isAnswer),
+    };
+    return { key, ofKey, eventual };
   });
 }
 
@@ -253,14 +317,23 @@ function hasShape(value: unknown, shape: Shape): boolean {
   return shape === "anything" || isPair(value);
 }
 
-function withoutEarlierReads(operations: readonly Operation[]): Operation[] {
+function lastReadsOf(operations: readonly Operation[], finalFrom: number | undefined): Operation[] {
+  if (finalFrom !== undefined) return operations.slice(finalFrom).filter(isAnswer);
   const clients = clientsOf(operations, 0);
   const last = new Map<string, Operation>();
-  for (const operation of operations) {
-    if (operation.name === "read" && operation.outcome === "ok") {
-      last.set(`${clients.get(operation.process)} ${operation.key}`, operation);
-    }
-  }
-  const kept = new Set(last.values());
-  return operations.filter((operation) => operation.name !== "read" || kept.has(operation));
+  for (const read of operations.filter(isAnswer))
+    last.set(`${clients.get(read.process)} ${read.key}`, read);
+  return [...last.values()];
+}
+
+/** Separates the earlier successful reads from what the model must hold for: the changes and the last reads. */
+export function splitReads(
+  operations: readonly Operation[],
+  lastReads: Iterable<Operation>,
+): { considered: Operation[]; earlierReads: Operation[] } {
+  const last = new Set(lastReads);
+  return {
+    considered: operations.filter((each) => each.name !== "read" || last.has(each)),
+    earlierReads: operations.filter((each) => isAnswer(each) && !last.has(each)),
+  };
 }

@@ -1,105 +1,152 @@
 /**
- * Further checks of an eventually consistent set or counter, whose final reads have passed their model. Earlier reads may be stale, but
- * they must not invent anything. Additions without an outcome may be lost, but only as a whole, and on all nodes alike.
+ * What eventual consistency adds to a model that the last reads have passed. The last reads must agree, so a write without an outcome
+ * may be lost, but only on all nodes alike. Earlier reads of a set or counter may be stale, but what they showed must stay.
  */
 import { cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
+import { findDecrease, type Reading, readingsOf, setbackText, toleranceOf } from "./counter.ts";
 import { abridge, type Operation } from "./history.ts";
+import { written } from "./register-conflict.ts";
+import { type ElementKey, elementKeyOf, elementsOf } from "./set.ts";
 
-export type Findings = { readonly problem?: string | undefined; readonly warnings: string[] };
+/** The operations of one key. Each list is in the order of their beginnings. */
+export type EventualHistory = {
+  readonly changes: readonly Operation[];
+  readonly earlierReads: readonly Operation[];
+  readonly lastReads: readonly Operation[];
+};
 
-const isRead = ({ name, outcome }: Operation): boolean => name === "read" && outcome === "ok";
-const isAddition = ({ name }: Operation): boolean => name === "add";
-const elementsOf = ({ output }: Operation): unknown[] => output as unknown[];
-const nameOf = (element: unknown): string => `element ${abridge(JSON.stringify(element))}`;
-const disagreement = "the final reads disagree after the recovery time";
+const disagreement = "the final reads disagree";
+const textOf = (value: unknown): string => JSON.stringify(value ?? null);
 
-/** Each element must be a number that is added once. The final reads begin at the index `finalFrom`. */
-export function checkEventualSet(all: readonly Operation[], finalFrom: number): Findings {
-  const reads = all.filter(isRead);
-  const finalReads = all.slice(finalFrom).filter(isRead);
-  const additions = new Map(all.filter(isAddition).map((each) => [each.input, each]));
-  const finalSets = finalReads.map((read) => ({ read, elements: new Set(elementsOf(read)) }));
-  let difference: string | undefined;
-  for (const [element, first] of firstReadsOf(reads)) {
-    const addition = additions.get(element);
-    if (!addition || addition.outcome === "fail" || addition.startedAt > first.endedAt) {
-      const headline = `${nameOf(element)} was read, but nobody had added it`;
-      const problem = contradictionText(headline, citeImpossibleWrite(addition), cite(first));
-      return { problem, warnings: [] };
-    }
-    const lacking = finalSets.find(({ elements }) => !elements.has(element))?.read;
-    if (lacking === undefined) continue;
-    const cited = [cite(addition), cite(first, "has it"), cite(lacking, "lacks it")];
-    if (!finalReads.includes(first)) {
-      const headline = `${nameOf(element)} had been read, but is missing from a final read`;
-      return { problem: contradictionText(headline, ...cited), warnings: [] };
-    }
-    difference ??= contradictionText(`${disagreement} about ${nameOf(element)}`, ...cited);
-  }
-  return { warnings: [difference, findDuplicate(reads)].filter((each) => each !== undefined) };
+/** True if the change may explain why two reads differ: its client had not finished with it before the first of them. */
+function liesBetween(change: Operation, a: Operation, b: Operation): boolean {
+  return (
+    change.outcome !== "fail" &&
+    (change.gaveUpAt ?? change.endedAt) > Math.min(a.startedAt, b.startedAt) &&
+    change.startedAt < Math.max(a.endedAt, b.endedAt)
+  );
 }
 
-function firstReadsOf(reads: readonly Operation[]): Map<unknown, Operation> {
-  const first = new Map<unknown, Operation>();
+/** Compares each last read with the one that began before it. */
+function findDisagreement(
+  lastReads: readonly Operation[],
+  compare: (a: Operation, b: Operation) => string | undefined,
+): string | undefined {
+  return lastReads
+    .values()
+    .drop(1)
+    .map((read, at) => compare(lastReads[at]!, read))
+    .find((found) => found !== undefined);
+}
+
+export function checkEventualRegister({ changes, lastReads }: EventualHistory): string | undefined {
+  return findDisagreement(lastReads, (a, b) => {
+    const values = new Set([textOf(a.output), textOf(b.output)]);
+    const explains = (change: Operation): boolean =>
+      liesBetween(change, a, b) && values.has(textOf(written(change)));
+    if (values.size === 1 || changes.some(explains)) return undefined;
+    return contradictionText(disagreement, cite(a), cite(b));
+  });
+}
+
+export function checkEventualLog({ changes, lastReads }: EventualHistory): string | undefined {
+  const byElement = Map.groupBy(changes, ({ input }) => elementKeyOf(input));
+  return findDisagreement(lastReads, (a, b) => {
+    const ofFirst = elementsOf(a);
+    for (const element of ofFirst.symmetricDifference(elementsOf(b))) {
+      const ofElement = byElement.get(element) ?? [];
+      if (ofElement.some((change) => liesBetween(change, a, b))) continue;
+      return contradictionText(
+        `${disagreement} about ${elementText(element)}`,
+        cite(ofElement.at(-1)),
+        cite(ofFirst.has(element) ? a : b, "has it"),
+        cite(ofFirst.has(element) ? b : a, "lacks it"),
+      );
+    }
+    return undefined;
+  });
+}
+
+export function checkEventualSet(history: EventualHistory): string | undefined {
+  const byElement = Map.groupBy(history.changes, ({ input }) => elementKeyOf(input));
+  const lastSets = history.lastReads.map((read) => ({ read, elements: elementsOf(read) }));
+  for (const [element, first] of firstReadsOf(history.earlierReads)) {
+    const changes = byElement.get(element) ?? [];
+    const possible = changes.filter(({ outcome }) => outcome !== "fail");
+    const addition = possible.find(({ name }) => name === "add");
+    if (addition === undefined || addition.startedAt > first.endedAt) {
+      const headline = `${elementText(element)} was read, but nobody had added it`;
+      const attempt = addition ?? changes.find(({ name }) => name === "add");
+      return contradictionText(headline, citeImpossibleWrite(attempt), cite(first));
+    }
+    if (possible.some(({ name }) => name === "remove")) continue;
+    const lacking = lastSets.find(
+      ({ read, elements }) => read.startedAt > first.endedAt && !elements.has(element),
+    );
+    if (lacking === undefined) continue;
+    return contradictionText(
+      `${elementText(element)} had been read, but is missing from a final read`,
+      cite(addition),
+      cite(first, "has it"),
+      cite(lacking.read, "lacks it"),
+    );
+  }
+  return checkEventualLog(history);
+}
+
+function firstReadsOf(reads: readonly Operation[]): Map<ElementKey, Operation> {
+  const first = new Map<ElementKey, Operation>();
   for (const read of reads.toSorted((a, b) => a.endedAt - b.endedAt)) {
-    for (const element of elementsOf(read)) if (!first.has(element)) first.set(element, read);
+    for (const element of read.output as unknown[]) {
+      const key = elementKeyOf(element);
+      if (!first.has(key)) first.set(key, read);
+    }
   }
   return first;
 }
 
-function findDuplicate(reads: readonly Operation[]): string | undefined {
-  const read = reads.find((each) => new Set(elementsOf(each)).size < elementsOf(each).length);
-  if (read === undefined) return undefined;
-  const element = elementsOf(read).find((each, at, all) => all.indexOf(each) < at);
-  return contradictionText(`${nameOf(element)} was added once, but a read repeats it`, cite(read));
+function elementText(element: ElementKey): string {
+  return `element ${abridge(String(element))}`;
 }
 
-/** The amounts must be small integers. The final reads begin at the index `finalFrom`. */
-export function checkEventualCounter(all: readonly Operation[], finalFrom: number): Findings {
-  const additions = all.filter((each) => isAddition(each) && each.outcome !== "fail");
-  const finalReads = all.slice(finalFrom).filter(isRead);
-  const isPossible = possibleSums(additions);
-  const wrong = finalReads.find(({ output }) => !isPossible(Number(output)));
-  const headline = "wrong count: no choice among the additions without an outcome gives this sum";
-  const [first] = finalReads;
-  const other = finalReads.find(({ output }) => output !== first?.output);
-  return {
-    problem: wrong && contradictionText(headline, cite(wrong)),
-    warnings: [
-      other && contradictionText(disagreement, cite(first), cite(other)),
-      findExcess(additions, all.filter(isRead)),
-    ].filter((each) => each !== undefined),
-  };
+export function checkEventualCounter(history: EventualHistory): string | undefined {
+  const { changes, lastReads } = history;
+  const tolerance = toleranceOf(changes);
+  const difference = findDisagreement(lastReads, (a, b) => {
+    const explained = changes
+      .filter((change) => liesBetween(change, a, b))
+      .reduce((sum, { input }) => sum + Math.abs(Number(input)), tolerance);
+    if (Math.abs(Number(a.output) - Number(b.output)) <= explained) return undefined;
+    return contradictionText(disagreement, cite(a), cite(b));
+  });
+  if (difference !== undefined) return difference;
+  const last = new Set(lastReads);
+  const readings = allReadingsOf(history).filter((each) => !isExcess(each, tolerance));
+  const findLoss = (sign: 1 | -1, opposite: "up" | "down"): [Reading, Reading] | undefined =>
+    findDecrease(
+      readings,
+      ({ value }) => sign * value,
+      ({ read, value, begun }) =>
+        last.has(read) ? sign * value + begun[opposite] + tolerance : Infinity,
+    );
+  const pair = findLoss(1, "down") ?? findLoss(-1, "up");
+  return pair && setbackText(...pair);
 }
 
-/** Solves the subset sum problem with a bit set, in which bit n stands for the least sum plus n. */
-function possibleSums(additions: readonly Operation[]): (sum: number) => boolean {
-  let least = 0;
-  let sums = 1n;
-  for (const { input, outcome } of additions) {
-    const amount = Number(input);
-    if (outcome === "ok" || amount < 0) least += amount;
-    if (outcome !== "ok") sums |= sums << BigInt(Math.abs(amount));
-  }
-  return (sum) => sum >= least && ((sums >> BigInt(sum - least)) & 1n) === 1n;
+/** Warns of a read that is out of range whichever additions it missed. */
+export function eventualCounterWarnings(history: EventualHistory): string[] {
+  const tolerance = toleranceOf(history.changes);
+  const excess = allReadingsOf(history).find((each) => isExcess(each, tolerance));
+  if (excess === undefined) return [];
+  const { up, down } = excess.begun;
+  const headline = `a read was out of range: the additions so far allowed ${-down} to ${up}`;
+  return [contradictionText(headline, cite(excess.read))];
 }
 
-/** Finds a read that is out of range whichever additions it missed. */
-function findExcess(
-  additions: readonly Operation[],
-  reads: readonly Operation[],
-): string | undefined {
-  const positionOf = (each: Operation): number => (isRead(each) ? each.endedAt : each.startedAt);
-  let least = 0;
-  let greatest = 0;
-  for (const each of [...additions, ...reads].toSorted((a, b) => positionOf(a) - positionOf(b))) {
-    if (isAddition(each)) {
-      least += Math.min(0, Number(each.input));
-      greatest += Math.max(0, Number(each.input));
-    } else if (Number(each.output) < least || Number(each.output) > greatest) {
-      const headline = `a read was out of range: the additions so far allowed ${least} to ${greatest}`;
-      return contradictionText(headline, cite(each));
-    }
-  }
-  return undefined;
+function allReadingsOf({ changes, earlierReads, lastReads }: EventualHistory): Reading[] {
+  return readingsOf([...changes, ...earlierReads, ...lastReads], false);
+}
+
+function isExcess({ value, begun }: Reading, tolerance: number): boolean {
+  return value < -begun.down - tolerance || value > begun.up + tolerance;
 }

@@ -1,5 +1,5 @@
 /** Finds the operations that prove replication: those that saw what another client wrote, and that the own writes cannot explain. */
-import type { Operation } from "./history.ts";
+import { isAnswer, type Operation } from "./history.ts";
 
 /** `writer` is undefined for a counter, whose value does not say who added to it. */
 export type Exchange = { readonly reader: string; readonly writer: string | undefined };
@@ -9,7 +9,6 @@ type ClientOf = (operation: Operation) => string;
 const textOf = (value: unknown): string => JSON.stringify(value ?? null);
 const isChange = ({ name, outcome }: Operation): boolean => name !== "read" && outcome !== "fail";
 const setsRegister = ({ name }: Operation): boolean => name === "write" || name === "cas";
-const isAnswer = ({ name, outcome }: Operation): boolean => name === "read" && outcome === "ok";
 
 export function* exchangesIn(
   operations: readonly Operation[],

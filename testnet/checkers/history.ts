@@ -187,6 +187,11 @@ function nameOf(value: unknown): string | undefined {
   return (value as Partial<LargeInteger> | null | undefined)?.rawJSON;
 }
 
+/** True for a read that succeeded. */
+export function isAnswer({ name, outcome }: Operation): boolean {
+  return name === "read" && outcome === "ok";
+}
+
 export function isPair(value: unknown): value is [unknown, unknown] {
   return Array.isArray(value) && value.length === 2;
 }

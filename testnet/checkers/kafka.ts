@@ -6,6 +6,7 @@
  * clients need not be in real-time order.
  */
 import { escapeText } from "../../src/cli/format.ts";
+import { isOpen } from "./clients.ts";
 import { type Citation, cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
 import type { FinalOperations } from "./final-operations.ts";
 import { abridge, historyError, type Operation } from "./history.ts";
@@ -41,13 +42,23 @@ export function checkKafka(operations: readonly Operation[]): string | undefined
 }
 
 export function whyKafkaInconclusive(operations: readonly Operation[]): string | null {
-  const hasMessages = operations.some((operation) => {
-    const step = stepOf(operation);
-    return step.f === "poll" && step.entries.values().some(({ length }) => length > 0);
+  const steps = operations.map(stepOf);
+  if (!steps.some(hasMessages))
+    return "no poll returned a message, so nothing shows that the sends were kept";
+  const finalPolls = finalPollsOf(steps);
+  const doubt = firstProblem(logsOf(steps).values(), (log) => {
+    const unseen = firstUnpolled(log);
+    if (unseen === undefined || !finalPolls.has(log.key)) return undefined;
+    return escapeText(
+      `the final polls ended before message ${abridge(unseen.message)} of key ${abridge(log.key)}, while they still returned messages; let clients poll until they get none`,
+    );
   });
-  return hasMessages
-    ? null
-    : "no poll returned a message, so nothing shows that the sends were kept";
+  return doubt ?? null;
+}
+
+/** A node that was still returning messages at its last poll may have more. */
+function hasMessages(step: Step): boolean {
+  return step.f === "poll" && step.entries.values().some(({ length }) => length > 0);
 }
 
 /** Finds an acknowledged message that the final polls of a node have passed over, or stopped short of. */
@@ -64,14 +75,12 @@ export function findMissingMessage(
         polls[0] &&
         contradictionText(`no poll succeeded on ${node} after recovery`, cite(polls[0].operation))
       );
-    // A node that was still returning messages at the last poll may have more.
-    const isDrained = last.entries.values().every(({ length }) => length === 0);
     const copies = logsOf(polls);
     return firstProblem(logs.values(), (log) => {
       const copy = copies.get(log.key);
       const missing = log.sightings.find(({ message }) => copy?.places.has(message) !== true);
       const later = missing && copy?.sightings.find(({ offset }) => offset > missing.offset);
-      if (missing === undefined || (later === undefined && !isDrained)) return undefined;
+      if (missing === undefined || (later === undefined && hasMessages(last))) return undefined;
       const headline = `${node} did not return message ${abridge(missing.message)} after recovery, although the polls started from offset 0`;
       return problem(
         log,
@@ -161,34 +170,34 @@ function checkLost(log: Log): string | undefined {
   return problem(log, headline, citeOffset(lost), citeOffset(later));
 }
 
-/** The end of a log may stay unobserved, unless a final poll asked for it. */
-function checkUnseen(log: Log, finalPoll: Operation | undefined): string | undefined {
+/** The end of a log may stay unobserved, unless a final poll asked for it and got nothing. */
+function checkUnseen(log: Log, finalPoll: Step | undefined): string | undefined {
   const unseen = firstUnpolled(log);
-  if (unseen === undefined || finalPoll === undefined) return undefined;
+  if (unseen === undefined || finalPoll === undefined || hasMessages(finalPoll)) return undefined;
   const headline = `message ${abridge(unseen.message)} was acknowledged, but not even the final polls returned it (unseen)`;
-  const result = finalPoll.outcome === "ok" ? "lacks it" : "did not succeed";
+  const result = finalPoll.operation.outcome === "ok" ? "lacks it" : "did not succeed";
   return problem(
     log,
     headline,
     citeOffset(unseen),
-    cite(finalPoll, `the last poll of this key ${result}`),
+    cite(finalPoll.operation, `the last poll of this key ${result}`),
   );
 }
 
 /** Finds the last poll of each key among the clients that were assigned it after every acknowledged send. */
-function finalPollsOf(steps: readonly Step[]): Map<string, Operation> {
+function finalPollsOf(steps: readonly Step[]): Map<string, Step> {
   const sentAt = steps
     .filter(({ f, operation }) => f === "send" && operation.outcome === "ok")
     .reduce((latest, { operation }) => Math.max(latest, operation.endedAt), 0);
   const assigned = new Map<string, ReadonlySet<string>>();
-  const polls = new Map<string, Operation>();
+  const polls = new Map<string, Step>();
   for (const step of steps) {
     const { process, startedAt, outcome } = step.operation;
     if (startedAt < sentAt) continue;
     if (step.f === "assign" && outcome === "ok") assigned.set(process, step.keys);
     if (step.f === "crash") assigned.delete(process);
-    if (step.f !== "poll") continue;
-    for (const key of assigned.get(process) ?? []) polls.set(key, step.operation);
+    if (step.f !== "poll" || isOpen(step.operation)) continue;
+    for (const key of assigned.get(process) ?? []) polls.set(key, step);
   }
   return polls;
 }

@@ -61,7 +61,9 @@ export function findImpossible(
 }
 
 /** Operations that did not happen, and reads without a result, say nothing. */
-function eventsOf(operations: readonly Operation[]): { operation: Operation; isEnd: boolean }[] {
+export function eventsOf(
+  operations: readonly Operation[],
+): { operation: Operation; isEnd: boolean }[] {
   const relevant = operations.filter(({ name, outcome }) => {
     return outcome === "ok" || (outcome === "unknown" && name !== "read");
   });

@@ -128,6 +128,6 @@ function valueWritten(operation: Operation): string | undefined {
   return operation.name === "read" ? undefined : JSON.stringify(written(operation) ?? null);
 }
 
-function written({ name, input }: Operation): unknown {
+export function written({ name, input }: Operation): unknown {
   return name === "cas" ? (input as unknown[])[1] : input;
 }

@@ -1,39 +1,139 @@
-import { escapeText } from "../../src/cli/format.ts";
-import { type Citation, cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
-import { abridge, type Operation } from "./history.ts";
-import { type Conflict, findConflict } from "./register-conflict.ts";
-
 /**
  * Checks a set with `add`, `remove` and `read` (a list of all elements): each element by itself is a linearizable register that
  * says whether it is in the set.
+ *
+ * The time is linear in the size of the history, which is its operations plus the elements that its reads list.
  */
+import { escapeText } from "../../src/cli/format.ts";
+import { type Citation, cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
+import { countWhile } from "./count-while.ts";
+import { abridge, isAnswer, type Operation } from "./history.ts";
+import { findImpossible } from "./linearize.ts";
+import { type Conflict, findConflict } from "./register-conflict.ts";
+
+/** An element as JSON. Numbers stay as they are, which saves most of the time for long reads. */
+export type ElementKey = string | number;
+
+export function elementKeyOf(element: unknown): ElementKey {
+  return typeof element === "number" ? element : JSON.stringify(element ?? null);
+}
+
+export function elementsOf({ output }: Operation): Set<ElementKey> {
+  return new Set((output as unknown[]).map(elementKeyOf));
+}
+
+/** What a history says about one element. */
+type Trace = {
+  readonly changes: readonly Operation[];
+  /** The reads that have it. They are kept only for an element that somebody removes. */
+  readonly sightings: Set<Operation> | undefined;
+  /** When the first read that has it ended. */
+  seenAt: number;
+  /** How many of the latest reads all have it. */
+  streak: number;
+};
+
 export function checkSet(operations: readonly Operation[]): string | undefined {
-  const reads = operations.filter(({ name, outcome }) => name === "read" && outcome === "ok");
-  const read = reads.map((operation) => {
-    return { operation, elements: new Set((operation.output as unknown[]).map(nameOf)) };
-  });
-  const changes = Map.groupBy(
-    operations.filter(({ name }) => name !== "read"),
-    ({ input }) => nameOf(input),
-  );
-  const elements = new Set([...changes.keys(), ...read.flatMap(({ elements: all }) => [...all])]);
-  for (const element of elements) {
-    // Most elements of an eventually consistent set need no search: added once, and then in every read.
-    const [only, another] = changes.get(element) ?? [];
-    const addedAt =
-      only?.name === "add" && only.outcome === "ok" && !another ? only.endedAt : Infinity;
-    if (read.every((each) => each.operation.startedAt > addedAt && each.elements.has(element)))
-      continue;
-    const writes = (changes.get(element) ?? []).map((operation) => {
-      return { ...operation, name: "write", input: operation.name === "add" ? true : null };
-    });
-    const lookups = read.map(({ operation, elements: all }) => {
-      return { ...operation, output: all.has(element) ? true : null };
-    });
-    const conflict = findConflict([...writes, ...lookups]);
-    if (conflict !== undefined) return conflictText(conflict, abridge(element), operations);
+  const reads = operations.filter(isAnswer).toSorted((a, b) => a.startedAt - b.startedAt);
+  for (const [element, trace] of tracesOf(operations, reads)) {
+    const { changes, sightings } = trace;
+    if (sightings ? fitsRemovals(changes, sightings, reads) : fitsAdditions(trace, reads)) continue;
+    const lookups = reads.map((read) => lookupOf(read, elementsOf(read).has(element)));
+    const conflict = findConflict([...changes.map(writeOf), ...lookups]);
+    if (conflict !== undefined) return conflictText(conflict, abridge(String(element)), operations);
   }
   return undefined;
+}
+
+export function duplicateWarnings(operations: readonly Operation[]): string[] {
+  for (const read of operations.filter(isAnswer)) {
+    const seen = new Set<ElementKey>();
+    const element = (read.output as unknown[])
+      .map(elementKeyOf)
+      .find((key) => seen.size === seen.add(key).size);
+    if (element === undefined) continue;
+    const additions = operations.filter(({ name, input, outcome }) => {
+      return name === "add" && outcome !== "fail" && elementKeyOf(input) === element;
+    });
+    const times = additions.length === 1 ? "once" : `${additions.length} times`;
+    const headline = `element ${abridge(String(element))} was added ${times}, but a read repeats it`;
+    return [contradictionText(headline, cite(read))];
+  }
+  return [];
+}
+
+function tracesOf(
+  operations: readonly Operation[],
+  reads: readonly Operation[],
+): Map<ElementKey, Trace> {
+  const traces = new Map<ElementKey, Trace>();
+  const begin = (key: ElementKey, changes: readonly Operation[]): Trace => {
+    const isRemoved = changes.some(({ name }) => name === "remove");
+    const sightings = isRemoved ? new Set<Operation>() : undefined;
+    const trace = { changes, sightings, seenAt: Infinity, streak: 0 };
+    traces.set(key, trace);
+    return trace;
+  };
+  const changes = operations.filter(({ name }) => name !== "read");
+  for (const [key, ofKey] of Map.groupBy(changes, ({ input }) => elementKeyOf(input)))
+    begin(key, ofKey);
+  for (const [laterReads, read] of reads.toReversed().entries()) {
+    for (const element of read.output as unknown[]) {
+      const key = elementKeyOf(element);
+      const trace = traces.get(key) ?? begin(key, []);
+      trace.sightings?.add(read);
+      trace.seenAt = Math.min(trace.seenAt, read.endedAt);
+      if (trace.streak === laterReads) trace.streak++;
+    }
+  }
+  return traces;
+}
+
+/** An element that nobody removes appears at one moment, after the last read that lacks it began. */
+function fitsAdditions({ changes, seenAt, streak }: Trace, reads: readonly Operation[]): boolean {
+  let possibleFrom = Infinity;
+  let certainFrom = seenAt;
+  for (const { outcome, startedAt, endedAt } of changes) {
+    if (outcome !== "fail") possibleFrom = Math.min(possibleFrom, startedAt);
+    if (outcome === "ok") certainFrom = Math.min(certainFrom, endedAt);
+  }
+  const lackedAt = reads[reads.length - streak - 1]?.startedAt ?? -Infinity;
+  return certainFrom === Infinity || Math.max(possibleFrom, lackedAt) < certainFrom;
+}
+
+/**
+ * Searches for an order, with few of the reads that lack the element. The events of its changes and sightings cut the history into
+ * spans. If the element is absent at some moment of a span, it may as well be absent throughout. So of the reads that begin in one span,
+ * the one that ends first stands for all.
+ */
+function fitsRemovals(
+  changes: readonly Operation[],
+  sightings: ReadonlySet<Operation>,
+  reads: readonly Operation[],
+): boolean {
+  const steps = [...changes.map(writeOf), ...[...sightings].map((read) => lookupOf(read, true))];
+  const cuts = steps.flatMap(({ startedAt, endedAt }) => [startedAt, endedAt]);
+  let from = -Infinity;
+  for (const until of [...cuts.toSorted((a, b) => a - b || 0), Infinity]) {
+    let first: Operation | undefined;
+    for (let at = countWhile(reads, (read) => read.startedAt < from); at < reads.length; at++) {
+      const read = reads[at]!;
+      const firstEnd = first?.endedAt ?? Infinity;
+      if (read.startedAt >= Math.min(until, firstEnd)) break;
+      if (read.endedAt < firstEnd && !sightings.has(read)) first = read;
+    }
+    if (first !== undefined) steps.push(lookupOf(first, false));
+    from = until;
+  }
+  return findImpossible(steps) === undefined;
+}
+
+function writeOf(change: Operation): Operation {
+  return { ...change, name: "write", input: change.name === "add" ? true : null };
+}
+
+function lookupOf(read: Operation, hasElement: boolean): Operation {
+  return { ...read, output: hasElement ? true : null };
 }
 
 /** Translates the conflict of an element's register back into the operations of the set. */
@@ -66,8 +166,4 @@ function conflictText(
     `element ${element} ${what} what process ${escapeText(reader.process)} read`,
     [writer, conflict.witness, conflict.newer, reader].flatMap(citeStep),
   );
-}
-
-function nameOf(element: unknown): string {
-  return JSON.stringify(element);
 }

@@ -1,9 +1,10 @@
 import { Argument, Option } from "commander";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
-import { plural } from "../../src/cli/format.ts";
+import { escapeText, plural } from "../../src/cli/format.ts";
 import { readChunks, readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
+import { suggest } from "../../src/core/suggest.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
 import {
   checkHistory,
@@ -28,7 +29,9 @@ export function checkCommand(testnet: Command): void {
     .description(
       "Reads a history in Jepsen's format, as lines or an array of JSON or EDN, and names operations that contradict each other. The exit code is 1 if there are any, or if the history is inconclusive, as when no read succeeded.",
     )
-    .addArgument(new Argument("<model>", "consistency model").choices(modelNames))
+    .addArgument(
+      new Argument("<model>", "consistency model").choices(modelNames).argParser(parseModel),
+    )
     .argument("[file]", "the history; - reads it from stdin; by default, that of the testnet");
   for (const option of modelOptions()) command.addOption(option);
   command
@@ -42,6 +45,16 @@ export function checkCommand(testnet: Command): void {
     .option("--allow-inconclusive", "exit with 0 even if the history proves nothing")
     .examples("coterie testnet check leader", "coterie testnet check register history.jsonl")
     .run(check);
+}
+
+function parseModel(text: string): ModelName {
+  const model = modelNames.find((name) => name === text);
+  if (model !== undefined) return model;
+  const meant = suggest(text, modelNames);
+  const guess = meant === undefined ? "" : `did you mean "${meant}"? `;
+  throw new CoterieError("USAGE", `unknown model "${escapeText(text)}"`, {
+    hint: `${guess}choose from ${modelNames.join(", ")}`,
+  });
 }
 
 type CommandOptions = CheckOptions & {

@@ -2,6 +2,7 @@
 import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
+import { consistencyModelsOf } from "../checkers/transactions/consistency-models.ts";
 import {
   parseFaultKinds,
   possibleFaultKinds,
@@ -15,6 +16,7 @@ import { randomScenario } from "../scenario/random-scenario.ts";
 import { findFailure } from "../scenario/recorder.ts";
 import { runInTestnet } from "../scenario/run-scenario.ts";
 import { idleFaultsText, operationsText, untriedIn } from "../scenario/summary.ts";
+import { otherWarningsOf, warningText } from "../scenario/warnings.ts";
 import type { ChaosOptions } from "./options.ts";
 
 const eventuallyMs = 30_000;
@@ -36,6 +38,10 @@ export async function runChaos(
     eventuallyMs,
     model,
     lastReads: model !== undefined && options.lastReads,
+    consistencyModels: consistencyModelsOf(options.consistencyModels),
+    independent: options.independent,
+    availability: options.availability,
+    strict: options.strict,
     allowInconclusive: options.allowInconclusive,
   };
   const kinds = parseFaultKinds([options.faults ?? possibleFaultKinds].flat().join(","));
@@ -50,6 +56,7 @@ export async function runChaos(
   const { steps } = report;
   const idle = idleFaultsText(steps);
   if (idle !== undefined) call.out.note(idle);
+  for (const warning of otherWarningsOf(steps)) call.out.note(warningText(warning));
   const failed = findFailure(steps);
   if (failed === undefined) return;
   const injected = steps.filter(({ kind }) => kind === "testnet").map(({ text }) => text);

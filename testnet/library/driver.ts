@@ -7,6 +7,7 @@ import { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, type ErrorBody, toCoterieError } from "../../src/core/errors.ts";
 import { checkHistory, type HistoryVerdict, type ModelName } from "../checkers/check.ts";
 import { countsText } from "../checkers/inconclusive.ts";
+import { consistencyModelsOf } from "../checkers/transactions/consistency-models.ts";
 import { TemporaryTestnet, temporaryTestnetDir } from "../commands/temporary-testnet.ts";
 import { testnetLimits } from "../limits.ts";
 import type { Env } from "../netns/namespaces.ts";
@@ -14,6 +15,7 @@ import { type Crash, findCrashes } from "../processes/crashes.ts";
 import { type CommandResult, runCommand } from "../processes/run-command.ts";
 import { readHistory } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
+import { warningText } from "../scenario/warnings.ts";
 import { runChaos } from "./chaos.ts";
 import { messageLine, readMessages } from "./messages.ts";
 import type { ChaosOptions, CheckOptions, TestnetOptions } from "./options.ts";
@@ -92,9 +94,11 @@ export class Operations {
   }
 
   check(dir: string, model: ModelName, options: CheckOptions): HistoryVerdict {
-    const verdict = checkHistory(readHistory(dir), model, options);
-    const { problems, inconclusive, counts } = verdict;
-    if (problems.length > 0) throw new CoterieError("SCENARIO_FAILED", problems.join("\n"));
+    const consistencyModels = consistencyModelsOf(options.consistencyModels);
+    const verdict = checkHistory(readHistory(dir), model, { ...options, consistencyModels });
+    const { problems, warnings = [], inconclusive, counts } = verdict;
+    const failures = options.strict ? [...problems, ...warnings.map(warningText)] : problems;
+    if (failures.length > 0) throw new CoterieError("SCENARIO_FAILED", failures.join("\n"));
     if (inconclusive === null || options.allowInconclusive) return verdict;
     throw new CoterieError("INCONCLUSIVE", `inconclusive: ${inconclusive}; ${countsText(counts)}`, {
       hint: "look at log(node); to accept such a history, pass allowInconclusive: true",

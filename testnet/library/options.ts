@@ -1,5 +1,6 @@
 /** The options of `coterie/testnet`. */
 import type { ModelName } from "../checkers/check.ts";
+import type { ConsistencyModel } from "../checkers/transactions/consistency-models.ts";
 import type { RandomFaultKind } from "../faults/random-faults.ts";
 import type { NetKind } from "../netns/namespaces.ts";
 
@@ -36,8 +37,14 @@ export type LinkOptions = {
 };
 
 export type CheckOptions = {
-  /** Only the last read of each process must be right. */
+  /** For eventually consistent programs: the last reads of the clients must be right, and agree. */
   readonly lastReads?: boolean;
+  /** What transactions must satisfy (`"strict-serializable"`). */
+  readonly consistencyModels?: ConsistencyModel | readonly ConsistencyModel[];
+  /** Each value is `[key, value]`, as `jepsen.independent` writes it. */
+  readonly independent?: boolean;
+  /** Fails if there is a warning. */
+  readonly strict?: boolean;
   /** Accepts a history that proves nothing, such as one without a successful operation. */
   readonly allowInconclusive?: boolean;
 };
@@ -57,4 +64,6 @@ export type ChaosOptions = CheckOptions & {
   readonly eventually?: string | readonly string[];
   /** What the history of the clients must be like. */
   readonly model?: ModelName;
+  /** The share of operations that must succeed, from 0 to 1. */
+  readonly availability?: number;
 };

@@ -2,11 +2,9 @@
 import { plural } from "../../src/cli/format.ts";
 import { checkOperations, type ModelName } from "../checkers/check.ts";
 import { cite, contradictionText } from "../checkers/contradiction.ts";
-import { checkEventualCounter, checkEventualSet, type Findings } from "../checkers/eventual.ts";
 import type { Operation } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
 import { recoveryWarnings } from "../checkers/recovery.ts";
-import { refusalWarnings } from "../checkers/refusals.ts";
 import { type CheckResult, inconclusive } from "../scenario/expect.ts";
 import { availabilityOf } from "./figures.ts";
 import type { MaelstromSettings } from "./settings.ts";
@@ -33,15 +31,11 @@ export function checkWorkload(
   const { model, checks } = workloads[workload];
   const final = all.slice(finalFrom);
   const isEventual = checks === "last reads";
-  const considered = all.filter(
-    ({ name }, at) => !isEventual || name !== "read" || at >= finalFrom,
-  );
-  if (considered.length === 0) return inconclusive("no request was sent");
-  const verdict = checkOperations(considered, model, { consistencyModels });
+  if (all.length === 0) return inconclusive("no request was sent");
+  const options = { consistencyModels, lastReads: isEventual, finalFrom };
+  const verdict = checkOperations(all, model, options);
   if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
-  const findings = findingsOf(model, all, finalFrom);
-  if (findings.problem !== undefined) return { ok: false, seen: findings.problem };
-  const warnings = [...(verdict.warnings ?? []), ...findings.warnings];
+  const warnings = [...(verdict.warnings ?? []), ...workloadWarnings(model, all, finalFrom)];
   const unanswered = final.findLast((each) => !isOk(each));
   if (silent.length > 0) {
     const headline = `the program hangs: ${silent.join(", ")} did not answer although no fault was active`;
@@ -61,18 +55,16 @@ export function checkWorkload(
 }
 
 /** Returns what the contract of a workload adds to its model. */
-function findingsOf(model: ModelName, all: readonly Operation[], finalFrom: number): Findings {
-  if (model === "set") return checkEventualSet(all, finalFrom);
-  if (model === "counter") return checkEventualCounter(all, finalFrom);
-  if (model !== "register") return { warnings: recoveryWarnings(all, model, finalFrom) };
-  const warnings = refusalWarnings(all);
+function workloadWarnings(
+  model: ModelName,
+  all: readonly Operation[],
+  finalFrom: number,
+): string[] {
+  if (model !== "register") return recoveryWarnings(all, model, finalFrom);
   const final = all.slice(finalFrom);
   // Followers may refuse reads, so one node that answers is enough.
-  if (final.length > 0 && !final.some(isOk))
-    warnings.push(
-      contradictionText("no node served a read after the recovery time", cite(final.at(-1))),
-    );
-  return { warnings };
+  if (final.length === 0 || final.some(isOk)) return [];
+  return [contradictionText("no node served a read after the recovery time", cite(final.at(-1)))];
 }
 
 /** Names a kind of operation that never succeeded. */

@@ -1,6 +1,7 @@
 /** Decides whether the clients' operations prove anything: a history without answers fits every model. */
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { plural } from "../../src/cli/format.ts";
+import { toCoterieError } from "../../src/core/errors.ts";
 import {
   type Operation,
   parseHistory,
@@ -25,6 +26,13 @@ const noHistory = "no client has written to the file COTERIE_HISTORY";
 
 function withKeys(all: readonly Operation[], { independent }: ModelAction): readonly Operation[] {
   return independent === true ? all.map(withIndependentKey) : all;
+}
+
+/** A history that is beyond the tester's limits says nothing about the program. */
+function undecided(error: unknown): CheckResult {
+  const { code, message, hint } = toCoterieError(error);
+  if (code !== "TOO_LARGE") throw error;
+  return inconclusive(hint === undefined ? message : `${message}; ${hint}`);
 }
 
 export class Evidence {
@@ -103,7 +111,11 @@ export class Evidence {
   }
 
   /** Only the scenario's last model needs evidence: an earlier one may precede the first read. */
-  async checkModel(action: ModelAction): Promise<CheckResult> {
+  checkModel(action: ModelAction): Promise<CheckResult> {
+    return this.#checkModel(action).catch(undecided);
+  }
+
+  async #checkModel(action: ModelAction): Promise<CheckResult> {
     const operations = withKeys(await this.readOperations(), action);
     if (operations.length === 0) return inconclusive(noHistory);
     const verdict = await this.checks.run("checkOperations", operations, action.model, {
@@ -136,7 +148,9 @@ export class Evidence {
     const judge = new LastReads(action.model, this.stage(options.withinMs));
     writeFileSync(stopWritesPath(this.dir), "");
     try {
-      return await untilSettled(judge, () => withKeys(this.operations(), action), options);
+      return await untilSettled(judge, () => withKeys(this.operations(), action), options).catch(
+        undecided,
+      );
     } finally {
       rmSync(stopWritesPath(this.dir), { force: true });
     }

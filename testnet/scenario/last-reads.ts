@@ -3,23 +3,30 @@
  *
  * - Reads from before the last fault ended do not count.
  * - A *subject* (a key, or an element of a set or log) is left out if it was written after the wait began.
+ * - The last reads must fit the model, and agree with each other.
  * - A contradiction fails the run only at the deadline, and only if a third of the wait lies between its writes and its reads.
  *
  * Leaving out a subject that has earlier writes could hide their loss. So a register or counter that never rests passes only at a moment
  * when all last reads fit all writes.
  */
 import { plural } from "../../src/cli/format.ts";
-import { checkShapes, type ModelName, problemsIn, whyInconclusiveAs } from "../checkers/check.ts";
+import {
+  checkShapes,
+  type ModelName,
+  problemsIn,
+  splitReads,
+  warningsIn,
+  whyInconclusiveAs,
+} from "../checkers/check.ts";
 import { clientsOf } from "../checkers/clients.ts";
 import { exchangesIn } from "../checkers/exchanges.ts";
-import type { Operation } from "../checkers/history.ts";
+import { isAnswer, type Operation } from "../checkers/history.ts";
 import { type CheckResult, inconclusive } from "./expect.ts";
 import type { Judge, Judgement, Stage } from "./judge.ts";
 import { whyUnproven } from "./unproven.ts";
 
 const stopAdvice = "let clients only read once the file in COTERIE_STOP_WRITES exists";
 const isRead = ({ name }: Operation): boolean => name === "read";
-const isAnswer = (each: Operation): boolean => isRead(each) && each.outcome === "ok";
 
 export class LastReads implements Judge {
   readonly #model: ModelName;
@@ -55,12 +62,18 @@ export class LastReads implements Judge {
 
   /** Checks the last reads from index `readsFrom` on. Writes from `writesUntil` on need not have spread. */
   #check(all: readonly Operation[], readsFrom: number, writesUntil: number): CheckResult {
-    const last = new Set(this.#lastReads(all.slice(readsFrom)).values());
-    const considered = all.filter((each) => !isRead(each) || last.has(each));
+    // An earlier write without an outcome excuses no disagreement, since there is time to read again.
+    const settled = all.map((each, at) =>
+      at < writesUntil && each.outcome === "unknown" ? { ...each, gaveUpAt: 0 } : each,
+    );
+    const last = this.#lastReads(all.slice(readsFrom)).values();
+    const { considered, earlierReads } = splitReads(settled, last);
     const late = all.slice(writesUntil).filter((each) => !isRead(each) && each.outcome !== "fail");
-    if (problemsIn(considered, this.#model).length > 0) {
+    if (problemsIn(considered, this.#model, { earlierReads }).length > 0) {
       const subjects = new Set(late.map(this.#subjectOf));
-      const problems = problemsIn(this.#without(subjects, considered), this.#model);
+      const problems = problemsIn(this.#without(subjects, considered), this.#model, {
+        earlierReads: this.#without(subjects, earlierReads),
+      });
       if (problems.length > 0) return { ok: false, seen: problems.join("\n") };
       const early = all.slice(0, writesUntil).filter((each) => !isRead(each));
       if (early.some((each) => subjects.has(this.#subjectOf(each))))
@@ -75,9 +88,13 @@ export class LastReads implements Judge {
       whyInconclusiveAs(considered, this.#model) ??
       whyUnproven(all, this.#model, this.#stage) ??
       (late.length > 0 && this.#model === "register" ? this.#whyIsolated(all) : undefined);
-    return doubt === undefined
-      ? { ok: true, seen: plural(all.length, "operation") }
-      : inconclusive(doubt);
+    const warnings = warningsIn(considered, this.#model, { earlierReads });
+    return {
+      ...(doubt === undefined
+        ? { ok: true, seen: plural(all.length, "operation") }
+        : inconclusive(doubt)),
+      ...(warnings.length > 0 && { warnings }),
+    };
   }
 
   #lastReads(operations: readonly Operation[]): Map<string, Operation> {

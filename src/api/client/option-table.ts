@@ -94,7 +94,16 @@ export const testnetOptions = {
   heal: { takes: ["all"] },
   kill: { takes: ["power"] },
   exec: { takes: ["timeout"] },
-  check: { takes: ["lastReads", "allowInconclusive", "independent", "order", "consistencyModels"] },
+  check: {
+    takes: [
+      "lastReads",
+      "allowInconclusive",
+      "independent",
+      "order",
+      "consistencyModels",
+      "strict",
+    ],
+  },
   chaos: {
     takes: [
       "lastReads",
@@ -106,6 +115,10 @@ export const testnetOptions = {
       "always",
       "eventually",
       "model",
+      "consistencyModels",
+      "independent",
+      "strict",
+      "availability",
     ],
   },
 } as const satisfies Record<string, OptionRow>;

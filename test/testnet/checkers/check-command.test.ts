@@ -47,6 +47,17 @@ test.each([
   });
 });
 
+test.each([
+  ["queue", /^choose from register, counter, set, /],
+  ["regster", /^did you mean "register"\? choose from /],
+])("the unknown model %s is refused with a list of the models", async (model, hint) => {
+  await expect(check(model, "a invoke read")).rejects.toMatchObject({
+    code: "USAGE",
+    message: `unknown model "${model}"`,
+    hint: expect.stringMatching(hint),
+  });
+});
+
 const writer = "a invoke write 1 @1; a ok write @2; a invoke write 2 @5; a ok write @6";
 
 test("joined files are ordered by time, and the lines of the file are named", async () => {

@@ -40,6 +40,16 @@ test("a history in which no poll returned a message is inconclusive", () => {
   expect(check(send(1), poll()).inconclusive).toContain("no poll returned a message");
 });
 
+test.each([
+  ["was still returning messages", [poll(1)]],
+  ["was still returning messages, and the next one is open", [poll(1), "c invoke poll"]],
+])("a log is inconclusive if the last poll %s", (_name, polls) => {
+  expect(check(send(1), send(5), assign("k"), ...polls)).toMatchObject({
+    problems: [],
+    inconclusive: expect.stringContaining('ended before message "m5" of key k'),
+  });
+});
+
 test("values that the model does not describe are refused with their line", () => {
   expect(() => check("a invoke send 1")).toThrow(/line 1 .* \[\["send", KEY, MESSAGE\]\]/);
   expect(() => check(send(1), send(1))).toThrow(/line 3 .* different message/);

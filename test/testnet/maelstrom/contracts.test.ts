@@ -103,11 +103,11 @@ test.each<[WorkloadName, string, unknown[], RegExp]>([
   ["g-set", "add 1, read [], add 2 info", [[1], [1]], /^ok$/],
   ["g-set", "add 1, read [7]", [[1]], /^element 7 was read, but nobody/],
   ["g-set", "add 1, add 2 info, read [2]", [[1]], /^element 2 had been read/],
-  ["g-set", "add 1, add 2 info", [[1], [1, 2]], /^ok: the final reads disagree/],
+  ["g-set", "add 1, add 2 info", [[1], [1, 2]], /^the final reads disagree/],
   ["broadcast", "add 1", [[1, 1]], /^ok: element 1 was added once/],
   ["pn-counter", "add 1, add 4 info, add -2 info, read -2", [3, 3], /^ok$/],
   ["pn-counter", "add 1, add 4 info, add -2 info", [2], /^wrong count/],
-  ["g-counter", "add 1, add 4 info", [1, 5], /^ok: the final reads disagree/],
+  ["g-counter", "add 1, add 4 info", [1, 5], /^the final reads disagree/],
   ["g-counter", "add 1, read 2, add 4", [5], /^ok: a read was out of range/],
 ])("%s judges `%s` with the final reads %j", (workload, steps, final, verdict) => {
   const all = [...steps.split(", "), ...final.map((value) => `read ${JSON.stringify(value)}`)];

@@ -56,7 +56,7 @@ function unreliable(server: Server, seed: number): Server {
   };
 }
 
-async function verdictOf(server: Server, seed = 1) {
+async function verdictOf(server: Server, seed = 1, turnsOfEach = 200) {
   const newScript = kafkaScripts({ random: seededRandom(seed) });
   const scripts = [newScript(), newScript(), newScript()];
   const lines: string[] = [];
@@ -73,7 +73,7 @@ async function verdictOf(server: Server, seed = 1) {
       }
     }
   };
-  const turns = Array.from({ length: 200 });
+  const turns = Array.from({ length: turnsOfEach });
   await Promise.all(
     scripts.map((script, at) =>
       run(
@@ -94,6 +94,17 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     expect(Math.min(verdict.counts.failed, verdict.counts.unknown)).toBeGreaterThan(0);
   },
 );
+
+test("the final polls read a long log to its end, although each returns few messages", async () => {
+  const server = serverWith();
+  const sparing: Server = (request) => {
+    const reply = server(request);
+    if (request.type !== "poll") return reply;
+    const logs = Object.entries(reply.msgs as Record<string, Pair[] | null>);
+    return { msgs: Object.fromEntries(logs.filter(([, log]) => log?.length).slice(0, 1)) };
+  };
+  expect(await verdictOf(sparing, 1, 400)).toMatchObject({ problems: [], inconclusive: null });
+});
 
 function appendAndRefuse(log: Pair[], message: number): number {
   const offset = append(log, message);

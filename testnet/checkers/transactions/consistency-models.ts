@@ -40,6 +40,13 @@ export function parseConsistencyModels(text: string): ConsistencyModel[] {
   });
 }
 
+/** As `parseConsistencyModels`, for the library's option: a name, a list, or nothing. */
+export function consistencyModelsOf(
+  given: string | readonly string[] = [],
+): ConsistencyModel[] | undefined {
+  return given.length === 0 ? undefined : parseConsistencyModels([given].flat().join(","));
+}
+
 /** Returns the model that implies the others, or the default if there is none. */
 export function strongestOf(models: readonly ConsistencyModel[] = []): ConsistencyModel {
   return consistencyModelNames.findLast((name) => models.includes(name)) ?? "strict-serializable";

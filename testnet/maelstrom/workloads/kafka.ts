@@ -4,8 +4,13 @@ import { entriesOf, offsetOf, type Offsets, offsetsOf } from "../../checkers/kaf
 import { microOperations } from "./transactions.ts";
 import { type Action, type Ask, type Body, MalformedReply, type Scripts } from "./workload.ts";
 
-/** The highest offsets that any client has been told of, has polled, and has asked to commit. */
-type Progress = { readonly known: Offsets; readonly polled: Offsets; readonly requested: Offsets };
+/** The highest offsets that any client has been told of, has polled, and has asked to commit, and the number of sends. */
+type Progress = {
+  readonly known: Offsets;
+  readonly polled: Offsets;
+  readonly requested: Offsets;
+  sends: number;
+};
 
 const assignChance = 1 / 64;
 /** A client without keys gets one sooner, so that even a short test polls and commits. */
@@ -14,15 +19,20 @@ const firstAssignChance = 1 / 4;
 const catchUpChance = 1 / 3;
 /** Maelstrom crashes a client about every 30 s, but scripts have no clock. */
 const crashChance = 1 / 2_000;
-/** Maelstrom's final phase has time for about 50 polls. Longer logs get one for each message. */
-const finalPollsMax = 50;
+/** A final reader gives up after this many polls in a row without a new message. Maelstrom's final phase has time for about as many. */
+const idlePollsMax = 50;
 /** A node that keeps its offsets in `seq-kv` may need several reads to see the newest. */
 const finalListingsMax = 20;
 
 export const kafkaScripts: Scripts = (options) => {
   const { random } = options;
   const steps = microOperations("append", options);
-  const progress: Progress = { known: new Map(), polled: new Map(), requested: new Map() };
+  const progress: Progress = {
+    known: new Map(),
+    polled: new Map(),
+    requested: new Map(),
+    sends: 0,
+  };
   return () => {
     const client = new KafkaClient(progress);
     return {
@@ -35,8 +45,7 @@ export const kafkaScripts: Scripts = (options) => {
         }
         return f === "r" ? client.poll() : client.send(String(key), message);
       },
-      finalReads: () =>
-        client.readEverything(Math.max(finalPollsMax, options.maxWritesPerKey ?? 0)),
+      finalReads: () => client.readEverything(),
     };
   };
 };
@@ -57,6 +66,7 @@ class KafkaClient {
   }
 
   send(key: string, msg: unknown): Action {
+    this.#progress.sends++;
     const perform = async (ask: Ask): Promise<unknown> => {
       const reply = await ask({ type: "send", key, msg });
       const offset = offsetOf(reply.offset);
@@ -93,7 +103,7 @@ class KafkaClient {
     return { f: "crash", perform: () => Promise.resolve(this.#positions.clear()) };
   }
 
-  *readEverything(pollsMax: number): Iterable<Action> {
+  *readEverything(): Iterable<Action> {
     const targets = [...this.#progress.known];
     if (targets.length === 0) return;
     const keys = targets.map(([key]) => key);
@@ -102,8 +112,13 @@ class KafkaClient {
     yield* this.#listEverything(keys);
     yield this.crash();
     yield { f: "assign", value: keys, perform: () => Promise.resolve(this.#take(keys)) };
-    for (let polls = 0; polls < pollsMax; polls++) {
+    // No correct program needs more fruitful polls than there are messages.
+    for (let idle = 0, fruitful = 0; idle < idlePollsMax && fruitful <= this.#progress.sends;) {
+      const before = new Map(this.#positions);
       yield this.poll({ commits });
+      const hasAdvanced = keys.some((key) => this.#positions.get(key) !== before.get(key));
+      idle = hasAdvanced ? 0 : idle + 1;
+      if (hasAdvanced) fruitful++;
       if (targets.every(([key, offset]) => (this.#positions.get(key) ?? 0n) > offset)) return;
     }
   }
