@@ -34,6 +34,7 @@ const measurements: Readonly<Record<string, string>> = {
   "council-speed": "a council next to etcd: swaps, and writes after a member is killed",
   schedules: "runs of a nightly schedule at the changes of daylight saving time, simulated",
   histories: "the checker of registers, against published verdicts on etcd",
+  "set-checks": "the checkers of sets and counters, on 3,000 and 30,000 operations",
   transactions: "the checkers of transactions: their speed, or published verdicts of Elle",
   maelstrom: "the tester's CPU, memory and request rate in two Gossip Glomers exercises",
   mutation: "the share of planted bugs that the Maelstrom tester catches",

@@ -71,6 +71,7 @@ const speed: Readonly<Record<string, Step>> = {
   "one-author": reading("automerge-paper.json.gz", bench("replay INPUT")),
   "two-authors": reading("friendsforever.json.gz", bench("replay INPUT")),
   histories: reading("jepsen", bench("histories INPUT")),
+  "set-checks": bench("set-checks"),
   transactions: bench("transactions"),
   elle: reading("elle", bench("transactions INPUT")),
   maelstrom: reading("glomers", bench("maelstrom INPUT")),

@@ -133,8 +133,6 @@ export type HistoryVerdict = {
 export type CheckOptions = {
   /** Only the last read of each process counts, as for programs that promise to agree after a partition. */
   readonly lastReads?: boolean;
-  /** @internal With `lastReads`, the last reads are all those from this index on. */
-  readonly finalFrom?: number;
   /** Each value is `[key, value]`. */
   readonly independent?: boolean;
   /** What orders the events. The default, `lines`, is right for a file that all clients append to. */
@@ -155,11 +153,11 @@ export function checkHistory(
   return checkOperations(parseHistory(text), name, options);
 }
 
-/** As `checkHistory`, for a history that has been parsed. */
+/** As `checkHistory`, for a history that has been parsed. With `finalFrom`, the last reads are all those from this index on. */
 export function checkOperations(
   parsed: readonly Operation[],
   name: ModelName,
-  options: CheckOptions = {},
+  options: CheckOptions & { readonly finalFrom?: number } = {},
 ): HistoryVerdict {
   const {
     lastReads = false,

@@ -12,16 +12,20 @@ export function parseLine(line: string): unknown {
   return parseJson(edn === undefined ? line : ednToJson(edn));
 }
 
+/** In long lists of numbers, V8 finds this about ten times faster than `\d{16}`. */
+const sixteenDigits = new RegExp(String.raw`\d`.repeat(16));
+
 /** A reviver is several times slower, and only numbers that may be large need one. */
 export function parseJson(json: string): unknown {
-  return /\d{16}|\d[eE]/.test(json)
+  return /\d[eE]/.test(json) || sixteenDigits.test(json)
     ? JSON.parse(json, canonical)
     : withSortedKeys(JSON.parse(json));
 }
 
 function withSortedKeys(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(withSortedKeys);
+  if (Array.isArray(value))
+    return value.some((each) => typeof each === "object") ? value.map(withSortedKeys) : value;
   const entries = Object.entries(value).map(([key, each]) => [key, withSortedKeys(each)] as const);
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -46,20 +46,18 @@ export function checkSet(operations: readonly Operation[]): string | undefined {
 }
 
 export function duplicateWarnings(operations: readonly Operation[]): string[] {
-  for (const read of operations.filter(isAnswer)) {
-    const seen = new Set<ElementKey>();
-    const element = (read.output as unknown[])
-      .map(elementKeyOf)
-      .find((key) => seen.size === seen.add(key).size);
-    if (element === undefined) continue;
-    const additions = operations.filter(({ name, input, outcome }) => {
-      return name === "add" && outcome !== "fail" && elementKeyOf(input) === element;
-    });
-    const times = additions.length === 1 ? "once" : `${additions.length} times`;
-    const headline = `element ${abridge(String(element))} was added ${times}, but a read repeats it`;
-    return [contradictionText(headline, cite(read))];
-  }
-  return [];
+  const read = operations.filter(isAnswer).find((each) => {
+    return elementsOf(each).size < (each.output as unknown[]).length;
+  });
+  if (read === undefined) return [];
+  const copies = Map.groupBy(read.output as unknown[], elementKeyOf);
+  const [element] = copies.entries().find(([, { length }]) => length > 1)!;
+  const additions = operations.filter(({ name, input, outcome }) => {
+    return name === "add" && outcome !== "fail" && elementKeyOf(input) === element;
+  });
+  const times = additions.length === 1 ? "once" : `${additions.length} times`;
+  const headline = `element ${abridge(String(element))} was added ${times}, but a read repeats it`;
+  return [contradictionText(headline, cite(read))];
 }
 
 function tracesOf(

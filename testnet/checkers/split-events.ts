@@ -35,6 +35,7 @@ function firstEvent(text: string, line: number): string {
   let collections = 0;
   for (let at = 0; at < text.length; at++) {
     const char = text[at]!;
+    if (char >= "," && char <= "9") continue; // Long lists of numbers consist of these.
     if (char === '"') at = closingQuote(text, at);
     else if (char === ";") at = endOfLine(text, at);
     else if (char === "\\") at++; // a character in EDN
