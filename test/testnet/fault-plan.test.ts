@@ -48,12 +48,12 @@ test("a duration or rate gives the seed's random faults alone, and the defaults 
       });
       for (const given of [{ forMs: 30_000 }, { perMinute: 30 }])
         expect(planFaults({ ...usual, ...given }).faultsOf(seed)).toEqual(random);
-      const later = random.map(({ atMs, command }) => ({ atMs: atMs + 100_000, command }));
+      const later = random.map(({ atMs, command }) => ({ atMs: atMs + 110_000, command }));
       expect(planFaults(usual).faultsOf(seed).slice(6)).toEqual(later);
     }),
   );
   expect([usual, { ...usual, forMs: 5_000 }].map((each) => planFaults(each).forMs)).toEqual([
-    130_000, 5_000,
+    140_000, 5_000,
   ]);
 });
 
@@ -61,20 +61,20 @@ test("kinds without partitions get no cut, unless its length is given", () => {
   const kills = { ...usual, kinds: ["kill"] } as const;
   expect(textsOf(kills).join()).not.toContain("partition");
   expect(textsOf({ ...usual, nodes: 2, kinds: [], isolateMs: 4_000 })).toEqual([
-    expect.stringMatching(/^2 partition \d$/),
-    "6 heal",
+    expect.stringMatching(/^4 partition \d$/),
+    "8 heal",
   ]);
   expect(planFaults({ ...kills, forMs: 5_000, aimsAtLeader: true }).canAim).toBe(false);
 });
 
 test("long faults hit the leader, and so do random partitions that begin in a calm", () => {
   expect(textsOf({ ...usual, aimsAtLeader: true }).slice(0, 6)).toEqual([
-    "10 partition leader",
-    "30 heal",
-    "40 kill leader",
-    "60 start all",
-    "70 pause leader",
-    "90 resume all",
+    "20 partition leader",
+    "40 heal",
+    "50 kill leader",
+    "70 start all",
+    "80 pause leader",
+    "100 resume all",
   ]);
   const cuts = { ...usual, kinds: ["partition"], forMs: 120_000 } as const;
   const [blind, aimed] = [textsOf(cuts), textsOf({ ...cuts, aimsAtLeader: true })];

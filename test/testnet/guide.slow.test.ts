@@ -9,6 +9,7 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 import { launcher, patient } from "../support/testnet.ts";
 
 const hasFaketime = spawnSync("faketime", ["--version"]).status === 0;
+const hasRedis = spawnSync("redis-server", ["--version"]).status === 0;
 const root = join(import.meta.dirname, "../..");
 
 /** A shell in a folder with copies of the examples, whose testnet ends with the test. */
@@ -27,15 +28,16 @@ function shellBesideExamples(): (command: string) => { code: number | null; said
   return run;
 }
 
-/** The guide has five randomized tests, two of which are shrunk and repeated. */
-const wholeGuide = { timeout: 5 * patient.timeout };
+/** The guide has six randomized tests, two of which are shrunk and repeated. */
+const wholeGuide = { timeout: 6 * patient.timeout };
 
 test("the commands of the guide work, and find the bug", wholeGuide, async ({ skip }) => {
   const reason = await namespacesRefusal();
   skip(reason !== undefined, reason);
   const guide = readFileSync(join(root, "docs/guides/partition-tests.md"), "utf8");
   const blocks = [...guide.matchAll(/^```sh\n(.*?)^```/gms)].map(([, text = ""]) => text);
-  const canRun = (block: string): boolean => hasFaketime || !block.includes("--clocks");
+  const canRun = (block: string): boolean =>
+    (hasFaketime || !block.includes("--clocks")) && (hasRedis || !block.includes("sentinel.py"));
   const commands = blocks.filter(canRun).flatMap((block) => block.trimEnd().split("\n"));
   expect(commands.length).toBeGreaterThan(10);
   const run = shellBesideExamples();
@@ -44,6 +46,7 @@ test("the commands of the guide work, and find the bug", wholeGuide, async ({ sk
     "'node gossip.js'": "is missing from what",
     [check]: "two leaders at once",
     "--faults bridge": "two leaders at once",
+    "sentinel.py": "lost, acknowledged during cut",
   };
   for (const command of commands) {
     const { code, said } = run(command);

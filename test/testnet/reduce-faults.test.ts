@@ -50,8 +50,8 @@ test("a single cause is found in short runs with one fault each, the latest firs
 });
 
 test.each([
-  ["partition", "heal", 20_000, 10_000],
-  ["kill", "start", 20_000, 10_000],
+  ["partition", "heal", 20_000, 20_000],
+  ["kill", "start", 20_000, 20_000],
   ["partition", "heal", 1_000, 3_000],
 ] as const)(
   "a lone %s lasts until its %s would have come after %d ms",

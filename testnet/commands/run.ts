@@ -136,7 +136,7 @@ async function reportResult(
   const held = expected.filter(({ ok, inconclusive }) => ok && !inconclusive).length;
   const { file, inconclusive } = report;
   if (!signal.aborted) await printLogEnds(call, report);
-  // chaos draws its own faults, which the steps do not show
+  // The recording does not tell all kinds of faults apart, and the steps do not show those of chaos.
   if (!report.steps.some(({ text }) => text.startsWith("chaos")))
     await printUntried(call, untriedIn(report));
   if (report.ok) await printCuts(call, cuts);

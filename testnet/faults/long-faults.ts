@@ -11,7 +11,7 @@ type LongFaultsOptions = {
   readonly seed: number;
   readonly nodes: number;
   readonly kinds: readonly RandomFaultKind[];
-  /** Of each fault. The calm periods last half as long. */
+  /** Of each fault, and of the time before the first, in which a cluster forms. Later calm periods last half as long. */
   readonly lastsMs: number;
   readonly aimsAtLeader: boolean;
 };
@@ -39,7 +39,7 @@ export function longFaults(options: LongFaultsOptions): {
   const calmMs = Math.round(lastsMs / 2);
   const pairs = options.aimsAtLeader ? leaderFaults(options) : cutsInTurn(options);
   const faults = pairs.flatMap(([begin, end], turn) => {
-    const atMs = calmMs + turn * (lastsMs + calmMs);
+    const atMs = lastsMs + turn * (lastsMs + calmMs);
     return [
       { atMs, command: begin },
       { atMs: atMs + lastsMs, command: end },

@@ -32,7 +32,7 @@ export type ReductionOptions = {
 const aloneAtMs = 3_000;
 const aloneForMs = 6_000;
 /** A fault that lasted longer keeps its length, since it may need a failover. A cluster also takes longer to be ready for one. */
-const longAloneAtMs = 10_000;
+const longAloneAtMs = 20_000;
 const leavingOutRunsMax = 40;
 
 /** `failed` is the schedule until the failure. */

@@ -151,7 +151,6 @@ export class Recorder {
   readonly epochMs: number;
   readonly #dir: string;
   readonly #startedAt: number;
-  readonly #isKilling: () => boolean;
   readonly #everyMs: number;
   readonly #stretches: StateSpan[][];
   readonly #clients = new Map<string, LiveNode>();
@@ -167,9 +166,8 @@ export class Recorder {
   readonly #stopping = new AbortController();
 
   /** Begins at once; `startedAt` is on the clock of `performance.now`. */
-  constructor(dir: string, startedAt: number, isKilling = (): boolean => false) {
+  constructor(dir: string, startedAt: number) {
     this.#dir = dir;
-    this.#isKilling = isKilling;
     this.#startedAt = startedAt;
     this.epochMs = Date.now() - this.#now();
     this.#record = readRecord(dir).record;
@@ -186,8 +184,6 @@ export class Recorder {
 
   /** Takes down which faults hold now. */
   recordFaults(): void {
-    // The victims of a kill look paused, and then crashed, until it has finished.
-    if (this.#isKilling()) return;
     const { record } = readRecord(this.#dir);
     this.#record = withAppliedFaults(record);
     this.#states = record.nodes.map(nodeState);

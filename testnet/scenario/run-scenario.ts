@@ -117,7 +117,7 @@ export async function runInTestnet(
   else if (steps.some(({ action }) => action.kind === "model"))
     await context.evidence.checks.prepare();
   const startedAt = performance.now();
-  const recorder = new Recorder(dir, startedAt, () => context.killsUnderWay > 0);
+  const recorder = new Recorder(dir, startedAt);
   const done = new AbortController();
   const printing = maelstrom && printLogs(call, dir, maelstrom, done.signal);
   const results = await runSteps(steps, {

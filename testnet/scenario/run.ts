@@ -46,7 +46,6 @@ export class ScenarioContext {
   readonly scenario: Scenario;
   readonly testnet: LiveTestnet;
   readonly workload: Workload<KeyLoad>;
-  killsUnderWay = 0;
   /** It begins with the clients, in a scenario with a time limit. */
   timetable: Timetable | undefined;
   readonly evidence: Evidence;
@@ -193,17 +192,14 @@ async function runTestnetCommand(
 ): Promise<CheckResult> {
   const isLate = context.timetable?.isOver && context.evidence.firstFault !== undefined;
   if (isLate && effectOf(words) === "fault") return { ok: true, seen: skippedText };
-  const kills = words[0] === "kill" ? 1 : 0;
-  context.killsUnderWay += kills;
   let printed = "";
-  const work = runTestnetWords(
+  const code = await runTestnetWords(
     context.call,
     context.dir,
     words,
     scenarioCommands,
     (text) => (printed += text),
   );
-  const code = await work.finally(() => (context.killsUnderWay -= kills));
   context.evidence.noteCommand(words);
   if (code !== 0) return { ok: false, seen: `exit code ${code}` };
   if (!isPowerFailure(words)) return { ok: true, seen: "" };

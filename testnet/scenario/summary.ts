@@ -12,7 +12,13 @@ import { withoutMarks } from "../processes/log-end.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { type CutSummary, cutsText } from "./cuts.ts";
 import { shellWords } from "./parse.ts";
-import { findFailure, type RunFiles, type ScenarioReport, type StepResult } from "./recorder.ts";
+import {
+  type FaultSpan,
+  findFailure,
+  type RunFiles,
+  type ScenarioReport,
+  type StepResult,
+} from "./recorder.ts";
 import { logsFolderName } from "./runs/manifest.ts";
 import { periodText, timeAfter } from "./time-of-day.ts";
 import { skippedText } from "./timetable.ts";
@@ -64,12 +70,15 @@ function wasCommandRun({ kind, ok, inconclusive, seen }: StepResult): boolean {
   return kind === "testnet" && ok && !inconclusive && seen !== skippedText;
 }
 
-export function untriedIn({ steps, nodes }: ScenarioReport): SingleFaultKind[] {
-  const commands = steps.filter(wasCommandRun);
-  return untriedKinds(
-    commands.map(({ text }) => shellWords(text)),
-    nodes,
-  );
+export function untriedIn({ steps, faults, nodes }: ScenarioReport): SingleFaultKind[] {
+  const commands = steps.filter(wasCommandRun).map(({ text }) => shellWords(text));
+  return untriedKinds([...commands, ...faults.map(commandOf)], nodes);
+}
+
+/** A command that injects this kind of fault. Only the recording shows the faults of `run` steps. */
+function commandOf({ kind, label }: FaultSpan): string[] {
+  if (kind !== "cut") return [kind === "stopped" ? "kill" : kind === "paused" ? "pause" : kind];
+  return ["partition", ...label.replace(" → ", ">").split(" ")];
 }
 
 /** Names the faults that were injected, but had no effect in any of these steps. */
