@@ -68,13 +68,15 @@ test("kinds without partitions get no cut, unless its length is given", () => {
 });
 
 test("long faults hit the leader, and so do random partitions that begin in a calm", () => {
-  expect(textsOf({ ...usual, aimsAtLeader: true }).slice(0, 6)).toEqual([
+  expect(textsOf({ ...usual, aimsAtLeader: true }).slice(0, 8)).toEqual([
     "20 partition leader",
     "40 heal",
-    "50 kill leader",
-    "70 start all",
-    "80 pause leader",
-    "100 resume all",
+    "50 partition leader",
+    "70 heal",
+    "80 kill leader",
+    "100 start all",
+    "110 pause leader",
+    "130 resume all",
   ]);
   const cuts = { ...usual, kinds: ["partition"], forMs: 120_000 } as const;
   const [blind, aimed] = [textsOf(cuts), textsOf({ ...cuts, aimsAtLeader: true })];

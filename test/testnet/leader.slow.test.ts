@@ -53,7 +53,7 @@ test("Sentinel loses acknowledged writes when its master is cut off", patient, a
     "--no-shrink",
   ];
   const { code, said, last } = await start(["test", ...words, "--seed", "1"]).ended;
-  expect(last).toMatch(/is missing from .*with partition leader;/);
+  expect(last).toMatch(/is missing from .*with partition leader/);
   expect(said).toMatch(/\b[1-9]\d* lost/);
   expect(code).toBe(1);
 });

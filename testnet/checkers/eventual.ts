@@ -52,8 +52,9 @@ export function checkEventualRegister({ changes, lastReads }: EventualHistory): 
 export function checkEventualLog({ changes, lastReads }: EventualHistory): string | undefined {
   const byElement = Map.groupBy(changes, ({ input }) => elementKeyOf(input));
   return findDisagreement(lastReads, (a, b) => {
-    const ofFirst = elementsOf(a);
-    for (const element of ofFirst.symmetricDifference(elementsOf(b))) {
+    const [ofFirst, ofSecond] = [elementsOf(a), elementsOf(b)];
+    for (const element of [...ofFirst, ...ofSecond]) {
+      if (ofFirst.has(element) && ofSecond.has(element)) continue;
       const ofElement = byElement.get(element) ?? [];
       if (ofElement.some((change) => liesBetween(change, a, b))) continue;
       return contradictionText(

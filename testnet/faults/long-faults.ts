@@ -48,10 +48,11 @@ export function longFaults(options: LongFaultsOptions): {
   return { faults, forMs: faults.length === 0 ? 0 : faults.at(-1)!.atMs + calmMs };
 }
 
+/** The leader is cut off twice, since an election can stall until the cut ends, and then loses nothing. MongoDB's sometimes does. */
 function leaderFaults({ kinds }: LongFaultsOptions): Pair[] {
-  return Object.entries(atLeader)
-    .filter(([kind]) => kinds.some((wanted) => wanted === kind))
-    .map(([, pair]) => pair);
+  return (["partition", "partition", "kill", "pause"] as const)
+    .filter((kind) => kinds.includes(kind))
+    .map((kind) => atLeader[kind]);
 }
 
 /** Cuts off the largest minorities until every node has been in one. So the leader is hit, whichever node it is. */
