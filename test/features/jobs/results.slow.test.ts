@@ -111,7 +111,8 @@ slowTest("a restart keeps what was delivered apart from output whose reader had 
   await run("ann", `jobs rm ${removed.id}`);
   const stderr = new Writable({ write: (_chunk, _encoding, done) => done() });
   const stdout = new Writable().destroy();
-  const io = { stdout, stderr, env: { COTERIE_DATA_DIR: join(folder, "ann") }, script: "" };
+  const env = { COTERIE_DATA_DIR: join(folder, "ann") };
+  const io = { stdin: {}, stdout, stderr, env, script: "" };
   await main(["run", "--", "sh", "-c", prints], commands, io as unknown as Io);
   await stop("ann");
   await start("ann");

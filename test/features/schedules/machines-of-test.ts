@@ -47,6 +47,7 @@ export async function runMachines(options: Options): Promise<Map<string, string[
 class Machine {
   readonly voter: Voter;
   readonly #store = memoryStore();
+  readonly #marks = new MemoryMarks();
   readonly #wallMs: () => number;
   readonly #time: VirtualTime;
   /** On its disk. */
@@ -72,7 +73,7 @@ class Machine {
       new Acceptor({
         store: this.#store,
         clock,
-        marks: new MemoryMarks(),
+        marks: this.#marks,
         council: "c",
         voter: "v",
       }),
