@@ -109,7 +109,7 @@ export function testCommand(testnet: Command): void {
       "coterie testnet test --program ./server --model register --seed 7 --for 60s",
       "coterie testnet test --program ./server --model register --seed 1 --runs 20",
       "coterie testnet test --program ./server --model set --faults kill,partition",
-      "coterie testnet test --program ./server --model set --leader ./who-leads --isolate 60s",
+      "coterie testnet test --program ./server --model set --leader ./who-leads",
     )
     .run(test);
   for (const flag of maelstromFlags)
