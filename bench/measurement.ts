@@ -34,7 +34,7 @@ function isMet({ value, wanted }: Measurement): boolean {
   return value <= wanted;
 }
 
-/** Prints each measurement as it comes, or all of them as JSON. Sets exit code 1 when a promise was missed. */
+/** Prints each measurement as it comes, or all of them as JSON. Sets exit code 1 if one is over its limit. */
 export async function report(
   measurements: AsyncIterable<Measurement>,
   { json, seed }: { readonly json: boolean; readonly seed?: number },
@@ -88,12 +88,12 @@ export function createTestnet(dir?: string): TemporaryTestnet {
   return testnet;
 }
 
-/** Two lines: the verdict with the figure, and what else was seen. */
+/** Two lines: the figure, and what else was seen. A limit is named only to explain exit code 1. */
 function measurementText(measure: Measurement): string {
   const { what, wanted, value, unit, details } = measure;
   const facts = Object.entries(details).map(([name, number]) => `${name} ${number}`);
-  const verdict = isMet(measure) ? "met   " : "MISSED";
-  return `${verdict}  ${`${value} ${unit}`.padStart(11)}  (at most ${wanted})  ${what}\n${" ".repeat(21)}${facts.join(", ")}`;
+  const excess = isMet(measure) ? "" : ` (over the limit of ${wanted})`;
+  return `${`${value} ${unit}`.padStart(11)}  ${what}${excess}\n${" ".repeat(13)}${facts.join(", ")}`;
 }
 
 export function rounded(ms: number): number {

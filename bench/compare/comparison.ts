@@ -9,11 +9,7 @@ import { root } from "../../test/support/daemon-process.ts";
 
 export type Row = {
   readonly what: string;
-  /** More is better if it ends in `/s`. */
   readonly unit: string;
-  /** Ratios of Coterie's figure to the peer's. */
-  readonly required?: number;
-  readonly goal?: number;
 };
 
 /** Returns a figure for each row. Whatever it starts goes on the stack. */

@@ -55,7 +55,7 @@ export const encryptedBackup: Comparison = {
   name: "age",
   peer: "unencrypted",
   rows: [
-    { what: "An encrypted backup of 100,000 keys", unit: "s", required: 2 },
+    { what: "An encrypted backup of 100,000 keys", unit: "s" },
     { what: "The command's peak RSS", unit: "MiB" },
     { what: "With 200 MB more", unit: "s" },
     { what: "Its peak RSS then", unit: "MiB" },

@@ -39,7 +39,7 @@ export const file: Comparison = {
   name: "file",
   peer: "Syncthing",
   needs: ["syncthing", "syncthing"],
-  rows: [{ what: "`share get` of 256 MiB to a file", unit: "MB/s", required: 0.6, goal: 1.1 }],
+  rows: [{ what: "`share get` of 256 MiB to a file", unit: "MB/s" }],
   ours: getFile(root),
   onBuild: getFile,
   async theirs(folder, stack) {

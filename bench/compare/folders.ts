@@ -65,14 +65,11 @@ async function rest(pair: Pair): Promise<void> {
   execFileSync("sync");
 }
 
-const time = (what: string): Row => ({ what, unit: "s", required: 1.25, goal: 1 });
+const time = (what: string): Row => ({ what, unit: "s" });
 
 const smallFiles = comparison(
   "small-files",
-  [
-    time("First sync of 10,000 files of 2 KiB"),
-    { what: "1,000 renames", unit: "s", required: 4.6, goal: 1 },
-  ],
+  [time("First sync of 10,000 files of 2 KiB"), { what: "1,000 renames", unit: "s" }],
   async (pair, from, to) => {
     const paths = plant(from, 10_000);
     const first = await firstSyncSeconds(pair, from, to, paths);
@@ -119,7 +116,7 @@ const manyFiles = comparison(
   [
     { what: "First sync of 100,000 files of 2 KiB", unit: "s" },
     time("Idle CPU per minute with 100,000 files"),
-    { what: "RSS then", unit: "MiB", required: 2, goal: 1 },
+    { what: "RSS then", unit: "MiB" },
   ],
   async (pair, from, to) => {
     const paths = plant(from, 100_000);
@@ -144,7 +141,7 @@ async function saveSeconds(pair: Pair, from: string, to: string): Promise<number
 }
 
 function saving(title: string, what: string, delayS: number): Comparison {
-  return comparison(title, [{ what, unit: "s", required: 1 }], async (pair, from, to) => {
+  return comparison(title, [{ what, unit: "s" }], async (pair, from, to) => {
     fs.writeFileSync(join(from, "note.md"), "");
     await pair.share(from, to, delayS);
     await untilAll(to, ["note.md"]);

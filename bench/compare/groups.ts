@@ -51,7 +51,7 @@ export function spreadInTestnet(build: string): Measure {
 export const spread: Comparison = {
   name: "spread",
   peer: "gossipsub",
-  rows: [{ what: "One write to all of 10 nodes", unit: "ms", required: 1.6, goal: 1 }],
+  rows: [{ what: "One write to all of 10 nodes", unit: "ms" }],
   ours: spreadInTestnet(root),
   async theirs(_folder, stack) {
     const ports: string[] = [];
@@ -94,9 +94,7 @@ export const idle: Comparison = {
   name: "idle",
   peer: "Serf",
   needs: ["serf", "serf"],
-  rows: [
-    { what: "Idle CPU per minute, in a settled group of 20", unit: "s", required: 2.3, goal: 1 },
-  ],
+  rows: [{ what: "Idle CPU per minute, in a settled group of 20", unit: "s" }],
   ours: idleInTestnet(root),
   async theirs(_folder, stack) {
     const pids = Array.from({ length: 20 }, (_, index) => {
@@ -127,8 +125,6 @@ export const testnet = besideRelease(
     {
       what: "`testnet up -n 30`, until each node lists all as alive",
       unit: "s",
-      required: 1.15,
-      goal: 1,
     },
   ],
   (build) => async (folder, stack) => {

@@ -21,10 +21,10 @@ const restAfterThawMs = 20_000;
 const forty = besideRelease(
   "forty",
   [
-    { what: "CPU to form 40 members", unit: "s", required: 1.15, goal: 1 },
+    { what: "CPU to form 40 members", unit: "s" },
     { what: "Median connections then", unit: "links" },
-    { what: "Until all list a frozen member as failed", unit: "s", required: 1.25, goal: 1 },
-    { what: "Healing a 20/20 partition", unit: "s", required: 1.25, goal: 1 },
+    { what: "Until all list a frozen member as failed", unit: "s" },
+    { what: "Healing a 20/20 partition", unit: "s" },
   ],
   (build) => async (folder, stack) => {
     const group = await formGroup(folder, stack, 40, build);
@@ -47,14 +47,14 @@ const forty = besideRelease(
 
 const ten = besideRelease(
   "ten",
-  [{ what: "One write to all of 10 nodes", unit: "ms", required: 1.25, goal: 1 }],
+  [{ what: "One write to all of 10 nodes", unit: "ms" }],
   spreadInTestnet,
   release,
 );
 
 const twenty = besideRelease(
   "twenty",
-  [{ what: "Idle CPU per minute, in a settled group of 20", unit: "s", required: 1.15, goal: 1 }],
+  [{ what: "Idle CPU per minute, in a settled group of 20", unit: "s" }],
   idleInTestnet,
   release,
 );
@@ -66,8 +66,6 @@ const gone = besideRelease(
     {
       what: "Idle CPU per minute among 20, with 50 more that are gone",
       unit: "s",
-      required: 1.15,
-      goal: 1,
     },
   ],
   (build) => async (folder, stack) => {

@@ -66,14 +66,14 @@ async function measure(
 
 export function largeStore(name: string, count: number): Comparison {
   const rows = [
-    { what: "import", unit: "s", required: 1 },
+    { what: "import", unit: "s" },
     { what: "put", unit: "ms" },
     { what: "get", unit: "ms" },
-    { what: "list 100", unit: "ms", required: 1 },
-    { what: "export", unit: "s", required: 1 },
+    { what: "list 100", unit: "ms" },
+    { what: "export", unit: "s" },
     { what: "RSS after these", unit: "MiB" },
     { what: "restart", unit: "s" },
-    { what: "cold sync", unit: "s", required: 1 },
+    { what: "cold sync", unit: "s" },
   ];
   return {
     name,

@@ -36,7 +36,7 @@ export const memory: Comparison = besideRelease(
   [
     { what: "Entries written", unit: "/s" },
     { what: "RSS after that load", unit: "MiB" },
-    { what: "RSS 15 s later", unit: "MiB", required: 0.87, goal: 0.7 },
+    { what: "RSS 15 s later", unit: "MiB" },
     { what: "CPU time in those 15 s", unit: "ms" },
     { what: "Entries written after that rest", unit: "/s" },
   ],

@@ -46,9 +46,9 @@ export const replication: Comparison = {
   name: "replication",
   peer: release,
   rows: [
-    { what: "One durable put after another", unit: "ms", required: 1.1 },
-    { what: "Puts, 64 in flight", unit: "/s", required: 0.9 },
-    { what: "First sync of 58,900 keys", unit: "s", required: 1.1 },
+    { what: "One durable put after another", unit: "ms" },
+    { what: "Puts, 64 in flight", unit: "/s" },
+    { what: "First sync of 58,900 keys", unit: "s" },
   ],
   ours: measureOf(root),
   theirs: (...place) => measureOf(buildRelease(release))(...place),

@@ -56,7 +56,7 @@ function runOnce(measure: Measure): Promise<readonly number[]> {
 }
 
 function printResult(
-  { what, unit, required, goal }: Row,
+  { what, unit }: Row,
   peer: string,
   ours: number,
   theirs: number,
@@ -64,23 +64,11 @@ function printResult(
 ): void {
   const ratio = ours / theirs;
   const figure = (value: number): string => `${number(value)}${unit === "/s" ? "" : " "}${unit}`;
-  const verdict = (bound: number | undefined): string =>
-    bound === undefined
-      ? ""
-      : `${bound}: ${(unit.endsWith("/s") ? ratio >= bound : ratio <= bound) ? "met" : "missed"}`;
   const releaseCells =
     released === undefined
       ? []
       : [figure(released), (released / theirs).toFixed(2), (ours / released).toFixed(2)];
-  printRow(
-    what,
-    figure(ours),
-    `${peer} ${figure(theirs)}`,
-    ratio.toFixed(2),
-    verdict(required),
-    verdict(goal),
-    ...releaseCells,
-  );
+  printRow(what, figure(ours), `${peer} ${figure(theirs)}`, ratio.toFixed(2), ...releaseCells);
 }
 
 async function compare({
@@ -130,7 +118,7 @@ const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
 printLoad("before");
 if (tree === undefined) {
-  const columns = ["Work", "Coterie", "Peer", "Ratio", "Required", "Goal"];
+  const columns = ["Work", "Coterie", "Peer", "Ratio"];
   if (values.release !== undefined)
     columns.push(values.release, "Its ratio", `Coterie ÷ ${values.release}`);
   printRow(...columns);

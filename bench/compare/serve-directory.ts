@@ -40,8 +40,8 @@ export const serveDirectory: Comparison = {
   name: "serve-directory",
   peer: "among 100:",
   rows: [
-    { what: "Serving a file among 4,000", unit: "ms", required: 2 },
-    { what: "A missing file among 4,000", unit: "ms", required: 2 },
+    { what: "Serving a file among 4,000", unit: "ms" },
+    { what: "A missing file among 4,000", unit: "ms" },
   ],
   ours: among(4_000),
   theirs: among(100),

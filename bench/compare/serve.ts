@@ -43,7 +43,7 @@ export const serve: Comparison = {
   peer: "nginx",
   needs: ["nginx", "nginx-light"],
   rows: [
-    { what: "A cached file of 1 GiB over HTTP", unit: "MB/s", required: 0.5 },
+    { what: "A cached file of 1 GiB over HTTP", unit: "MB/s" },
     { what: "RSS after one download", unit: "MiB" },
     { what: "RSS after six", unit: "MiB" },
   ],

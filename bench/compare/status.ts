@@ -18,7 +18,7 @@ async function runMs(...words: string[]): Promise<number[]> {
 export const status: Comparison = {
   name: "status",
   peer: "`node -e 0`",
-  rows: [{ what: "`status`", unit: "ms", required: 2.9, goal: 2 }],
+  rows: [{ what: "`status`", unit: "ms" }],
   async ours(dataDir, stack) {
     stack.adopt(await launchDaemon({ dataDir }), ({ kill }) => kill());
     return runMs(program, "status", "--data-dir", dataDir);

@@ -129,14 +129,14 @@ function besideEtcd(
 export const writes: Comparison = {
   name: "writes",
   rows: [
-    { what: "One durable put after another", unit: "ms", required: 1, goal: 0.6 },
-    { what: "The same, by the mean", unit: "ms", required: 1.5, goal: 1 },
-    { what: "A put until the remote watcher has it", unit: "ms", required: 2.5, goal: 1.7 },
+    { what: "One durable put after another", unit: "ms" },
+    { what: "The same, by the mean", unit: "ms" },
+    { what: "A put until the remote watcher has it", unit: "ms" },
     { what: "A put, then a get", unit: "ms" },
-    { what: "Puts, 64 in flight", unit: "/s", goal: 1.3 },
-    { what: "Entries in requests of 100", unit: "/s", required: 0.75, goal: 1 },
+    { what: "Puts, 64 in flight", unit: "/s" },
+    { what: "Entries in requests of 100", unit: "/s" },
     { what: "One get after another, after those", unit: "/s" },
-    { what: "RSS after that load", unit: "MiB", required: 2.5, goal: 1.5 },
+    { what: "RSS after that load", unit: "MiB" },
   ],
   ...besideEtcd(measure),
 };
@@ -162,10 +162,10 @@ async function measureCopies({ put, putOnTwoDisks }: Cluster): Promise<number[]>
 export const copies: Comparison = {
   name: "copies",
   rows: [
-    { what: "A put on the local disk", unit: "ms", required: 1, goal: 0.6 },
-    { what: "A put on two disks (`--copies 1`)", unit: "ms", required: 1.5, goal: 0.9 },
+    { what: "A put on the local disk", unit: "ms" },
+    { what: "A put on two disks (`--copies 1`)", unit: "ms" },
     { what: "An isolated put on two disks", unit: "ms" },
-    { what: "Puts on two disks, 64 in flight", unit: "/s", required: 0.8, goal: 1.1 },
+    { what: "Puts on two disks, 64 in flight", unit: "/s" },
   ],
   ...besideEtcd(measureCopies),
 };

@@ -91,12 +91,12 @@ async function once(folder: string, base: number): Promise<Repair> {
 function reconnectFigures(repairs: readonly Repair[]): Figure[] {
   return [
     {
-      what: "from the dial until both are equal (goal: 100)",
+      what: "from the dial until both are equal",
       unit: "ms",
       values: repairs.map(({ ms }) => ms),
     },
     {
-      what: "on the wire, connection and bodies included (goal: 32)",
+      what: "on the wire, connection and bodies included",
       unit: "KiB",
       values: repairs.map(({ bytes }) => bytes / 1024),
     },

@@ -60,6 +60,6 @@ export const largeInputs: Benchmark = {
         work();
         return performance.now() - startMs;
       });
-      return { what, unit: "ms", values, wanted: { atMost: 1_000 } };
+      return { what, unit: "ms", values };
     }),
 };

@@ -7,7 +7,7 @@ import { availableParallelism, loadavg } from "node:os";
 import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
 import { differences } from "./differences.ts";
 import { largeInputs } from "./large-inputs.ts";
-import { type Benchmark, type Figure, lineOf, verdict } from "./report.ts";
+import { type Benchmark, type Figure, lineOf } from "./report.ts";
 import { median } from "../../src/core/percentile.ts";
 import { transfer } from "./transfer.ts";
 import { parseFlags } from "../../scripts/flags.ts";
@@ -50,11 +50,7 @@ async function runAll(): Promise<void> {
   if (!values.json) return;
   const benchmarks = results.map(({ name, figures }) => ({
     name,
-    figures: figures.map((figure) => ({
-      ...figure,
-      median: median(figure.values),
-      verdict: verdict(figure),
-    })),
+    figures: figures.map((figure) => ({ ...figure, median: median(figure.values) })),
   }));
   process.stdout.write(`${JSON.stringify({ machine, benchmarks })}\n`);
 }

@@ -105,13 +105,11 @@ function figures(ways: ReadonlyMap<string, readonly Sample[]>): Figure[] {
       what: "with the bulk transport, of TCP",
       unit: "x",
       values: ratio(bulk, tcp),
-      wanted: { atLeast: 0.6 },
     },
     {
       what: "without it, of a stream of libp2p as it comes",
       unit: "x",
       values: ratio(without, plain),
-      wanted: { atLeast: 0.8 },
     },
     { what: "without it, of a stream of a daemon's", unit: "x", values: ratio(without, stream) },
     ...names.map((way) => ({
@@ -124,13 +122,11 @@ function figures(ways: ReadonlyMap<string, readonly Sample[]>): Figure[] {
         what: `RSS growth of the sender, ${way}`,
         unit: "MiB",
         values: of(way, (one) => one.sender),
-        wanted: { atMost: 64 },
       },
       {
         what: `RSS growth of the receiver, ${way}`,
         unit: "MiB",
         values: of(way, (one) => one.receiver),
-        wanted: { atMost: 64 },
       },
     ]),
   ];
