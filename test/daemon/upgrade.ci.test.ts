@@ -112,7 +112,7 @@ test("a store of a newer version is refused by the older one, and moves to it in
   ann.install({ version: "90.2.0", schema: 99 });
   await ann.up();
   await ann.runWell("coterie kv put written by-the-newer");
-  const [stopping = "", restoring = ""] = blocks[4]!.split(/^# install the other version\n/m);
+  const [stopping = "", restoring = ""] = blocks[2]!.split(/^# install the other version\n/m);
 
   await ann.runWell("coterie backup moving.backup");
   ann.install({ version: "90.1.0" });

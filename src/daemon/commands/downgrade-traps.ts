@@ -1,4 +1,4 @@
-/** Finds what an older release would refuse, drop or send. See docs/guides/upgrading.md. */
+/** Finds what an older release would refuse, drop or send. See docs/reference/older-releases.md. */
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { parseToml } from "../../config/file.ts";
