@@ -207,7 +207,7 @@ test.each(bySuite(["README.md"], ["README.md", "docs/get-started.md"]))(
   },
 );
 
-slowTest.each(["docs/guides/state.md", "docs/guides/files.md"])(
+slowTest.each(["docs/guides/state.md", "docs/guides/shares.md"])(
   "every command in %s works on a running node",
   async (page) => {
     const blocks = blocksOf(readFileSync(join(root, page), "utf8"));

@@ -51,7 +51,7 @@ test(
     await lab.followAdvice("answered HTTP 401");
     await lab.run("nas", "service rm notes");
 
-    const guide = readFileSync(join(root, "docs/guides/homelab.md"), "utf8");
+    const guide = readFileSync(join(root, "docs/guides/servers.md"), "utf8");
     const [, line = ""] = /^coterie (service expose .*)$/m.exec(guide) ?? [];
     await lab.run("nas", line.replace("3000", program.address.split(":")[1]!));
     await expect.poll(lab.problem, soon).toBeUndefined();
