@@ -1,4 +1,4 @@
-/** `npm run mutate` forces one condition of `src` at a time, and lists those that no test misses. docs/internals/testing.md has the method. */
+/** `npm run mutate` forces one condition of `src` at a time, and lists those that no test misses. test/README.md has the method. */
 import { mkdirSync } from "node:fs";
 import { join, posix } from "node:path";
 import { acquireLock } from "../src/host/data-dir/lock.ts";

@@ -10,6 +10,8 @@ import { shellWords } from "../testnet/scenario/parse.ts";
 
 const root = join(import.meta.dirname, "..");
 const pages = [
+  "bench/README.md",
+  "test/README.md",
   "bench/scale/README.md",
   ...readdirSync(root).filter((name) => name.endsWith(".md")),
   ...readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" })
@@ -52,7 +54,7 @@ test.each([
   "README.md",
   "docs/performance.md",
   "docs/internals/scale.md",
-  "docs/internals/testing.md",
+  "test/README.md",
   "bench/scale/README.md",
 ])("%s does not mix the figures of several versions", (page) => {
   const versions = readFileSync(join(root, page), "utf8").match(/(?<![\d.])0\.\d+\.\d+/g);

@@ -120,7 +120,7 @@ export function testnetCommands(testnet: Command): void {
     .command("run")
     .summary("run a scenario file in a new testnet, and write a report with a timeline")
     .argument("<file>", "a scenario (docs/reference/scenarios.md)")
-    .option("--report <dir>", "folder of the report, JSON and SVG", "./coterie-report")
+    .option("--report <dir>", "directory of the report, JSON and SVG", "./coterie-report")
     .option("--keep", "leave the testnet running")
     .option("--repeat <n>", "run it up to this many times, until it fails (1)", countTo(10_000))
     .option("--strict", strictHelp)

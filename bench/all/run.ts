@@ -130,7 +130,7 @@ function run(name: string, { words, input, minutesMax = 45 }: Step): string {
   }
   if (input !== undefined && !existsSync(input)) {
     process.exitCode = 1;
-    return `not run without ${input}; see docs/performance.md`;
+    return `not run without ${input}; see bench/README.md`;
   }
   const output = openSync(unfinished, "w");
   const beganMs = performance.now();

@@ -26,7 +26,7 @@ export function inTargets(mutants: readonly Mutant[], targets: readonly string[]
 
 /** The targets in the second column of the testing page's table. */
 export function pointTargets(root: string): string[] {
-  const page = readFileSync(join(root, "docs/internals/testing.md"), "utf8");
+  const page = readFileSync(join(root, "test/README.md"), "utf8");
   const section = page.split(/^## /m).find((text) => text.startsWith("Points of no return")) ?? "";
   const cells = section.split("\n").map((line) => line.split("|")[2] ?? "");
   return cells.flatMap((cell) => Array.from(cell.matchAll(/`(.+?)`/g), ([, at]) => `src/${at}`));

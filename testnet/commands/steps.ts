@@ -19,7 +19,7 @@ import { defaultDir, dirVariable } from "../record/testnet.ts";
 
 export function stepCommands(testnet: Command): void {
   testnet.addOption(
-    new Option("--dir <dir>", "folder of the testnet").default(defaultDir).env(dirVariable),
+    new Option("--dir <dir>", "directory of the testnet").default(defaultDir).env(dirVariable),
   );
   testnet
     .command("status")

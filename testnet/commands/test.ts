@@ -102,7 +102,7 @@ export function testCommand(testnet: Command): void {
     .addOption(
       choiceOption("--net <kind>", "netns (Linux; the default there), or loopback", netKinds),
     )
-    .option("--report <dir>", "folder of the reports and scenario files", "./coterie-report")
+    .option("--report <dir>", "directory of the reports and scenario files", "./coterie-report")
     .examples(
       "coterie testnet test --maelstrom broadcast --program ./node",
       "coterie testnet test --program './server {port} {peers}' --always ./check",

@@ -1,4 +1,4 @@
-/** The laws of the state as properties, for `npm test` (few cases) and bench/scenarios/laws.ts (many). See docs/internals/testing.md. */
+/** The laws of the state as properties, for `npm test` (few cases) and bench/scenarios/laws.ts (many). See test/README.md. */
 import type { IRawProperty } from "fast-check";
 import type { MergeClass } from "../../../src/state/format/entry.ts";
 import { docLaws } from "./document-laws.ts";
