@@ -66,7 +66,7 @@ export function maelstromCommands(maelstrom: Command): void {
     .option("--no-shrink", "do not look for the fewest faults that cause a failure")
     .option("--strict", strictHelp)
     .option("--allow-inconclusive", allowInconclusiveHelp)
-    .option("--report <dir>", "folder of the reports and scenario files", "./coterie-report")
+    .option("--report <dir>", "directory of the reports and scenario files", "./coterie-report")
     .examples(
       "coterie maelstrom test -w echo --bin ./node --node-count 1 --time-limit 10",
       "coterie maelstrom test -w broadcast --bin ./node --nemesis partition",
@@ -75,7 +75,7 @@ export function maelstromCommands(maelstrom: Command): void {
   maelstrom
     .command("serve")
     .summary("open the report of the latest test in a browser")
-    .option("--report <dir>", "folder of the reports", "./coterie-report")
+    .option("--report <dir>", "directory of the reports", "./coterie-report")
     .option("--no-open", "only print the address")
     .examples("coterie maelstrom serve")
     .run(showLatestReport);

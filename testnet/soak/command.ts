@@ -68,7 +68,7 @@ export function soakCommand(testnet: Command): void {
     .addOption(allowInconclusiveOption())
     .option("--fixed-data", "overwrite the same keys and files, so that any growth is a leak")
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
-    .option("--report <dir>", "folder of the report, JSON, text and SVG", "./soak-report")
+    .option("--report <dir>", "directory of the report, JSON, text and SVG", "./soak-report")
     .examples("coterie testnet soak --for 10m --nodes 5", "coterie testnet soak --seed 4")
     .run(soak);
 }
