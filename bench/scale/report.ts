@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { compare } from "./calibration.ts";
 import type { DaemonMeasurements } from "./daemons.ts";
 import type { Footprint } from "./footprint/footprint.ts";
-import { footprintTable } from "./footprint/table.ts";
+import { footprintTable, mainCosts } from "./footprint/table.ts";
 import { panelsOf, scalePlot } from "./plot.ts";
 import type { ScaleRow } from "./runs.ts";
 import { calibrationTable, costTable, detectTable, healTable, spreadTable } from "./tables.ts";
@@ -37,7 +37,8 @@ export function tablesOf({ seed, measured, footprints, runs }: Figures): Record<
 
 export function writeReport(figures: Figures): void {
   writeFileSync(file("scale.json"), `${JSON.stringify(figures, undefined, 2)}\n`);
-  for (const [name, table] of Object.entries(tablesOf(figures))) {
+  const footprint = footprintTable(figures.footprints, figures.measured, mainCosts);
+  for (const [name, table] of Object.entries({ ...tablesOf(figures), footprint })) {
     const path = file(name === "footprint" ? "../../docs/internals/scale.md" : "README.md");
     const page = readFileSync(path, "utf8");
     const mark = `<!-- written by npm run bench -- scale: ${name} -->`;

@@ -39,7 +39,7 @@ export async function downgradeNode(
 ): Promise<number> {
   if (release !== previousRelease && !sameSchemaReleases.includes(release)) {
     throw new CoterieError("USAGE", `the stores can only be converted for ${previousRelease}`, {
-      hint: "0.3.0 and later releases need no conversion; for earlier releases, see docs/guides/upgrading.md",
+      hint: "0.3.0 and later releases need no conversion; for earlier releases, see docs/reference/older-releases.md",
     });
   }
   const paths = dataDirPaths(dataDir);

@@ -64,13 +64,24 @@ function calculatedRows(writeMs: number): Row[] {
   ];
 }
 
+/** The rows that the manual shows. */
+export const mainCosts: ReadonlySet<string> = new Set([
+  "First sync of a newcomer",
+  "Start",
+  "RSS after the start",
+  "Single writes per member and hour that saturate a core",
+]);
+
 /** The CPU time of a write is that of the smallest calibration, in which the daemons compete least. */
 export function footprintTable(
   footprints: readonly Footprint[],
   [smallest]: readonly DaemonMeasurements[],
+  only?: ReadonlySet<string>,
 ): string {
   const cells = (method: string, rows: readonly Row[]): string[][] =>
-    rows.map(([what, of]) => [what, ...footprints.map(of), method]);
+    rows
+      .filter(([what]) => only?.has(what) ?? true)
+      .map(([what, of]) => [what, ...footprints.map(of), method]);
   const ofDaemon = daemonRows.map(([what, of]): Row => [
     what,
     ({ daemon }) => (daemon === undefined ? "-" : of(daemon)),

@@ -31,7 +31,7 @@ export function initCommand(command: Command): void {
 export function joinCommand(command: Command): void {
   command
     .description(
-      "Asks for the ticket, or reads it from stdin or from COTERIE_TICKET. On the command line, other users of the machine could read it. A running daemon switches to the new network; otherwise, start it afterwards.\n\nIf the node has a network in use, this asks what to do with its keys. The node stays in that network until the new one has admitted it, for which it waits until --timeout (30 s, or 60 s with --public-dht). Its data is then kept in a folder, as by `coterie leave`. Only plain keys of public namespaces are brought along, and none that the new network has or has deleted. The exit code is 5 if the node has joined but is not admitted yet, or if keys are still to be copied.",
+      "Asks for the ticket, or reads it from stdin or from COTERIE_TICKET. On the command line, other users of the machine could read it. A running daemon switches to the new network; otherwise, start it afterwards.\n\nIf the node has a network in use, this asks what to do with its keys. The node stays in that network until the new one has admitted it, for which it waits until --timeout (30 s, or 60 s with --public-dht). Its data is then kept in a directory, as by `coterie leave`. Only plain keys of public namespaces are brought along, and none that the new network has or has deleted. The exit code is 5 if the node has joined but is not admitted yet, or if keys are still to be copied.",
     )
     .argument("[ticket]", "the output of coterie invite; asked for if it is missing")
     .option("--name <name>", "name that others see (the host's name)")
@@ -40,7 +40,7 @@ export function joinCommand(command: Command): void {
         "setAside",
       ),
     )
-    .option("--set-aside", "leave this node's keys in the folder of the old network")
+    .option("--set-aside", "leave this node's keys in the directory of the old network")
     .option(
       "--public-dht",
       "meet members through the public DHT (experimental); later starts keep it",
@@ -53,7 +53,7 @@ export function joinCommand(command: Command): void {
 export function leaveCommand(command: Command): void {
   command
     .description(
-      "The daemon must be stopped. Everything that the node had in the network is kept in a folder, with which it can return. Afterwards the node can join another network; its settings stay.\n\nIt lists the data that only this node had when the daemon stopped, and on a terminal asks first.",
+      "The daemon must be stopped. Everything that the node had in the network is kept in a directory, with which it can return. Afterwards the node can join another network; its settings stay.\n\nIt lists the data that only this node had when the daemon stopped, and on a terminal asks first.",
     )
     .option("-y, --yes", yesHelp)
     .examples("coterie leave")
@@ -121,7 +121,7 @@ async function join(
 }
 
 async function askAboutKeys({ io, out }: CommandContext): Promise<KeysChoice> {
-  out.note("It will leave that network, and keep its data in a folder. What about its keys?");
+  out.note("It will leave that network, and keep its data in a directory. What about its keys?");
   out.note("  b  bring them: all members can read them; the new network's values stay");
   out.note("  s  set them aside");
   for (;;) {

@@ -42,11 +42,11 @@ const keepMax = 10_000;
 export function backupCommand(command: Command): void {
   withDecryptOptions(withEncryptOptions(command))
     .description(
-      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless it is encrypted or the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete. The command names what it lacks, such as the contents of folders and shares.\n\nWith --verify, an existing file is checked instead, by restoring it into a temporary folder. This needs no daemon. A new backup has to pass that check before it replaces or removes an earlier one.\n\nWith --to, the backup is written to a folder under a generated name, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
+      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless it is encrypted or the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete. The command names what it lacks, such as the contents of folders and shares.\n\nWith --verify, an existing file is checked instead, by restoring it into a temporary directory. This needs no daemon. A new backup has to pass that check before it replaces or removes an earlier one.\n\nWith --to, the backup is written to a directory under a generated name, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
     )
     .argument("[file]", "where to write; - is stdout")
     .option("--verify", "check an existing backup and show what it contains")
-    .option("--to <folder>", "write a verified backup into this folder")
+    .option("--to <dir>", "write a verified backup into this directory")
     .option("--keep <n>", "number of this node's backups to retain there", countTo(keepMax))
     .option(
       "--every <time>",
@@ -92,7 +92,7 @@ async function backup(
   const isFolder = to !== undefined && file === undefined && verify === undefined;
   const isFile = file !== undefined && (to ?? keep ?? every) === undefined;
   if (!isFolder && !isFile) {
-    throw new CoterieError("USAGE", "name either a file, or a folder with --to", {
+    throw new CoterieError("USAGE", "name either a file, or a directory with --to", {
       hint: "--every and --keep need --to; --verify needs a file",
     });
   }

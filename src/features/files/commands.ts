@@ -39,11 +39,11 @@ export function shareCommands(share: Command): void {
   });
   share
     .command("add")
-    .summary("share a file or folder")
+    .summary("share a file or directory")
     .description(
-      "The CID is the one that other IPFS software computes with the profile unixfs-v1-2025. All files of a folder are added, including hidden ones, except for nodes' data directories; modes and times are not kept. Symbolic links are never followed; one that points outside the folder is refused unless --links says otherwise.",
+      "The CID is the one that other IPFS software computes with the profile unixfs-v1-2025. All files of a directory are added, including hidden ones, except for nodes' data directories; modes and times are not kept. Symbolic links are never followed; one that points outside the directory is refused unless --links says otherwise.",
     )
-    .argument("<path>", "file or folder; - is stdin and needs --name")
+    .argument("<path>", "file or directory; - is stdin and needs --name")
     .option("--name <name>", "name of the share (the file's own name)")
     .option("--copies <n|min..max>", "how many members keep a copy (as before, or 2..3)")
     .addOption(linksOption())
@@ -56,12 +56,12 @@ export function shareCommands(share: Command): void {
     .run(add);
   share
     .command("get")
-    .summary("write a share to a file or folder")
+    .summary("write a share to a file or directory")
     .description(
-      "The path must not exist yet, unless --replace is given and it has an earlier version of the share without changes. It appears when the share is complete and on disk. Nothing is written outside of it, whatever names the share contains. With --partial, a folder appears without the files that no member has intact; these are listed, and the exit code is 5.",
+      "The path must not exist yet, unless --replace is given and it has an earlier version of the share without changes. It appears when the share is complete and on disk. Nothing is written outside of it, whatever names the share contains. With --partial, a directory appears without the files that no member has intact; these are listed, and the exit code is 5.",
     )
     .argument("<name|cid>", shareOrCid)
-    .option("-o, --output <path>", "where to write (the share's name, in this folder)")
+    .option("-o, --output <path>", "where to write (the share's name, in this directory)")
     .option("--replace", "update an earlier version that has no changes of its own")
     .option("--partial", "leave out the files that are unavailable, instead of failing")
     .addOption(linksOption())
@@ -100,7 +100,7 @@ export function shareCommands(share: Command): void {
     .run(rm);
   share
     .command("pin")
-    .summary("keep a file or folder on this node")
+    .summary("keep a file or directory on this node")
     .argument("<name|cid>", shareOrCid)
     .option("--follow", "replace the pinned version with each update, once that is complete")
     .examples("coterie share pin photos", "coterie share pin photos --follow")
@@ -136,7 +136,7 @@ export function shareCommands(share: Command): void {
     .run(diag);
   share
     .command("export")
-    .summary("write a file or folder as a CAR file")
+    .summary("write a file or directory as a CAR file")
     .argument("<name|cid>", shareOrCid)
     .argument("<file>", "where to write; - is stdout")
     .examples("coterie share export photos photos.car")
@@ -149,10 +149,10 @@ export function shareCommands(share: Command): void {
     .run(importCar);
 }
 
-const shareOrCid = "a share, or the CID of a file or folder";
+const shareOrCid = "a share, or the CID of a file or directory";
 
 function linksOption(): Option {
-  const help = "symbolic links that point outside the folder (refuse)";
+  const help = "symbolic links that point outside the directory (refuse)";
   return choiceOption("--links <action>", help, ["refuse", "keep", "skip"]);
 }
 

@@ -26,7 +26,7 @@ import {
 
 const CopyCount = Type.Integer({ minimum: 1, maximum: fileLimits.copiesMax });
 const shareProperties = {
-  name: Type.Optional(Type.String({ description: "by default the name of the file or folder" })),
+  name: Type.Optional(Type.String({ description: "by default the name of the file or directory" })),
   copiesMin: Type.Optional(CopyCount),
   copiesMax: Type.Optional(CopyCount),
   replace: Type.Optional(
@@ -103,7 +103,7 @@ function shareRoutes(files: () => Files) {
       handle: async () => jsonReply({ shares: await files().list(), pins: files().pins() }),
     }),
     defineRoute("POST /v1/shares", {
-      summary: "Share a file or folder of this host",
+      summary: "Share a file or directory of this host",
       query: AddQuery,
       response: { as: "events", schema: progressSchema(AddedShare) },
       handle: ({ query, signal }) => {
@@ -139,7 +139,7 @@ function shareRoutes(files: () => Files) {
 function contentRoutes(files: () => Files) {
   return [
     defineRoute("POST /v1/files/{what}/get", {
-      summary: "Write a share, or the file or folder with a CID, to a path of this host",
+      summary: "Write a share, or the file or directory with a CID, to a path of this host",
       query: GetQuery,
       response: { as: "events", schema: progressSchema(GetResult) },
       handle: ({ params: { what }, query, signal }) =>
@@ -158,20 +158,20 @@ function contentRoutes(files: () => Files) {
         jsonReply(await listEntries(files(), what, query, signal)),
     }),
     defineRoute("GET /v1/files/{what}/car", {
-      summary: "Export a file or folder as a CAR file, version 1",
+      summary: "Export a file or directory as a CAR file, version 1",
       response: { as: "bytes" },
       handle: ({ params: { what }, signal }) =>
         bytesReply(carType, files().exportCar(what, signal)),
     }),
     defineRoute("PUT /v1/files/{what}/pin", {
-      summary: "Fetch a file or folder and keep it on this node",
+      summary: "Fetch a file or directory and keep it on this node",
       query: PinQuery,
       response: { as: "events", schema: progressSchema(PinResult) },
       handle: ({ params: { what }, query, signal }) =>
         progressReply(query.follow ? files().follow(what, signal) : files().pin(what, signal)),
     }),
     defineRoute("DELETE /v1/files/{what}/pin", {
-      summary: "Unpin a file or folder; it stays as long as its share needs a copy here",
+      summary: "Unpin a file or directory; it stays as long as its share needs a copy here",
       response: { as: "json", schema: Ok },
       handle: async ({ params: { what } }) => {
         await files().unpin(what);
@@ -179,7 +179,7 @@ function contentRoutes(files: () => Files) {
       },
     }),
     defineRoute("GET /v1/files/{what}/diag", {
-      summary: "Find out step by step whether a file or folder can be fetched",
+      summary: "Find out step by step whether a file or directory can be fetched",
       response: { as: "events", schema: DiagnosisStep },
       handle: ({ params: { what }, signal }) => progressReply(files().diagnose(what, signal)),
     }),

@@ -19,7 +19,7 @@ import { hookLimits } from "./limits.ts";
 import type { Hook, HookEvent, HookRequest } from "./routes.ts";
 
 const inputHelp =
-  "The command gets each event as a line of JSON on stdin. It runs on this node, in this folder and with this PATH, until `coterie on rm`. --timeout limits each run (60s). Failed runs are retried. Adding the hook again updates its options.";
+  "The command gets each event as a line of JSON on stdin. It runs on this node, in this directory and with this PATH, until `coterie on rm`. --timeout limits each run (60s). Failed runs are retried. Adding the hook again updates its options.";
 
 const memberEvents = [
   ["member-joined", "run a command when a member joins, or is back after it was offline"],

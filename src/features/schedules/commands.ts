@@ -17,7 +17,7 @@ export function scheduleCommands(schedule: Command): void {
     .command("add")
     .summary("add or replace a schedule")
     .description(
-      "It runs on this node only, in this folder and with this PATH, until `coterie schedule rm`. Add it on several machines and name a council, and each time one of them runs it. --timeout limits each run (1h). Adding the same name again replaces the schedule.",
+      "It runs on this node only, in this directory and with this PATH, until `coterie schedule rm`. Add it on several machines and name a council, and each time one of them runs it. --timeout limits each run (1h). Adding the same name again replaces the schedule.",
     )
     .argument("<name>", "lower-case letters, digits and inner hyphens")
     .argument("<command...>", "the program and its arguments, after --")

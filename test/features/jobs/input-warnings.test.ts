@@ -15,7 +15,7 @@ beforeEach(() => {
 const renamed = "in the job, the input data/r.csv is named r.csv";
 
 test.each([
-  [["./my.sh"], [], ["the job starts in an empty folder; to send ./my.sh, add --in my.sh"]],
+  [["./my.sh"], [], ["the job starts in an empty directory; to send ./my.sh, add --in my.sh"]],
   [["./my.sh"], ["my.sh"], []],
   [["sort", "data/r.csv"], ["data/r.csv"], [renamed]],
   [["sh", "-c", "sort <./data/r.csv"], ["data/r.csv"], [renamed]],

@@ -27,7 +27,7 @@ export function inputWarnings(
   if (isLocal && isMissing(program) && !renamed.some((path) => isWithin(program, path))) {
     const input = normalize(program).startsWith("..") ? program : normalize(program).split(sep)[0]!;
     warnings.push(
-      `the job starts in an empty folder; to send ${program}, add --in ${quote(input)}`,
+      `the job starts in an empty directory; to send ${program}, add --in ${quote(input)}`,
     );
   }
   if (!inputs.includes(stdinName) && stdinFd !== undefined && mayHaveData(stdinFd))

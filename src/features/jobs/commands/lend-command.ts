@@ -28,7 +28,7 @@ export function lendCommand(command: Command): void {
       ]),
     )
     .option(
-      "--programs <folder>",
+      "--programs <dir>",
       "programs that jobs can use, besides those in /usr (repeatable)",
       collectOption,
     )

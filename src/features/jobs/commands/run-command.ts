@@ -32,9 +32,9 @@ export function runCommand(command: Command): void {
     .argument("<command...>", "the program and its arguments, after --")
     .option("--on <member>", "a name, a peer id, tag:KEY, tag:KEY=VALUE, or any (any)")
     .option("--in <path|cid>", "read-only input; - is stdin (repeatable)", collectOption)
-    .option("--out <folder>", "where to put the files that it writes")
-    .option("--replace", "replace files of the same names in that folder")
-    .option("--each <folder>", "run the command once for each file of this folder")
+    .option("--out <dir>", "where to put the files that it writes")
+    .option("--replace", "replace files of the same names in that directory")
+    .option("--each <dir>", "run the command once for each file of this directory")
     .option("--resume", "with --each: run only what is missing, failed or changed")
     .option("--only-failed", "with --resume: repeat no successful job, whatever has changed")
     .option("--label", "with --each: begin each line of output with the name of the file")
@@ -44,7 +44,7 @@ export function runCommand(command: Command): void {
     .option("--retries <n>", "retries on other members after a failure (3)", parseCountOption)
     .option("-d, --detach", "print the id of the job, and do not wait for it")
     .description(
-      "Runs a program on a member whose owner allows it with coterie lend. It runs in an empty folder and without network. Files and folders given by --in are in that folder, and can only be read. --timeout limits how long the program runs (10m). With --each, {} is the name of the file and {.} the same without its extension. The exit code is that of the program. Ctrl-C cancels it. With --resume, the same command continues a batch that was interrupted or detached, and collects what has finished meanwhile.",
+      "Runs a program on a member whose owner allows it with coterie lend. It runs in an empty directory and without network. Files and directories given by --in are in that directory, and can only be read. --timeout limits how long the program runs (10m). With --each, {} is the name of the file and {.} the same without its extension. The exit code is that of the program. Ctrl-C cancels it. With --resume, the same command continues a batch that was interrupted or detached, and collects what has finished meanwhile.",
     )
     .examples(
       "coterie run --in report.csv -- sort report.csv",
