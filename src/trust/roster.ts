@@ -17,6 +17,7 @@ import {
   withIssuers,
 } from "./statement.ts";
 import { StatementIndex } from "./statement-index.ts";
+import { hasUntrustedTag } from "./untrusted.ts";
 
 export type RosterListener = (changed: readonly PeerId[]) => void;
 
@@ -85,7 +86,8 @@ export class Roster {
     const changed: PeerId[] = [];
     for (const key of keys) {
       const [was, is] = [byKey.get(key), after.byKey.get(key)];
-      const isSame = was?.kind === is?.kind && reasonOf(was) === reasonOf(is);
+      const isSame =
+        was?.kind === is?.kind && reasonOf(was) === reasonOf(is) && markOf(was) === markOf(is);
       if (!isSame && this.#listeners.size > 0) changed.push(peerIdOf(reasonOf(is ?? was)!.subject));
       setOrDelete(byKey, key, is);
       setOrDelete(removals, key, after.removals.get(key));
@@ -155,6 +157,15 @@ export class Roster {
     return this.standingOf(peer)?.kind === "member";
   }
 
+  /** @internal True if the peer was invited as untrusted. A removal does not end that. */
+  isUntrusted(peer: PeerId): boolean {
+    const standing = this.standingOf(peer);
+    if (standing === undefined) return false;
+    if (standing.kind === "member") return standing.isUntrusted === true;
+    const statements = this.about(publicKeyOf(peer));
+    return statements.some((one) => one.kind === "grant" && hasUntrustedTag(one.tags));
+  }
+
   /** True for members with this rank or a higher one. */
   hasRank(peer: PeerId, rank: Rank): boolean {
     const standing = this.standingOf(peer);
@@ -184,6 +195,10 @@ export class Roster {
 function setOrDelete<V>(map: Map<string, V>, key: string, value: V | undefined): void {
   if (value === undefined) map.delete(key);
   else map.set(key, value);
+}
+
+function markOf(standing: Standing | undefined): true | undefined {
+  return standing?.kind === "member" ? standing.isUntrusted : undefined;
 }
 
 /** The statement that decided. */

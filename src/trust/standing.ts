@@ -15,10 +15,17 @@ import {
   type Removal,
   type Statement,
 } from "./statement.ts";
+import { hasUntrustedTag } from "./untrusted.ts";
 
 /** What a key is in the network. */
 export type Standing =
-  | { readonly kind: "member"; readonly rank: Rank; readonly grant: Grant }
+  | {
+      readonly kind: "member";
+      readonly rank: Rank;
+      readonly grant: Grant;
+      /** @internal Set if a grant in force for this rank has the untrusted tag, even if a later one lacks it. */
+      readonly isUntrusted?: true;
+    }
   | { readonly kind: "removed"; readonly removal: Removal }
   /** Its grants are void because of what happened to their issuers; an admin can grant it membership again. */
   | { readonly kind: "waiting"; readonly grant: Grant };
@@ -64,9 +71,11 @@ export function evaluate(statements: Iterable<Statement>): Standings {
       const subject = bytesKey(statement.subject);
       if (removals.has(subject) || !isInvited(statement)) continue;
       const known = byKey.get(subject);
-      if (known?.kind === "member" && (known.rank > rank || isLater(known.grant, statement)))
-        continue;
-      byKey.set(subject, { kind: "member", rank, grant: statement });
+      const member = known?.kind === "member" ? known : undefined;
+      if (member !== undefined && member.rank > rank) continue;
+      const grant = member && isLater(member.grant, statement) ? member.grant : statement;
+      const isUntrusted = member?.isUntrusted === true || hasUntrustedTag(statement.tags);
+      byKey.set(subject, { kind: "member", rank, grant, ...(isUntrusted && { isUntrusted }) });
     }
     for (const statement of byIssuerRank.get(rank) ?? []) {
       const { issuer } = statement;
