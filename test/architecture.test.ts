@@ -120,6 +120,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   files: ["notices"],
   folders: ["files", "losses", "namespaces", "notices", "sync"],
   health: ["folders", "sync"],
+  keepers: ["files", "folders", "members", "namespaces"],
   hooks: ["events", "folders", "health", "members", "notices"],
   council: ["losses"],
   jobs: ["council", "files"],

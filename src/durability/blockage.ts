@@ -10,7 +10,9 @@ import type { ReasonCode } from "./reasons.ts";
 const lasting: readonly ReasonCode[] = [
   "deletionsHeld",
   "denied",
+  "formerWriter",
   "frozen",
+  "laterFormat",
   "noBlockStore",
   "oneCopy",
   "onlyPinned",
@@ -18,6 +20,7 @@ const lasting: readonly ReasonCode[] = [
   "paused",
   "readersEdit",
   "rulesRefused",
+  "tooManyReaders",
   "unignored",
   "unknownDirectory",
   "unlisted",

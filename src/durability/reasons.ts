@@ -29,6 +29,21 @@ const texts = {
   noRoom: "no member that is online has room for it (files.quota)",
   quotaFull: "its files.quota is full",
   metered: "it fetches no shares on a metered connection",
+
+  keeperOffline: "the keeper is not connected",
+  keeperFull: "the keeper is full (keeper.quota)",
+  rulesDiffer: "the keeper and this node have yet to agree on who has access",
+  notSealed: "the keeper's copy is not sealed to this node yet",
+  formerWriter: "the keeper has changes by a member that may no longer write",
+  sealedDamaged: "the keeper's copy is damaged",
+  laterFormat: "the keeper's copy was written by a later version",
+  tooManyReaders: "more than 64 members have access",
+  entriesRefused: "this node cannot take the keeper's entries yet",
+  clockUnchecked: "this node has not compared its clock with a member's yet",
+  noContent: "neither this node nor the keeper has the content",
+  authorFirst: "its author is sending it",
+  readOnly: "only a writer with a complete copy can send it to the keeper",
+  meteredUpload: "uploads wait while the network is metered",
 } as const;
 
 type WordedCode = keyof typeof texts;

@@ -58,6 +58,8 @@ export type RunningFeature<Api = unknown> = {
   checks?(): Promise<readonly DoctorCheckResult[]>;
   /** The data that it replicates and that this node has, for `coterie sync` and all verdicts. Cheap to compute. */
   dataSets?(): readonly DataSet[];
+  /** @internal Sees each data set of any feature, and may add holders to it. */
+  readonly extendData?: (data: DataSet) => DataSet;
   /** @internal Takes the questions of audits that are addressed to none of its data sets. */
   answerers?(): readonly Answerer[];
   /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */

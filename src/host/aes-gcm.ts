@@ -1,6 +1,7 @@
 /** AES-256-GCM with a random nonce. The result is `nonce, 12 | ciphertext | tag, 16`. */
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { concatBytes } from "../core/codec.ts";
+import type { Random } from "../core/ports.ts";
 import { systemRandom } from "./system.ts";
 
 const algorithm = "aes-256-gcm";
@@ -12,8 +13,9 @@ export function encrypt(
   key: Uint8Array,
   plaintext: Uint8Array,
   associatedData: Uint8Array,
+  random: Random = systemRandom,
 ): Uint8Array {
-  const nonce = systemRandom.bytes(nonceBytes);
+  const nonce = random.bytes(nonceBytes);
   const cipher = createCipheriv(algorithm, key, nonce).setAAD(associatedData);
   return concatBytes(nonce, cipher.update(plaintext), cipher.final(), cipher.getAuthTag());
 }

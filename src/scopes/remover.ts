@@ -6,6 +6,7 @@
  *  3. A copy stays for its user to export if it has what a file of dropped values cannot hold, or stores that were set aside.
  */
 import { BackgroundTask } from "../core/background-task.ts";
+import { backoffDelayMs } from "../core/backoff.ts";
 import { toCoterieError } from "../core/errors.ts";
 import { invariant } from "../core/invariant.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
@@ -50,6 +51,7 @@ export class Remover {
   readonly #deps: RemoverDeps;
   readonly #task: BackgroundTask;
   readonly #progress = new Map<ScopeId, Progress>();
+  #rosterFetches = 0;
 
   constructor(deps: RemoverDeps) {
     this.#deps = deps;
@@ -76,7 +78,18 @@ export class Remover {
     if (this.#progress.size > 0 || this.#unfinished().length > 0) this.#task.within(0);
   }
 
+  /** Resolves once a peer's roster was fetched after the call, and the public state is on disk. It guards other deletions as steps 1 and 2 do. */
+  async checkRoster(signal: AbortSignal): Promise<void> {
+    const { clock, fetchRoster, flushed } = this.#deps;
+    for (let retry = 0, before = this.#rosterFetches; this.#rosterFetches === before; retry++) {
+      fetchRoster();
+      await clock.sleep(backoffDelayMs(retry, fetchAgainMs, scopeLimits.removal.retryMs), signal);
+    }
+    await flushed();
+  }
+
   onRosterFetched(): void {
+    this.#rosterFetches++;
     for (const [id, { step }] of this.#progress) {
       if (step !== "unchecked") continue;
       this.#progress.set(id, { step: "due" });

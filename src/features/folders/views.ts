@@ -124,7 +124,7 @@ export async function listOf(context: FeatureContext, folders: Folders): Promise
   const joined = new Set(folders.list().map(({ settings }) => settings.id));
   const others = policies
     .all()
-    .filter((policy) => isFolder(policy) && !joined.has(policy.id) && policy.holders().length > 0)
+    .filter((policy) => isFolder(policy) && !joined.has(policy.id) && policy.isStored)
     .slice(0, folderLimits.listedMax)
     .map((policy) => {
       const { name, creator } = policy.genesis;

@@ -103,6 +103,8 @@ export type DataDirPaths = {
   readonly scopes: string;
   /** Blocks of shared files. */
   readonly blocks: string;
+  /** @internal The sealed copies that this node keeps for others. */
+  readonly sealed: string;
   /** What migrations have replaced, in a folder for each schema. */
   readonly originals: string;
   /** The root key until the node is migrated from schema 2. */
@@ -151,6 +153,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     store: join(root, "store"),
     scopes: join(root, "scopes"),
     blocks: join(root, "blocks"),
+    sealed: join(root, "sealed"),
     originals: join(root, "originals"),
     ownerKey: join(root, "owner.key"),
     lock: join(root, "lock"),

@@ -93,6 +93,15 @@ export class FolderData {
     };
   }
 
+  /** Resolves with what the directory lacks of this node's own entries, without the versions that lose a conflict. */
+  async missing(): Promise<Lack> {
+    this.#checkRuns();
+    await this.#prepare();
+    const lack = this.#gaps.missingWinners;
+    await this.#deps.index.store.flushed();
+    return lack;
+  }
+
   /** Call it when an engine starts or stops. */
   forgetScan(): void {
     this.#scanned = undefined;

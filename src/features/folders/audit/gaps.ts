@@ -5,6 +5,7 @@
 import { createYielder, settledWithin } from "../../../core/concurrency.ts";
 import { toHex } from "../../../core/hex.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
+import type { Amount } from "../../../durability/amount.ts";
 import { durabilityLimits } from "../../../durability/limits.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes, isSameContent, stateId } from "../model/content.ts";
@@ -69,6 +70,28 @@ export class Gaps implements Answerer {
   /** The paths that this node had yet to take at the last update. */
   get due(): string[] {
     return [...this.#gaps].flatMap(([path, { isDeclined }]) => (isDeclined ? [] : path));
+  }
+
+  /** The amount of `due`, without the paths where only a losing version is missing, and nothing is left to do about it here. */
+  get missingWinners(): Amount {
+    const { index, state } = this.#deps;
+    const engine = this.#deps.engine();
+    const hasWinner = (path: string): boolean => {
+      const [base, [winner, loser]] = [index.base(path), contendersOf(liveVersions(state, path))];
+      return (
+        loser !== undefined &&
+        this.#isOnDisk(path, base) &&
+        isSameContent(base.content, winner!.content)
+      );
+    };
+    const isIdle = engine?.progress.phase === "idle";
+    const paths = this.due.filter((path) => !(isIdle && hasWinner(path)));
+    const bytesOf = (path: string): number =>
+      this.#gaps.get(path)!.bytes - (engine?.downloadedBytes(path) ?? 0);
+    return {
+      items: paths.length,
+      bytes: paths.reduce((sum, path) => sum + Math.max(0, bytesOf(path)), 0),
+    };
   }
 
   /** True if an update would have more than a batch of paths to judge. */

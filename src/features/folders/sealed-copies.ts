@@ -1,0 +1,76 @@
+/** All that folders and keepers (features/keepers) know of each other: each is a source of blocks for the other. */
+import type { Lack } from "../../durability/amount.ts";
+import type { ScopeId } from "../../scopes/genesis.ts";
+import type { FolderData } from "./audit/folder-data.ts";
+import type { Engine } from "./engine/engine.ts";
+import { readLocalBlocks } from "./engine/local-blocks.ts";
+import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
+
+/** The keepers of this node's folders. */
+export type SealedSource = {
+  isReachable(scope: ScopeId): boolean;
+  /** As `BlockSource.fetch`. `take` removes what arrives from `missing`. */
+  fetch(
+    scope: ScopeId,
+    missing: ReadonlySet<string>,
+    take: (blocks: readonly FetchedBlock[]) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void>;
+  /** Called when a folder has started, and so has blocks to offer. */
+  onContents(scope: ScopeId): void;
+};
+
+/** A running folder. */
+export type FolderContents = {
+  /** Resolves with the verified blocks, and undefined for each that the folder lacks. */
+  read(hashes: readonly string[]): Promise<(Uint8Array | undefined)[]>;
+  isIdle(): boolean;
+  isIgnored(path: string): boolean;
+  /** Resolves with the paths that the directory has yet to take. A version that loses a conflict is left to its author. */
+  missing(): Promise<Lack>;
+  /** Call it when a keeper may have blocks that were missing. */
+  onNewBlocks(): void;
+};
+
+export function folderContents(
+  parts: Pick<EngineDeps, "disk" | "index">,
+  engine: Engine,
+  data: FolderData,
+): FolderContents {
+  return {
+    read: (hashes) => readLocalBlocks(parts, hashes),
+    isIdle: () => engine.progress.phase === "idle",
+    isIgnored: (path) => engine.isIgnored(path),
+    missing: () => data.missing(),
+    onNewBlocks: () => engine.onNewSources(),
+  };
+}
+
+/** Returns a source that asks the keepers for whatever the other holders do not send. */
+export function withSealedSource(
+  holders: BlockSource,
+  scope: ScopeId,
+  keepers: () => SealedSource | undefined,
+): BlockSource {
+  const reachable = (): SealedSource | undefined =>
+    keepers()?.isReachable(scope) ? keepers() : undefined;
+  return {
+    problem: () => (reachable() ? undefined : holders.problem()),
+    async fetch(wanted, given, signal, authors) {
+      const sealed = reachable();
+      if (sealed === undefined) return holders.fetch(wanted, given, signal, authors);
+      const missing = new Set(wanted.map(({ hash }) => hash));
+      const take: typeof given = async (blocks) => {
+        await given(blocks);
+        for (const { hash } of blocks) missing.delete(hash);
+      };
+      const isAsked = holders.problem() === undefined;
+      const [first] = await Promise.allSettled(
+        isAsked ? [holders.fetch(wanted, take, signal, authors)] : [],
+      );
+      signal.throwIfAborted();
+      if (missing.size > 0) await sealed.fetch(scope, missing, take, signal);
+      if (missing.size > 0 && first?.status === "rejected") throw first.reason;
+    },
+  };
+}

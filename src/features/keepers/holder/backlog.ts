@@ -1,0 +1,171 @@
+/** The batches of this node's change feed that have live entries which the log lacks. Only the cursor before the first one is stored. */
+import { type Lack, sumOf } from "../../../durability/amount.ts";
+import type { Reason } from "../../../durability/reasons.ts";
+import type { RawBatchRecord } from "../../../state/change-feed.ts";
+import { timestampMs } from "../../../state/hybrid-clock.ts";
+import type { BlockReader } from "./block-reader.ts";
+import { Batch, type Item } from "./items.ts";
+import type { Parts } from "./parts.ts";
+
+/** An entry that is not in the log, and why. Without a reason, it is simply not its turn yet. */
+export type Unsent = {
+  readonly item: Item;
+  readonly why?: Reason | undefined;
+  readonly doneBytes?: number;
+};
+
+type Waiting = {
+  readonly lack: Lack;
+  /** Lower goes first. */
+  readonly rank: number;
+  /** `held` if trying again at once would not help. */
+  state: "due" | "held";
+  readonly foundMs: number;
+  readonly hasRemovals: boolean;
+  readonly lacksRoom: boolean;
+};
+
+/** A batch whose turn has come. Its large files wait for a later turn, unless `takesLarge`. */
+export type Due = {
+  readonly number: number;
+  readonly foundMs: number;
+  readonly takesLarge: boolean;
+};
+
+const sliceBytes = 256 * 1024;
+const examplesMax = 3;
+const afterSmallFiles = 2 ** 50;
+
+export class Backlog {
+  readonly #parts: Parts;
+  readonly #blocks: BlockReader;
+  readonly #waiting = new Map<number, Waiting>();
+  #scanned = 0;
+  #epoch = -1;
+  /** True if the log may have entries without their blocks. */
+  #checksBlocks = false;
+
+  constructor(parts: Parts, blocks: BlockReader) {
+    this.#parts = parts;
+    this.#blocks = blocks;
+  }
+
+  get size(): number {
+    return this.#waiting.size;
+  }
+
+  get lack(): Lack {
+    return sumOf(this.#waiting.values().map(({ lack }) => lack));
+  }
+
+  get hasRemovals(): boolean {
+    return this.#waiting.values().some(({ hasRemovals }) => hasRemovals);
+  }
+
+  get lacksRoom(): boolean {
+    return this.#waiting.values().some(({ lacksRoom }) => lacksRoom);
+  }
+
+  /** All batches up to this number are in the log. */
+  get cursor(): number {
+    return this.#waiting
+      .keys()
+      .reduce((least, number) => Math.min(least, number - 1), this.#scanned);
+  }
+
+  /** Returns the next batches of the feed, which must be passed to `add`. None are left once it is empty. */
+  nextSlice(): RawBatchRecord[] {
+    const { ledger, sync } = this.#parts;
+    if (this.#epoch !== ledger.epoch) {
+      this.#waiting.clear();
+      [this.#epoch, this.#scanned] = [ledger.epoch, ledger.position.cursor];
+    }
+    this.#checksBlocks = ledger.position.isBroken || ledger.hadLost;
+    return sync.copy.state.batchRecordsAfter(this.#scanned, sliceBytes);
+  }
+
+  async add(slice: readonly RawBatchRecord[]): Promise<void> {
+    for (const { batchNumber, bundle } of slice) {
+      const items = await this.unsentOf(new Batch(bundle));
+      this.set(
+        batchNumber,
+        items.map((item) => ({ item })),
+      );
+      this.#scanned = batchNumber;
+      await this.#parts.breathe();
+    }
+  }
+
+  /** An entry whose blocks the keeper has lost counts as unsent. */
+  async unsentOf(batch: Batch): Promise<Item[]> {
+    const { ledger } = this.#parts;
+    if (!this.#checksBlocks) return batch.items((hash) => !ledger.hasEntry(hash));
+    const unsent: Item[] = [];
+    for (const item of batch.items()) {
+      const { blocks = [], isWhole = true } = item.file
+        ? await this.#blocks.blocksOf(item.file)
+        : {};
+      const hasBlocks = isWhole && blocks.every(({ hash }) => ledger.hasBlock(hash));
+      if (!hasBlocks || !ledger.hasEntry(item.hash)) unsent.push(item);
+    }
+    return unsent;
+  }
+
+  /** Records what is left of a batch. */
+  set(number: number, left: readonly Unsent[]): void {
+    const { clock, ledger, sizes } = this.#parts;
+    if (left.length === 0) return void this.#waiting.delete(number);
+    const due = left.filter(({ why }) => why === undefined);
+    const costs = due.map(({ item: { file } }) =>
+      file && !ledger.hasBlock(file.hash) ? file.size : 0,
+    );
+    const small = costs.filter((bytes) => bytes <= sizes.smallFileBytes);
+    const sum = (small.length > 0 ? small : costs).reduce((a, b) => a + b, 0);
+    this.#waiting.set(number, {
+      lack: this.#lackOf(left),
+      rank: small.length > 0 ? sum : afterSmallFiles + sum,
+      state: due.length > 0 ? "due" : "held",
+      foundMs: this.#waiting.get(number)?.foundMs ?? clock.monotonicMs(),
+      hasRemovals: left.some(({ item }) => item.isRemoval),
+      lacksRoom: left.some(({ why }) => why?.code === "keeperFull"),
+    });
+  }
+
+  /** Makes the held batches due again. */
+  retry(): void {
+    for (const waiting of this.#waiting.values()) waiting.state = "due";
+  }
+
+  /** Returns the due batches, those with little to upload first. */
+  due(): Due[] {
+    return [...this.#waiting]
+      .filter(([, waiting]) => waiting.state === "due")
+      .toSorted(([a, x], [b, y]) => x.rank - y.rank || a - b)
+      .map(([number, { foundMs, rank }]) => ({
+        number,
+        foundMs,
+        takesLarge: rank >= afterSmallFiles,
+      }));
+  }
+
+  /** Another member's file at a path that this node ignores is not its data. */
+  #lackOf(left: readonly Unsent[]): Lack {
+    const contents = this.#parts.contents();
+    const own = left.filter(
+      ({ item, why }) => why?.code !== "noContent" || !contents?.isIgnored(item.entry.key),
+    );
+    const lack = sumOf(
+      own.map(({ item, why, doneBytes = 0 }) => ({
+        items: 1,
+        bytes: Math.max(0, (item.file?.size ?? item.entryBytes) - doneBytes),
+        nonFiles: Number(item.file === undefined),
+        oldestAt: timestampMs(item.stamp),
+        ...(why?.code !== "authorFirst" && why),
+      })),
+    );
+    const examples = own.filter(({ item }) => item.file).slice(0, examplesMax);
+    return examples.length === 0
+      ? lack
+      : { ...lack, examples: examples.map(({ item }) => item.entry.key) };
+  }
+}

@@ -1,0 +1,127 @@
+/** Reads blocks from the keeper, or from the folder, and remembers which objects have failed. */
+import { Semaphore } from "../../../core/semaphore.ts";
+import type { FetchedBlock } from "../../folders/engine/parts.ts";
+import {
+  type Block,
+  blocksOf,
+  type FileContent,
+  levelSizes,
+  parseHashList,
+} from "../../folders/model/content.ts";
+import { openBlock } from "../format/blocks.ts";
+import { idOf } from "../format/commit.ts";
+import type { BlockRef } from "../format/records.ts";
+import { keeperLimits } from "../limits.ts";
+import type { Range } from "../protocol.ts";
+import type { Parts } from "./parts.ts";
+
+/** A file's hash lists and chunks. Unless `isWhole`, a list is nowhere to be found, and what it names is left out. */
+export type FileBlocks = { readonly blocks: readonly Block[]; readonly isWhole: boolean };
+
+/** Returns the runs of pages that contain the blocks. */
+export function pagesOf(refs: readonly BlockRef[], pageBytes: number): Range[] {
+  const ranges: { offset: number; length: number }[] = [];
+  for (const { offset, length, objectBytes } of refs.toSorted((a, b) => a.offset - b.offset)) {
+    const from = offset - (offset % pageBytes);
+    const to = Math.min(objectBytes, Math.ceil((offset + length) / pageBytes) * pageBytes);
+    const last = ranges.at(-1);
+    if (last === undefined || from > last.offset + last.length)
+      ranges.push({ offset: from, length: to - from });
+    else last.length = Math.max(last.length, to - last.offset);
+  }
+  return ranges;
+}
+
+function positionIn(ranges: readonly Range[], offset: number): number {
+  return ranges.reduce(
+    (sum, range) => sum + Math.min(range.length, Math.max(0, offset - range.offset)),
+    0,
+  );
+}
+
+export class BlockReader {
+  readonly #parts: Parts;
+  readonly #onDamage: () => void;
+  /** Valid for one epoch of the ledger. */
+  #failed = { epoch: 0, objects: new Set<string>() };
+
+  constructor(parts: Parts, onDamage: () => void) {
+    this.#parts = parts;
+    this.#onDamage = onDamage;
+  }
+
+  /** The objects that did not have a block which the ledger expects there. */
+  get failedObjects(): ReadonlySet<string> {
+    return this.#failed.epoch === this.#parts.ledger.epoch ? this.#failed.objects : new Set();
+  }
+
+  /** The blocks must be in one object. Resolves with undefined for each that is damaged. */
+  async read(refs: readonly BlockRef[], signal?: AbortSignal): Promise<(Uint8Array | undefined)[]> {
+    const { ledger, metrics, remote, sizes } = this.#parts;
+    const [{ epoch }, { object }] = [ledger, refs[0]!];
+    const ranges = pagesOf(refs, sizes.pageBytes);
+    const pages = await remote.get(object, ranges, signal);
+    metrics.count("keepers.bytes_received", pages.length);
+    const blocks = refs.map(({ hash, offset, length, key }) => {
+      const at = positionIn(ranges, offset);
+      const bytes = openBlock({ key, sealed: pages.subarray(at, at + length) });
+      return bytes !== undefined && idOf(bytes) === hash ? bytes : undefined;
+    });
+    if (blocks.includes(undefined) && epoch === ledger.epoch && !this.failedObjects.has(object)) {
+      if (this.#failed.epoch !== epoch) this.#failed = { epoch, objects: new Set() };
+      this.#failed.objects.add(object);
+      this.#onDamage();
+    }
+    return blocks;
+  }
+
+  /** Passes on the blocks that the keeper has intact, and skips the rest. */
+  async fetch(
+    hashes: Iterable<string>,
+    take: (blocks: readonly FetchedBlock[]) => Promise<void>,
+    signal?: AbortSignal,
+  ): Promise<void> {
+    const refs = [...hashes].flatMap((hash) => this.#parts.ledger.find(hash) ?? []);
+    const queue = Map.groupBy(refs, ({ object }) => object)
+      .values()
+      .toArray();
+    const takers = new Semaphore(1);
+    const work = async (): Promise<void> => {
+      for (let group; (group = queue.shift());) {
+        const read = await this.read(group, signal);
+        const blocks = group.flatMap(({ hash }, at) => (read[at] ? { hash, bytes: read[at] } : []));
+        await takers.run(() => take(blocks), signal);
+      }
+    };
+    // No call of `take` may outlast this one, so all workers end before a failure is passed on.
+    const workers = Array.from({ length: keeperLimits.transfersAtOnce }, () =>
+      work().finally(() => (queue.length = 0)),
+    );
+    for (const result of await Promise.allSettled(workers))
+      if (result.status === "rejected") throw result.reason;
+  }
+
+  /** Resolves with undefined for each block that the folder lacks. */
+  async readLocal(hashes: readonly string[]): Promise<(Uint8Array | undefined)[]> {
+    return (await this.#parts.contents()?.read(hashes)) ?? hashes.map(() => undefined);
+  }
+
+  async blocksOf({ hash, size }: FileContent): Promise<FileBlocks> {
+    const { chunkBytes } = this.#parts;
+    let blocks: Block[] = [];
+    let hashes = [hash];
+    for (const levelSize of levelSizes(size, chunkBytes)) {
+      blocks = [...blocks, ...blocksOf(hashes, levelSize, chunkBytes)];
+      if (levelSize === size) break;
+      const local = await this.readLocal(hashes);
+      const lists = new Map(hashes.map((each, at) => [each, local[at]]));
+      await this.fetch(
+        hashes.filter((each) => lists.get(each) === undefined),
+        async (fetched) => fetched.forEach((block) => lists.set(block.hash, block.bytes)),
+      );
+      if (lists.values().some((list) => list === undefined)) return { blocks, isWhole: false };
+      hashes = hashes.flatMap((each) => parseHashList(lists.get(each)!));
+    }
+    return { blocks, isWhole: true };
+  }
+}

@@ -1,0 +1,329 @@
+/**
+ * A holder's view of one keeper's log: it reads new commits into the state and the ledger, and appends drafts.
+ *
+ *  1. Only a writer's signature counts. Whatever else the keeper sends is damage.
+ *  2. A log that does not continue the known one is read from its start, and all that it lacks is sent again.
+ *  3. A version vector is merged only if all commits before it were read.
+ */
+import { CoterieError } from "../../../core/errors.ts";
+import { toHex } from "../../../core/hex.ts";
+import { publicKeyOf } from "../../../core/ids.ts";
+import { invariant } from "../../../core/invariant.ts";
+import type { PeerId } from "../../../core/ports.ts";
+import { Obstacle } from "../../../durability/data-set.ts";
+import { because } from "../../../durability/reasons.ts";
+import { originOf } from "../../../trust/statement.ts";
+import {
+  audienceOf,
+  decodeCommit,
+  encodeCommit,
+  idOf,
+  noHash,
+  readersOf,
+  type SignedCommit,
+} from "../format/commit.ts";
+import { decodeRecords, type LogRecord } from "../format/records.ts";
+import { keeperLimits } from "../limits.ts";
+import type { KeeperState, StoredCommit } from "../protocol.ts";
+import type { BlockReader } from "./block-reader.ts";
+import type { Draft } from "./draft.ts";
+import type { Incident } from "./ledger.ts";
+import { collectedOf, Outdated, type Parts } from "./parts.ts";
+
+/** What `keeper recover` allows: commits of former writers count, and these seeds open commits too. */
+export type Recovery = {
+  readonly seeds: readonly Uint8Array[];
+  readonly formerWriters: Set<PeerId>;
+};
+
+export class RemoteLog {
+  recovery: Recovery | undefined;
+  /** The signer of the commit that stops all rounds. */
+  formerWriter: PeerId | undefined;
+  readonly #parts: Parts;
+  readonly #blocks: BlockReader;
+  #kept: KeeperState | undefined;
+  /** The ledger's epoch at the last report, so that one loss is reported once. */
+  #reportedEpoch = -1;
+
+  constructor(parts: Parts, blocks: BlockReader) {
+    this.#parts = parts;
+    this.#blocks = blocks;
+  }
+
+  /** What the keeper said last. Undefined until it has answered. */
+  get lastState(): KeeperState | undefined {
+    return this.#kept;
+  }
+
+  /** Only for use after `read`. */
+  get kept(): KeeperState {
+    return this.#kept!;
+  }
+
+  get audience(): string {
+    const { place, policy } = this.#parts;
+    return audienceOf(policy(), place.keeper);
+  }
+
+  /** Reads all commits that the ledger lacks. */
+  async read(beginsRound = false): Promise<void> {
+    const { ledger, remote } = this.#parts;
+    const kept = await remote.state(beginsRound);
+    if (kept.audience !== this.audience) throw new Obstacle(because("rulesDiffer"));
+    this.#kept = kept;
+    await this.#align(kept);
+    let isResumed = ledger.position.number > 0 || ledger.position.partial !== undefined;
+    for await (const stored of this.#stored(Math.max(kept.first, ledger.position.number + 1))) {
+      await this.#take(stored, isResumed);
+      isResumed = false;
+    }
+    this.formerWriter = undefined;
+    const { number, hash, partial } = ledger.position;
+    if (number === kept.last && hash === kept.lastHash && partial === undefined) return;
+    await this.#checkNotReplaced();
+    // The keeper withholds or has lost the end of its log. Only a checkpoint can follow.
+    this.#markBroken();
+    ledger.update({ number: kept.last, hash: kept.lastHash, partial: undefined });
+  }
+
+  /**
+   * Reads the commits from this number on again, and notes any damage. The keeper may send others than before, so only entries that the
+   * ledger has can be trusted.
+   */
+  async *bundles(from: number): AsyncGenerator<Uint8Array, void> {
+    let [next, hash] = [from, noHash];
+    let isWhole = true;
+    for await (const stored of this.#stored(from)) {
+      const commit = this.#verify(stored);
+      isWhole &&= commit?.number === next && (next === from || commit.previous === hash);
+      [next, hash] = [stored.number + 1, idOf(stored.bytes)];
+      for await (const record of commit ? this.#records(commit) : [])
+        if (record.kind === "bundle") yield record.bundle;
+    }
+    if (isWhole && hash === this.#parts.ledger.position.hash) return;
+    await this.#checkNotReplaced();
+    this.#markBroken();
+  }
+
+  /** Resolves with false if another commit came first. That is read then, and the draft can be tried again. */
+  async append(draft: Draft): Promise<boolean> {
+    const { breathe, identity, ledger, metrics, place, remote } = this.#parts;
+    const [{ epoch }, { number, hash }] = [ledger, ledger.position];
+    const { audience, sealed } = await this.#seal(await draft.finish());
+    const bytes = encodeCommit(identity, place, {
+      number: number + 1,
+      previous: hash,
+      isCheckpoint: draft.isCheckpoint || number === 0,
+      audience,
+      packs: [...draft.packs],
+      segments: [...draft.segments],
+      sealed,
+    });
+    if (!(await remote.append(bytes))) {
+      await this.read();
+      if (ledger.epoch === epoch && ledger.position.number > number) return false;
+      // An object is gone, which the ledger may have from a commit that the keeper has lost.
+      if (ledger.epoch === epoch && draft.isCheckpoint) await this.#restart(this.kept.first);
+      throw new Outdated();
+    }
+    metrics.count(draft.isCheckpoint ? "keepers.checkpoints" : "keepers.commits");
+    if (draft.isCheckpoint) await this.#restart(number + 1, draft.collected);
+    ledger.update({ partial: idOf(bytes) });
+    for (const record of draft.records) {
+      this.#note(record);
+      await breathe();
+    }
+    this.#advance(number + 1, idOf(bytes), { audience, signer: identity.peer });
+    await this.read();
+    return true;
+  }
+
+  report(kind: Incident["kind"]): void {
+    const { clock, ledger, log, metrics, place } = this.#parts;
+    if (this.#reportedEpoch === ledger.epoch && ledger.position.incident !== undefined) return;
+    this.#reportedEpoch = ledger.epoch;
+    log.warn("a keeper has lost data that it had confirmed", { ...place, kind });
+    metrics.count("keepers.incidents");
+    ledger.update({ incident: { kind, at: Math.floor(clock.wallMs()) } });
+  }
+
+  async #seal(plain: Uint8Array): Promise<{ audience: string; sealed: Uint8Array }> {
+    const { envelopes, identity, place, policy, roster } = this.#parts;
+    const [readers, { audience }] = [readersOf(policy()), this];
+    if (readers.length > keeperLimits.readersMax) throw new Obstacle(because("tooManyReaders"));
+    invariant(
+      !readers.includes(place.keeper) &&
+        readers.every((peer) => policy().accessOf(peer) !== "none"),
+      "a commit is sealed only to members with access",
+    );
+    const { rootPublicKey } = originOf(roster.proofOf(identity.publicKey)!);
+    const sealed = await envelopes.seal([rootPublicKey, ...readers.map(publicKeyOf)], plain);
+    if (audience !== this.audience) throw new Outdated();
+    return { audience, sealed };
+  }
+
+  get #basis(): string {
+    const { place, policy, sync } = this.#parts;
+    return `${toHex(sync.copy.state.storeId)} ${policy().keeperRemovedAt(place.keeper)}`;
+  }
+
+  async #align({ first, last, lastHash }: KeeperState): Promise<void> {
+    const { ledger } = this.#parts;
+    const known = ledger.position;
+    if (known.basis !== this.#basis) {
+      if (known.basis !== "") ledger.update({ incident: undefined });
+      return this.#restart(first);
+    }
+    const isSameLog = first === known.first;
+    const isBehind = last < known.number || (last === known.number && lastHash !== known.hash);
+    if (isBehind || (!isSameLog && first <= known.number && known.number > 0)) {
+      this.report(last < known.number ? "rolledBack" : "damaged");
+      return this.#restart(first);
+    }
+    if (!isSameLog || (known.partial !== undefined && last === known.number))
+      await this.#restart(first);
+  }
+
+  async #restart(first: number, collected = collectedOf(this.#parts)): Promise<void> {
+    const { breathe, ledger } = this.#parts;
+    await ledger.clear(breathe);
+    ledger.update({ basis: this.#basis, first, collected });
+  }
+
+  async *#stored(first: number): AsyncGenerator<StoredCommit, void> {
+    const { last } = this.kept;
+    for (let from = first; from <= last;) {
+      const page = (await this.#parts.remote.commits(from)).filter(({ number }) => number <= last);
+      if (page.length === 0) return;
+      yield* page;
+      from = page.at(-1)!.number + 1;
+    }
+  }
+
+  /** A checkpoint deletes commits and objects, which must not be taken for damage. */
+  async #checkNotReplaced(): Promise<void> {
+    if ((await this.#parts.remote.state()).first !== this.kept.first) throw new Outdated();
+  }
+
+  #markBroken(): void {
+    const { ledger } = this.#parts;
+    if (ledger.position.isBroken) return;
+    this.report("damaged");
+    ledger.update({ isBroken: true });
+  }
+
+  /** Returns undefined unless a member that may have been a writer has signed it for this place in the log. */
+  #verify({ number, bytes }: StoredCommit): SignedCommit | undefined {
+    const { place, policy, roster, sync } = this.#parts;
+    const commit = decodeCommit(place, bytes);
+    if (commit === undefined) return undefined;
+    const { signer } = commit;
+    const isKeeper = policy().keeperSetting(signer) !== undefined || roster.isUntrusted(signer);
+    if (!sync.mayWrite(signer) && (isKeeper || !policy().everHolders.has(signer))) return undefined;
+    if (!("number" in commit)) throw new Obstacle(because("laterFormat"));
+    return commit.number === number ? commit : undefined;
+  }
+
+  /** `isResumed`: the ledger is from an earlier reading, which may have been of another branch. */
+  async #take(stored: StoredCommit, isResumed: boolean): Promise<void> {
+    const { contents, ledger } = this.#parts;
+    const [before, hash, commit] = [ledger.position, idOf(stored.bytes), this.#verify(stored)];
+    const isNext = stored.number === Math.max(before.first, before.number + 1);
+    const isLinked = before.number === 0 ? commit?.isCheckpoint : commit?.previous === before.hash;
+    if (!isNext || !isLinked || (before.partial ?? hash) !== hash) {
+      await this.#checkNotReplaced();
+      if (isResumed) {
+        this.report(commit !== undefined && isNext ? "rolledBack" : "damaged");
+        await this.#restart(this.kept.first);
+        throw new Outdated();
+      }
+      this.#markBroken();
+    }
+    if (commit !== undefined) await this.#ingest(commit, hash);
+    this.#advance(stored.number, hash, commit);
+    contents()?.onNewBlocks();
+  }
+
+  #advance(number: number, hash: string, commit?: Pick<SignedCommit, "audience" | "signer">): void {
+    const { clock, ledger } = this.#parts;
+    const { audience, first } = ledger.position;
+    ledger.update({
+      first: first || number,
+      number,
+      hash,
+      partial: undefined,
+      ...(commit && {
+        audience: audience === "" || audience === commit.audience ? commit.audience : "mixed",
+        latest: { signer: commit.signer, at: Math.floor(clock.wallMs()) },
+      }),
+    });
+  }
+
+  /** Returns the member on whose word the commit's entries are accepted. */
+  #senderOf({ signer }: SignedCommit): PeerId {
+    const { identity, sync } = this.#parts;
+    if (sync.mayWrite(signer)) return signer;
+    this.recovery?.formerWriters.add(signer);
+    if (this.recovery !== undefined) return identity.peer;
+    this.formerWriter = signer;
+    throw new Obstacle(because("formerWriter"));
+  }
+
+  async #ingest(commit: SignedCommit, hash: string): Promise<void> {
+    const { breathe, clock, ledger, sync } = this.#parts;
+    this.#senderOf(commit);
+    for await (const record of this.#records(commit)) {
+      await sync.copy.store.congestion?.();
+      await breathe();
+      const sender = this.#senderOf(commit);
+      if (ledger.position.partial !== hash) ledger.update({ partial: hash });
+      const outcome = record.kind === "bundle" && sync.ingestSealed(record.bundle, sender);
+      if (outcome === "later") throw new Obstacle(because("entriesRefused"));
+      if (outcome === "stale") ledger.update({ isStale: true });
+      if (outcome === "invalid") this.#markBroken();
+      else this.#note(record);
+      if (record.kind === "end" && record.vector && !ledger.position.isBroken)
+        sync.deletions.onSealedVector(sender, record.vector, clock.wallMs());
+    }
+  }
+
+  #note(record: LogRecord): void {
+    const { ledger } = this.#parts;
+    ledger.add(record);
+    if (record.kind !== "end" || ledger.position.end === "vector") return;
+    ledger.update({ end: record.vector ? "vector" : "feed" });
+  }
+
+  /** Yields the records of a commit and its segments. What cannot be read marks the log as broken. */
+  async *#records(commit: SignedCommit): AsyncGenerator<LogRecord, void> {
+    const { envelopes, identity } = this.#parts;
+    const plain = await envelopes.open(
+      [identity.seed, ...(this.recovery?.seeds ?? [])],
+      commit.sealed,
+    );
+    if (plain === undefined && commit.audience !== this.audience)
+      throw new Obstacle(because("notSealed"));
+    for (const record of this.#decode(plain)) {
+      if (record.kind !== "segment") {
+        yield record;
+        continue;
+      }
+      for (const block of record.blocks) {
+        const [segment] = await this.#blocks.read([block]);
+        if (segment === undefined) await this.#checkNotReplaced();
+        yield* this.#decode(segment);
+      }
+    }
+  }
+
+  #decode(plain: Uint8Array | undefined): LogRecord[] {
+    try {
+      if (plain !== undefined) return decodeRecords(plain);
+    } catch (error) {
+      if (!(error instanceof CoterieError) || error.code !== "BAD_FORMAT") throw error;
+    }
+    this.#markBroken();
+    return [];
+  }
+}

@@ -1,0 +1,217 @@
+/** What users do with keepers, and what they are refused. */
+import { settledWithin } from "../../core/concurrency.ts";
+import { CoterieError } from "../../core/errors.ts";
+import type { PeerId } from "../../core/ports.ts";
+import { isNothing } from "../../durability/amount.ts";
+import type { ReasonCode } from "../../durability/reasons.ts";
+import { quote } from "../../host/platform/shell.ts";
+import { runsVersionBefore } from "../../membership/versions.ts";
+import { keeperPrefix, type Policy, rulePrefix } from "../../scopes/policy.ts";
+import { checkManager, memberName, refusal } from "../namespace-errors.ts";
+import { findMember, type ManageContext } from "../namespaces/manage.ts";
+import { readersOf } from "./format/commit.ts";
+import type { Exchange, Outcome, RoundOptions } from "./holder/exchange.ts";
+import { keeperLimits } from "./limits.ts";
+import type { KeeperRecovery, KeeperVerification } from "./schema.ts";
+import { copyOf, listCopies, shownName, type ViewContext } from "./views.ts";
+
+export type KeeperContext = ManageContext & ViewContext;
+
+const since = "0.8.0";
+/** How long `add` waits for the keeper's first answer, and other commands for a connection or for the rules to reach it. */
+const firstAnswerMs = 3_000;
+const patienceMs = 20_000;
+const pollMs = 100;
+const passing: readonly (ReasonCode | undefined)[] = [
+  "keeperOffline",
+  "rulesDiffer",
+  "clockUnchecked",
+  undefined,
+];
+
+function checkCanKeep(context: KeeperContext, policy: Policy, peer: PeerId): void {
+  const [name, member] = [shownName(policy), memberName(context, peer)];
+  const conflict = (message: string, hint: string): never => {
+    throw new CoterieError("CONFLICT", message, { hint });
+  };
+  if (policy.sharding ?? policy.lapsedSharding)
+    conflict(
+      `${name} is sharded, so it cannot have a keeper`,
+      "move its data into a private namespace without --copies",
+    );
+  if (policy.isManager(peer))
+    conflict(
+      `${member} manages ${name}, so it could give itself access`,
+      "choose a member that has joined with: coterie invite --untrusted",
+    );
+  if (policy.copies.has(peer))
+    conflict(
+      `${member} has a readable copy of ${name}`,
+      `choose another member, or run there: coterie namespace purge ${quote(`@${policy.genesis.name}`)}`,
+    );
+  if (runsVersionBefore(context.node.members, peer, since))
+    conflict(
+      `${member} runs a version before ${since}, which cannot keep sealed copies`,
+      "upgrade Coterie there",
+    );
+  if (readersOf(policy).filter((reader) => reader !== peer).length > keeperLimits.readersMax)
+    conflict(
+      `more than ${keeperLimits.readersMax} members have access to ${name}`,
+      "give access to fewer members, by name or tag, with: coterie namespace allow",
+    );
+}
+
+export async function addKeeper(
+  context: KeeperContext,
+  policy: Policy,
+  member: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, keepers, node } = context;
+  checkManager(context, policy);
+  const peer = findMember(context, member);
+  checkCanKeep(context, policy, peer);
+  await node.scopes.policies.write([
+    {
+      scope: policy.id,
+      name: keeperPrefix + peer,
+      fields: { on: true, removedAt: policy.keeperRemovedAt(peer) },
+    },
+    // Earlier releases know only this.
+    { scope: policy.id, name: rulePrefix + peer, fields: { access: "none" } },
+  ]);
+  keepers.update();
+  const exchange = keepers.exchanges(policy.id).find(({ place }) => place.keeper === peer);
+  if (exchange !== undefined && !node.members.isDown(peer))
+    await settledWithin(clock, firstAnswerMs, patiently(context, exchange, {}, signal));
+}
+
+/** The denial stays. */
+export async function removeKeeper(
+  context: KeeperContext,
+  policy: Policy,
+  member: string,
+): Promise<void> {
+  const { clock, keepers, node } = context;
+  checkManager(context, policy);
+  const peer = findMember(context, member);
+  const removedAt = Math.max(Math.floor(clock.wallMs()), policy.keeperRemovedAt(peer) + 1);
+  await node.scopes.policies.write([
+    { scope: policy.id, name: keeperPrefix + peer, fields: { on: false, removedAt } },
+  ]);
+  keepers.update();
+}
+
+/** Runs rounds until one ends for a reason that does not pass by itself. */
+async function patiently(
+  { clock }: KeeperContext,
+  exchange: Exchange,
+  options: RoundOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  for (const endMs = clock.monotonicMs() + patienceMs; ; await clock.sleep(pollMs, signal)) {
+    const outcome = await exchange.round({ ...options, isUrgent: true });
+    if (outcome.failure === undefined || !passing.includes(outcome.failure.code)) return outcome;
+    if (clock.monotonicMs() > endMs) return outcome;
+  }
+}
+
+function checkHasKeepers(policy: Policy): void {
+  if (policy.keepers().length > 0) return;
+  throw new CoterieError("NOT_FOUND", `${shownName(policy)} has no keeper`, {
+    hint: `add one with: coterie keeper add ${quote(shownName(policy))} MEMBER; a member that was its keeper still has its copy, unless that was removed`,
+  });
+}
+
+export async function verifyKeepers(
+  context: KeeperContext,
+  policy: Policy,
+  signal: AbortSignal,
+): Promise<KeeperVerification> {
+  const { keepers, node } = context;
+  checkHasKeepers(policy);
+  if (policy.accessOf(node.scopes.self) === "none") throw refusal(context, policy, "read");
+  keepers.update();
+  const exchanges = keepers.exchanges(policy.id);
+  if (exchanges.length === 0) {
+    throw new CoterieError("NOT_FOUND", `this node has no copy of ${shownName(policy)}`, {
+      hint: "run this on a member that has joined it",
+    });
+  }
+  const results: KeeperVerification["keepers"] = [];
+  for (const exchange of exchanges) {
+    const before = exchange.status.incident;
+    const { failure, isRead, lack } = await patiently(
+      context,
+      exchange,
+      { verifies: true },
+      signal,
+    );
+    const { hasLostBlocks, incident } = exchange.status;
+    const isWhole = isNothing(lack) && !hasLostBlocks;
+    const isChecked = isRead && (failure === undefined || failure.code !== undefined);
+    if (isWhole) exchange.dismissIncident();
+    const verdict = !isChecked
+      ? "unchecked"
+      : !isWhole
+        ? "incomplete"
+        : incident === before
+          ? "intact"
+          : "repaired";
+    results.push({ ...copyOf(context, policy, exchange.place.keeper), verdict });
+  }
+  return { keepers: results };
+}
+
+/** Makes this node a writer, takes what the keepers have, whoever wrote it, and seals it again. `seeds` open commits besides this node's. */
+export async function recoverFromKeepers(
+  context: KeeperContext,
+  policy: Policy,
+  seeds: readonly Uint8Array[],
+  signal: AbortSignal,
+): Promise<KeeperRecovery> {
+  const { clock, keepers, node } = context;
+  const { scopes } = node;
+  checkHasKeepers(policy);
+  if (policy.accessOf(scopes.self) !== "write") {
+    checkManager(context, policy);
+    await scopes.policies.write([
+      { scope: policy.id, name: rulePrefix + scopes.self, fields: { access: "write" } },
+    ]);
+  }
+  await scopes.join(policy);
+  keepers.update();
+  const recovery = { seeds, formerWriters: new Set<PeerId>() };
+  const recover = async (exchange: Exchange): Promise<Outcome> => {
+    const read = await patiently(context, exchange, { recovery }, signal);
+    if (!read.isRead || !(exchange.sync.isFilled || exchange.sync.copy.isReady)) return read;
+    while (!exchange.sync.copy.isReady && keepers.exchanges(policy.id).includes(exchange))
+      await clock.sleep(pollMs, signal);
+    return patiently(context, exchange, { recovery }, signal);
+  };
+  const exchanges = keepers.exchanges(policy.id);
+  const outcomes = await Promise.all(exchanges.map(recover));
+  if (!outcomes.some(({ isRead }) => isRead) || !scopes.get(policy.id)?.sync.copy.isReady)
+    throw notRecovered(context, policy, exchanges[0]!, outcomes[0]!);
+  const formerWriters = Array.from(recovery.formerWriters, (peer) => memberName(context, peer));
+  return { keepers: listCopies(context, policy), formerWriters };
+}
+
+function notRecovered(
+  context: KeeperContext,
+  policy: Policy,
+  { place }: Exchange,
+  { failure }: Outcome,
+): CoterieError {
+  const [name, keeper] = [shownName(policy), memberName(context, place.keeper)];
+  const message = `cannot recover ${name} from ${keeper}: ${failure?.reason ?? "its copy is empty"}`;
+  if (failure === undefined)
+    return new CoterieError("NOT_FOUND", message, { hint: "restore a member's backup instead" });
+  if (failure.code !== "notSealed")
+    return new CoterieError("UNREACHABLE", message, {
+      hint: "see the cause with: coterie status; then try again",
+    });
+  return new CoterieError("REFUSED", message, {
+    hint: `start a member that writes to it, or run: coterie keeper recover ${quote(name)} --root-key`,
+  });
+}

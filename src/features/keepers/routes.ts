@@ -1,0 +1,76 @@
+import { Type } from "typebox";
+import { jsonReply } from "../../api/reply.ts";
+import { defineRoute } from "../../api/route.ts";
+import type { Policy } from "../../scopes/policy.ts";
+import type { FeatureContext } from "../feature.ts";
+import { parseRootKey, rootIssuer, RootKeyText } from "../members/recovery.ts";
+import { privateName } from "../namespace-resolver.ts";
+import { findPolicy } from "../namespaces/manage.ts";
+import {
+  addKeeper,
+  type KeeperContext,
+  recoverFromKeepers,
+  removeKeeper,
+  verifyKeepers,
+} from "./manage.ts";
+import { KeeperList, KeeperRecovery, KeeperVerification } from "./schema.ts";
+import { listCopies } from "./views.ts";
+
+const RecoveryRequest = Type.Object(
+  { rootKey: Type.Optional(RootKeyText) },
+  { title: "KeeperRecoveryRequest", additionalProperties: false },
+);
+
+export function keeperRoutes(context: KeeperContext & Pick<FeatureContext, "identity">) {
+  const policyOf = (name: string): Policy =>
+    findPolicy(context, privateName(name.replace(/^@?/, "@")));
+  const response = { as: "json", schema: KeeperList } as const;
+  return [
+    defineRoute("GET /v1/keepers", {
+      summary: "List the sealed copies of all folders and private namespaces",
+      response,
+      handle: () => jsonReply({ keepers: listCopies(context) }),
+    }),
+    defineRoute("PUT /v1/keepers/{name}/members/{member}", {
+      summary: "Keep a sealed copy of a folder or private namespace on a member",
+      response,
+      handle: async ({ params, signal }) => {
+        const policy = policyOf(params.name);
+        await addKeeper(context, policy, params.member, signal);
+        return jsonReply({ keepers: listCopies(context, policy) });
+      },
+    }),
+    defineRoute("DELETE /v1/keepers/{name}/members/{member}", {
+      summary: "Delete a member's sealed copy",
+      response,
+      handle: async ({ params }) => {
+        const policy = policyOf(params.name);
+        await removeKeeper(context, policy, params.member);
+        return jsonReply({ keepers: listCopies(context, policy) });
+      },
+    }),
+    defineRoute("POST /v1/keepers/{name}/verify", {
+      summary: "Read the sealed copies back, and replace what is damaged",
+      response: { as: "json", schema: KeeperVerification },
+      handle: async ({ params, signal }) =>
+        jsonReply(await verifyKeepers(context, policyOf(params.name), signal)),
+    }),
+    defineRoute("POST /v1/keepers/{name}/recover", {
+      summary: "Take what the keepers have, even from a former writer, and seal it again",
+      body: { as: "json", schema: RecoveryRequest },
+      response: { as: "json", schema: KeeperRecovery },
+      handle: async ({
+        params,
+        body: {
+          value: { rootKey },
+        },
+        signal,
+      }) => {
+        const grant = context.admission.roster.proofOf(context.identity.publicKey);
+        if (rootKey !== undefined) rootIssuer(grant, rootKey);
+        const seeds = rootKey === undefined ? [] : [parseRootKey(rootKey).seed];
+        return jsonReply(await recoverFromKeepers(context, policyOf(params.name), seeds, signal));
+      },
+    }),
+  ];
+}
