@@ -1,5 +1,6 @@
 /** Chooses the simulation that the flags of `npm run sim` ask for. */
 import { simulateFolder } from "./folders/simulation.ts";
+import { simulateKeepers } from "./keepers/simulation.ts";
 import { simulateLifetimes } from "./lifetimes.ts";
 import { isSplitSeed, simulateSilentSplits } from "./network/silent-splits.ts";
 import { simulateNetwork } from "./network/simulation.ts";
@@ -21,6 +22,7 @@ export type ModeFlag =
   | "sharded"
   | "removals"
   | "folders"
+  | "keepers"
   | "sync"
   | "copies"
   | "lifetimes"
@@ -43,6 +45,7 @@ export function simulateMode(
   if (mode.network && isSplitSeed(seed)) return simulateSilentSplits(seed, options);
   if (mode.network) return simulateNetwork(seed, options);
   if (mode.folders) return simulateFolder(seed, options);
+  if (mode.keepers) return simulateKeepers(seed, options);
   if (mode.lifetimes) return simulateLifetimes(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });
   if (sync) return simulateSync(seed, options);

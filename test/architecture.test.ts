@@ -120,7 +120,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   files: ["notices"],
   folders: ["files", "losses", "namespaces", "notices", "sync"],
   health: ["folders", "sync"],
-  keepers: ["files", "folders", "members", "namespaces"],
+  keepers: ["files", "folders", "losses", "members", "namespaces"],
   hooks: ["events", "folders", "health", "members", "notices"],
   council: ["losses"],
   jobs: ["council", "files"],
@@ -336,14 +336,14 @@ const replicatesNothing: Readonly<Record<string, string>> = {
   trace: "it only asks about batches",
 };
 
-/** Features with a protocol of their own and no `dataSets`. The others write through a state, which answers for them. */
+/** Features with a protocol of their own and neither `dataSets` nor `extendData`. The others write through a state, which answers for them. */
 function featuresWithoutAnswer(texts: Readonly<Record<string, string>>): string[] {
   const byFeature = Map.groupBy(Object.keys(texts), (path) => path.split("/")[2]!);
   return [...byFeature].flatMap(([name, paths]) => {
     const code = paths.map((path) => withoutComments(texts[path]!)).join("\n");
     const hasProtocol =
       /\bbulk\.(?:on|open)\(|\bnode\.(?:subscribe|publish)\(|\bmemberCalls\(/.test(code);
-    const answers = /\bdataSets\b/.test(
+    const answers = /\b(?:dataSets|extendData)\b/.test(
       withoutComments(texts[`src/features/${name}/index.ts`] ?? ""),
     );
     return hasProtocol && !answers ? name : [];

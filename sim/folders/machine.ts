@@ -4,14 +4,10 @@ import { Durability } from "../../src/durability/durability.ts";
 import { stateData } from "../../src/durability/state-data.ts";
 import type { SyncProgress, SyncRequest } from "../../src/durability/sync-run.ts";
 import { FolderData } from "../../src/features/folders/audit/folder-data.ts";
-import type { FileSystem } from "../../src/features/folders/disk/file-system.ts";
-import { callDisk, type Disk, remoteDisk } from "../../src/features/folders/disk/folder-disk.ts";
-import type { Watcher, WatchListener } from "../../src/features/folders/disk/watcher.ts";
 import { WriteBack } from "../../src/features/folders/disk/write-back.ts";
 import { Engine } from "../../src/features/folders/engine/engine.ts";
 import type { BlockSource, EngineDeps } from "../../src/features/folders/engine/parts.ts";
 import { Patterns } from "../../src/features/folders/model/ignore-rules.ts";
-import { parentOf } from "../../src/features/folders/model/paths.ts";
 import { FolderIndex } from "../../src/features/folders/store/folder-index.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import type { Access } from "../../src/scopes/policy.ts";
@@ -24,6 +20,7 @@ import type { Prng } from "../engine/prng.ts";
 import type { SimCalls } from "../transport/sim-calls.ts";
 import { SimDisk } from "../machine/sim-disk.ts";
 import { ProcessClock, type VirtualTime } from "../engine/virtual-clock.ts";
+import { diskOf, watcherOf } from "./drive.ts";
 import { type Platform, SimFiles } from "./sim-files.ts";
 
 /** Small, so that short files have hash lists of several levels. */
@@ -138,7 +135,7 @@ export class Machine {
       publish: ({ bundle }) => void (this.isShared && share(this, bundle)),
       onCommitResult: () => undefined,
     });
-    const disk = this.#disk(clock);
+    const disk = diskOf(this, random, clock);
     const deps: ProcessDeps = {
       clock,
       random,
@@ -161,7 +158,7 @@ export class Machine {
       historyBytes: () => this.historyBytes,
       hasCaughtUp: () => this.#world.hasCaughtUp(this),
       hasHeardAll: () => this.#world.hasHeardAll(this),
-      openWatcher: (listener) => this.#watcher(listener, clock),
+      openWatcher: (listener) => watcherOf(this, random, listener, clock),
       onJoined: () => undefined,
       onPass: () => {
         if (this.running?.clock === clock) this.onPass(this.running);
@@ -252,74 +249,5 @@ export class Machine {
     if (how === "kill") return this.store.kill();
     this.store.powerCut(uptimeMs);
     return this.files.powerCut(this.#world.prng);
-  }
-
-  /** Requests are served in order, as by the daemon's thread. A dead process makes no more calls, and gets no answers. */
-  #disk(clock: ProcessClock): Disk {
-    const { prng } = this.#world;
-    let busyMs = 0;
-    const call = (name: string, words: unknown[]): unknown => {
-      if (name === "read") busyMs += this.readMs;
-      if (!clock.hasEnded) this.beforeCall(name, words);
-      if (clock.hasEnded) throw new Error("the process is dead");
-      return Reflect.apply(this.files[name as "stat"], this.files, words);
-    };
-    const facts: Partial<FileSystem> = {
-      isWindows: this.files.isWindows,
-      isInDataDir: () => false,
-      showsWritesAfterFlush: () => this.files.showsWritesAfterFlush(),
-      comparer: (directory) => this.files.comparer(directory, fs),
-      defaultAcls: () => [],
-      withoutAcl: new Set(),
-    };
-    const fs: FileSystem = new Proxy(facts as FileSystem, {
-      get: (target, name: string) =>
-        Reflect.get(target, name) ?? ((...words: unknown[]) => call(name, words)),
-    });
-    const later = async <T>(work: () => T): Promise<T> => {
-      await clock.sleep(prng.between(0.1, 3));
-      busyMs = 0;
-      try {
-        return work();
-      } finally {
-        await clock.sleep(busyMs);
-      }
-    };
-    let last: Promise<unknown> = Promise.resolve();
-    const ask: Parameters<typeof remoteDisk>[0] = (method, words) => {
-      const answer = last.then(() => later(() => callDisk(fs, method, words)));
-      last = answer.catch(() => undefined);
-      return answer;
-    };
-    return remoteDisk(ask, {
-      isWindows: this.files.isWindows,
-      flushAll: () => later(() => void call("flushAll", [])),
-      flush: (paths, kind) =>
-        later(() => paths.forEach((path) => call("flush", [path, kind === "file"]))),
-    });
-  }
-
-  #watcher(listener: WatchListener, clock: ProcessClock): Watcher {
-    const { prng } = this.#world;
-    const watched = new Set<string>();
-    let isDetached = false;
-    this.loseWatches = (isNoticeable) => {
-      watched.clear();
-      isDetached = isNoticeable;
-    };
-    this.files.onChange = (spelled, isNew) => {
-      const path = spelled.normalize();
-      if (!watched.has(parentOf(path)) || prng.chance(this.eventLoss)) return;
-      clock.after(prng.between(0, 5), () => listener.onEvent(path, isNew));
-    };
-    return {
-      watch: (path) => {
-        watched.add(path);
-        isDetached &&= path !== "";
-      },
-      check: () => void (isDetached && listener.onEvent("", true)),
-      unwatch: (path) => void watched.delete(path),
-      close: () => watched.clear(),
-    };
   }
 }

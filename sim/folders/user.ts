@@ -1,13 +1,15 @@
 /** What people and their programs do in a folder. It is on the disk at once. */
 import { tempDirectory } from "../../src/features/folders/disk/folder-disk.ts";
 import { childOf, ownDirectory, parentOf } from "../../src/features/folders/model/paths.ts";
-import type { Machine } from "./machine.ts";
+import type { Drive } from "./drive.ts";
 import type { SimInode } from "./sim-files.ts";
+
+type Computer = Pick<Drive, "files">;
 
 /** The user's paths, with the bytes of files, `/` for directories and `-> target` for links. */
 export type Tree = Record<string, string>;
 
-export function* entriesOf({ files }: Machine): Generator<[string, SimInode]> {
+export function* entriesOf({ files }: Computer): Generator<[string, SimInode]> {
   for (const entry of files.walk("", files.volume))
     if (entry[0].split("/")[0] !== ownDirectory) yield entry;
 }
@@ -16,12 +18,12 @@ export function* entriesOf({ files }: Machine): Generator<[string, SimInode]> {
  * Returns a name of a file that a program has open, or undefined if the file is deleted. A crash
  * can leave a download's temporary name behind, which does not undo the user's deletion.
  */
-export function pathOfOpen({ files }: Machine, inode: SimInode | undefined): string | undefined {
+export function pathOfOpen({ files }: Computer, inode: SimInode | undefined): string | undefined {
   const paths = [...files.walk()].filter(([, each]) => each === inode).map(([path]) => path);
   return paths.every((path) => parentOf(path) === tempDirectory) ? undefined : paths[0];
 }
 
-export function treeOf(machine: Machine): Tree {
+export function treeOf(machine: Computer): Tree {
   const entries = Array.from(entriesOf(machine), ([path, { kind, data }]) => {
     const shown = kind === "directory" ? "/" : kind === "link" ? `-> ${data}` : data;
     return [path, shown] as const;
@@ -29,7 +31,7 @@ export function treeOf(machine: Machine): Tree {
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-export function makeDirectories({ files }: Machine, path: string): void {
+export function makeDirectories({ files }: Computer, path: string): void {
   for (const [at] of [...`${path}/`.matchAll(/\//g)].map(({ index }) => [path.slice(0, index)])) {
     if (files.find(at!) === undefined) files.mkdir(at!);
   }
@@ -37,7 +39,7 @@ export function makeDirectories({ files }: Machine, path: string): void {
 }
 
 /** Overwrites the file, or replaces it by a new one as most editors do. */
-export function save(machine: Machine, path: string, data: string, how = "in place"): void {
+export function save(machine: Computer, path: string, data: string, how = "in place"): void {
   const { files } = machine;
   makeDirectories(machine, parentOf(path));
   const at = how === "in place" ? path : childOf(parentOf(path), ".save.swp");
@@ -48,7 +50,7 @@ export function save(machine: Machine, path: string, data: string, how = "in pla
 }
 
 export function writeOpenFile(
-  { files }: Machine,
+  { files }: Computer,
   inode: SimInode,
   data: string,
   path: string,
@@ -58,7 +60,7 @@ export function writeOpenFile(
   files.flushDirectories();
 }
 
-export function remove(machine: Machine, path: string): void {
+export function remove(machine: Computer, path: string): void {
   const { files } = machine;
   if (files.find(path)?.kind === "directory") {
     for (const name of files.list(path)) remove(machine, childOf(path, name));
@@ -67,7 +69,7 @@ export function remove(machine: Machine, path: string): void {
   files.flushDirectories();
 }
 
-export function move(machine: Machine, from: string, to: string): void {
+export function move(machine: Computer, from: string, to: string): void {
   makeDirectories(machine, parentOf(to));
   machine.files.rename(from, to);
   machine.files.flushDirectories();

@@ -1,9 +1,9 @@
 /** What keepers need from their host, which is the daemon or the simulator. */
 import type { Identity } from "../../core/identity.ts";
 import type { Clock, Log, Machine, Metrics, Net, Random } from "../../core/ports.ts";
-import type { Node } from "../../node.ts";
 import type { ScopeId } from "../../scopes/genesis.ts";
 import type { Roster } from "../../trust/roster.ts";
+import type { FeatureContext } from "../feature.ts";
 import type { FolderContents } from "../folders/sealed-copies.ts";
 import type { Envelopes } from "./format/envelopes.ts";
 import type { KeeperSizes } from "./limits.ts";
@@ -19,7 +19,7 @@ export type KeepersDeps = {
   readonly machine: Pick<Machine, "isMetered">;
   readonly roster: Roster;
   readonly net: Pick<Net, "keepConnected">;
-  readonly node: Pick<Node, "durability" | "members" | "onChange" | "scopes">;
+  readonly node: Pick<FeatureContext["node"], "durability" | "members" | "onChange" | "scopes">;
   readonly calls: KeeperCalls;
   readonly envelopes: Envelopes;
   readonly files: SealedFiles;

@@ -209,7 +209,9 @@ export class Appender {
       (sum, { length }) => sum + length + overheadBytes,
       2 * item.entryBytes + overheadBytes,
     );
-    if (bytes > step.roomBytes && !item.isRemoval) return because("keeperFull");
+    // A rename must not be held back, or only its deletion would reach the log.
+    const isRename = item.file !== undefined && missing.length === 0;
+    if (bytes > step.roomBytes && !item.isRemoval && !isRename) return because("keeperFull");
     step.roomBytes -= bytes;
     for (const block of missing) wanted.set(block.hash, block);
     return { ...found, item };

@@ -1,0 +1,179 @@
+/** Checks the invariants of docs/internals/keepers.md; the numbers in its messages are theirs. */
+import { bytesKey } from "../../src/core/codec.ts";
+import { publicKeyOf } from "../../src/core/ids.ts";
+import { hashOf } from "../../src/features/folders/model/content.ts";
+import { blockRefBytes } from "../../src/features/keepers/format/records.ts";
+import { Batch, type Item } from "../../src/features/keepers/holder/items.ts";
+import type { ScopeCopy } from "../../src/scopes/scope-copy.ts";
+import { vouchingOf } from "../../src/state/deletions/version-vector.ts";
+import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
+import { decodeEntry } from "../../src/state/format/entry.ts";
+import { readHorizon } from "../../src/state/storage/deletions.ts";
+import { tokensOf } from "../folders/ledger.ts";
+import { chunkBytes } from "../folders/machine.ts";
+import { treeOf } from "../folders/user.ts";
+import { type Member, sizes } from "./member.ts";
+import { isOrReplaces, keyOf, Witness } from "./witness.ts";
+
+/** What a laptop had when it began a `sync`. */
+export type Claim = { readonly items: readonly Item[]; readonly tokens: readonly string[] };
+
+export const liveItems = ({ state }: ScopeCopy): Item[] =>
+  state.batchRecordsAfter(0, Infinity).flatMap(({ bundle }) => new Batch(bundle).items());
+
+/** Every name, key and value has this word, and every file has tokens. */
+const markers = /secret|(?:t\d{4}\n){2}/;
+/** What sealing and listing add to a block. The simulator's blocks are so small that this counts. */
+const blockOverheadBytes = 28;
+
+export class Oracle {
+  readonly #report: (violation: string) => void;
+  readonly #scope: () => string;
+  /** All entries that any copy has had, by hash. */
+  readonly #entries = new Map<string, VersionedEntry>();
+  readonly #confirmed = new Map<Member, Map<string, Item>>();
+  readonly #hashes = new Set<string>();
+  /** The latest horizon that any copy has had. */
+  #horizon = 0n;
+
+  constructor(scope: () => string, report: (violation: string) => void) {
+    this.#scope = scope;
+    this.#report = report;
+  }
+
+  watch(copy: ScopeCopy): void {
+    for (const item of liveItems(copy)) this.#entries.set(bytesKey(item.hash), item);
+    copy.onChange((keys) => {
+      for (const row of keys.flatMap((key) => [...copy.state.live(key)]))
+        this.#entries.set(bytesKey(row.hash), { ...row, entry: decodeEntry(row.encoded) });
+      if (keys.some(({ key }) => key.includes("forged")))
+        this.#report("4: a holder took a forged entry");
+    });
+  }
+
+  onContent(data: string): void {
+    this.#hashes.add(hashOf(data.slice(0, chunkBytes)));
+  }
+
+  /** Call it with all that a keeper receives. */
+  checkOpaque(bytes: Uint8Array): void {
+    const buffer = Buffer.from(bytes);
+    const [text, hex] = [buffer.toString("latin1"), buffer.toString("hex")];
+    const hasHash = this.#hashes.values().some((hash) => hex.includes(hash) || text.includes(hash));
+    if (hasHash || markers.test(text)) this.#report("1: plaintext has reached a keeper");
+  }
+
+  checkRecipients(
+    writer: Member,
+    members: readonly Member[],
+    publicKeys: readonly Uint8Array[],
+  ): void {
+    const names = new Set(publicKeys.map(bytesKey));
+    for (const { name, peer, role } of members.filter((each) =>
+      names.has(bytesKey(publicKeyOf(each.peer))),
+    )) {
+      if (role === "keeper" || writer.policy!.accessOf(peer) === "none")
+        this.#report(`1: ${writer.name} has sealed to ${name}, which has no access`);
+    }
+  }
+
+  claimOf(laptop: Member): Claim {
+    const isOwn = (path: string): boolean => laptop.folder?.engine.isIgnored(path) !== true;
+    const items = liveItems(laptop.held!.current).filter(
+      ({ file, entry }) => !file || isOwn(entry.key),
+    );
+    const files = Object.entries(treeOf(laptop)).filter(([path]) => isOwn(path));
+    return { items, tokens: [...new Set(files.flatMap(([, data]) => tokensOf(data)))] };
+  }
+
+  /** Call it at the moment when `sync` succeeds with an honest keeper. */
+  confirm(keeper: Member, { items, tokens }: Claim, isWanted: (token: string) => boolean): void {
+    const confirmed = this.#confirmed.get(keeper) ?? new Map<string, Item>();
+    for (const item of items) confirmed.set(bytesKey(item.hash), item);
+    this.#confirmed.set(keeper, confirmed);
+    const witness = this.checkLog(keeper);
+    const sealed = new Set(
+      witness.items.flatMap(({ file }) => tokensOf((file && witness.contentOf(file)) ?? "")),
+    );
+    for (const token of tokens)
+      if (isWanted(token) && !sealed.has(token))
+        this.#report(`5: sync succeeded, and ${keeper.name} lacks ${token}`);
+  }
+
+  /** A manager has discarded the keeper's copy. */
+  forget(keeper: Member): void {
+    this.#confirmed.delete(keeper);
+  }
+
+  /** Call it after each change on an honest keeper's disk. */
+  checkLog(keeper: Member): Witness {
+    const witness = this.witnessOf(keeper);
+    const report = (what: string): void => this.#report(`2: the log on ${keeper.name} ${what}`);
+    for (const defect of witness.defects) report(`is damaged: ${defect}`);
+    for (const { entry, file } of witness.live)
+      if (file && witness.contentOf(file) === undefined)
+        report(`has ${entry.key} without its blocks`);
+    for (const item of this.#confirmed.get(keeper)?.values() ?? [])
+      if (!this.#isCovered(witness.items, item)) report(`has lost the confirmed ${keyOf(item)}`);
+    const vector = witness.vectors.findLast(({ spans }) => spans.length > 0);
+    const vouches = vouchingOf(witness.vectors.flatMap(({ spans }) => spans));
+    const before = witness.items.slice(0, vector?.items);
+    for (const known of this.#entries.values()) {
+      if (vouches(known) && !this.#isCovered(before, known))
+        this.#report(`3: the log on ${keeper.name} vouches for ${keyOf(known)}, and lacks it`);
+    }
+    return witness;
+  }
+
+  witnessOf(keeper: Member): Witness {
+    const copies = [...keeper.disk.files.keys()].map((path) => path.split("/")[0]!);
+    const latest =
+      copies.toSorted((a, b) => Number(a.split(".")[1]) - Number(b.split(".")[1])).at(-1) ?? "";
+    return new Witness({ scope: this.#scope(), keeper: keeper.peer }, keeper.disk.files, latest);
+  }
+
+  /** True if the items have the entry or a successor, or if it was deleted and that deletion may have been collected. */
+  #isCovered(items: readonly Item[], wanted: VersionedEntry): boolean {
+    if (items.some((item) => isOrReplaces(item, wanted))) return true;
+    return this.#entries
+      .values()
+      .some(
+        (each) =>
+          each.entry.body === undefined && each.stamp < this.#horizon && isOrReplaces(each, wanted),
+      );
+  }
+
+  /** Call it before a copy's horizon can reach a keeper. */
+  noteHorizon({ store }: ScopeCopy): void {
+    const horizon = readHorizon(store);
+    if (horizon > this.#horizon) this.#horizon = horizon;
+  }
+
+  /** No value may be live that a confirmed deletion has removed. */
+  checkStaysDeleted(laptop: Member): void {
+    const deletions = [...this.#confirmed.values()]
+      .flatMap((some) => [...some.values()])
+      .filter(({ isRemoval }) => isRemoval);
+    for (const item of liveItems(laptop.held!.current)) {
+      if (
+        item.entry.body &&
+        deletions.some((each) => keyOf(each) === keyOf(item) && supersedesEntry(each, item))
+      )
+        this.#report(`3: ${keyOf(item)} is back on ${laptop.name}`);
+    }
+  }
+
+  checkSize(keeper: Member, { state }: ScopeCopy): void {
+    const bundles = state.batchRecordsAfter(0, Infinity).map(({ bundle }) => bundle);
+    const files = bundles
+      .flatMap((bundle) => new Batch(bundle).items())
+      .flatMap(({ file }) => file ?? []);
+    // The hash lists of such small chunks double the blocks.
+    const blocks = files.reduce((sum, { size }) => sum + 2 * Math.ceil(size / chunkBytes) - 1, 0);
+    const entryBytes = bundles.reduce((sum, { length }) => sum + length, blocks * blockRefBytes);
+    const bound =
+      2 * blocks * (chunkBytes + blockOverheadBytes) + 3 * entryBytes + 2 * sizes.garbageBytesMin;
+    if (keeper.disk.bytes > bound)
+      this.#report(`6: ${keeper.name} stores ${keeper.disk.bytes} bytes, more than ${bound}`);
+  }
+}

@@ -1,0 +1,104 @@
+/** Reads a keeper's disk with only the root key. It shares the formats with the product, and none of its decisions. */
+import { bytesKey } from "../../src/core/codec.ts";
+import { levelSizes, parseHashList } from "../../src/features/folders/model/content.ts";
+import { openBlock } from "../../src/features/keepers/format/blocks.ts";
+import {
+  decodeCommit,
+  idOf,
+  type Place,
+  type SignedCommit,
+} from "../../src/features/keepers/format/commit.ts";
+import {
+  type BlockRef,
+  decodeRecords,
+  type LogRecord,
+} from "../../src/features/keepers/format/records.ts";
+import { Batch, type Item } from "../../src/features/keepers/holder/items.ts";
+import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
+import type { WriterStamp } from "../../src/state/write.ts";
+import { rootKey } from "../../test/trust/fixture.ts";
+import { chunkBytes } from "../folders/machine.ts";
+import { openEnvelope } from "./envelopes.ts";
+import type { Files } from "./keeper-disk.ts";
+
+export const keyOf = ({ entry }: VersionedEntry): string => `${entry.type} ${entry.key}`;
+
+export const isOrReplaces = (a: VersionedEntry, b: VersionedEntry): boolean =>
+  keyOf(a) === keyOf(b) && (bytesKey(a.hash) === bytesKey(b.hash) || supersedesEntry(a, b));
+
+/** Each commit is verified once, since a log is read after every change. */
+const commits = new WeakMap<Uint8Array, ReturnType<typeof decodeCommit>>();
+
+export class Witness {
+  /** Why the log cannot be read in full. */
+  readonly defects: string[] = [];
+  readonly items: Item[] = [];
+  /** The spans of each version vector, and how many of the items precede it. */
+  readonly vectors: { readonly spans: readonly WriterStamp[]; readonly items: number }[] = [];
+  readonly #blocks = new Map<string, BlockRef>();
+  readonly #files = new Map<string, Uint8Array>();
+
+  constructor(place: Place, files: Files, copy: string) {
+    for (const [path, bytes] of files)
+      if (path.startsWith(`${copy}/`)) this.#files.set(path.split("/")[1]!, bytes);
+    const stored = [...this.#files]
+      .filter(([name]) => name.startsWith("commit-"))
+      .toSorted(([a], [b]) => (a < b ? -1 : 1));
+    const log = stored.map(([, bytes]) => {
+      if (!commits.has(bytes)) commits.set(bytes, decodeCommit(place, bytes));
+      return { ...(commits.get(bytes) as SignedCommit), hash: idOf(bytes) };
+    });
+    const current = log.slice(
+      Math.max(
+        0,
+        log.findLastIndex(({ isCheckpoint }) => isCheckpoint),
+      ),
+    );
+    for (const [at, { previous, isCheckpoint, sealed }] of current.entries()) {
+      if (at === 0 ? !isCheckpoint : previous !== current[at - 1]!.hash)
+        this.defects.push("its chain is broken");
+      this.#read(sealed && openEnvelope([rootKey.publicKey], sealed));
+    }
+  }
+
+  get live(): Item[] {
+    const byKey = Map.groupBy(this.items, keyOf);
+    return this.items.filter(
+      (item) => !byKey.get(keyOf(item))!.some((other) => supersedesEntry(other, item)),
+    );
+  }
+
+  /** Returns undefined if a block is missing. */
+  contentOf({ hash, size }: { readonly hash: string; readonly size: number }): string | undefined {
+    let [hashes, bytes] = [[hash], Buffer.alloc(0)];
+    for (const _ of levelSizes(size, chunkBytes)) {
+      const blocks = hashes.map((each) => this.#open(this.#blocks.get(each)));
+      if (blocks.includes(undefined)) return undefined;
+      bytes = Buffer.concat(blocks as Uint8Array[]);
+      hashes = parseHashList(bytes);
+    }
+    return bytes.toString("latin1");
+  }
+
+  #open(ref: BlockRef | undefined): Uint8Array | undefined {
+    const object = ref && this.#files.get(ref.object);
+    return (
+      object &&
+      openBlock({ key: ref.key, sealed: object.subarray(ref.offset, ref.offset + ref.length) })
+    );
+  }
+
+  #read(plain: Uint8Array | undefined): void {
+    if (plain === undefined) this.defects.push("the root key does not open a part of it");
+    for (const record of plain ? decodeRecords(plain) : []) this.#take(record);
+  }
+
+  #take(record: LogRecord): void {
+    if (record.kind === "bundle") this.items.push(...new Batch(record.bundle).items());
+    else if (record.kind === "end")
+      this.vectors.push({ spans: record.vector?.spans ?? [], items: this.items.length });
+    else if (record.kind === "segment")
+      for (const block of record.blocks) this.#read(this.#open(block));
+    else for (const block of record.blocks) this.#blocks.set(block.hash, block);
+  }
+}

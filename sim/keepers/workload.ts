@@ -1,0 +1,92 @@
+/** What users do: they edit few files and keys, so that they collide. */
+import { encodeUtf8 } from "../../src/core/codec.ts";
+import { counterAdd, counterDelete } from "../../src/crdt/counter.ts";
+import { logAppend, logDelete } from "../../src/crdt/log.ts";
+import { multiValueWrite } from "../../src/crdt/multi-value.ts";
+import { recordChange } from "../../src/crdt/record.ts";
+import { registerEntry } from "../../src/crdt/register.ts";
+import { setAdd, setRemove } from "../../src/crdt/set.ts";
+import { scopeNamespace } from "../../src/scopes/genesis.ts";
+import type { State } from "../../src/state/state.ts";
+import type { Write } from "../../src/state/write.ts";
+import type { Prng } from "../engine/prng.ts";
+import { tokensOf } from "../folders/ledger.ts";
+import { move, remove, save, treeOf } from "../folders/user.ts";
+import type { Member } from "./member.ts";
+
+const paths = ["secret-a", "secret-b", "secret-c", "secret-dir/a", "secret-dir/b", "secret-dir/c"];
+
+export class Workload {
+  /** The tokens of the files that no user has overwritten or deleted. */
+  readonly wanted = new Set<string>();
+  readonly #prng: Prng;
+  readonly #onContent: (data: string) => void;
+  #tokens = 0;
+
+  constructor(prng: Prng, onContent: (data: string) => void) {
+    this.#prng = prng;
+    this.#onContent = onContent;
+  }
+
+  /** Returns what was done. */
+  edit(laptop: Member): string {
+    const prng = this.#prng;
+    const isOwn = (path: string): boolean =>
+      laptop.role !== "partial" || path.startsWith("secret-dir/");
+    const files = new Map(
+      Object.entries(treeOf(laptop)).filter(([path, data]) => data !== "/" && isOwn(path)),
+    );
+    const free = paths.filter((path) => isOwn(path) && !files.has(path));
+    const isNew = files.size === 0 || (free.length > 0 && prng.chance(0.3));
+    const path = prng.pick(isNew ? free : [...files.keys()]);
+    const roll = isNew ? 9 : prng.below(10);
+    if (roll < 2 && free.length > 0) {
+      const to = prng.pick(free);
+      move(laptop, path, to);
+      return `moves ${path} to ${to}`;
+    }
+    this.giveUp(files.get(path) ?? "");
+    if (roll < 4) {
+      remove(laptop, path);
+      return `removes ${path}`;
+    }
+    const token = `t${String(this.#tokens++).padStart(4, "0")}`;
+    const length = prng.pick([2, 2, 2, 12, 40, 150]);
+    // The lines of one kind of file repeat, so that its chunks do.
+    const isUniform = prng.chance(0.3);
+    const data = Array.from(
+      { length },
+      (_, at) => `${token}\n${at < 2 || isUniform ? "" : `${at} `}`,
+    ).join("");
+    this.wanted.add(token);
+    this.#onContent(data);
+    save(laptop, path, data, prng.pick(["in place", "by rename"]));
+    return `saves ${token} as ${path}, ${data.length} bytes`;
+  }
+
+  giveUp(data: string): void {
+    for (const token of tokensOf(data)) this.wanted.delete(token);
+  }
+
+  /** Returns a write of any data type. */
+  write(state: State): Write {
+    const prng = this.#prng;
+    const key = `secret-${prng.below(3)}`;
+    const value = {
+      kind: "text",
+      bytes: encodeUtf8(`secret ${prng.u32()}`.repeat(prng.pick([1, 1, 30]))),
+    } as const;
+    const writes: (() => Write)[] = [
+      () => registerEntry(key, value),
+      () => registerEntry(key, value),
+      () => registerEntry(key, undefined),
+      () => registerEntry(key, undefined),
+      () => multiValueWrite(state, scopeNamespace, key, prng.chance(0.6) ? value : undefined),
+      () => (prng.chance(0.8) ? counterAdd(key, 1n) : counterDelete(key)),
+      () => (prng.chance(0.6) ? setAdd : setRemove)(state, scopeNamespace, "secret", key),
+      () => (prng.chance(0.8) ? logAppend(key, value) : logDelete(key)),
+      () => recordChange(state, scopeNamespace, key, [{ name: "secret", value }]),
+    ];
+    return prng.pick(writes)();
+  }
+}
