@@ -226,7 +226,7 @@ export class Member {
         features: () =>
           new Map([["council", { api: { councils: this.#network.councils, leases: {} } }]]),
       },
-      admission: { roster: { tagsOf: () => ({}) } },
+      admission: { roster: { tagsOf: () => ({}), isUntrusted: () => false } },
     } as unknown as Omit<JobsDeps, "localWorker">;
     const settings = {
       to: ["all"],
