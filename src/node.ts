@@ -172,6 +172,8 @@ export class Node implements Replication {
       gracePeriodMs,
       collector: this.#collector,
       replication: this,
+      mayWrite: () => !state.isUntrusted,
+      isUntrusted: (peer) => deps.admission?.roster.isUntrusted(peer) === true,
       saveDropped,
       reconcile: (peer) => this.#sync.feed({ kind: "awaited", peer }),
     });

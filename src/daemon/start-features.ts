@@ -7,6 +7,7 @@ import {
   routesOf,
   type RunningFeature,
 } from "../features/feature.ts";
+import { refusedIfUntrusted } from "../features/untrusted-routes.ts";
 import { PluginGuard } from "./plugin-guard.ts";
 
 export type StartContext = Omit<FeatureContext, "daemon"> & {
@@ -92,7 +93,9 @@ export async function startFeatures(
   const all = [...running.values()];
   return {
     running,
-    routes: routesOf(daemon).map((route) => withRetries(context, route)),
+    routes: routesOf(daemon).map((route) =>
+      refusedIfUntrusted(context, withRetries(context, route)),
+    ),
     drain: () => all.flatMap((feature) => feature.drain?.() ?? []),
     stop,
   };

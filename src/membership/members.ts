@@ -158,7 +158,12 @@ export class MemberList {
       const hasEnd = idEnd.length >= idEndCharsMin && peer.endsWith(idEnd);
       return (hasEnd || isSameText(this.name(peer)!, nameOrId)) && among(peer);
     });
-    const likely = named.filter(preferred);
+    const isUntrusted = (peer: PeerId): boolean => this.#roster?.isUntrusted(peer) === true;
+    // An untrusted member could take the name of one that is away, and with it the access that is meant for that one.
+    const isContested = named.some((peer) => preferred(peer) && isUntrusted(peer));
+    const isRival = (peer: PeerId): boolean =>
+      isContested && this.#roster!.isMember(peer) && !isUntrusted(peer);
+    const likely = named.filter((peer) => preferred(peer) || isRival(peer));
     const found = likely.length > 0 ? likely : named;
     const [peer, another] = found;
     if (peer === undefined) {

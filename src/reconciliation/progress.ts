@@ -15,6 +15,7 @@ import { idKey } from "./negentropy.ts";
 export class SyncCursors {
   readonly #positions = new QuickLRU<string, Bound>({ maxSize: syncLimits.syncCursorsMax });
   readonly #serving = new QuickLRU<string, true>({ maxSize: syncLimits.syncCursorsMax });
+  readonly #tainted = new QuickLRU<string, true>({ maxSize: syncLimits.syncCursorsMax });
 
   /** Undefined if no transfer from the peer is unfinished. */
   position(peer: PeerId, shard: string): Bound | undefined {
@@ -33,6 +34,18 @@ export class SyncCursors {
 
   setServing(peer: PeerId, shard: string, isUnfinished: boolean): void {
     setOrDelete(this.#serving, cursorKey(peer, shard), isUnfinished || undefined);
+  }
+
+  /**
+   * True if a snapshot from the peer had forbidden entries of an untrusted member. They stay missing here, so every session would
+   * pull the snapshot again, whereas single entries are requested with a back-off.
+   */
+  isTainted(peer: PeerId, shard: string): boolean {
+    return this.#tainted.has(cursorKey(peer, shard));
+  }
+
+  setTainted(peer: PeerId, shard: string): void {
+    this.#tainted.set(cursorKey(peer, shard), true);
   }
 }
 

@@ -64,6 +64,8 @@ export type CatchUp = {
 export type SessionRecency = Omit<Recency, "stop" | "isOutdated" | "outdatedSince">;
 
 type RecencyDeps = ObsoleteDeps & {
+  /** An untrusted peer may not delete, so its version vector must not make this node presume a deletion either. */
+  readonly isUntrusted?: (peer: PeerId) => boolean;
   readonly collector: Pick<DeletionCollector, "follow">;
   readonly gracePeriodMs: () => number;
   readonly onCommitResult: (error: CoterieError | undefined) => void;
@@ -182,7 +184,7 @@ export class Recency {
 
   /** Returns undefined unless this node may have missed deletions that the peer has collected. */
   catchUp(peer: PeerId, theirs: PeerRecency, wallMs: number): CatchUp | undefined {
-    if (!this.#isBehind(theirs, wallMs)) return undefined;
+    if (!this.#isBehind(theirs, wallMs) || this.#deps.isUntrusted?.(peer)) return undefined;
     const { lastSync } = this.#own;
     return {
       find: (shard, items) => this.#obsolete.find(shard, items, theirs, lastSync),
@@ -206,7 +208,8 @@ export class Recency {
     const saved = readRecency(store);
     const own = (this.#own = this.#afterEqual(theirs, compared, wallMs));
     this.#tryWrite(() => {
-      this.#versions.merge(theirs.versions, compared.stamp);
+      const isBelieved = this.#deps.isUntrusted?.(peer) !== true;
+      this.#versions.merge(isBelieved ? theirs.versions : [], compared.stamp);
       if (theirs.isWhole) this.#exchange.onWholeVector(wallMs);
       const isNews = noteConfirmation(store, peer, compared, gracePeriodMs());
       const unsavedMs = encodeLastSync(own.lastSync) - encodeLastSync(saved.lastSync);

@@ -169,7 +169,8 @@ export class Responder implements SessionHandler {
     const theirs = this.#theirDigests.find((digest) => digest.shard === shard) ?? emptyDigest;
     const isWanted =
       !context.isFrozen?.() && isSnapshotWorthPulling(context, session, shard, theirs);
-    if (!isWanted) this.#acknowledge(false);
+    // Without the hold, the peer would send a tainted shard entry by entry. This node's own sessions reconcile it.
+    if (!isWanted) this.#acknowledge(context.cursors.isTainted(session.peer, shard));
     else if (!context.leases.acquire(shard, session.id, now.monotonicMs)) {
       this.#acknowledge(true);
     } else {

@@ -31,6 +31,7 @@ export function isSnapshotWorthPulling(
   shard: string,
   theirs: Digest,
 ): boolean {
+  if (cursors.isTainted(peer, shard)) return false;
   const missing = theirs.count - replica.summary(shard, lower, endBound).count;
   const from = laterBound(lower, cursors.position(peer, shard) ?? lower);
   return needsSnapshot(replica.summary(shard, from, endBound).count, missing);
@@ -77,6 +78,8 @@ export class SnapshotPull implements ShardTask {
 
   #onEnd({ next, digest }: Extract<Frame, { kind: "end" }>, now: Now): void {
     const counts = this.#session.receivedEntries.closeWindow();
+    if (this.#session.receivedEntries.hasUntrusted)
+      this.#context.cursors.setTainted(this.#session.peer, this.#shard);
     if (next !== undefined) {
       const received = counts.applied + counts.known + counts.quarantined + counts.refused;
       if (received === 0 || compareBounds(this.#from, next) >= 0) {

@@ -12,6 +12,7 @@ import { CoterieError, protocolError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Bound, IngestResult, PeerId, Replica, SyncItem } from "../core/ports.ts";
 import type { Sieve } from "../state/acceptance.ts";
+import { untrustedReason } from "../state/untrusted-writes.ts";
 import type { VerifiedBundle } from "../state/format/bundle.ts";
 import { digestOf } from "./digests.ts";
 import type { Frame } from "./frames.ts";
@@ -177,6 +178,8 @@ export class ReceivedEntries {
   /** Holds back the entries that were deleted long ago; see obsolete-entries.ts. */
   sieve: Sieve | undefined;
   hasHeldBack = false;
+  /** True if the current window, or else the last one, had entries that their untrusted author may not write. */
+  hasUntrusted = false;
 
   constructor(replica: Replica, countEntries: (bundle: Uint8Array) => number, peer: PeerId) {
     this.#replica = replica;
@@ -186,6 +189,7 @@ export class ReceivedEntries {
 
   /** Starts a transfer. The sender may exceed the window by one bundle; a window of 0 allows nothing. */
   openWindow(windowBytes: number): void {
+    this.hasUntrusted = false;
     this.#windowBytes = windowBytes === 0 ? 0 : windowBytes + limits.syncBundleBytesMax;
     this.#counts = zeroCounts();
   }
@@ -239,6 +243,7 @@ export class ReceivedEntries {
     this.#counts.known += result.known;
     this.#counts.quarantined += result.quarantined;
     this.#counts.refused += result.refused;
+    if (result.reason === untrustedReason) this.hasUntrusted = true;
   }
 }
 

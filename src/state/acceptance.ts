@@ -6,6 +6,7 @@ import { timestampLimit } from "./hybrid-clock.ts";
 import type { Roster } from "../trust/roster.ts";
 import type { Quarantine } from "./quarantine.ts";
 import { rosterNamespace } from "./format/statements.ts";
+import { mayUntrustedWrite, untrustedReason } from "./untrusted-writes.ts";
 
 /** `accepted` has the entries that can be applied, if there are any. */
 export type BundleValidation = {
@@ -48,7 +49,7 @@ export function validateBundle(
     throw error;
   }
   const [refusal] = accepted.refusals;
-  const result = {
+  let result: IngestResult = {
     ...emptyIngestResult,
     refused: accepted.refusals.length,
     ...(refusal === undefined ? {} : { reason: refusal, invalid: true }),
@@ -64,6 +65,14 @@ export function validateBundle(
       result: refuseTemporarily(result, accepted.entries.length, reason),
       accepted: undefined,
     };
+  }
+  if (at.roster?.isTrustedAuthor(author) === false) {
+    // The sender is not at fault: releases up to 0.7.0 accept such entries, and pass them on.
+    const entries = accepted.entries.filter(({ entry }) => mayUntrustedWrite(namespace, entry.key));
+    const refused = accepted.entries.length - entries.length;
+    if (refused > 0) result = refuseTemporarily(result, refused, untrustedReason);
+    if (entries.length === 0) return { result, accepted: undefined };
+    accepted = { ...accepted, entries };
   }
   if (accepted.header.stamp > timestampLimit(at.wallMs)) {
     const held = at.quarantine.hold(accepted, bundle, from);

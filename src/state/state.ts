@@ -295,6 +295,12 @@ export class State {
     return this.#quarantine.entriesOf(namespace, key);
   }
 
+  /** @internal True for the public state of an untrusted member, whose writes the others refuse; see untrusted-writes.ts. */
+  get isUntrusted(): boolean {
+    const { identity, roster } = this.#options;
+    return roster?.isUntrusted(identity.peer) === true;
+  }
+
   get forks(): number {
     return this.#forks;
   }

@@ -5,10 +5,18 @@
 import { equals } from "uint8arrays/equals";
 import { badFormat, BinaryReader, BinaryWriter, bytesKey, concatBytes } from "../core/codec.ts";
 import { domainTag, type Identity, identityFromSeed, verifySignature } from "../core/identity.ts";
-import { authorBytes } from "../core/ids.ts";
+import { authorBytes, peerIdOf } from "../core/ids.ts";
 import { invariant } from "../core/invariant.ts";
 import type { Roster } from "./roster.ts";
-import { type Grant, type Issuer, type Rank, signGrant, type Statement } from "./statement.ts";
+import {
+  type Grant,
+  type Issuer,
+  type Rank,
+  ranks,
+  signGrant,
+  type Statement,
+} from "./statement.ts";
+import { hasUntrustedTag, withUntrustedTag } from "./untrusted.ts";
 
 const requestTag = domainTag("coterie/join");
 const signatureBytes = 64;
@@ -98,7 +106,9 @@ export function answerJoinRequest(
   if (issuer === undefined || !canGrant(issuer, terms.rank)) return "asked";
   const recounted = new Set([...usersAmong(roster.statements, invitation), ...unrecorded]);
   invariant(recounted.size <= terms.uses, "an invitation admits no more keys than it allows");
-  const { rank, tags } = terms;
+  // An untrusted member whose grant became void gains nothing from a ticket for a trusted one.
+  const isMisplaced = roster.isUntrusted(peerIdOf(at.subject)) && !hasUntrustedTag(terms.tags);
+  const { rank, tags } = isMisplaced ? { rank: ranks.member, tags: withUntrustedTag({}) } : terms;
   return signGrant(issuer, { subject: at.subject, rank, tags, invitation, signedAtMs: at.nowMs });
 }
 

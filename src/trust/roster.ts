@@ -26,6 +26,9 @@ export class Roster {
   readonly #statements = new Map<string, Statement>();
   /** Keys that were ever granted a rank. */
   readonly #authors = new Set<string>();
+  /** Those of the authors that have no grant without the untrusted tag. */
+  readonly #untrustedAuthors = new Set<string>();
+  #knowsUntrusted = false;
   /** The keys that joined with an invitation, by its key. */
   readonly #invited = new Map<string, Set<string>>();
   readonly #index = new StatementIndex();
@@ -72,8 +75,12 @@ export class Roster {
     return added;
   }
 
-  #noteGrant({ subject, invitation }: Grant): void {
+  #noteGrant({ subject, invitation, tags }: Grant): void {
     const key = bytesKey(subject);
+    if (hasUntrustedTag(tags)) {
+      this.#knowsUntrusted = true;
+      if (!this.#authors.has(key)) this.#untrustedAuthors.add(key);
+    } else this.#untrustedAuthors.delete(key);
     this.#authors.add(key);
     if (invitation === undefined) return;
     const name = bytesKey(invitation);
@@ -133,6 +140,20 @@ export class Roster {
     return this.#authors.has(bytesKey(key));
   }
 
+  /**
+   * True if the key (32 bytes) was ever granted a rank without the untrusted tag. Further statements never make it false, so what a
+   * node accepts does not depend on their order.
+   * @internal
+   */
+  isTrustedAuthor(key: Uint8Array): boolean {
+    return this.isAuthor(key) && !this.#untrustedAuthors.has(bytesKey(key));
+  }
+
+  /** @internal True if any grant, in force or not, has the untrusted tag. */
+  get knowsUntrusted(): boolean {
+    return this.#knowsUntrusted;
+  }
+
   /** Also takes ids that others only claim. Those that are not of an Ed25519 key have no standing. */
   standingOf(peer: PeerId): Standing | undefined {
     let key = this.#keys.get(peer);
@@ -159,7 +180,7 @@ export class Roster {
 
   /** @internal True if the peer was invited as untrusted. A removal does not end that. */
   isUntrusted(peer: PeerId): boolean {
-    const standing = this.standingOf(peer);
+    const standing = this.#knowsUntrusted ? this.standingOf(peer) : undefined;
     if (standing === undefined) return false;
     if (standing.kind === "member") return standing.isUntrusted === true;
     const statements = this.about(publicKeyOf(peer));

@@ -33,7 +33,11 @@ export const feature: Feature<CouncilApi> = {
       writer: () => toHex(state.writer),
       isAdmin: (peer) => admission.roster.hasRank(peer, ranks.admin),
     });
-    const links = new Links({ ...context, voters: localVoters });
+    const links = new Links({
+      ...context,
+      voters: localVoters,
+      isUntrusted: (peer) => admission.roster.isUntrusted(peer),
+    });
     const node = new CouncilNode({
       ...context,
       links,

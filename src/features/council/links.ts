@@ -22,9 +22,12 @@ import {
 } from "./protocol.ts";
 
 const { lineBytesMax } = councilLimits;
+const untrustedText = "an untrusted member takes no part in councils";
 
 type LinksDeps = Pick<FeatureContext, "clock" | "log" | "members" | "net" | "node"> & {
   readonly voters: LocalVoters;
+  /** Such a member is neither asked nor answered, even if an earlier release has made it a voter. */
+  readonly isUntrusted: (peer: PeerId) => boolean;
 };
 
 type Link = {
@@ -67,6 +70,7 @@ export class Links implements BulkHandler {
     question: Question<Kind>,
   ): Promise<Answer<Kind>> {
     const { clock, net, voters } = this.#deps;
+    if (this.#deps.isUntrusted(peer)) throw new CoterieError("REFUSED", untrustedText);
     if (peer === net.self) {
       await clock.sleep(0); // others get their questions before a write to the store blocks this process
       return (await voters.answer(peer, council, kind, question)) as Answer<Kind>;
@@ -126,6 +130,7 @@ export class Links implements BulkHandler {
     if (!Check(questions[kind].question, question)) {
       throw new CoterieError("BAD_FORMAT", `not a question of the kind ${kind}`);
     }
+    if (this.#deps.isUntrusted(peer)) return Promise.resolve({ id, error: untrustedText });
     return this.#deps.voters.answer(peer, council, kind, question).then(
       (answer) => ({ id, answer }),
       (thrown: unknown) => {

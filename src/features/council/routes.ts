@@ -114,7 +114,12 @@ const LeaseRequest = Type.Object(
 );
 
 export function councilRoutes(
-  { clock, members, paths }: Pick<FeatureContext, "clock" | "members" | "paths">,
+  {
+    admission,
+    clock,
+    members,
+    paths,
+  }: Pick<FeatureContext, "admission" | "clock" | "members" | "paths">,
   councils: Councils,
   leases: Leases,
 ) {
@@ -135,9 +140,14 @@ export function councilRoutes(
     return { name, id, epoch, isChanging: replaced !== undefined, voters };
   };
   const nameOf = ({ peer }: Voter): string => members.name(peer) ?? peer;
-  const peersOf = (names: readonly string[]) => [
-    ...new Set(names.map((name) => members.find(name))),
-  ];
+  const findVoter = (name: string): PeerId => {
+    const peer = members.find(name);
+    if (!admission.roster.isUntrusted(peer)) return peer;
+    throw new CoterieError("REFUSED", `${name} is an untrusted member, so it cannot vote`, {
+      hint: "choose another voter",
+    });
+  };
+  const peersOf = (names: readonly string[]) => [...new Set(names.map(findVoter))];
   return [
     defineRoute("GET /v1/councils", {
       summary: "List the councils, whose members decide by majority",

@@ -2,6 +2,7 @@ import { CoterieError } from "../../core/errors.ts";
 import type { PeerId, ValidationResult } from "../../core/ports.ts";
 import { TokenBucket, TokenBuckets } from "../../core/token-bucket.ts";
 import type { Roster } from "../../trust/roster.ts";
+import { untrustedError } from "../../trust/untrusted.ts";
 import type { FeatureContext } from "../feature.ts";
 import { encodeUserEvent, eventsTopic, type UserEvent, verifyUserEvent } from "./event.ts";
 import { EventQueue, type QueuedEvent } from "./event-queue.ts";
@@ -32,10 +33,11 @@ export class UserEvents {
 
   /**
    * Resolves with the number of peers that the event was sent to. Subscribers on this node receive it too. Throws `OVERLOADED`
-   * for events that others would drop.
+   * or `REFUSED` for events that others would drop.
    */
   async publish(topic: string, data: Uint8Array): Promise<number> {
-    const { clock, identity, network, node, random } = this.#context;
+    const { admission, clock, identity, network, node, random } = this.#context;
+    if (admission.roster.isUntrusted(identity.peer)) throw untrustedError("publish events");
     if (!this.#published.take(clock.monotonicMs())) {
       const { publishPerSecond } = eventLimits;
       const message = `a node can publish at most ${publishPerSecond} events a second`;
@@ -87,6 +89,7 @@ export class UserEvents {
     if ("event" in verified) {
       const { author } = verified.event;
       if (!admission.roster.isMember(author)) return this.#ignore("no_member");
+      if (admission.roster.isUntrusted(author)) return this.#ignore("untrusted");
       if (!this.#authors.take(author, nowMs)) {
         // an honest node refuses to publish so much
         return from === author
@@ -122,5 +125,5 @@ type EventsContext = Pick<
   FeatureContext,
   "clock" | "identity" | "log" | "metrics" | "network" | "node" | "random"
 > & {
-  readonly admission: { readonly roster: Pick<Roster, "isMember"> };
+  readonly admission: { readonly roster: Pick<Roster, "isMember" | "isUntrusted"> };
 };

@@ -100,7 +100,8 @@ export function createShareState({
     await node.write(namespace, [registerEntry(key, isSet ? { kind: "json", bytes } : undefined)]);
   };
   const setReport = async (key: string, isSet: boolean, fields = {}): Promise<void> => {
-    if (isSet !== isReported(key)) await writeReport(key, isSet, fields);
+    // Nobody counts an untrusted member's copies, so it does not report what it has cached.
+    if (isSet !== isReported(key) && !state.isUntrusted) await writeReport(key, isSet, fields);
   };
   return {
     pages: () => sharePages(state),

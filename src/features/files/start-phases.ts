@@ -64,17 +64,20 @@ export async function startCopies(context: FeatureContext, tools: TransferTools)
 }
 
 function allocationCandidates(context: FeatureContext, blocks: BlockStore): AllocationCandidates {
-  const { clock, identity, members } = context;
+  const { admission, clock, identity, members } = context;
   const self = identity.peer;
   const freeSpaces = new FreeSpaceCache(context);
   return {
     self,
     list: () =>
-      members.list(clock.wallMs()).map(({ peer, status }) => ({
-        peer,
-        status,
-        freeBytes: peer === self ? freeSpaceOf(blocks.usage()).free : freeSpaces.get(peer)?.free,
-      })),
+      members
+        .list(clock.wallMs())
+        .filter(({ peer }) => !admission.roster.isUntrusted(peer))
+        .map(({ peer, status }) => ({
+          peer,
+          status,
+          freeBytes: peer === self ? freeSpaceOf(blocks.usage()).free : freeSpaces.get(peer)?.free,
+        })),
     onChange: (handler) => {
       const unsubscribe = [members.onChange(handler), freeSpaces.onChange(handler)];
       return () => {

@@ -106,10 +106,12 @@ export class MemberReader implements EventReader {
 
   #stateOf(peer: PeerId, status: string): string {
     if (this.#event !== "member-updated") return status;
-    const { members } = this.#context;
+    const { admission, members } = this.#context;
     const tags = this.#grantedTags(peer);
     if (!this.#hasTags(tags)) return "";
-    const pairs = [tags, members.metadata(peer)?.labels ?? {}].map(formatTags);
+    // An untrusted member must not be able to run the hook by changing its labels.
+    const labels = admission.roster.isUntrusted(peer) ? undefined : members.metadata(peer)?.labels;
+    const pairs = [tags, labels ?? {}].map(formatTags);
     return toHex(sha256(encodeUtf8(JSON.stringify(pairs))).subarray(0, 8));
   }
 

@@ -67,7 +67,7 @@ export class ServiceRegistry {
     return [...this.#byService.keys()].toSorted();
   }
 
-  /** Ordered by peer id, without members that are offline, banned or were forgotten. */
+  /** Ordered by peer id, without members that are offline, untrusted, banned or were forgotten. */
   providers(name: string): RegisteredProvider[] {
     const all = [...(this.#byService.get(name)?.keys() ?? [])]
       .flatMap((peer) => this.provider(name, peer) ?? [])
@@ -94,6 +94,7 @@ export class ServiceRegistry {
 
   /** One of the `providers`. */
   provider(name: string, peer: PeerId): RegisteredProvider | undefined {
+    if (this.#context.admission.roster.isUntrusted(peer)) return undefined;
     const record = this.#byService.get(name)?.get(peer);
     const status = this.#context.members.status(peer);
     const isUsable = record !== undefined && status !== "offline" && !isDenied(peer, this.#context);

@@ -6,12 +6,14 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { defaultNamespace, isNamespace, keyProblem, systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { Clock, Metrics, Store } from "../../core/ports.ts";
+import { untrustedError } from "../../trust/untrusted.ts";
 import { mergeClasses, type Entry, entryBytesUpperBound } from "../format/entry.ts";
 import { PutStream } from "./put-stream.ts";
 import type { RecentBatches } from "../recent-batches.ts";
 import type { LocalBatch, State } from "../state.ts";
 import type { KeyRef } from "../storage/tables.ts";
 import { type FlushResult, type QueuedEntry, WriteBatcher } from "./write-queue.ts";
+import { mayUntrustedWrite } from "../untrusted-writes.ts";
 import { isDeferred, usesRunWriter, type Write } from "../write.ts";
 
 /** Throws `BAD_NAMESPACE`. */
@@ -23,7 +25,7 @@ function checkNamespace(namespace: string): void {
 }
 
 /**
- * Throws `BAD_NAMESPACE`, `REFUSED` for namespaces `sys` and `shares`, or `OVERLOADED` if the namespace would be one too many.
+ * Throws `BAD_NAMESPACE`, `REFUSED` for namespaces `sys` and `shares` and on an untrusted member, or `OVERLOADED` if the namespace would be one too many.
  * Only local writes are refused for that: all nodes accept whatever was written anywhere.
  */
 export function checkWritable(namespace: string, state: State): void {
@@ -33,6 +35,7 @@ export function checkWritable(namespace: string, state: State): void {
       hint: "write to another namespace",
     });
   }
+  if (state.isUntrusted) throw untrustedWriteError(namespace);
   const isInUse = namespace === defaultNamespace || namespace === state.openNamespace;
   if (isInUse || state.valueCount(namespace) > 0) return;
   if (state.namespaces(limits.namespacesMax).length < limits.namespacesMax) return;
@@ -136,6 +139,11 @@ export class LocalWrites {
     if (this.#stopped) return Promise.reject(stoppingError());
     if (signal?.aborted === true) return Promise.reject(abortedError());
     if (writes.length === 0) return Promise.resolve(0n);
+    if (
+      this.#deps.state.isUntrusted &&
+      writes.some(({ key }) => !mayUntrustedWrite(namespace, key))
+    )
+      return Promise.reject(untrustedWriteError(namespace));
     const id = ++this.#lastRequest;
     const queued = writes.map((write) =>
       toQueuedEntry({ write, request: id, onWritten, isPlainPut }),
@@ -314,6 +322,10 @@ function tooLargeError(what: string): CoterieError {
   return new CoterieError("TOO_LARGE", `an atomic batch holds ${what}`, {
     hint: "write in several batches, or without asking for an atomic one",
   });
+}
+
+function untrustedWriteError(namespace: string): CoterieError {
+  return untrustedError(`write to namespace ${namespace}`);
 }
 
 function abortedError(): CoterieError {

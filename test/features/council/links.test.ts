@@ -21,7 +21,12 @@ test("a voter gets time to be dialled, and its channel stays open only while it 
     };
   };
   const members = { isConnected: () => false, status: () => "alive" };
-  const deps = { clock, members, net: { bulk: { open }, roundTripMs: () => 0 } };
+  const deps = {
+    clock,
+    members,
+    net: { bulk: { open }, roundTripMs: () => 0 },
+    isUntrusted: () => false,
+  };
   const links = new Links(deps as unknown as ConstructorParameters<typeof Links>[0]);
   for (let count = 0; count < 3; count++) {
     const asked = links.ask("bob", "main", "list", { epoch: 1, voter: "", prefix: "", after: "" });
@@ -59,9 +64,18 @@ test("a member that floods a voter gets half of its time at most", async () => {
     end: async () => ended.resolve(),
     abort: ended.reject,
   };
-  const deps = { clock, voters } as unknown as ConstructorParameters<typeof Links>[0];
+  const deps = { clock, voters, isUntrusted: () => false } as unknown as ConstructorParameters<
+    typeof Links
+  >[0];
   new Links(deps).handle(channel as unknown as BulkChannel);
   await ended.promise;
   expect(workMs).toBe(10_000);
   expect(nowMs).toBeGreaterThan(15_000);
+});
+
+test("an untrusted member is not asked for its vote", async () => {
+  const deps = { net: {}, isUntrusted: (peer: string) => peer === "vps" };
+  const links = new Links(deps as unknown as ConstructorParameters<typeof Links>[0]);
+  const asked = links.ask("vps", "main", "list", { epoch: 1, voter: "", prefix: "", after: "" });
+  await expect(asked).rejects.toMatchObject({ code: "REFUSED" });
 });

@@ -22,7 +22,9 @@ const stranger = testWriter("stranger").identity.peer;
 function startEvents(node: TestNode): UserEvents {
   const random = seededRandom(1);
   const keys = { id: network, name: "home", secret: network, epoch: 1 };
-  const admission = { roster: { isMember: (peer: string) => peer !== stranger } };
+  const admission = {
+    roster: { isMember: (peer: string) => peer !== stranger, isUntrusted: () => false },
+  };
   return new UserEvents({ ...node, random, network: keys, admission });
 }
 

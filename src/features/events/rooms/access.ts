@@ -21,13 +21,20 @@ export const policyOf = ({ node }: FeatureContext, { ns }: RoomId): Policy | und
   ns.startsWith("@") ? node.scopes.policies.get(ns.slice(1)) : undefined;
 
 /** True if both this node and the peer may read the room's namespace. */
-export function mayShare(context: FeatureContext, id: RoomId, peer: PeerId): boolean {
+function mayShare(context: FeatureContext, id: RoomId, peer: PeerId): boolean {
   const policy = policyOf(context, id);
   return [context.net.self, peer].every((each) =>
     policy === undefined
       ? isNamespace(id.ns) && context.admission.roster.isMember(each)
       : policy.accessOf(each) !== "none",
   );
+}
+
+/** True if this node and the peer exchange presence, which an untrusted member neither sends nor gets. */
+export function mayMeet(context: FeatureContext, id: RoomId, peer: PeerId): boolean {
+  const { admission, net } = context;
+  const isEitherUntrusted = [net.self, peer].some((each) => admission.roster.isUntrusted(each));
+  return !isEitherUntrusted && mayShare(context, id, peer);
 }
 
 export function checkShared(context: FeatureContext, id: RoomId, peer: PeerId): void {

@@ -78,8 +78,10 @@ export class LogSearch {
 
   /** A member that the user has hidden counts as gone for good. */
   #awaited(id: RoomId, findings: ReadonlyMap<PeerId, Finding>): AwaitedMember[] {
-    const { members, net } = this.#context;
+    const { admission, members, net } = this.#context;
     return this.#writers(id).flatMap((peerId) => {
+      // It stays among the writers, whose hash must equal that of earlier releases.
+      if (isNamespace(id.ns) && admission.roster.isUntrusted(peerId)) return [];
       const reason =
         findings.get(peerId) ?? (members.status(peerId) === "alive" ? "asking" : "unreachable");
       if (reason === "lacks" || reason === "delivered") return [];

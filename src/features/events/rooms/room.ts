@@ -12,7 +12,7 @@ import { runsVersionBefore } from "../../../membership/versions.ts";
 import { byRendezvous } from "../../../scopes/placement.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { roomLimits } from "./limits.ts";
-import { mayShare } from "./access.ts";
+import { mayMeet } from "./access.ts";
 import {
   decodeMessage,
   encodeMessage,
@@ -135,7 +135,7 @@ export class Room {
       members.isPresent(peer) &&
       !members.isDown(peer) &&
       !runsVersionBefore(members, peer, presenceProtocol.since) &&
-      mayShare(this.#context, this.#id, peer)
+      mayMeet(this.#context, this.#id, peer)
     );
   }
 

@@ -5,7 +5,7 @@ import type { MemberCalls, PeerId } from "../../../core/ports.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { memberCalls } from "../../member-calls.ts";
 import { roomLimits } from "./limits.ts";
-import { checkShared } from "./access.ts";
+import { mayMeet } from "./access.ts";
 import { decodeMessage, encodeMessage, presenceProtocol, type RoomId, Visit } from "./protocol.ts";
 import { Room } from "./room.ts";
 
@@ -28,7 +28,8 @@ export class Rooms {
     this.#calls = memberCalls(context, presenceProtocol);
     this.#stopServing = this.#calls.serve(async (peer, request) => {
       const visit = decodeMessage(Visit, request);
-      checkShared(context, visit, peer);
+      if (!mayMeet(context, visit, peer))
+        throw new CoterieError("REFUSED", "no access to the namespace");
       const room = this.find(visit);
       room?.receive(peer, visit);
       return encodeMessage({ isOpen: room?.isOpen === true, others: this.#track(visit, peer) });

@@ -93,6 +93,7 @@ export class Expiry {
     for (;;) {
       const [first] = this.#index.reminders(queue, 1);
       if (first === undefined) return Infinity;
+      if (this.#deps.state.isUntrusted) return this.#forgetDue(queue, first);
       const nowMs = this.#time.nowMs();
       if (first.deadlineMs > nowMs) return first.deadlineMs - nowMs;
       const oldest = this.#overdue(first, nowMs);
@@ -109,6 +110,17 @@ export class Expiry {
       }
       await this.#breathe();
     }
+  }
+
+  /** An untrusted member leaves the deletions to the others, and its reads hide overdue values meanwhile. */
+  #forgetDue(queue: Queue, { deadlineMs }: Reminder): number {
+    const nowMs = this.#time.nowMs();
+    if (deadlineMs > nowMs) return deadlineMs - nowMs;
+    this.#index.remove(
+      queue,
+      this.#page(queue, nowMs, () => true),
+    );
+    return 0;
   }
 
   #waitedMs(queue: Queue, { revision }: Overdue): number {

@@ -48,6 +48,7 @@ function newNode(given: Partial<Situation> = {}) {
   onTestFinished(() => expiry.stop());
   return {
     situation,
+    state,
     write,
     commit,
     collect: () => state.remove(oldestDeletions(store, Infinity)),
@@ -69,6 +70,14 @@ test("each value is deleted soon after its own deadline, and not before", async 
     expect(await node.keptAt(Number(key) - 1, ...keys)).toEqual(keys.slice(index));
     expect(await node.keptAt(Number(key) + 500, ...keys)).toEqual(keys.slice(index + 1));
   }
+});
+
+test("an untrusted member leaves the deletions to the others", async () => {
+  const node = newNode();
+  node.put("brief", 1_000);
+  vi.spyOn(node.state, "isUntrusted", "get").mockReturnValue(true);
+  expect(await node.keptAt(minuteMs, "brief")).toEqual(["brief"]);
+  expect(node.write).not.toHaveBeenCalled();
 });
 
 test("the reminder of a value that was replaced deletes nothing", async () => {

@@ -1,0 +1,120 @@
+/** Who is untrusted, and which of its entries a state accepts. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Tags } from "../../src/core/tags.ts";
+import { getRegister } from "../../src/crdt/register.ts";
+import { matchesRule } from "../../src/membership/access.ts";
+import { statementEntry } from "../../src/state/format/statements.ts";
+import { State } from "../../src/state/state.ts";
+import { answerJoinRequest } from "../../src/trust/invitation.ts";
+import { Roster } from "../../src/trust/roster.ts";
+import {
+  type Issuer,
+  ranks,
+  signGrant,
+  signInvitation,
+  signRemoval,
+  type Statement,
+} from "../../src/trust/statement.ts";
+import { withUntrustedTag } from "../../src/trust/untrusted.ts";
+import { makeBatch, register, somePeer, testWriter, wallMs } from "../state/fixture.ts";
+import { memoryStore } from "../support/memory-store.ts";
+import { seededRandom } from "../support/seeded-random.ts";
+import { holder, keyOf, network, nowMs, root } from "./fixture.ts";
+
+const vps = testWriter("vps");
+const { peer, publicKey: subject } = vps.identity;
+const owner = holder("owner", ranks.owner, root);
+const admin = holder("admin", ranks.admin, owner);
+const grant = (issuer: Issuer, tags: Tags, signedAtMs = nowMs): Statement =>
+  signGrant(issuer, { subject, rank: ranks.member, tags, signedAtMs });
+const marked = grant(owner, withUntrustedTag({}));
+const unmarked = grant(admin, { role: "server" }, nowMs + 1);
+const markedAgain = grant(admin, withUntrustedTag({ role: "relay" }), nowMs + 2);
+const removalOf = (key: Uint8Array): Statement =>
+  signRemoval(owner, { subject: key, signedAtMs: nowMs + 3, keeps: [] });
+const adminRemoved = removalOf(admin.identity.publicKey);
+
+function rosterOf(...statements: Statement[]): Roster {
+  const roster = new Roster(network);
+  for (const statement of statements) roster.add([statement]);
+  return roster;
+}
+
+test.for<[string, Statement[], boolean]>([
+  ["a grant with the tag", [marked], true],
+  ["a tag that a user may have chosen", [grant(owner, { untrusted: "yes" })], false],
+  ["new tags from an earlier release", [marked, unmarked], true],
+  ["its removal", [marked, removalOf(subject)], true],
+  ["a tag from a removed admin", [grant(owner, {}), markedAgain, adminRemoved], false],
+])("whether a member is untrusted, and left out of `all`, after %s", ([, statements, is]) => {
+  for (const roster of [rosterOf(...statements), rosterOf(...statements.toReversed())]) {
+    const context = { admission: { roster } };
+    expect(roster.isUntrusted(peer)).toBe(is);
+    expect(matchesRule({ kind: "all" }, peer, context)).toBe(!is);
+    expect(matchesRule({ kind: "member", peer }, peer, context)).toBe(true);
+  }
+});
+
+test("listeners hear of a mark that arrives after a later grant", () => {
+  const roster = rosterOf(unmarked);
+  const changed: string[] = [];
+  roster.onChange((peers) => changed.push(...peers));
+  roster.add([marked]);
+  expect(changed).toContain(peer);
+});
+
+test("an untrusted member whose grant is void stays untrusted with an admin's ticket", () => {
+  const invitation = keyOf("ticket").publicKey;
+  const terms = { rank: ranks.admin, tags: { team: "red" }, uses: 1, expiresAtMs: nowMs + 9 };
+  const ticket = signInvitation(owner, { ...terms, subject: invitation, signedAtMs: nowMs });
+  const roster = rosterOf(markedAgain, adminRemoved, ticket);
+  const answer = answerJoinRequest(roster, owner, { invitation }, { subject, nowMs });
+  expect(answer).toMatchObject({ rank: ranks.member, tags: withUntrustedTag({}) });
+});
+
+const scope = `members/${peer}/scopes/${"a".repeat(64)}`;
+const ownRecords = [`members/${peer}`, `${scope}/copy`];
+const written = {
+  default: ["deploy"],
+  schedules: ["report"],
+  shares: ["name/site"],
+  sys: [...ownRecords, `${scope}/genesis`],
+};
+const writes = Object.entries(written).map(([namespace, keys]) =>
+  makeBatch({ writer: vps, namespace, entries: keys.map((key) => register(key, "x")) }).bundle(),
+);
+
+/** The untrusted member itself passes the statement on. */
+function bundleOf(statement: Statement, nonce: number): Uint8Array {
+  const entries = [statementEntry(statement)];
+  return makeBatch({ writer: testWriter("vps", nonce + 2), namespace: "roster", entries }).bundle();
+}
+
+/** Offers the bundles twice, as reconciliation repeats what was refused. */
+function keysAccepted(bundles: readonly Uint8Array[]): string[] {
+  const { identity } = testWriter("here");
+  const parts = { store: memoryStore(), random: seededRandom(1), roster: new Roster(network) };
+  const state = new State({ ...parts, identity, network, origin: "here" });
+  for (const bundle of [...bundles, ...bundles])
+    expect(state.ingest(bundle, somePeer, wallMs).invalid, "the sender is blamed").toBe(false);
+  return Object.entries(written).flatMap(([namespace, keys]) =>
+    keys.filter((key) => getRegister(state, namespace, key) !== undefined),
+  );
+}
+
+test("what is accepted from an untrusted member does not depend on the order of arrival", () => {
+  const further = [unmarked, markedAgain, adminRemoved, removalOf(subject)];
+  const stories = fc.subarray(further).chain((some) => {
+    const bundles = [...[marked, ...some].map(bundleOf), ...writes];
+    const order = fc.shuffledSubarray(bundles, { minLength: bundles.length });
+    return fc.tuple(fc.constant(some.includes(unmarked)), order);
+  });
+  fc.assert(
+    fc.property(stories, ([hasUnmarkedGrant, bundles]) => {
+      const expected = hasUnmarkedGrant ? Object.values(written).flat() : ownRecords;
+      expect(keysAccepted(bundles)).toEqual(expected);
+    }),
+    { numRuns: 40 },
+  );
+});
