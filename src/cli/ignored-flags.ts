@@ -34,7 +34,7 @@ const memberChanges = ["forget", "readmit", "promote", "tag"];
 /** For each command, flags with the case in which it ignores them. */
 export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, Case])[]>> = {
   up: [
-    ["--detach --join --public-dht --lifeline", withFlag("--check")],
+    ["--detach --join --root-key --public-dht --lifeline", withFlag("--check")],
     ["--lifeline", withFlag("--detach")],
   ],
   status: [
@@ -42,7 +42,7 @@ export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, C
     ["--interval", withoutFlag("--watch")],
   ],
   invite: [
-    ["--uses --expires --admin --tag --qr", withAction("ls", "revoke")],
+    ["--uses --expires --admin --untrusted --recovery --tag --qr", withAction("ls", "revoke")],
     ["--qr", withFlag("--json")],
   ],
   members: [

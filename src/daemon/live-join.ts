@@ -18,7 +18,7 @@ import type { KeyBringer } from "./bring-keys.ts";
 import { isUnused } from "./leave.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { readPrevious } from "./replace-node.ts";
-import { applyTicket, joinNode, usedNetworkError, withLock } from "./setup.ts";
+import { applyTicket, checkAdmits, joinNode, usedNetworkError, withLock } from "./setup.ts";
 import { admitSuccessor, type Opener, switchToSuccessor } from "./switch-network.ts";
 
 type LiveJoinDeps = Required<Pick<NodeOptions, "onJoin">> & {
@@ -62,6 +62,7 @@ export class LiveJoin implements Joins {
     const network = { id: toHex(ticket.network.id), name: ticket.network.name };
     const known = await readNetwork(paths);
     if (known === undefined) throw new CoterieError("BAD_DATA_DIR", `${paths.network}: is missing`);
+    checkAdmits(ticket, known);
     const finishWith = (work: () => Promise<unknown>): void =>
       onJoin(() => work().then(() => name));
     if (equals(known.keys.id, ticket.network.id)) {

@@ -21,7 +21,15 @@ import { isFinalRefusal } from "../membership/admission.ts";
 import { migrateNode } from "../migrations/index.ts";
 import type { NodeOptions, OpenNode } from "./node-options.ts";
 import { replaceNode } from "./replace-node.ts";
-import { ensureConfig, hasSameKeys, joinNode, nodeInfoOf, readConfig, withLock } from "./setup.ts";
+import {
+  checkAdmits,
+  ensureConfig,
+  hasSameKeys,
+  joinNode,
+  nodeInfoOf,
+  readConfig,
+  withLock,
+} from "./setup.ts";
 import { checkClaim } from "../host/data-dir/claim.ts";
 
 /** `openNode`, which uses this module itself. */
@@ -35,10 +43,11 @@ export async function switchStoppedNode(
   request: JoinRequest,
   openNode: Opener,
 ): Promise<Joined> {
-  const { network } = decodeTicket(request.ticket);
+  const ticket = decodeTicket(request.ticket);
   await migrateNode(dataDir, () => undefined);
   const known = await readNetwork(dataDirPaths(dataDir));
-  if (known === undefined || equals(known.keys.id, network.id)) {
+  checkAdmits(ticket, known);
+  if (known === undefined || equals(known.keys.id, ticket.network.id)) {
     return joinNode({ dataDir, ...request });
   }
   return withLock(dataDir, async (paths) => {

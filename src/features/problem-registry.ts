@@ -531,6 +531,18 @@ export const problemRegistry = {
     meaning: "The tokens of web applications cannot be read.",
     fix: "Repair or remove `tokens.json` in the data directory, then restart the daemon.",
   },
+  UNTRUSTED_CAN_WRITE: {
+    severity: "warning",
+    meaning:
+      "An untrusted member also has a grant without that mark, for example because an admin on a release before 0.8.0 replaced its tags. Members accept its writes to public namespaces.",
+    fix: "Remove the member, run `coterie leave` on it, and let it join again with a ticket from `coterie invite --untrusted`.",
+  },
+  UNTRUSTED_NOT_ENFORCED: {
+    severity: "warning",
+    meaning:
+      "The network has an untrusted member, and members on a release before 0.8.0. They accept its writes and events, and give it whatever is open to `all`.",
+    fix: "Upgrade the members that the message names.",
+  },
   VALUES_DROPPED: {
     severity: "warning",
     meaning:

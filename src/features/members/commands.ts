@@ -16,6 +16,7 @@ import type { Output } from "../../cli/output.ts";
 import type { Column, Style } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { formatTags, type Tags } from "../../core/tags.ts";
+import { withoutUntrustedTag } from "../../trust/untrusted.ts";
 import { statusText } from "../../core/status-text.ts";
 import { revoke, yesHelp } from "../losses/farewell.ts";
 import { findMember, showRoutingTable } from "./dht-commands.ts";
@@ -130,7 +131,7 @@ function shownColumns(all: readonly Member[], { tty }: Output): ShownColumns {
     versions: !tty || differ(all.map(({ version }) => version)),
     protocols: tty && differ(all.map(({ protocol }) => protocol)),
     forks: !tty || all.some(({ fork }) => fork !== null),
-    tags: isAny(({ tags }) => tags),
+    tags: isAny(({ tags }) => withoutUntrustedTag(tags)),
     labels: isAny(({ labels }) => labels),
   };
 }
@@ -173,7 +174,8 @@ function memberColumns(now: number, shown: ShownColumns): readonly Column<Member
     { title: "CONNECTED", plain: (member) => (member.connected || member.self ? "yes" : "no") },
     {
       title: "RANK",
-      plain: ({ rank }) => rank ?? "waiting",
+      plain: ({ rank, untrusted }) =>
+        rank === "member" && untrusted ? "untrusted" : (rank ?? "waiting"),
       style: ({ rank }) => (rank === null ? "yellow" : undefined),
     },
     ...(shown.versions ? [versionColumn] : []),
@@ -185,7 +187,7 @@ function memberColumns(now: number, shown: ShownColumns): readonly Column<Member
     },
     ...(shown.forks ? [forkColumn] : []),
     { title: "RTT", plain: ({ rttMs }) => (rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`) },
-    ...(shown.tags ? [pairsColumn("TAGS", ({ tags }) => tags)] : []),
+    ...(shown.tags ? [pairsColumn("TAGS", ({ tags }) => withoutUntrustedTag(tags))] : []),
     ...(shown.labels ? [pairsColumn("LABELS", ({ labels }) => labels)] : []),
   ];
 }

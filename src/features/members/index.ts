@@ -7,6 +7,7 @@ import { invitationRoutes } from "./invitations.ts";
 import { rankRoutes } from "./ranks.ts";
 import { isRootKeyHere, recoveryRoutes } from "./recovery.ts";
 import { memberRoutes } from "./routes.ts";
+import { untrustedProblems } from "./untrusted.ts";
 
 export const feature: Feature = {
   name: "members",
@@ -19,6 +20,7 @@ export const feature: Feature = {
       ...recoveryRoutes(context),
       ...faultRoutes(context),
     ],
+    problems: () => untrustedProblems(context),
     checks: async () => [checkMembership(context), checkOwners(context)],
   }),
 };
@@ -43,6 +45,8 @@ function checkOwners(context: FeatureContext): DoctorCheckResult {
       detail: "a network for tests needs no recovery plan",
       remedy: null,
     };
+  if (context.state.isUntrusted)
+    return { name, verdict: "skip", detail: "this node is an untrusted member", remedy: null };
   const standings = [...context.admission.roster.standings.byKey.values()];
   const owners = standings.filter((one) => one.kind === "member" && one.rank === ranks.owner);
   if (isRootKeyHere(context)) {

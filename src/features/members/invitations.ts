@@ -9,18 +9,22 @@ import { identityFromSeed } from "../../core/identity.ts";
 import { peerIdOf } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { invitationSecretBytes } from "../../core/network.ts";
+import { recoveryInvitation } from "../../core/recovery-ticket.ts";
 import { encodeTicket } from "../../core/ticket.ts";
 import { usesOf } from "../../trust/invitation.ts";
 import {
   type Invitation,
+  originOf,
   rankName,
   ranks,
   signInvitation,
   signRemoval,
 } from "../../trust/statement.ts";
+import { hasUntrustedTag } from "../../trust/untrusted.ts";
 import type { FeatureContext } from "../feature.ts";
 import { requireIssuer } from "./ranks.ts";
-import { parseTags } from "./tags.ts";
+import { grantedTags, parseTags } from "./tags.ts";
+import { checkEnforced } from "./untrusted.ts";
 
 const expiresMsDefault = 24 * 3_600_000;
 
@@ -37,6 +41,14 @@ const InviteQuery = Type.Object(
       Type.Integer({ minimum: 1_000, description: "time until it expires, a day by default" }),
     ),
     admin: Type.Optional(Type.Boolean({ description: "makes those who join admins" })),
+    untrusted: Type.Optional(
+      Type.Boolean({ description: "those who join relay and store, but cannot write; permanent" }),
+    ),
+    allowOlder: Type.Optional(
+      Type.Boolean({
+        description: "with untrusted: invites even if members run a release that ignores it",
+      }),
+    ),
     tag: Type.Optional(
       Type.Array(Type.String({ description: "NAME=VALUE" }), {
         maxItems: limits.tagsMax,
@@ -53,6 +65,9 @@ export const InvitationInfo = Type.Object(
     id: Type.String({ description: "its public key, hexadecimal" }),
     rank: RankName,
     tags: Type.Record(Type.String(), Type.String()),
+    untrusted: Type.Optional(
+      Type.Boolean({ description: "true if those who join are untrusted; otherwise absent" }),
+    ),
     uses: Type.Integer({ description: "machines that can join" }),
     used: Type.Integer({ description: "machines that have joined" }),
     expiresAt: Type.Number({ description: "Unix ms" }),
@@ -76,6 +91,9 @@ export const Invite = Type.Object(
 );
 export type Invite = Static<typeof Invite>;
 
+const RecoveryTicket = Type.Omit(Invite, ["invitation"], { title: "RecoveryTicket" });
+type RecoveryTicket = Static<typeof RecoveryTicket>;
+
 export const Invitations = Type.Object(
   { invitations: Type.Array(InvitationInfo) },
   { title: "Invitations" },
@@ -88,38 +106,59 @@ const RevokeRequest = Type.Object(
 
 type InvitationContext = Pick<
   FeatureContext,
-  "admission" | "clock" | "identity" | "net" | "network" | "random"
+  "admission" | "clock" | "identity" | "members" | "net" | "network" | "random"
 >;
 
-async function invite(
-  context: InvitationContext,
-  { uses = 1, expiresMs = expiresMsDefault, admin = false, tag = [] }: InviteQuery,
-): Promise<Invite> {
-  const { admission, clock, net, network, random } = context;
+async function invite(context: InvitationContext, query: InviteQuery): Promise<Invite> {
+  const { admission, clock, random } = context;
+  const { uses = 1, expiresMs = expiresMsDefault, admin = false, untrusted = false } = query;
+  if (admin && untrusted)
+    throw new CoterieError("BAD_REQUEST", "an untrusted member cannot be an admin");
   const issuer = requireIssuer(context, admin ? ranks.admin : ranks.member);
+  const secret = random.bytes(invitationSecretBytes);
+  const ticket = ticketWith(context, secret);
+  const tags = grantedTags(parseTags(query.tag ?? []), untrusted);
+  if (untrusted && query.allowOlder !== true) checkEnforced(context);
+  const signedAtMs = clock.wallMs();
+  const invitation = signInvitation(issuer, {
+    subject: identityFromSeed(secret).publicKey,
+    rank: admin ? ranks.admin : ranks.member,
+    tags,
+    uses,
+    expiresAtMs: signedAtMs + expiresMs,
+    signedAtMs,
+  });
+  await admission.publish([invitation]);
+  return { ...ticket, invitation: describe(context, invitation) };
+}
+
+/** Every grant contains the network's nonce, so any member can make this ticket. */
+function recoveryTicket(context: InvitationContext): RecoveryTicket {
+  const grant = context.admission.roster.proofOf(context.identity.publicKey);
+  if (grant === undefined) {
+    throw new CoterieError("REFUSED", "this node has not joined the network yet", {
+      hint: "run it on a member",
+    });
+  }
+  return ticketWith(context, recoveryInvitation(originOf(grant).nonce));
+}
+
+/** Throws `NO_ADDRESS`. */
+function ticketWith(
+  { net, network }: InvitationContext,
+  invitation: Uint8Array,
+): Omit<Invite, "invitation"> {
   const addresses = net.ticketAddresses();
   if (addresses.length === 0) {
     throw new CoterieError("NO_ADDRESS", "this node has no address that others could dial", {
       hint: "check network.listen with: coterie config show",
     });
   }
-  const secret = random.bytes(invitationSecretBytes);
-  const signedAtMs = clock.wallMs();
-  const invitation = signInvitation(issuer, {
-    subject: identityFromSeed(secret).publicKey,
-    rank: admin ? ranks.admin : ranks.member,
-    tags: parseTags(tag),
-    uses,
-    expiresAtMs: signedAtMs + expiresMs,
-    signedAtMs,
-  });
-  await admission.publish([invitation]);
   const { name, epoch } = network;
   return {
-    ticket: encodeTicket({ network, invitation: secret, addresses }),
+    ticket: encodeTicket({ network, invitation, addresses }),
     network: { id: toHex(network.id), name, epoch },
     addresses,
-    invitation: describe(context, invitation),
     ...(net.publicDht && { publicDht: true }),
   };
 }
@@ -130,6 +169,7 @@ function describe({ admission }: InvitationContext, invitation: Invitation): Inv
     id: toHex(subject),
     rank: rankName(rank),
     tags,
+    ...(hasUntrustedTag(tags) && { untrusted: true }),
     uses,
     used: usesOf(admission.roster, subject),
     expiresAt: expiresAtMs,
@@ -180,6 +220,11 @@ export function invitationRoutes(context: InvitationContext) {
       query: InviteQuery,
       response: { as: "json", schema: Invite },
       handle: async ({ query }) => jsonReply(await invite(context, query)),
+    }),
+    defineRoute("GET /v1/network/recovery-ticket", {
+      summary: "Get a ticket with which only the holder of the root key can join, as an owner",
+      response: { as: "json", schema: RecoveryTicket },
+      handle: () => jsonReply(recoveryTicket(context)),
     }),
     defineRoute("GET /v1/invitations", {
       summary: "List the invitations that can still be used",

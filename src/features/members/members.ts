@@ -69,6 +69,7 @@ function memberReader({ admission, net }: MembersContext): (member: MemberView) 
     lastHeardAt: lastHeardAt ?? null,
     rttMs: rtts.get(peer) ?? null,
     rank: rank ?? null,
+    ...(admission.roster.isUntrusted(peer) && { untrusted: true }),
     fork: fork ?? null,
   });
 }

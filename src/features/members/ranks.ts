@@ -22,12 +22,13 @@ import {
   signRemoval,
   type Statement,
 } from "../../trust/statement.ts";
+import { hasUntrustedTag } from "../../trust/untrusted.ts";
 import type { FeatureContext } from "../feature.ts";
 import { type AccessChange, accessLosses } from "../losses/access-losses.ts";
 import type { LossContext } from "../losses/holder-losses.ts";
 import { Losses, lossesField } from "../losses/loss-schema.ts";
 import { rootIssuer, RootKeyText } from "./recovery.ts";
-import { parseTags } from "./tags.ts";
+import { grantedTags, parseTags } from "./tags.ts";
 import { quote } from "../../host/platform/shell.ts";
 
 type RanksContext = Pick<
@@ -288,10 +289,17 @@ function planGrant(
   const subject = publicKeyOf(peer);
   const removals = roster.standings.removals.get(bytesKey(subject)) ?? [];
   const before: Grant | undefined = roster.proofOf(subject);
+  const isUntrusted =
+    roster.isUntrusted(peer) || hasUntrustedTag(admission.waiting.get(peer)?.tags ?? {});
+  if (isUntrusted && change.rank > ranks.member) {
+    throw new CoterieError("REFUSED", `${nameOf(context, peer)} is untrusted, which is permanent`, {
+      hint: "to trust that machine, remove it, and let it join as a new member with an ordinary ticket",
+    });
+  }
   const signed = signGrant(issuer, {
     subject,
     rank: change.rank,
-    tags: change.tags,
+    tags: grantedTags(change.tags, isUntrusted),
     // later than the last one, also if that was signed with a clock that is ahead
     signedAtMs: Math.max(clock.wallMs(), (before?.signedAtMs ?? 0) + 1),
     overrides:

@@ -122,6 +122,9 @@ export const Member = Type.Object(
     rank: Type.Union([RankName, Type.Null()], {
       description: "null: its grant became void, and an admin can readmit it",
     }),
+    untrusted: Type.Optional(
+      Type.Boolean({ description: "true if it was invited as untrusted; otherwise absent" }),
+    ),
     fork: Type.Union([Type.Literal("forked"), Type.Literal("equivocator"), Type.Null()], {
       description:
         "forked: its data directory was copied or restored, and it has since retired that writer id; " +

@@ -1,5 +1,6 @@
 import { CoterieError } from "../../core/errors.ts";
 import { parseTag, type Tags } from "../../core/tags.ts";
+import { hasUntrustedTag, untrustedTagName, withUntrustedTag } from "../../trust/untrusted.ts";
 
 /** Parses texts like `role=editor`. Throws `BAD_REQUEST`. */
 export function parseTags(texts: readonly string[]): Tags {
@@ -11,4 +12,13 @@ export function parseTags(texts: readonly string[]): Tags {
     });
   });
   return Object.fromEntries(tags);
+}
+
+/** Returns the tags for a grant, which mark an untrusted member and no other. Throws `BAD_REQUEST`. */
+export function grantedTags(tags: Tags, isUntrusted: boolean): Tags {
+  if (isUntrusted) return withUntrustedTag(tags);
+  if (!hasUntrustedTag(tags)) return tags;
+  throw new CoterieError("BAD_REQUEST", `the tag ${untrustedTagName} is reserved`, {
+    hint: "only a new member can be untrusted: coterie invite --untrusted",
+  });
 }
