@@ -67,7 +67,7 @@ export abstract class Group extends World<Outcome> {
       {
         subject: identity.publicKey,
         rank: isOwner ? ranks.owner : ranks.member,
-        tags: role === "keeper" ? { [untrustedTagName]: "" } : {},
+        tags: role === "keeper" ? { [untrustedTagName]: "yes" } : {},
         signedAtMs: nowMs,
       },
     );

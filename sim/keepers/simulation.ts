@@ -4,6 +4,7 @@
  */
 import { toCoterieError } from "../../src/core/errors.ts";
 import { bytesKey } from "../../src/core/codec.ts";
+import { ifFound } from "../../src/core/if-found.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { recoverFromKeepers } from "../../src/features/keepers/manage.ts";
 import { removeMember } from "../../src/features/members/ranks.ts";
@@ -156,9 +157,10 @@ class KeeperSimulation extends Group {
       return false;
     const [claim, copy] = [this.oracle.claimOf(laptop), this.#copyName(keeper)];
     const request = { copies: 1, members: [keeper.peer], signal };
-    const { outcome, dataSets } = (
-      await Array.fromAsync(node.process!.node.durability.sync(request))
-    ).at(-1)!;
+    // It fails if the laptop loses its access meanwhile.
+    const events = await ifFound(Array.fromAsync(node.process!.node.durability.sync(request)));
+    if (events === undefined) return false;
+    const { outcome, dataSets } = events.at(-1)!;
     const progress = dataSets[0]!.members.find(({ peer }) => peer === keeper.peer);
     node.note(`SYNC ${outcome} ${JSON.stringify([progress, dataSets[0]!.withheld])}`);
     if (outcome !== "synced" || progress === undefined) return false;
