@@ -1,16 +1,18 @@
-/** Lists the versions that this node has had, and puts them back. */
+/** Lists the versions that this node has had or that lose a conflict, and puts them back. */
 import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { FeatureContext } from "../feature.ts";
 import { shortId, versionView } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
+import { type FolderStores, losersAt, losersBelow } from "./losing-versions.ts";
+import type { Content } from "./model/content.ts";
 import { pastBelow, planRestore, type RestorePlan } from "./restore-plan.ts";
 import type { FileHistory, RestoreProgress, RestoreRequest } from "./schema.ts";
 import type { FolderIndex } from "./store/folder-index.ts";
 
 type Context = Pick<FeatureContext, "clock">;
-type Target = Pick<Folder, "name" | "requireEngine"> & { open(): { readonly index: FolderIndex } };
+type Target = Pick<Folder, "name" | "requireEngine"> & { open(): FolderStores };
 type Events = AsyncGenerator<RestoreProgress, void>;
 
 const progressMs = 100;
@@ -23,20 +25,32 @@ export async function historyOf(
   folder: Folder,
   top: string,
 ): Promise<FileHistory> {
-  const { index } = folder.open();
+  const stores = folder.open();
+  const { index } = stores;
+  const breathe = createYielder(context.clock);
   const base = top === "" ? undefined : index.base(top);
-  const past = [...(await pastBelow(index, top, createYielder(context.clock)))]
+  const hasBlocks = (content: Content): boolean =>
+    content.kind !== "file" || index.blocks.find(content.hash).length > 0;
+  const losing = (await losersBelow(stores, top, breathe))
+    .toSorted((a, b) => b.lostAtMs - a.lostAtMs)
+    .slice(0, folderLimits.listedMax)
+    .map((version) => {
+      const { path, atMs: from, lostAtMs: until, content } = version;
+      const view = versionView(context, version);
+      return { ...view, path, from, until, isStored: hasBlocks(content), isLosing: true };
+    });
+  const past = [...(await pastBelow(index, top, breathe))]
     .flatMap(([path, list]) => list.map((version) => ({ path, version })))
     .filter(({ version }) => version.content.kind !== "directory")
     .toSorted((a, b) => b.version.untilMs - a.version.untilMs)
-    .slice(0, folderLimits.listedMax)
+    .slice(0, folderLimits.listedMax - losing.length)
     .map(({ path, version }) => {
       const { content, file, id, untilMs } = version;
-      const isStored =
-        file !== undefined || content.kind !== "file" || index.blocks.find(content.hash).length > 0;
+      const isStored = file !== undefined || hasBlocks(content);
       return { ...versionView(context, version), path, from: id, until: untilMs, isStored };
     });
-  if (base === undefined || base.content.kind === "directory") return { versions: past };
+  const others = [...losing, ...past];
+  if (base === undefined || base.content.kind === "directory") return { versions: others };
   const current = {
     ...versionView(context, base),
     path: top,
@@ -44,7 +58,7 @@ export async function historyOf(
     until: null,
     isStored: true,
   };
-  return { versions: [current, ...past] };
+  return { versions: [current, ...others] };
 }
 
 /** The events end when each version is on the disk or has a problem. Fails with `NOT_FOUND` if there is nothing to restore. */
@@ -95,7 +109,14 @@ async function planOf(
   request: RestoreRequest,
 ): Promise<RestorePlan> {
   const { missing } = folder.requireEngine();
-  const plan = await planRestore(folder.open().index, missing, request, createYielder(clock));
+  const { path: top, id } = request;
+  const breathe = createYielder(clock);
+  const plan = await planRestore(folder.open().index, missing, request, breathe);
+  if (plan.versions.size === 0 && id !== undefined) {
+    const losers = await losersAt(folder.open(), top, breathe);
+    const loser = losers.find(({ content }) => shortId(content)?.startsWith(id));
+    if (loser !== undefined) plan.versions.set(top, loser.content);
+  }
   if (plan.versions.size > 0) return plan;
   if (plan.leftOut.size === 0) {
     const message = `nothing to restore: this node knows no such earlier version of ${quotePath(request.path || folder.name)}`;

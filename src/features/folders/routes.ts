@@ -191,7 +191,7 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       },
     }),
     defineRoute("GET /v1/folders/{name}/history", {
-      summary: "List the versions that this node has had of a file, or of those in a directory",
+      summary: "List the earlier and losing versions of a file, or of those in a directory",
       query: PathQuery,
       response: { as: "json", schema: schema.FileHistory },
       handle: async ({ params, query }) =>

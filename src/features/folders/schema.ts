@@ -212,8 +212,14 @@ export const FileHistory = Type.Object(
         from: Type.Number({ description: "since when this node had it, Unix ms" }),
         until: Type.Union([Time, Type.Null()], { description: "null for the current one" }),
         isStored: Type.Boolean({ description: "false if it would be fetched from another member" }),
+        isLosing: Type.Optional(
+          Type.Boolean({
+            description:
+              "true if it loses an unresolved conflict; `from` is then when it was published, and `until` when it lost",
+          }),
+        ),
       }),
-      { description: "the latest 1,000, the latest first" },
+      { description: "the latest 1,000: the current one, losing ones, and then the latest first" },
     ),
   },
   { title: "FolderHistory" },

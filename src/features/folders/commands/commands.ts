@@ -101,6 +101,9 @@ export function folderCommands(folder: Command): void {
     .examples("coterie folder explain ~/notes/plan.md")
     .run(explain);
   ofPath("history", "list the earlier versions of a file, or of those in a directory")
+    .description(
+      "Also lists a version that loses a conflict while its author is offline. `coterie folder restore --id` fetches it.",
+    )
     .examples("coterie folder history ~/notes/plan.md")
     .run(history);
   ofPath("restore", "restore an earlier version, or deleted files")

@@ -55,11 +55,19 @@ export async function explain(call: CommandContext, given: string): Promise<void
   }
 }
 
-const historyColumns = (nameOf: NameOf): Column<FileHistory["versions"][number]>[] => [
+type HistoryRow = FileHistory["versions"][number];
+
+const losingText = "loses a conflict";
+const replacedColumn = timeColumn<HistoryRow>("REPLACED", ({ until }) => until, "current");
+const historyColumns = (nameOf: NameOf): Column<HistoryRow>[] => [
   { title: "ID", plain: ({ id }) => id ?? "-" },
   { title: "BY", plain: ({ author, authorId }) => nameOf(authorId, author) },
   timeColumn("WRITTEN", ({ at }) => at),
-  timeColumn("REPLACED", ({ until }) => until, "current"),
+  {
+    ...replacedColumn,
+    plain: (row) => (row.isLosing ? losingText : replacedColumn.plain(row)),
+    human: (row) => (row.isLosing ? losingText : replacedColumn.human!(row)),
+  },
   {
     title: "SIZE",
     plain: ({ size }) => String(size ?? "-"),

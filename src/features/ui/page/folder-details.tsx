@@ -171,7 +171,7 @@ function Versions({ folder: { name, revision, state }, path }: Props): JSX.Eleme
                 <Row
                   key={`${version.from} ${version.path}`}
                   title={version.path}
-                  detail={versionText(version)}
+                  detail={`${versionText(version)}${version.isLosing ? "; loses a conflict" : ""}`}
                 >
                   {version.until === null ? (
                     "current"
