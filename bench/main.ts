@@ -5,6 +5,7 @@ import { join } from "node:path";
 const measurements: Readonly<Record<string, string>> = {
   all: "every benchmark below, one after another",
   compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
+  keeper: "a keeper beside Syncthing's untrusted device, with a real tree; --tree DIR",
   speed: "reconciliation, large inputs and transports; --only NAME selects a part",
   forming: "the CPU time and segments to form groups, beside 0.7.0; --joins N for one join",
   "large-group": "the work of 120 daemons during a split and its healing, beside Serf",
@@ -63,7 +64,7 @@ const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...
 if (Object.hasOwn(measurements, name)) {
   const script = join(
     import.meta.dirname,
-    ["all", "compare", "speed", "scale", "power", "detector", "forming"].includes(name)
+    ["all", "compare", "speed", "scale", "power", "detector", "forming", "keeper"].includes(name)
       ? `${name}/run.ts`
       : `scenarios/${name}.ts`,
   );

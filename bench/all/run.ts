@@ -52,6 +52,7 @@ const speed: Readonly<Record<string, Step>> = {
   overload: bench("overload"),
   folders: bench("compare small-files large-file --runs 3"),
   "idle-folders": bench("compare many-files save quick-save --runs 1"),
+  keeper: reading("linux-source-6.1", bench("keeper --tree INPUT")),
   "age-and-http": bench("compare age serve serve-directory --runs 3"),
   memory: bench("compare memory --runs 3"),
   expiry: bench("expiry"),

@@ -1,9 +1,10 @@
-/** Two Syncthing instances on loopback that know each other. */
+/** Syncthing instances on loopback that know each other. */
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startProgram } from "./comparison.ts";
+import { call } from "./http.ts";
 
 export type Syncthing = {
   pid(): number;
@@ -14,7 +15,8 @@ export type Syncthing = {
 };
 
 const address = (index: number): string => `tcp://127.0.0.1:${25_200 + index}`;
-const apiAddress = (index: number): string => `127.0.0.1:${25_210 + index}`;
+/** A Unix socket keeps requests out of the traffic on the loopback interface. */
+const apiSocket = (home: string): string => join(home, "api.sock");
 const switchedOff = [
   "globalAnnounceEnabled",
   "localAnnounceEnabled",
@@ -25,12 +27,17 @@ const switchedOff = [
   "setLowPriority",
 ];
 
-function configOf(index: number, ids: readonly string[], shared: string | undefined): string {
+function configOf(
+  index: number,
+  home: string,
+  ids: readonly string[],
+  shared: string | undefined,
+): string {
   const devices = ids.map((id) => `<device id="${id}"/>`).join("");
   return `<configuration version="36">
-    ${shared === undefined ? "" : `<folder id="bench" path="${shared}">${devices}</folder>`}
+    ${shared === undefined ? "" : `<folder id="bench" path="${join(home, shared)}">${devices}</folder>`}
     ${ids.map((id, at) => `<device id="${id}"><address>${address(at)}</address></device>`).join("")}
-    <gui enabled="${shared === undefined}"><address>${apiAddress(index)}</address><apikey>bench</apikey></gui>
+    <gui enabled="${shared === undefined}"><address>${apiSocket(home)}</address><apikey>bench</apikey></gui>
     <options>
       <listenAddress>${address(index)}</listenAddress><urAccepted>-1</urAccepted><autoUpgradeIntervalH>0</autoUpgradeIntervalH>
       <reconnectionIntervalS>5</reconnectionIntervalS>${switchedOff.map((name) => `<${name}>false</${name}>`).join("")}
@@ -55,21 +62,14 @@ export function startSyncthings(
     return /(?:[A-Z2-7]{7}-){7}[A-Z2-7]{7}/.exec(stdout + stderr)![0];
   });
   const instances = homes.map((home, index): Syncthing => {
-    writeFileSync(join(home, "config.xml"), configOf(index, ids, shared && join(home, shared)));
+    writeFileSync(join(home, "config.xml"), configOf(index, home, ids, shared));
     // without its monitor process, which would leave the real one running when it is killed
     const serve = () =>
       startProgram(stack, "env", ["STMONITORED=1", program, "serve", "--home", home]);
     let child = serve();
-    const ask: Syncthing["ask"] = async (method, path, body) => {
-      const request = {
-        method,
-        headers: { "x-api-key": "bench" },
-        body: body ? JSON.stringify(body) : null,
-      };
-      const response = await fetch(`http://${apiAddress(index)}/rest/${path}`, request);
-      if (!response.ok) throw new Error(`${path}: ${await response.text()}`);
-      return response.text();
-    };
+    const api = { socketPath: apiSocket(home), headers: { "x-api-key": "bench" } };
+    const ask: Syncthing["ask"] = (method, path, body) =>
+      call(api, `${method} /rest/${path}`, body && JSON.stringify(body));
     const stop = async (): Promise<void> => {
       child.kill("SIGTERM");
       await once(child, "exit");

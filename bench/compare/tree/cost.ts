@@ -5,13 +5,15 @@ import { ioMiBOf, peakRssMiBOf, resetPeakRss, usedCpuSeconds } from "../../proce
 import { timed } from "../../speed/runs.ts";
 import { type Pair, until } from "../folder-pairs.ts";
 
+export type Watched = Pick<Pair, "pids" | "isIdle" | "ping">;
+
 type Usage = { readonly cpuSeconds: number; readonly readMiB: number; readonly writtenMiB: number };
 
 export type Cost = Usage & {
   readonly seconds: number;
   /** The peak of the larger member. */
   readonly rssMiB: number;
-  /** The slowest answer of either API, if it was probed. */
+  /** The slowest answer of the probed members' APIs. */
   readonly stallMs: number | undefined;
 };
 
@@ -22,7 +24,7 @@ const restingShare = 0.04;
 
 const sum = (values: number[]): number => values.reduce((total, value) => total + value, 0);
 
-function usageOf(pair: Pair): Usage {
+function usageOf(pair: Watched): Usage {
   const running = pair
     .pids()
     .flatMap((pid) => ifPresent(() => [{ cpu: usedCpuSeconds(pid), ...ioMiBOf(pid) }], []));
@@ -34,7 +36,7 @@ function usageOf(pair: Pair): Usage {
 }
 
 /** Returns the usage before the last request for the state, which Syncthing answers from its database. */
-export async function untilAtRest(pair: Pair): Promise<Usage> {
+export async function untilAtRest(pair: Watched): Promise<Usage> {
   let usage = usageOf(pair);
   await until("both are at rest", async () => {
     const before = usageOf(pair);
@@ -45,7 +47,7 @@ export async function untilAtRest(pair: Pair): Promise<Usage> {
   return usage;
 }
 
-async function longestStallMs(pair: Pair, member: number, done: AbortSignal): Promise<number> {
+async function longestStallMs(pair: Watched, member: number, done: AbortSignal): Promise<number> {
   let longestMs = 0;
   for (; !done.aborted; await sleep(probeMs))
     longestMs = Math.max(longestMs, await timed(() => pair.ping(member)));
@@ -54,16 +56,16 @@ async function longestStallMs(pair: Pair, member: number, done: AbortSignal): Pr
 
 /** Probes take about 1% of a core, which would hide the cost of the cheapest steps. */
 export async function costOf(
-  pair: Pair,
+  pair: Watched,
   work: () => Promise<unknown>,
-  isProbed: boolean,
+  probed: readonly number[],
 ): Promise<Cost> {
   for (const pid of pair.pids()) ifPresent(() => resetPeakRss(pid), undefined);
   const before = usageOf(pair);
   const done = new AbortController();
   const [ms, ...stalls] = await Promise.all([
     timed(work).finally(() => done.abort()),
-    ...(isProbed ? [0, 1] : []).map((member) => longestStallMs(pair, member, done.signal)),
+    ...probed.map((member) => longestStallMs(pair, member, done.signal)),
   ]);
   const after = await untilAtRest(pair);
   return {
@@ -72,6 +74,6 @@ export async function costOf(
     readMiB: after.readMiB - before.readMiB,
     writtenMiB: after.writtenMiB - before.writtenMiB,
     rssMiB: Math.max(...pair.pids().map(peakRssMiBOf)),
-    stallMs: isProbed ? Math.max(...stalls) : undefined,
+    stallMs: probed.length > 0 ? Math.max(...stalls) : undefined,
   };
 }

@@ -3,11 +3,9 @@
  * real tree, such as Debian's `linux-source`. A system is this build, a release, a built checkout, or the name or path of a Syncthing program. The two
  * directories are compared after each step. With several rounds, the systems take turns at each step, and the table has medians.
  */
-import { execFile, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import fs from "node:fs";
-import { dirname, join, relative } from "node:path";
-import { promisify } from "node:util";
-import { crc32 } from "node:zlib";
+import { join } from "node:path";
 import { median } from "../../../src/core/percentile.ts";
 import { buildRelease, recordedReleases } from "../../../test/releases/build.ts";
 import { requireThat, withTemporaryFolder } from "../../measurement.ts";
@@ -15,6 +13,7 @@ import { number } from "../../speed/report.ts";
 import { timed } from "../../speed/runs.ts";
 import { printRow } from "../comparison.ts";
 import { coteriePair, type Pair, syncthingPair } from "../folder-pairs.ts";
+import { copyTree, requireEqualTrees } from "./copies.ts";
 import { type Cost, costOf } from "./cost.ts";
 import { type Day, firstSync, laterSteps } from "./steps.ts";
 
@@ -89,7 +88,7 @@ async function* runDays(
   for (const system of systems) {
     const home = fs.mkdtempSync(join(folder, "day-"));
     const [from, to] = [join(home, "from"), join(home, "to")];
-    const paths = copyTree(options, from);
+    const paths = copyTree(options.tree, from, options.tenth ? 10 : 1);
     fs.mkdirSync(to);
     const pair = await startPair(system, home, stack);
     if (wanted.includes("restart"))
@@ -104,21 +103,11 @@ async function* runDays(
     for (let left = step.isOnce ? 1 : Number(options.rounds); left > 0; left--) {
       for (const [at, day] of able.entries()) {
         await step.prepare?.(day);
-        costs[at]!.push(await costOf(day.pair, () => step.run(day), step.isProbed ?? false));
+        costs[at]!.push(await costOf(day.pair, () => step.run(day), step.isProbed ? [0, 1] : []));
       }
     }
     for (const [at, day] of able.entries()) {
-      const words = [
-        "-rq",
-        "--no-dereference",
-        "-x",
-        ".coterie",
-        "-x",
-        ".stfolder",
-        day.from,
-        day.to,
-      ];
-      await promisify(execFile)("diff", words);
+      await requireEqualTrees(day.from, day.to);
       yield [day.system, step.name, mediansOf(costs[at]!)];
       if (step.name === "verify") yield ["sha256sum", step.name, await hashingCost(day)];
     }
@@ -147,18 +136,4 @@ async function emptyStartSeconds(pair: Pair): Promise<number> {
     times.push(await timed(() => pair.start()));
   }
   return median(times) / 1_000;
-}
-
-/** Keeps the files' times, and returns their paths. A tenth has the files of one directory in ten, and so the same shape. */
-function copyTree({ tree, tenth }: Options, to: string): string[] {
-  const paths = fs
-    .readdirSync(tree, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map(({ parentPath, name }) => relative(tree, join(parentPath, name)))
-    .filter((path) => !tenth || crc32(dirname(path)) % 10 === 0);
-  fs.mkdirSync(to);
-  const copy = ["-0", "cp", "--parents", "--preserve=timestamps", "-t", to, "--"];
-  execFileSync("xargs", copy, { cwd: tree, input: paths.join("\0") });
-  execFileSync("sync");
-  return paths;
 }
