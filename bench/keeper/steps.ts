@@ -67,6 +67,7 @@ function diskRatio({ machines, from }: Trial): number {
 async function upload(trial: Trial): Promise<Figures> {
   const files = filesOf(trial.from).length;
   const cost = await measure(trial, () => trial.machines.upload(trial.from, files));
+  requireThat(cost.blockBytes !== 0, "the laptop counts the blocks that it sends");
   return {
     "CPU s": cost.cpuSeconds,
     seconds: cost.seconds,

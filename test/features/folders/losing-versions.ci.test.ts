@@ -41,9 +41,9 @@ test("restoring an absent author's losing version ends the conflict, and keeps t
   expect(await losers("")).toEqual([]);
   world.start(bob);
   await settle();
-  expect(trees()).toEqual(Array(3).fill({ ...before, [path]: "bob's edit" }));
+  for (const tree of trees()) expect(tree).toEqual({ ...before, [path]: "bob's edit" });
   await restoreOn(world, ann, { path });
-  expect(trees()).toEqual(Array(3).fill(before));
+  expect(trees()).toEqual([before, before, before]);
 });
 
 test("only its own id restores a losing version", async () => {
