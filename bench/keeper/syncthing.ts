@@ -45,7 +45,10 @@ export async function syncthingMachines(
   const share = async (path: string): Promise<void> => {
     const devices = [{ deviceID: ids[1], encryptionPassword: "bench" }];
     const settings = { id, path, devices, fsWatcherEnabled: true, fsWatcherDelayS: 1 };
+    // Syncthing 2 fails every request for a block over connections that are older than the password.
+    await laptop.ask("POST", `system/pause?device=${ids[1]}`);
     await laptop.ask("POST", "config/folders", settings);
+    await laptop.ask("POST", `system/resume?device=${ids[1]}`);
   };
   const isIdle = async (): Promise<boolean> => {
     const path = `db/completion?folder=${id}&device=${ids[1]}`;
