@@ -44,7 +44,9 @@ export class Oracle {
   watch(copy: ScopeCopy): void {
     for (const item of liveItems(copy)) this.#entries.set(bytesKey(item.hash), item);
     copy.onChange((keys) => {
-      for (const { hash, writer, stamp, encoded } of keys.flatMap((key) => [...copy.state.live(key)]))
+      for (const { hash, writer, stamp, encoded } of keys.flatMap((key) => [
+        ...copy.state.live(key),
+      ]))
         this.#entries.set(bytesKey(hash), { hash, writer, stamp, entry: decodeEntry(encoded) });
       if (keys.some(({ key }) => key.includes("forged")))
         this.#report("4: a holder took a forged entry");

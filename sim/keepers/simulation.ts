@@ -304,7 +304,7 @@ class KeeperSimulation extends Group {
       const options = {
         isUrgent: true,
         ...(recovery && { recovery }),
-        ...(isHostile && { verifies: true }),
+        ...(isHostile && { verifies: true as const }),
       } as const;
       await this.runUntilDone(
         exchange.round(options).then(() => undefined),

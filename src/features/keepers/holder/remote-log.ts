@@ -135,7 +135,9 @@ export class RemoteLog {
       await breathe();
     }
     this.#advance(number + 1, idOf(bytes), { audience, signer: identity.peer });
+    const committedIn = ledger.epoch;
     await this.read();
+    if (ledger.epoch !== committedIn) throw new Outdated();
     return true;
   }
 
