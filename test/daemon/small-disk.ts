@@ -22,6 +22,7 @@ import { temporaryFolder } from "../support/temporary-folder.ts";
 const MiB = 1024 * 1024;
 /** Held from the beginning, so that there is something to give back. */
 const ballastBytes = 4 * MiB;
+const resizeAttemptsMax = 200;
 
 export type SmallDisk = Place & {
   /** A folder on the disk, as the daemon sees it. */
@@ -71,13 +72,15 @@ export async function smallDisk(diskBytes = 32 * MiB): Promise<SmallDisk> {
   mkdirSync(join(seenAt, dataDir), { mode: 0o700 });
   writeFileSync(filler, Buffer.alloc(ballastBytes));
   const freeBytes = (): number => freeBytesOn(statfsSync(join(seenAt, mounted)));
+  const usedBytes = (): number => {
+    const { blocks, bfree, bsize } = statfsSync(join(seenAt, mounted));
+    return (blocks - bfree) * bsize;
+  };
+  const resize = (size: number): void =>
+    run("mount", "--options-mode", "ignore", "-o", `remount,size=${size}`, mounted);
   return {
     freeBytes,
-    leave: (bytes) => {
-      const { blocks, bsize } = statfsSync(join(seenAt, mounted));
-      const size = blocks * bsize - freeBytes() + bytes;
-      run("mount", "--options-mode", "ignore", "-o", `remount,size=${size}`, mounted);
-    },
+    leave: (bytes) => leave(bytes, usedBytes, resize),
     through,
     seenAt,
     dataDir,
@@ -89,6 +92,23 @@ export async function smallDisk(diskBytes = 32 * MiB): Promise<SmallDisk> {
     },
     makeWritable: () => run("umount", dataDir),
   };
+}
+
+/** A daemon may write between the measurement and the resize. The size is then wrong, and tmpfs refuses one below what is in use. */
+function leave(bytes: number, usedBytes: () => number, resize: (size: number) => void): void {
+  let cause: unknown;
+  for (let attempt = 0; attempt < resizeAttemptsMax; attempt++) {
+    const used = usedBytes();
+    try {
+      resize(used + bytes);
+      if (usedBytes() === used) return;
+    } catch (error) {
+      cause = error;
+    }
+  }
+  throw new Error(`could not leave ${bytes} bytes free in ${resizeAttemptsMax} attempts`, {
+    cause,
+  });
 }
 
 function fill(path: string, butBytes: number): void {

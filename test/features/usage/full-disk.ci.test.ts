@@ -1,5 +1,5 @@
 /** With 10 MiB left on a real file system. `COTERIE_TEST_BUILDS=db03673` fails each story. */
-import { copyFileSync } from "node:fs";
+import { copyFileSync, globSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { noSmallDisk } from "../../daemon/small-disk.ts";
@@ -53,6 +53,9 @@ describe("on a nearly full disk", { timeout: 120_000 }, () => {
     const { client, disk, isWritable, partAt, shell } = await nodeWithKeys(1_000);
     // Writes may resume halfway, and the remaining values would then move to the history.
     await shell("coterie config set state.historySize 0B; coterie restart");
+    // A large store checkpoints its earlier journals after the start. That takes space for a moment, which would be free afterwards.
+    const cwd = join(disk.seenAt!, disk.dataDir, "store");
+    await expect.poll(() => globSync("journal-*", { cwd }), soon).toHaveLength(1);
     disk.leave(10 * MiB);
     await expect.poll(isWritable).toBe(false);
     expect((await partAt("app/live data"))?.advice).toMatch(/^delete what/);
