@@ -4,13 +4,25 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { restoreBackup, verifyBackup } from "../../src/features/backup/restore.ts";
 import { runPiped } from "../support/cli-terminal.ts";
+import { setClockOfTest } from "../support/clock-of-test.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { recordedReleases } from "./build.ts";
 import { expectedIn, surfaceOf, unpack } from "./fixture.ts";
-import { memberNames, readNode, untilEqual } from "./network.ts";
+import { memberNames, readNode, readValues, untilEqual } from "./network.ts";
 import { hasPrivateData, notesOf, privateData, untilFileHas } from "./private-data.ts";
+
+async function startMembers(folder: string): Promise<DaemonProcess[]> {
+  const daemons: DaemonProcess[] = [];
+  for (const name of memberNames) {
+    const daemon = await daemonOfTest({ dataDir: join(folder, name) });
+    for (const other of daemons) await daemon.client.dial(other.info.addresses);
+    daemons.push(daemon);
+  }
+  await untilEqual(daemons);
+  return daemons;
+}
 
 async function expectRecorded(
   daemons: readonly DaemonProcess[],
@@ -61,13 +73,7 @@ async function expectUndo(ann: DaemonProcess, ben: DaemonProcess, release: strin
 
 describe.each(recordedReleases())("a network of %s", (release) => {
   async function expectAsBefore(folder: string): Promise<DaemonProcess[]> {
-    const daemons: DaemonProcess[] = [];
-    for (const name of memberNames) {
-      const daemon = await daemonOfTest({ dataDir: join(folder, name) });
-      for (const other of daemons) await daemon.client.dial(other.info.addresses);
-      daemons.push(daemon);
-    }
-    await untilEqual(daemons);
+    const daemons = await startMembers(folder);
     const found = await Promise.all(
       daemons.map(({ client }) => readNode(client, surfaceOf(release))),
     );
@@ -121,4 +127,17 @@ describe.each(recordedReleases())("a network of %s", (release) => {
     await coterieJson(["import", join(folder, "ann.export"), "-n", "default"], info);
     expect(await coterieJson(["kv", "get", "edited"], info)).toMatchObject({ value: "second" });
   });
+});
+
+test("a network that was off for two years loses replaced versions, and no value", async () => {
+  const folder = unpack("4a53f3e", "network");
+  setClockOfTest(Date.now() + 2 * 365 * 86_400_000);
+  const daemons = await startMembers(folder);
+  await expectRecorded(daemons, folder, "namespaces");
+  for (const [member, { client }] of daemons.entries()) {
+    expect(await readValues(client, "default")).toMatchObject(expectedIn(folder)[member].values);
+    await expect
+      .poll(() => client.request("GET /v1/history/{ns}/{key}", { ns: "default", key: "edited" }))
+      .toMatchObject({ versions: [{ value: "second" }] });
+  }
 });

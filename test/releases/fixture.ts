@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setClockOfTest } from "../support/clock-of-test.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { fixtureOf } from "./build.ts";
 import { hasModes } from "../../src/host/platform/files/private-files.ts";
@@ -8,11 +9,25 @@ import { hasModes } from "../../src/host/platform/files/private-files.ts";
 export const surfaceOf = (release: string): string[] =>
   readFileSync(fixtureOf(release, "surface.txt"), "utf8").trimEnd().split("\n");
 
-/** Returns a copy for this test. */
+/** Sets the test's clock to an hour after data was recorded, since history, deletions and members' absences age. */
+export const resumeAfter = (recordedMs: number): void => setClockOfTest(recordedMs + 3_600_000);
+
+/** When members of an unpacked network last connected, which is minutes at most before they stopped. */
+function lastContactMsIn(folder: string): number {
+  const times = globSync("*/addresses.json", { cwd: folder })
+    .flatMap((file) => JSON.parse(readFileSync(join(folder, file), "utf8")).peers)
+    .flatMap(({ addresses }) => addresses)
+    .flatMap(({ lastSuccessAt }) => lastSuccessAt ?? []);
+  if (times.length === 0) throw new Error(`no address book in ${folder} says when it was recorded`);
+  return Math.max(...times);
+}
+
+/** Returns a copy for this test. For a network, it also sets the test's clock back to when that was recorded. */
 export function unpack(release: string, name: "network" | "types"): string {
   const cwd = temporaryFolder();
   execFileSync("tar", ["-xzf", fixtureOf(release, `${name}.tar.gz`)], { cwd });
   if (hasModes) execFileSync("chmod", ["-R", "go=", name], { cwd });
+  if (name === "network") resumeAfter(lastContactMsIn(join(cwd, name)));
   return join(cwd, name);
 }
 

@@ -60,10 +60,13 @@ export type DaemonProcess = StartingDaemon & {
 
 const readyWithinMs = 30_000;
 
+/** Holds the option with which `setClockOfTest` sets the date. A developer's own `NODE_OPTIONS` must not reach a daemon. */
+export const clockVariable = "COTERIE_TEST_CLOCK";
+
 /** The environment of a person without settings of ours. */
 export function plainEnvironment(): NodeJS.ProcessEnv {
-  const { PATH, [violationsVariable]: violations } = process.env;
-  return { PATH, HOME: tmpdir(), TMPDIR: tmpdir(), [violationsVariable]: violations };
+  const { PATH, [violationsVariable]: violations, [clockVariable]: NODE_OPTIONS } = process.env;
+  return { PATH, HOME: tmpdir(), TMPDIR: tmpdir(), NODE_OPTIONS, [violationsVariable]: violations };
 }
 
 function spawnDaemon({

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { resumeAfter } from "../../releases/fixture.ts";
 import { coterie, coterieJson } from "../../support/coterie-command.ts";
 import { daemonOfTest } from "../../support/daemon-of-test.ts";
 import { until } from "../../support/daemon-process.ts";
@@ -13,7 +14,9 @@ const fixture = join(import.meta.dirname, "encrypted.backup");
 
 test("keys stay encrypted through a restore and in scheduled backups", async () => {
   const [dataDir, backups] = [join(temporaryFolder(), "node"), temporaryFolder()];
-  expect(await coterieJson(["backup", "--verify", fixture])).toMatchObject({ owner: true });
+  const verified = await coterieJson<{ createdAt: number }>(["backup", "--verify", fixture]);
+  expect(verified).toMatchObject({ owner: true });
+  resumeAfter(verified.createdAt);
   for (const input of ["", "two"]) {
     expect(await coterie(["restore", fixture], { dataDir, input })).toMatchObject({ code: 6 });
   }

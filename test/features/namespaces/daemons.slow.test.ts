@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join, sep } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeClient } from "../../../src/client/node-client.ts";
+import { resumeAfter } from "../../releases/fixture.ts";
 import { ask } from "../../support/api-server.ts";
 import { coterie, coterieJson } from "../../support/coterie-command.ts";
 import { joining } from "../../support/daemon-pair.ts";
@@ -230,7 +231,9 @@ test("a node that leaves its network takes its copies along", async () => {
 
 test("a backup of format version 3 is restored", async () => {
   const file = join(import.meta.dirname, "../backup/private.backup");
-  expect(await coterieJson(["backup", "--verify", file])).toMatchObject({ privateNamespaces: 1 });
+  const verified = await coterieJson<{ createdAt: number }>(["backup", "--verify", file]);
+  expect(verified).toMatchObject({ privateNamespaces: 1 });
+  resumeAfter(verified.createdAt);
   await coterieJson(["restore", file], { dataDir: join(folder, "fixture") });
   const restored = await start("fixture");
   await ok(restored, "namespace recover @pay ann");
