@@ -48,7 +48,7 @@ export class Hostility {
     const path = prng.pick([...disk.files.keys()]) as string | undefined;
     if (kind === "rolls back") disk.files = new Map(earlier);
     else if (kind === "mixes")
-      for (const file of earlier) prng.chance(0.5) && disk.files.set(...file);
+      disk.files = new Map([...disk.files, ...earlier.entries().filter(() => prng.chance(0.5))]);
     else if (kind === "forges") this.#forge();
     else if (path === undefined) return "waits";
     else if (kind === "drops") disk.files.delete(path);

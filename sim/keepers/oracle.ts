@@ -1,7 +1,7 @@
 /** Checks the invariants of docs/internals/keepers.md; the numbers in its messages are theirs. */
 import { bytesKey } from "../../src/core/codec.ts";
 import { publicKeyOf } from "../../src/core/ids.ts";
-import { hashOf } from "../../src/features/folders/model/content.ts";
+import { absent, hashOf, hasSameBytes } from "../../src/features/folders/model/content.ts";
 import { blockRefBytes } from "../../src/features/keepers/format/records.ts";
 import { Batch, type Item } from "../../src/features/keepers/holder/items.ts";
 import type { ScopeCopy } from "../../src/scopes/scope-copy.ts";
@@ -80,11 +80,13 @@ export class Oracle {
   }
 
   claimOf(laptop: Member): Claim {
-    const isOwn = (path: string): boolean => laptop.folder?.engine.isIgnored(path) !== true;
-    const items = liveItems(laptop.held!.current).filter(
-      ({ file, entry }) => !file || isOwn(entry.key),
+    const isOnDisk = ({ entry, file }: Item): boolean =>
+      file === undefined ||
+      hasSameBytes(file, laptop.folder?.parts.index.base(entry.key)?.content ?? absent);
+    const items = liveItems(laptop.held!.current).filter(isOnDisk);
+    const files = Object.entries(treeOf(laptop)).filter(
+      ([path]) => laptop.folder?.engine.isIgnored(path) !== true,
     );
-    const files = Object.entries(treeOf(laptop)).filter(([path]) => isOwn(path));
     return { items, tokens: [...new Set(files.flatMap(([, data]) => tokensOf(data)))] };
   }
 
@@ -94,6 +96,7 @@ export class Oracle {
     for (const item of items) confirmed.set(bytesKey(item.hash), item);
     this.#confirmed.set(keeper, confirmed);
     const witness = this.checkLog(keeper);
+    for (const item of witness.live) confirmed.set(bytesKey(item.hash), item);
     const sealed = new Set(
       witness.items.flatMap(({ file }) => tokensOf((file && witness.contentOf(file)) ?? "")),
     );

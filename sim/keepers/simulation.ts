@@ -3,9 +3,10 @@
  * stop, and three turns for each laptop must make all equal. Finally all laptops are destroyed, and the root key must recover everything.
  */
 import { toCoterieError } from "../../src/core/errors.ts";
-import { bytesKey } from "../../src/core/codec.ts";
 import { ifFound } from "../../src/core/if-found.ts";
 import { toHex } from "../../src/core/hex.ts";
+import { authorBytes, peerIdOf } from "../../src/core/ids.ts";
+import type { Item } from "../../src/features/keepers/holder/items.ts";
 import { recoverFromKeepers } from "../../src/features/keepers/manage.ts";
 import { removeMember } from "../../src/features/members/ranks.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
@@ -277,7 +278,7 @@ class KeeperSimulation extends Group {
       turnMs,
       "thrown: the owner cannot write",
     );
-    for (const laptop of this.#demoted) this.#workload.giveUp(Object.values(treeOf(laptop)).join());
+    for (const laptop of this.#demoted) this.#workload.giveUpEditsOf(laptop);
     for (let round = 0; round < 3; round++)
       for (const laptop of this.#holders) await this.#turn(laptop, round);
     await this.#turn(this.#owner, 3);
@@ -322,15 +323,7 @@ class KeeperSimulation extends Group {
   #keepOwn({ folder, node }: Member): void {
     if (!folder?.parts.mayWrite) return;
     const isOrphan = (path: string): boolean =>
-      liveItems(folder.copy).some(
-        ({ entry, writer }) =>
-          entry.key === path &&
-          this.#demoted
-            .values()
-            .some(({ node: { identity } }) =>
-              bytesKey(writer).startsWith(bytesKey(identity.publicKey)),
-            ),
-      );
+      liveItems(folder.copy).some((item) => item.entry.key === path && this.#isByDemoted(item));
     for (const [path, { kind }] of folder.engine.problems()) {
       if (kind !== "waiting" || !isOrphan(path)) continue;
       node.note(`KEEPS ${path}`);
@@ -338,9 +331,18 @@ class KeeperSimulation extends Group {
     }
   }
 
+  #isByDemoted({ writer }: Item): boolean {
+    return this.#demoted
+      .values()
+      .some(({ peer }) => peer === peerIdOf(writer.subarray(0, authorBytes)));
+  }
+
   #factsOf(laptop: Member): Facts | undefined {
     if (laptop.held?.current.isReady !== true) return undefined;
-    const values = liveItems(laptop.held.current).filter(({ entry }) => entry.body);
+    // A demoted author cannot resolve its losing version, and may have overwritten it. If such a version wins, the files show it.
+    const values = liveItems(laptop.held.current).filter(
+      (item) => item.entry.body && !(item.file && this.#isByDemoted(item)),
+    );
     const files = Object.entries(treeOf(laptop)).filter(([, data]) => data !== "/");
     return {
       values: values.map((item) => `${keyOf(item)} ${toHex(item.hash).slice(0, 8)}`),

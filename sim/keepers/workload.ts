@@ -21,6 +21,7 @@ export class Workload {
   readonly wanted = new Set<string>();
   readonly #prng: Prng;
   readonly #onContent: (data: string) => void;
+  readonly #touched = new Map<Member, string[]>();
   #tokens = 0;
 
   constructor(prng: Prng, onContent: (data: string) => void) {
@@ -42,10 +43,11 @@ export class Workload {
     const roll = isNew ? 9 : prng.below(10);
     if (roll < 2 && free.length > 0) {
       const to = prng.pick(free);
+      this.#touch(laptop, files.get(path)!);
       move(laptop, path, to);
       return `moves ${path} to ${to}`;
     }
-    this.giveUp(files.get(path) ?? "");
+    this.#giveUp(files.get(path) ?? "");
     if (roll < 4) {
       remove(laptop, path);
       return `removes ${path}`;
@@ -59,12 +61,23 @@ export class Workload {
       (_, at) => `${token}\n${at < 2 || isUniform ? "" : `${at} `}`,
     ).join("");
     this.wanted.add(token);
+    this.#touch(laptop, data);
     this.#onContent(data);
     save(laptop, path, data, prng.pick(["in place", "by rename"]));
     return `saves ${token} as ${path}, ${data.length} bytes`;
   }
 
-  giveUp(data: string): void {
+  /** The writers refuse what a laptop had not sent when it lost the right to write. What it had confirmed is checked in the log. */
+  giveUpEditsOf(laptop: Member): void {
+    for (const data of [...(this.#touched.get(laptop) ?? []), ...Object.values(treeOf(laptop))])
+      this.#giveUp(data);
+  }
+
+  #touch(laptop: Member, data: string): void {
+    this.#touched.set(laptop, [...(this.#touched.get(laptop) ?? []), data]);
+  }
+
+  #giveUp(data: string): void {
     for (const token of tokensOf(data)) this.wanted.delete(token);
   }
 

@@ -5,6 +5,8 @@ import type { FolderData } from "./audit/folder-data.ts";
 import type { Engine } from "./engine/engine.ts";
 import { readLocalBlocks } from "./engine/local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
+import { type Content, hasSameBytes } from "./model/content.ts";
+import { liveVersions } from "./store/versions.ts";
 
 /** The keepers of this node's folders. */
 export type SealedSource = {
@@ -25,7 +27,8 @@ export type FolderContents = {
   /** Resolves with the verified blocks, and undefined for each that the folder lacks. */
   read(hashes: readonly string[]): Promise<(Uint8Array | undefined)[]>;
   isIdle(): boolean;
-  isIgnored(path: string): boolean;
+  /** False if the directory has nothing at the path, or has another of its live versions. */
+  dependsOn(path: string, version: Content): boolean;
   /** Resolves with the paths that the directory has yet to take. A version that loses a conflict is left to its author. */
   missing(): Promise<Lack>;
   /** Call it when a keeper may have blocks that were missing. */
@@ -33,14 +36,18 @@ export type FolderContents = {
 };
 
 export function folderContents(
-  parts: Pick<EngineDeps, "disk" | "index">,
+  parts: Pick<EngineDeps, "disk" | "index" | "state">,
   engine: Engine,
   data: FolderData,
 ): FolderContents {
   return {
     read: (hashes) => readLocalBlocks(parts, hashes),
     isIdle: () => engine.progress.phase === "idle",
-    isIgnored: (path) => engine.isIgnored(path),
+    dependsOn: (path, version) => {
+      const own = parts.index.base(path)?.content;
+      if (own === undefined || hasSameBytes(own, version)) return own !== undefined;
+      return !liveVersions(parts.state, path).some(({ content }) => hasSameBytes(content, own));
+    },
     missing: () => data.missing(),
     onNewBlocks: () => engine.onNewSources(),
   };

@@ -53,6 +53,8 @@ export const keeperLimits = {
   /** The first pause after a round that failed or held entries back. It doubles. */
   retryMs: 2_000,
   retryMsMax: 60_000,
+  /** The longest pause after a round that found yet another loss. */
+  repairMsMax: 600_000,
   /** The pause between two counts of the garbage: per entry, and its bounds. */
   countMsPerEntry: 40,
   countMsMin: 5_000,

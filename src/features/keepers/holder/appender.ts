@@ -210,7 +210,7 @@ export class Appender {
       2 * item.entryBytes + overheadBytes,
     );
     // A rename must not be held back, or only its deletion would reach the log.
-    const isRename = item.file !== undefined && missing.length === 0;
+    const isRename = item.isPath && missing.length === 0;
     if (bytes > step.roomBytes && !item.isRemoval && !isRename) return because("keeperFull");
     step.roomBytes -= bytes;
     for (const block of missing) wanted.set(block.hash, block);

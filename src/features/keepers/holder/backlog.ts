@@ -148,11 +148,12 @@ export class Backlog {
       }));
   }
 
-  /** Another member's file at a path that this node ignores is not its data. */
+  /** A version whose content this node has never had is not its data, unless it has replaced a file that is. */
   #lackOf(left: readonly Unsent[]): Lack {
     const contents = this.#parts.contents();
     const own = left.filter(
-      ({ item, why }) => why?.code !== "noContent" || !contents?.isIgnored(item.entry.key),
+      ({ item: { entry, file }, why }) =>
+        why?.code !== "noContent" || contents?.dependsOn(entry.key, file!) !== false,
     );
     const lack = sumOf(
       own.map(({ item, why, doneBytes = 0 }) => ({

@@ -65,20 +65,15 @@ export class Checkpoint {
 
   /** Resolves with true if the checkpoint has all live entries. */
   async #keepLive(): Promise<boolean> {
-    const { breathe, ledger, sync } = this.#parts;
+    const { breathe, sync } = this.#parts;
     let isComplete = true;
     for (const slice of sync.copy.state.batchSlices(64 * 1024)) {
       checkClocks(this.#parts);
       await sync.copy.state.flushSigned();
       for (const { bundle } of slice) {
         const batch = new Batch(bundle);
-        const stays = (item: Item): boolean => item.isRemoval || ledger.hasEntry(item.hash);
-        const { true: logged = [], false: unsent = [] } = Object.groupBy(
-          batch.items(),
-          (item) => `${stays(item)}`,
-        );
-        const held = [...unsent, ...(await this.#keep(batch, logged))];
-        for (const item of held) await this.#hold(item);
+        const held = await this.#keep(batch, batch.items());
+        for (const item of held) this.#hold(item);
         isComplete &&= held.length === 0;
         await breathe();
       }
@@ -88,23 +83,27 @@ export class Checkpoint {
     return isComplete;
   }
 
-  /** Resolves with true if the log lists all blocks of the item. */
-  async #need({ file }: Item): Promise<boolean> {
+  /**
+   * An entry of the log stays unless the keys of its blocks were in a damaged part. Of the others, those come along that a full keeper must
+   * take: removals, and paths that need no new blocks, since a rename would otherwise be only a deletion.
+   */
+  async #mayStay({ file, hash: entryHash, isPath, isRemoval }: Item): Promise<boolean> {
+    const { ledger } = this.#parts;
     const { blocks = [] } = file ? await this.#blocks.blocksOf(file) : {};
     for (const { hash } of blocks) this.#needed.add(hash);
-    return blocks.every(({ hash }) => this.#parts.ledger.find(hash) !== undefined);
+    if (ledger.hasEntry(entryHash)) return blocks.every(({ hash }) => ledger.find(hash));
+    return isRemoval || (isPath && blocks.every(({ hash }) => ledger.hasBlock(hash)));
   }
 
-  /** Resolves with the items that cannot stay, since the keys of their blocks were in a damaged part of the log. */
+  /** Resolves with the items that cannot stay. */
   async #keep(batch: Batch, items: readonly Item[]): Promise<Item[]> {
-    const [kept, dropped]: [Item[], Item[]] = [[], []];
-    for (const item of items) ((await this.#need(item)) ? kept : dropped).push(item);
+    const [kept, left]: [Item[], Item[]] = [[], []];
+    for (const item of items) ((await this.#mayStay(item)) ? kept : left).push(item);
     if (kept.length > 0) await this.#draft.add({ kind: "bundle", bundle: batch.only(kept) });
-    return dropped;
+    return left;
   }
 
-  async #hold(item: Item): Promise<void> {
-    await this.#need(item);
+  #hold(item: Item): void {
     // An item of a log replaces nothing, and one key can have very many.
     if (item.entry.class === mergeClasses.appendOnly && item.entry.epoch === undefined) return;
     this.#held.set(keyOf(item), [...(this.#held.get(keyOf(item)) ?? []), item]);

@@ -4,6 +4,7 @@ import { type SealedBlock, sealBlock } from "../format/blocks.ts";
 import { idOf } from "../format/commit.ts";
 import { type BlockRef, type LogRecord, writeRecord } from "../format/records.ts";
 import { keeperLimits } from "../limits.ts";
+import { type Fact, factOf } from "./ledger.ts";
 import { collectedOf, type Parts } from "./parts.ts";
 
 type HashedBlock = SealedBlock & { readonly hash: string };
@@ -11,7 +12,7 @@ type HashedBlock = SealedBlock & { readonly hash: string };
 export class Draft {
   readonly isCheckpoint: boolean;
   /** All that it has, for the ledger. */
-  readonly records: LogRecord[] = [];
+  readonly facts: Fact[] = [];
   readonly packs = new Set<string>();
   readonly segments = new Set<string>();
   /** The hashes of the blocks that it lists, or is about to. */
@@ -34,7 +35,7 @@ export class Draft {
   }
 
   get isEmpty(): boolean {
-    return this.records.length + this.blocks.size === 0;
+    return this.facts.length + this.blocks.size === 0;
   }
 
   async addBlock(hash: string, bytes: Uint8Array): Promise<void> {
@@ -53,7 +54,7 @@ export class Draft {
       this.blocks.add(hash);
       this.packs.add(object);
     }
-    this.records.push(record);
+    this.facts.push(factOf(record));
     writeRecord(this.#inline, record);
     if (this.#inline.length >= this.#parts.sizes.segmentBytes) await this.#endSegment();
   }

@@ -162,6 +162,7 @@ export class Exchange {
     const options: RoundOptions = Object.assign({}, ...requests.map((each) => each.options));
     this.#log.recovery = options.recovery;
     const progress = { isRead: false };
+    const { incidents } = this.#log;
     const outcome = await this.#attempt(options, progress).then(
       () => ({ isRead: true, lack: this.#backlog.lack, failure: undefined }),
       (error: unknown) => this.#failed(error, progress.isRead),
@@ -172,6 +173,9 @@ export class Exchange {
     for (const { resolve } of requests) resolve(outcome);
     const isDone = outcome.failure === undefined && this.#backlog.size === 0;
     const { retryMs, retryMsMax } = keeperLimits;
+    // A keeper that keeps losing data must not keep a laptop uploading.
+    if (incidents > 0 && this.#log.incidents > incidents)
+      this.#task.backOff(backoffDelayMs(incidents, retryMs, keeperLimits.repairMsMax));
     if (isDone) this.#fruitlessRounds = 0;
     else if (this.#isConnected)
       this.#task.within(backoffDelayMs(this.#fruitlessRounds++, retryMs, retryMsMax));

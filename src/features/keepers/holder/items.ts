@@ -12,6 +12,7 @@ import { isPathKey, versionOf } from "../../folders/store/versions.ts";
 export type Item = VersionedEntry & {
   readonly index: number;
   readonly entryBytes: number;
+  readonly isPath: boolean;
   /** Set if it is a version of a file that has blocks. */
   readonly file: FileContent | undefined;
   /** True if it deletes or compacts, so that a full keeper must take it. */
@@ -40,7 +41,17 @@ export class Batch {
       const file = content?.kind === "file" && content.size > 0 ? content : undefined;
       const isRemoval =
         entry.body === undefined || entry.range !== undefined || content?.kind === "deleted";
-      return { index, entry, writer, stamp, hash, entryBytes: encoded.length, file, isRemoval };
+      return {
+        index,
+        entry,
+        writer,
+        stamp,
+        hash,
+        entryBytes: encoded.length,
+        isPath,
+        file,
+        isRemoval,
+      };
     });
   }
 

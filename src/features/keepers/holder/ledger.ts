@@ -82,6 +82,17 @@ const start: Position = {
   incident: undefined,
 };
 
+/** What the ledger needs of a record. A draft keeps only this, so that a checkpoint does not hold the whole state in memory. */
+export type Fact =
+  | Exclude<LogRecord, { kind: "bundle" }>
+  | { readonly kind: "entries"; readonly hashes: readonly Uint8Array[] };
+
+export function factOf(record: LogRecord): Fact {
+  if (record.kind !== "bundle") return record;
+  const { entries, tree } = decodeBundle(record.bundle);
+  return { kind: "entries", hashes: Array.from(entries.keys(), (index) => tree.leaf(index)!) };
+}
+
 export class Ledger {
   /** Grows whenever the log may have lost entries or blocks. */
   epoch = 0;
@@ -118,25 +129,22 @@ export class Ledger {
     }
   }
 
-  /** Takes in a record of the log. */
-  add(record: LogRecord): void {
-    if (record.kind === "segment") return;
+  add(fact: Fact): void {
     const { hasLost } = this;
     this.#store.transaction((tx) => {
-      if (record.kind === "bundle") {
-        const { entries, tree } = decodeBundle(record.bundle);
-        for (const index of entries.keys()) tx.put(this.#entryKey(tree.leaf(index)!), present);
-      } else if (record.kind === "end") {
-        for (const { writer, stamp } of this.newerSpans(record.vector?.spans ?? []))
+      if (fact.kind === "entries") {
+        for (const hash of fact.hashes) tx.put(this.#entryKey(hash), present);
+      } else if (fact.kind === "end") {
+        for (const { writer, stamp } of this.newerSpans(fact.vector?.spans ?? []))
           tx.put(this.#key(parts.spans, writer), new BinaryWriter().u64(stamp).finish());
-      } else {
-        for (const block of record.blocks) {
+      } else if (fact.kind !== "segment") {
+        for (const block of fact.blocks) {
           const hash = fromHex(block.hash);
-          const part = record.kind === "pack" ? parts.blocks : parts.lost;
+          const part = fact.kind === "pack" ? parts.blocks : parts.lost;
           tx.put(this.#key(part, hash), encodeBlocks([block]));
-          if (record.kind === "lost")
+          if (fact.kind === "lost")
             tx.put(this.#key(parts.lostObjects, fromHex(block.object)), present);
-          if (hasLost && record.kind === "pack") tx.remove(this.#key(parts.lost, hash));
+          if (hasLost && fact.kind === "pack") tx.remove(this.#key(parts.lost, hash));
         }
       }
     });

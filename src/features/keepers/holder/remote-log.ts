@@ -27,7 +27,7 @@ import { keeperLimits } from "../limits.ts";
 import type { KeeperState, StoredCommit } from "../protocol.ts";
 import type { BlockReader } from "./block-reader.ts";
 import type { Draft } from "./draft.ts";
-import type { Incident } from "./ledger.ts";
+import { type Fact, factOf, type Incident } from "./ledger.ts";
 import { collectedOf, Outdated, type Parts } from "./parts.ts";
 
 /** What `keeper recover` allows: commits of former writers count, and these seeds open commits too. */
@@ -38,6 +38,8 @@ export type Recovery = {
 
 export class RemoteLog {
   recovery: Recovery | undefined;
+  /** The losses that were noticed since the start. */
+  incidents = 0;
   /** The signer of the commit that stops all rounds. */
   formerWriter: PeerId | undefined;
   readonly #parts: Parts;
@@ -122,16 +124,18 @@ export class RemoteLog {
     });
     if (!(await remote.append(bytes))) {
       await this.read();
-      if (ledger.epoch === epoch && ledger.position.number > number) return false;
+      const { isBroken, number: now } = ledger.position;
+      if (ledger.epoch === epoch && now > number && !isBroken) return false;
       // An object is gone, which the ledger may have from a commit that the keeper has lost.
-      if (ledger.epoch === epoch && draft.isCheckpoint) await this.#restart(this.kept.first);
+      if (ledger.epoch === epoch && now === number && draft.isCheckpoint)
+        await this.#restart(this.kept.first);
       throw new Outdated();
     }
     metrics.count(draft.isCheckpoint ? "keepers.checkpoints" : "keepers.commits");
     if (draft.isCheckpoint) await this.#restart(number + 1, draft.collected);
     ledger.update({ partial: idOf(bytes) });
-    for (const record of draft.records) {
-      this.#note(record);
+    for (const fact of draft.facts) {
+      this.#note(fact);
       await breathe();
     }
     this.#advance(number + 1, idOf(bytes), { audience, signer: identity.peer });
@@ -146,6 +150,7 @@ export class RemoteLog {
     if (this.#reportedEpoch === ledger.epoch && ledger.position.incident !== undefined) return;
     this.#reportedEpoch = ledger.epoch;
     log.warn("a keeper has lost data that it had confirmed", { ...place, kind });
+    this.incidents++;
     metrics.count("keepers.incidents");
     ledger.update({ incident: { kind, at: Math.floor(clock.wallMs()) } });
   }
@@ -284,17 +289,17 @@ export class RemoteLog {
       if (outcome === "later") throw new Obstacle(because("entriesRefused"));
       if (outcome === "stale") ledger.update({ isStale: true });
       if (outcome === "invalid") this.#markBroken();
-      else this.#note(record);
+      else this.#note(factOf(record));
       if (record.kind === "end" && record.vector && !ledger.position.isBroken)
         sync.deletions.onSealedVector(sender, record.vector, clock.wallMs());
     }
   }
 
-  #note(record: LogRecord): void {
+  #note(fact: Fact): void {
     const { ledger } = this.#parts;
-    ledger.add(record);
-    if (record.kind !== "end" || ledger.position.end === "vector") return;
-    ledger.update({ end: record.vector ? "vector" : "feed" });
+    ledger.add(fact);
+    if (fact.kind !== "end" || ledger.position.end === "vector") return;
+    ledger.update({ end: fact.vector ? "vector" : "feed" });
   }
 
   /** Yields the records of a commit and its segments. What cannot be read marks the log as broken. */
