@@ -14,7 +14,7 @@ const lostCodes: readonly string[] = ["UNREACHABLE", "TIMEOUT"];
 export function pingCommand(command: Command): void {
   command
     .description(
-      "Connects to the member if necessary. The path is `direct`, `punched` (direct, by hole punching), `websocket`, `public-dht` or the member that relays the connection. Unless a direct path works, it also lists the paths that failed, and why.",
+      "Connects to the member if necessary. The path is `direct`, `punched` (direct, by hole punching), `websocket`, `public-dht` or the member that relays the connection. Unless a direct path works, it also lists the paths that failed, and why. With --address and a peer id, it also reaches a machine that has a ticket but cannot dial this node, which then admits it.",
     )
     .argument("<member>", "its name or peer id")
     .option("-c, --count <n>", "how many pings, one a second (4)", countTo(countMax))
@@ -78,7 +78,9 @@ async function failedPathsTo({ client }: CommandContext, member: string): Promis
   try {
     return (await client.request("GET /v1/failed-paths", { query: { member } })).failedPaths;
   } catch (error) {
-    if (toCoterieError(error).code === "NO_ROUTE") return []; // The daemon is older than 0.4.0.
+    const { code } = toCoterieError(error);
+    if (code === "NO_ROUTE") return []; // The daemon is older than 0.4.0.
+    if (code === "NOT_FOUND") return []; // The peer has not joined yet.
     throw error;
   }
 }

@@ -5,6 +5,7 @@ import { Ok, RankName } from "../../api/schema.ts";
 import { asWebAddress, webAddressProblem } from "../../config/web-address.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
+import { isPeerId } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { ConnectedPeer } from "../../host/net/types.ts";
@@ -241,9 +242,10 @@ export function memberRoutes(context: FeatureContext) {
       body: { as: "json", schema: PingRequest },
       response: { as: "json", schema: Peer },
       handle: async ({ body, signal }) => {
-        const peer = findPeer(context, body.value.member);
+        const { address, member } = body.value;
+        // A machine that is joining is unknown here until it connects, which it cannot do if this node is behind NAT.
+        const peer = address !== undefined && isPeerId(member) ? member : findPeer(context, member);
         if (peer === net.self) throw new CoterieError("BAD_REQUEST", "a node cannot ping itself");
-        const { address } = body.value;
         const rttMs = await (address === undefined
           ? net.ping(peer, signal)
           : pingAt(context, peer, address, signal));

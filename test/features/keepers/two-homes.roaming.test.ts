@@ -1,0 +1,174 @@
+/** The life of a keeper, from renting the server to a recovery. Every machine but the server is behind a NAT that allows no hole punching. */
+import { execFile, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { hostIp } from "../../../testnet/roaming/world.ts";
+import { coterie } from "../../support/coterie-command.ts";
+import { daemonOfTest } from "../../support/daemon-of-test.ts";
+import type { DaemonProcess } from "../../support/daemon-process.ts";
+import { soon } from "../../support/named-daemons.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { createNet, needsRouters, veryPatient } from "../../testnet/roaming/roaming-of-test.ts";
+import { serverAndLaptops } from "../../testnet/roaming/worlds.ts";
+import { treeOf, write } from "../folders/folder-of-test.ts";
+
+beforeEach(needsRouters);
+
+const names = ["vps", "ann", "bob", "new"] as const;
+type Name = (typeof names)[number];
+
+async function machines() {
+  const world = serverAndLaptops("server", "home", "cafe", "flat");
+  const { wiring } = await createNet(world, "current");
+  await wiring.build(world);
+  const folder = temporaryFolder();
+  const daemons = new Map<Name, DaemonProcess>();
+  const placeOf = (name: Name) => ({
+    dataDir: join(folder, name, "data"),
+    through: wiring.within(names.indexOf(name)),
+  });
+  const attempt = (name: Name, words: readonly string[], input = "") =>
+    coterie(words, { ...placeOf(name), input, endsWithinMs: 180_000 });
+  const run = async (
+    name: Name,
+    line: string,
+    more: string[] = [],
+    input = "",
+  ): Promise<string> => {
+    const { code, out, err } = await attempt(name, [...line.split(" "), ...more], input);
+    expect(code, `${name}: ${line}: ${out}${err}`).toBe(0);
+    return out.trim();
+  };
+  const start = async (name: Name, ...more: string[]): Promise<void> => {
+    const words = ["--name", name, ...more];
+    daemons.set(name, await daemonOfTest({ ...placeOf(name), hasDefaultNetwork: true, words }));
+  };
+  const stop = async (name: Name): Promise<void> => {
+    await run(name, "down");
+    await daemons.get(name)!.ended;
+  };
+  const destroy = async (name: Name): Promise<void> => {
+    await daemons.get(name)!.kill();
+    rmSync(join(folder, name), { recursive: true });
+  };
+  /** The command line that runs a script with Node on that machine. */
+  const script = (name: Name, code: string): [string, string[]] => {
+    const [program, ...words] = placeOf(name).through;
+    return [program!, [...words, process.execPath, "-e", code]];
+  };
+  const notesOf = (name: Name): string => join(folder, name, "notes");
+  const serverIp = hostIp(world, world.members[0]!.at);
+  return { attempt, daemons, destroy, notesOf, run, script, serverIp, start, stop };
+}
+
+async function expectForward({ run, script }: Awaited<ReturnType<typeof machines>>): Promise<void> {
+  const serve = `http.createServer((_, out) => out.end("from ann")).listen(3000, "127.0.0.1", console.log);
+    process.stdin.resume().on("end", process.exit);`;
+  const server = spawn(...script("ann", serve));
+  onTestFinished(() => void server.kill());
+  await once(server.stdout, "data");
+  await run("ann", "service expose site --tcp 3000 --allow bob");
+  await run("bob", "service forward site --listen 127.0.0.1:8080");
+  const request = `fetch("http://127.0.0.1:8080").then((r) => r.text(), String).then(console.log)`;
+  const page = async () => (await promisify(execFile)(...script("bob", request))).stdout;
+  await expect.poll(page, soon).toBe("from ann\n");
+  expect(await run("bob", "ping ann -c 1")).toMatch(/(via|through) vps/);
+}
+
+test(
+  "two laptops share a folder through a keeper, and the root key recovers it",
+  veryPatient,
+  async () => {
+    const all = await machines();
+    const { attempt, daemons, destroy, notesOf, run, serverIp, start, stop } = all;
+    const [ofAnn, ofBob, ofNew] = [notesOf("ann"), notesOf("bob"), notesOf("new")];
+    const sync = async (name: Name): Promise<void> =>
+      expect(await run(name, "sync --timeout 2m")).toMatch(/folder notes.* on vps/);
+    const handOver = async (from: Name, to: Name): Promise<void> => {
+      await sync(from);
+      await stop(from);
+      await start(to);
+      await sync(to);
+    };
+
+    // The server cannot dial the laptop that invites it, so the laptop dials the server.
+    await start("ann");
+    const rootKey = await run("ann", "network root-key --keep");
+    await run("vps", "config set keeper.quota 1GiB");
+    await start("vps", "--listen", ":4001", "--join", await run("ann", "invite --untrusted"));
+    await run("ann", `ping ${daemons.get("vps")!.info.peerId} --address ${serverIp}:4001 -c 1`);
+    await start("bob", "--join", await run("ann", "invite"));
+    await expect.poll(() => run("ann", "members"), soon).toMatch(/bob/);
+    await stop("bob");
+
+    const large = randomBytes(40_000_000);
+    const first = { "照片/大文件.raw": large, "笔记/计划.md": "第一版\n", 旧: "x", empty: "" };
+    write(ofAnn, { ...first, "one.bin": "\0first", "two.bin": "\0first" });
+    await run("ann", "folder add --write bob", [ofAnn]);
+    await run("ann", "keeper add notes vps");
+    await sync("ann");
+    await stop("ann");
+    await start("bob");
+    await expect.poll(() => run("bob", "keeper ls"), soon).toContain("notes");
+    await run("bob", "folder join notes", [ofBob]);
+    await sync("bob");
+    expect(treeOf(ofBob)).toEqual(treeOf(ofAnn));
+
+    write(ofBob, { "笔记/计划.md": "第二版\n", "one.bin": "\0bob's, which loses" });
+    renameSync(join(ofBob, "照片"), join(ofBob, "相册"));
+    rmSync(join(ofBob, "旧"));
+    await sync("bob");
+    write(ofAnn, { "one.bin": "\0ann's, which wins" });
+    await handOver("bob", "ann");
+    await handOver("ann", "bob");
+    await handOver("bob", "ann");
+    const copy = Object.keys(treeOf(ofAnn)).find((path) => path.includes("conflict"))!;
+    const expected = {
+      笔记: "/",
+      "笔记/计划.md": "第二版\n",
+      相册: "/",
+      "相册/大文件.raw": expect.any(String),
+      empty: "",
+      "one.bin": "\0ann's, which wins",
+      [copy]: "\0bob's, which loses",
+      "two.bin": "\0first",
+    };
+    expect([treeOf(ofAnn), treeOf(ofBob)]).toEqual([expected, expected]);
+
+    await start("bob");
+    await expectForward(all);
+    await stop("bob");
+
+    // Only its author makes a copy of a losing version, and this one never returns.
+    write(ofAnn, { "two.bin": "\0ann's, which loses" });
+    await sync("ann");
+    await destroy("ann");
+    write(ofBob, { "two.bin": "\0bob's, which wins" });
+    await start("bob");
+    await sync("bob");
+    const confirmed = treeOf(ofBob);
+    expect(confirmed).toEqual({ ...expected, "two.bin": "\0bob's, which wins" });
+    await destroy("bob");
+
+    const ticket = await run("vps", "invite --recovery");
+    onTestFinished(async () => void (await attempt("new", ["down"])));
+    await run("new", `up --detach --join ${ticket} --root-key`, [], rootKey);
+    await run("new", "keeper recover notes --root-key", [], rootKey);
+    await run("new", "folder join notes", [ofNew]);
+    await expect.poll(() => treeOf(ofNew), soon).toEqual(confirmed);
+    expect(readFileSync(join(ofNew, "相册", "大文件.raw")).equals(large)).toBe(true);
+
+    const two = join(ofNew, "two.bin");
+    const history = await run("new", "folder history", [two]);
+    const [, id] = /^(\w{8})\s+ann\s.*loses a conflict/m.exec(history) ?? [];
+    expect(id, history).toBeDefined();
+    await run("new", `folder restore --id ${id}`, [two]);
+    expect(readFileSync(two, "utf8")).toBe("\0ann's, which loses");
+    await sync("new");
+    expect(await run("new", "keeper verify notes")).toContain("intact");
+  },
+);
