@@ -138,6 +138,9 @@ export const PrivateNamespaceSummary = Type.Object(
     copies: Type.Optional(
       Type.Integer({ description: "how many there should be, if it is sharded" }),
     ),
+    keepers: Type.Optional(
+      Type.Array(Type.String(), { description: "names of members that have a sealed copy" }),
+    ),
     connected: Type.Integer({ minimum: 0, description: "other holders that are connected" }),
     inSync: Type.Integer({
       minimum: 0,

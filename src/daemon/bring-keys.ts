@@ -145,6 +145,7 @@ function otherData(state: State, namespaces: readonly string[], paths: DataDirPa
   const others = {
     "private namespaces": existsSync(paths.scopes),
     folders: existsSync(paths.folders),
+    "sealed copies": existsSync(paths.sealed),
     shares: state.valueCount("shares") > 0,
     councils: councilNames(state).length > 0,
     services: existsSync(paths.services),

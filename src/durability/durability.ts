@@ -21,6 +21,8 @@ export type CheckRequest = {
   readonly select?: Selection | undefined;
   /** Also dials holders when another one has confirmed everything. */
   readonly asksAll?: boolean;
+  /** @internal Leaves the keepers out, since a readable copy is never given up for a sealed one. */
+  readonly isForPurge?: boolean;
   readonly withinMs: number;
   readonly signal: AbortSignal;
 };
@@ -31,6 +33,14 @@ type Running = {
   readonly copyWaits: CopyWaitDeps;
   readonly stops: readonly (() => void)[];
 };
+
+function withoutKeepers(data: DataSet): DataSet {
+  const { keepers } = data;
+  if (keepers === undefined) return data;
+  const holders: DataSet["holders"] = () =>
+    new Map([...data.holders()].filter(([peer]) => !keepers.includes(peer)));
+  return { ...data, holders };
+}
 
 export class Durability {
   readonly #deps: DurabilityDeps;
@@ -118,8 +128,11 @@ export class Durability {
    * `silent`, and is reported by its earlier receipt. If a scan fails or does not end, `onlyHere` has the reason.
    * A scan that checks less to end in time says so in the report's `note`.
    */
-  async check({ select, asksAll, withinMs, signal: given }: CheckRequest): Promise<DataReport[]> {
+  async check(request: CheckRequest): Promise<DataReport[]> {
+    const { select, asksAll, isForPurge, withinMs, signal: given } = request;
     const { clock, members } = this.#deps;
+    const dataSets = (): DataSet[] =>
+      this.dataSets(select).map((data) => (isForPurge ? withoutKeepers(data) : data));
     const unscanned = new Map<string, string>();
     const notes = new Map<string, string | undefined>();
     const [answered, skipped] = [new Set<string>(), new Set<string>()];
@@ -151,13 +164,14 @@ export class Durability {
       const reasonOf = (error: unknown): string =>
         signal.aborted ? "its scan did not end in time" : toCoterieError(error).message;
       await Promise.all(
-        this.dataSets(select).map((data) =>
+        dataSets().map((data) =>
           checkOne(data).catch((error: unknown) => unscanned.set(data.id, reasonOf(error))),
         ),
       );
     });
     given.throwIfAborted();
-    return this.report(select).map(({ onlyHere, holders, ...data }) => ({
+    const reports = dataSets().map((data) => this.#auditor.report(data));
+    return reports.map(({ onlyHere, holders, ...data }) => ({
       ...data,
       note: notes.get(data.id),
       onlyHere: { ...onlyHere, reason: onlyHere.reason ?? unscanned.get(data.id) },

@@ -60,6 +60,8 @@ export type RunningFeature<Api = unknown> = {
   dataSets?(): readonly DataSet[];
   /** @internal Sees each data set of any feature, and may add holders to it. */
   readonly extendData?: (data: DataSet) => DataSet;
+  /** @internal For the commands that change access, or give data up. */
+  readonly sealedCopies?: SealedCopies;
   /** @internal Takes the questions of audits that are addressed to none of its data sets. */
   answerers?(): readonly Answerer[];
   /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */
@@ -75,6 +77,23 @@ export type RunningFeature<Api = unknown> = {
   drain?(): readonly string[];
   /** Called in reverse order of the starts, while the node still runs. */
   stop?(): void | Promise<void>;
+};
+
+/** @internal What other features may ask of keepers (features/keepers), which import them. Namespaces are given by their ids. */
+export type SealedCopies = {
+  /** The namespaces of which this node has a sealed copy on its disk. */
+  keptHere(): string[];
+  /** True if this node knows that each member with access can open the keeper's copy. */
+  isResealed(scope: string, keeper: PeerId): boolean;
+  /**
+   * Takes in what the keeper has now. Resolves with why it could not, if so, and never rejects. `withFiles` also waits for a folder's
+   * downloads.
+   */
+  read(
+    scope: string,
+    keeper: PeerId,
+    options: { readonly withinMs: number; readonly withFiles: boolean },
+  ): Promise<string | undefined>;
 };
 
 export type Holding = {

@@ -48,12 +48,65 @@ export function removalHint(context: NodeContext, policy: Policy): string {
   return `${ask}run: coterie namespace rm ${quote(nameWithId(policy.genesis.name, policy.id))}`;
 }
 
-/** Undefined unless no member has a copy. */
+/** The name that the `keeper` commands take. */
+export const keptName = ({ genesis, inForce }: Policy): string =>
+  `${inForce.has("folder") ? "" : "@"}${genesis.name}`;
+
+const listOf = (context: NodeContext, peers: readonly PeerId[]): string =>
+  peers.map((peer) => memberName(context, peer)).join(", ");
+
+/** Says how to get the data back when no writer is left. Undefined unless a member has a sealed copy. */
+export function sealedCure(context: NodeContext, policy: Policy): string | undefined {
+  const [keepers, [lapsed], name] = [
+    policy.keepers(),
+    policy.lapsedKeepers(),
+    quote(keptName(policy)),
+  ];
+  const recover = `coterie keeper recover ${name}`;
+  if (keepers.length > 0)
+    return `take over the sealed copy on ${listOf(context, keepers)} with: ${recover}`;
+  if (lapsed === undefined) return undefined;
+  const keeper = memberName(context, lapsed);
+  return `${keeper} may still have a sealed copy; resume it with: coterie keeper add ${name} ${quote(keeper)}; then run: ${recover}`;
+}
+
+/** Undefined unless this node is a keeper of the namespace. */
+export function onlySealedHere(
+  context: NodeContext,
+  policy: Policy,
+): { message: string; hint: string } | undefined {
+  if (!policy.keepers().includes(context.node.scopes.self)) return undefined;
+  return {
+    message: `this node is a keeper of ${keptName(policy)}, and cannot read its sealed copy`,
+    hint: "run this on a member that has access; if none is left, get a ticket for a new machine with: coterie invite --recovery",
+  };
+}
+
+/** For a change that would let a keeper read what it keeps. */
+export function keeperAccessRefusal(
+  context: NodeContext,
+  policy: Policy,
+  keeper: PeerId,
+): CoterieError {
+  const [name, member] = [keptName(policy), memberName(context, keeper)];
+  return new CoterieError(
+    "CONFLICT",
+    `${member} is a keeper of ${name}, and must not be able to read it`,
+    {
+      hint: `if you trust it with the data, first run: coterie keeper rm ${quote(name)} ${quote(member)}`,
+    },
+  );
+}
+
+/** Undefined unless no member has a readable copy. */
 export function lost(
   context: NodeContext,
   policy: Policy,
 ): { message: string; hint: string } | undefined {
   if (policy.memberCopies().length > 0 || context.node.scopes.get(policy.id)) return undefined;
+  const cure = sealedCure(context, policy);
+  if (cure)
+    return { message: `no member has a readable copy of @${policy.genesis.name}`, hint: cure };
   return {
     message: `no member has a copy of @${policy.genesis.name}`,
     hint: `restore a holder from a backup; or, to give up its data and free the name, ${removalHint(context, policy)}`,
@@ -163,6 +216,8 @@ export function refusal(
       hint,
     });
   }
+  const sealed = onlySealedHere(context, policy);
+  if (sealed) return new CoterieError("REFUSED", sealed.message, { hint: sealed.hint });
   const self = quote(memberName(context, context.node.scopes.self));
   return new CoterieError("REFUSED", `this node may not ${needed} ${name}`, {
     hint: `ask ${managersText(context, policy)} to run: coterie namespace allow ${quote(name)} ${self} --${needed}`,
@@ -177,12 +232,14 @@ export function notReady(
   const { self } = context.node.scopes;
   const name = `@${policy.genesis.name}`;
   const sources = policy.holders().filter((peer) => peer !== self && policy.isReadyWriter(peer));
-  const names = sources.map((peer) => memberName(context, peer)).join(", ");
+  const keepers = listOf(context, policy.keepers());
+  const names = listOf(context, sources) + (keepers && `, or from their sealed copy on ${keepers}`);
+  const cure = sealedCure(context, policy);
   const recover = `${managersText(context, policy)} can declare it complete: coterie namespace recover ${quote(name)} ${quote(memberName(context, self))}`;
   const waiting =
     sources.length > 0
-      ? `it syncs from a writer with a complete copy: ${names}; if those are gone for good, ${recover}`
-      : `no writer has a complete copy; to give up its data, ${removalHint(context, policy)}; or ${recover}`;
+      ? `it syncs from a writer with a complete copy: ${names}; if those are gone for good, ${cure ?? recover}`
+      : `no writer has a complete copy; ${cure ?? `to give up its data, ${removalHint(context, policy)}; or ${recover}`}`;
   const overQuota = `it is far over its quota; ${quotaHint(context, policy)}`;
   const next = current.state.quota.refusals().length > 0 ? overQuota : waiting;
   return new CoterieError("UNREACHABLE", `this node's copy of ${name} is not complete yet`, {

@@ -15,7 +15,7 @@ import { ranks } from "../trust/statement.ts";
 import { type Genesis, genesisOf, isScopeId, type ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 import { offerScope } from "./placement.ts";
-import { Policy, type PolicyRegister, rulePrefix } from "./policy.ts";
+import { keeperPrefix, Policy, type PolicyRegister, rulePrefix } from "./policy.ts";
 
 type PoliciesDeps = {
   readonly self: PeerId;
@@ -35,7 +35,7 @@ export type PolicyPreview = {
   readonly adoptedFrom?: PeerId | undefined;
 };
 
-/** `settings` leaves out what gives access, vouches for a copy or removes a scope, for a manager that is not trusted. */
+/** `settings` leaves out what gives access, vouches for a copy, or removes a scope or a sealed copy, for a manager that is not trusted. */
 export type Adopted = "all" | "settings";
 
 const afterAllTimestamps = 1n << 64n;
@@ -135,8 +135,11 @@ export class Policies {
    * and so cannot undo a later `deny`.
    */
   adoptFrom(manager: PeerId, adopted: Adopted = "all"): Promise<void> {
-    const isAdopted = ({ name }: PolicyRegister): boolean =>
-      adopted === "all" || !(name.startsWith(rulePrefix) || name === "recovery");
+    const isAdopted = ({ name, fields }: PolicyRegister): boolean => {
+      if (adopted === "all") return true;
+      if (name.startsWith(keeperPrefix)) return fields["on"] === true;
+      return !(name.startsWith(rulePrefix) || name === "recovery");
+    };
     return this.write(this.#copiesOf(manager, adopted).filter(isAdopted));
   }
 

@@ -249,7 +249,7 @@ describe("the file of a new node", () => {
   });
 
   test("sets every key to its default when it is uncommented", () => {
-    const { items } = load(defaultConfigText().replace(/^# (\w+ = )/gm, "$1"));
+    const { items } = load(defaultConfigText().replace(/^# (\w+ = |\[)/gm, "$1"));
     expect(items.map(({ key, value }) => [key, value])).toEqual(
       loadConfig({ env: {} }).items.map(({ key, value }) => [key, value]),
     );

@@ -6,22 +6,24 @@ import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 export function downgradeCommand(command: Command): void {
   command
     .description(
-      "Names the settings that the release cannot read. 0.3.0 and later releases need nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
+      "Names the settings that the release cannot read, and the keepers that it would ignore. While the daemon runs, it also names the untrusted members. 0.3.0 and later releases need nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
     )
     .argument("<release>", "the release to return to: 0.2.0, 0.3.0, 0.4.0, 0.5.0, 0.6.0 or 0.7.0")
     .examples("coterie downgrade 0.2.0")
     .run(downgrade);
 }
 
-async function downgrade({ dataDir, out }: CommandContext, release: string): Promise<void> {
+async function downgrade(call: CommandContext, release: string): Promise<void> {
+  const { dataDir, out } = call;
   const { downgradeNode } = await import("../../migrations/downgrade.ts");
-  const { nodeTraps, scopeTraps } = await import("./downgrade-traps.ts");
+  const { keeperTraps, nodeTraps, scopeTraps } = await import("./downgrade-traps.ts");
   const paths = dataDirPaths(dataDir);
   const traps: string[] = [];
   const converted = await downgradeNode(dataDir, release, (scope, store) => {
     for (const trap of scopeTraps(paths, scope, store)) traps.push(trap);
   });
-  const warnings = [...new Set([...traps, ...nodeTraps(paths, release)])];
+  const ofKeepers = await keeperTraps(call, paths, release);
+  const warnings = [...new Set([...traps, ...nodeTraps(paths, release), ...ofKeepers])];
   if (out.json) return out.printJson({ release, converted, warnings });
   for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
   const first = warnings.length > 0 ? "deal with the warnings, " : "";

@@ -1,13 +1,16 @@
 /** Finds what an older release would refuse, drop or send. See docs/reference/older-releases.md. */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import type { CommandContext } from "../../cli/context.ts";
 import { parseToml } from "../../config/file.ts";
 import { parseHostPort } from "../../config/ip-endpoint.ts";
 import { asWebAddress } from "../../config/web-address.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Store } from "../../core/ports.ts";
 import { decodeTextFile } from "../../core/text-file.ts";
+import type { Receipt } from "../../durability/receipts.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
+import { isLocked } from "../../host/data-dir/lock.ts";
 import { ifPresent } from "../../host/files.ts";
 import { isWeb } from "../../host/net/addresses.ts";
 import { folderTraps } from "../../features/folders/downgrade-traps.ts";
@@ -28,15 +31,62 @@ export function scopeTraps(paths: DataDirPaths, scope: string, store: Store): st
   return checked("a folder's ignored files", boundFolderTraps(paths.folders, scope, store));
 }
 
+/** No release up to 0.7.0 knows keepers or untrusted members. Of a stopped node, only what its files show is found. */
+export async function keeperTraps(
+  { client }: Pick<CommandContext, "client">,
+  paths: DataDirPaths,
+  release: string,
+): Promise<string[]> {
+  const ofCopies = checked("the sealed copies", sealedTraps(paths, release));
+  if (!isLocked(paths.root))
+    return [...ofCopies, ...checked("the keepers", receiptTraps(paths.receipts, release))];
+  try {
+    const { members } = await client.request("GET /v1/members");
+    const { keepers } = await client.request("GET /v1/keepers");
+    const self = members.find((member) => member.self)?.peerId;
+    const used = new Set(keepers.flatMap(({ keeper, peer }) => (peer === self ? [] : keeper)));
+    const untrusted = members.flatMap(({ name, untrusted: is }) => (is ? name : []));
+    return [
+      ...ofCopies,
+      ...(used.size > 0 ? [holderTrap(release, ` (${[...used].join(", ")})`)] : []),
+      ...(untrusted.length > 0 ? [untrustedTrap(release, untrusted)] : []),
+    ];
+  } catch (error) {
+    // A daemon without the route is itself such a release.
+    if (toCoterieError(error).code === "NO_ROUTE") return ofCopies;
+    return [...ofCopies, uncheckedText("the keepers", error)];
+  }
+}
+
+const holderTrap = (release: string, names = ""): string =>
+  `${release} does not use keepers${names}, so this node would exchange changes only with holders that are online at the same time; first run: coterie sync`;
+
+const untrustedTrap = (release: string, names: readonly string[]): string =>
+  `${release} treats untrusted members (${names.join(", ")}) like any other: it accepts their writes, and gives them whatever is open to all, unless a rule denies them by name`;
+
+function* sealedTraps({ config, sealed }: DataDirPaths, release: string): Generator<string> {
+  if ("keeper" in parseToml({ path: config, text: textOf(config) }))
+    yield `${release} cannot read keeper.quota; remove it and the line [keeper] from ${config}`;
+  if (ifPresent(() => readdirSync(sealed), []).length > 0)
+    yield `${release} does not serve the sealed copies in ${sealed}; they stay there, and get no changes until this node is upgraded again`;
+}
+
+function* receiptTraps(path: string, release: string): Generator<string> {
+  const { receipts = [] } = JSON.parse(textOf(path) || "{}") as { receipts?: Receipt[] };
+  if (receipts.some(({ copy }) => copy.startsWith("sealed "))) yield holderTrap(release);
+}
+
 /** A check that fails is reported, but does not stand in the way of a rollback. */
 function checked(subject: string, traps: Iterable<string>): string[] {
   try {
     return [...traps];
   } catch (error) {
-    const { message } = toCoterieError(error);
-    return [`could not check ${subject} (${message}); see docs/guides/upgrading.md`];
+    return [uncheckedText(subject, error)];
   }
 }
+
+const uncheckedText = (subject: string, error: unknown): string =>
+  `could not check ${subject} (${toCoterieError(error).message}); see docs/guides/upgrading.md`;
 
 const textOf = (path: string): string => ifPresent(() => decodeTextFile(readFileSync(path)), "");
 

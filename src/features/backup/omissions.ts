@@ -6,6 +6,7 @@ import { holdingsOf, type LossContext, peersText, scopeNamed } from "../losses/h
 import { farewellLimits } from "../losses/limits.ts";
 import type { Loss } from "../losses/loss-schema.ts";
 import { lossesOf, lossOf, worstFirst } from "../losses/losses.ts";
+import { keptHere, otherSources } from "../losses/sealed-losses.ts";
 import { dataTitle } from "../sync/text.ts";
 import { copiesView } from "../sync/views.ts";
 
@@ -43,7 +44,22 @@ export async function omissionsOf(context: LossContext, signal: AbortSignal): Pr
   return worstFirst([
     ...omitted,
     ...scopes.policies.all().flatMap((policy) => scopeOmissions(context, policy)),
+    ...keptHere(context).map((policy) => sealedOmission(context, policy)),
   ]);
+}
+
+/** A sealed copy needs nothing of this machine but the node's identity, so its directory can be copied as it is. */
+function sealedOmission(context: LossContext, policy: Policy): Loss {
+  const others = otherSources(policy, context.node.scopes.self);
+  const detail =
+    others.length === 0
+      ? "which is the only copy"
+      : `whose data is also on ${peersText(context, others)}`;
+  return lossOf(
+    scopeNamed(policy),
+    others.length === 0 ? "lastCopy" : "omitted",
+    `the sealed copy, ${detail}; to save it, stop the daemon and copy the data directory`,
+  );
 }
 
 function scopeOmissions(context: LossContext, policy: Policy): Loss[] {
@@ -51,6 +67,10 @@ function scopeOmissions(context: LossContext, policy: Policy): Loss[] {
   const [held, holders, data] = [scopes.get(policy.id), policy.holders(), scopeNamed(policy)];
   if (held !== undefined)
     return held.current.isReady ? [] : [lossOf(data, "omitted", "the copy here is incomplete")];
-  if (policy.accessOf(scopes.self) === "none" || holders.length === 0) return [];
-  return [lossOf(data, "omitted", `all of it, kept on ${peersText(context, holders)}`)];
+  if (policy.accessOf(scopes.self) === "none" || !policy.isStored) return [];
+  const where =
+    holders.length > 0
+      ? `kept on ${peersText(context, holders)}`
+      : `sealed on ${peersText(context, policy.keepers())}`;
+  return [lossOf(data, "omitted", `all of it, ${where}`)];
 }

@@ -1,5 +1,7 @@
 import { toCoterieError } from "../../core/errors.ts";
 import { nameWithId } from "../../scopes/genesis.ts";
+import type { Policy } from "../../scopes/policy.ts";
+import { sealedCure } from "../namespace-errors.ts";
 import {
   answersHere,
   frozenNames,
@@ -11,6 +13,13 @@ import type { DocumentTexts } from "./document-texts.ts";
 import type { Source } from "./exporter.ts";
 import type { LeftOut } from "./format.ts";
 import type { Selection } from "./selection.ts";
+
+function whyUnbound(context: ResolverContext, policy: Policy): string {
+  if (policy.keepers().includes(context.node.scopes.self))
+    return "this node has only a sealed copy, which it cannot read";
+  const cure = policy.holders().length === 0 && sealedCure(context, policy);
+  return cure ? `no member has a readable copy; ${cure}` : "not joined";
+}
 
 /** The selected namespaces of a running node. Throws like `openNamespace` for one that was asked for by name. */
 export function nodeSources(
@@ -33,7 +42,7 @@ export function nodeSources(
     );
     const namespace = hasTwin ? nameWithId(genesis.name, id) : `@${genesis.name}`;
     const held = scopes.get(id);
-    if (!bound.includes(policy)) return { namespace, reason: "not joined" };
+    if (!bound.includes(policy)) return { namespace, reason: whyUnbound(context, policy) };
     if (
       held === undefined ||
       (sharding && held.access !== "none" && !answersHere(context, policy, "read"))

@@ -7,6 +7,7 @@ import type { DataSet } from "../../durability/data-set.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
 import type { NotedLosses } from "../losses/loss-schema.ts";
 import { reportLosses, withNotes } from "../losses/own-losses.ts";
+import { memberName } from "../namespace-errors.ts";
 import type { FetchedBlock } from "./engine/parts.ts";
 import type { Folder, FolderContext } from "./folder.ts";
 import { blockSource } from "./transfer.ts";
@@ -15,20 +16,30 @@ const probedFiles = 8;
 /** For changes that are on their way, such as those that the scan has just found. */
 const inFlightMs = 2_000;
 
+/** `isOnlySealed`: only keepers have confirmed the folder, which is enough to leave it, but not to purge its list of files. */
+export type LeaveCheck = NotedLosses & { readonly isOnlySealed: boolean };
+
 /** Throws `CONFLICT` unless `force` is set or the other members, if there are any, have what was written here. */
 export async function checkLeave(
   context: FolderContext,
   folder: Folder,
   { force, signal }: { readonly force: boolean; readonly signal: AbortSignal },
-): Promise<NotedLosses> {
+): Promise<LeaveCheck> {
   const beganAt = Math.floor(context.clock.wallMs());
   const report = await audit(context, folder, signal);
   const losses = reportLosses(context, [report]);
-  const answer = withNotes(losses, [report]);
-  const isConfirmed = report.holders.some(
-    ({ checkedAt = 0, lacks }) => checkedAt >= beganAt && isNothing(lacks),
+  const confirmed = report.holders.flatMap(({ peer, checkedAt = 0, lacks }) =>
+    checkedAt >= beganAt && isNothing(lacks) ? peer : [],
   );
-  if (force || isConfirmed || report.holders.length === 0) return answer;
+  const keepers = folder.policy?.keepers() ?? [];
+  const isOnlySealed = confirmed.length > 0 && confirmed.every((peer) => keepers.includes(peer));
+  const answer = { ...withNotes(losses, [report]), isOnlySealed };
+  if (isOnlySealed) {
+    const names = confirmed.map((peer) => memberName(context, peer)).join(", ");
+    const note = `folder ${folder.name}: only the sealed copy on ${names} has confirmed its files; it opens for members with access, and with the root key`;
+    answer.notes = [...(answer.notes ?? []), note];
+  }
+  if (force || confirmed.length > 0 || report.holders.length === 0) return answer;
   const isServed = await areOwnFilesServed(context, folder, signal).catch((error: unknown) => {
     throw unsent(folder, [...losses, toCoterieError(error)]);
   });
@@ -101,7 +112,7 @@ async function areOwnFilesServed(
   const wanted = Array.from(missing, (hash) => ({ hash, length: 0 }));
   const take = async (blocks: readonly FetchedBlock[]): Promise<void> =>
     blocks.forEach(({ hash }) => missing.delete(hash));
-  const source = blockSource(context, folder.held!);
+  const source = blockSource({ ...context, keepers: () => undefined }, folder.held!);
   if (wanted.length > 0 && source.problem() === undefined) await source.fetch(wanted, take, signal);
   return missing.size === 0;
 }

@@ -16,8 +16,8 @@ export function otherMembersOf(policy: Policy, self: PeerId): OtherMembers {
   return policy.everHolders.values().some((peer) => peer !== self) ? "left" : "notYet";
 }
 
-/** True if others synchronize the folder, and this node may join it but never has. */
+/** True if others synchronize or keep the folder, and this node may join it but never has. */
 export function isJoinable(policy: Policy, self: PeerId): boolean {
   if (policy.everHolders.has(self) || policy.accessOf(self) === "none") return false;
-  return otherParticipants(policy, self).length > 0;
+  return otherParticipants(policy, self).length > 0 || policy.keepers().length > 0;
 }

@@ -7,15 +7,29 @@ import type { ReasonCode } from "../../durability/reasons.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { runsVersionBefore } from "../../membership/versions.ts";
 import { keeperPrefix, type Policy, rulePrefix } from "../../scopes/policy.ts";
-import { checkManager, memberName, refusal } from "../namespace-errors.ts";
-import { findMember, type ManageContext } from "../namespaces/manage.ts";
+import type { FeatureContext } from "../feature.ts";
+import type { LossContext } from "../losses/holder-losses.ts";
+import { readBeforeDiscard } from "../losses/sealed-losses.ts";
+import { findPeer } from "../members/ranks.ts";
+import {
+  checkManager,
+  memberName,
+  onlySealedHere,
+  refusal,
+  sealedCure,
+} from "../namespace-errors.ts";
+import { hasName, privateName } from "../namespace-resolver.ts";
+import { findMember, findPolicy, type ManageContext } from "../namespaces/manage.ts";
 import { readersOf } from "./format/commit.ts";
 import type { Exchange, Outcome, RoundOptions } from "./holder/exchange.ts";
 import { keeperLimits } from "./limits.ts";
-import type { KeeperRecovery, KeeperVerification } from "./schema.ts";
+import type { KeeperRecovery, KeeperRemoval, KeeperVerification } from "./schema.ts";
 import { copyOf, listCopies, shownName, type ViewContext } from "./views.ts";
 
-export type KeeperContext = ManageContext & ViewContext;
+export type KeeperContext = ManageContext &
+  ViewContext &
+  LossContext &
+  Pick<FeatureContext, "members">;
 
 const since = "0.8.0";
 /** How long `add` waits for the keeper's first answer, and other commands for a connection or for the rules to reach it. */
@@ -28,6 +42,17 @@ const passing: readonly (ReasonCode | undefined)[] = [
   "clockUnchecked",
   undefined,
 ];
+
+/** Takes the name of a folder, or of a private namespace with or without its `@`. Throws as `findPolicy`. */
+export function findKept(context: KeeperContext, text: string): Policy {
+  const name = privateName(text.replace(/^@?/, "@"));
+  const { policies } = context.node.scopes;
+  const isKnown = [...policies.all(), ...policies.removed()].some((each) => hasName(each, name));
+  if (isKnown || text.startsWith("@")) return findPolicy(context, name);
+  throw new CoterieError("NOT_FOUND", `there is no folder or private namespace ${name.name}`, {
+    hint: "list them with: coterie namespace ls",
+  });
+}
 
 function checkCanKeep(context: KeeperContext, policy: Policy, peer: PeerId): void {
   const [name, member] = [shownName(policy), memberName(context, peer)];
@@ -86,20 +111,35 @@ export async function addKeeper(
     await settledWithin(clock, firstAnswerMs, patiently(context, exchange, {}, signal));
 }
 
-/** The denial stays. */
+/** Takes in what the keeper has, and then discards its copy. The denial stays. */
 export async function removeKeeper(
   context: KeeperContext,
   policy: Policy,
   member: string,
-): Promise<void> {
-  const { clock, keepers, node } = context;
+  { dryRun, signal }: { readonly dryRun: boolean; readonly signal: AbortSignal },
+): Promise<KeeperRemoval> {
+  const { admission, clock, keepers, node } = context;
   checkManager(context, policy);
-  const peer = findMember(context, member);
-  const removedAt = Math.max(Math.floor(clock.wallMs()), policy.keeperRemovedAt(peer) + 1);
-  await node.scopes.policies.write([
-    { scope: policy.id, name: keeperPrefix + peer, fields: { on: false, removedAt } },
-  ]);
-  keepers.update();
+  // A removed member would resume as a keeper if it were readmitted.
+  const peer = findPeer(context, member);
+  const isSet = policy.keeperSetting(peer)?.fields["on"] === true;
+  if (!isSet && !policy.lapsedKeepers().includes(peer)) {
+    const message = `${memberName(context, peer)} is not a keeper of ${shownName(policy)}`;
+    throw new CoterieError("NOT_FOUND", message, {
+      hint: "list the keepers with: coterie keeper ls",
+    });
+  }
+  const isMember = admission.roster.isMember(peer);
+  const losses = isMember ? await readBeforeDiscard(context, policy, peer) : [];
+  signal.throwIfAborted();
+  if (!dryRun) {
+    const removedAt = Math.max(Math.floor(clock.wallMs()), policy.keeperRemovedAt(peer) + 1);
+    await node.scopes.policies.write([
+      { scope: policy.id, name: keeperPrefix + peer, fields: { on: false, removedAt } },
+    ]);
+    keepers.update();
+  }
+  return { keepers: listCopies(context, policy), isMember, losses };
 }
 
 /** Runs rounds until one ends for a reason that does not pass by itself. */
@@ -116,10 +156,12 @@ async function patiently(
   }
 }
 
-function checkHasKeepers(policy: Policy): void {
+function checkHasKeepers(context: KeeperContext, policy: Policy): void {
   if (policy.keepers().length > 0) return;
   throw new CoterieError("NOT_FOUND", `${shownName(policy)} has no keeper`, {
-    hint: `add one with: coterie keeper add ${quote(shownName(policy))} MEMBER; a member that was its keeper still has its copy, unless that was removed`,
+    hint:
+      sealedCure(context, policy) ??
+      `add one with: coterie keeper add ${quote(shownName(policy))} MEMBER`,
   });
 }
 
@@ -129,7 +171,7 @@ export async function verifyKeepers(
   signal: AbortSignal,
 ): Promise<KeeperVerification> {
   const { keepers, node } = context;
-  checkHasKeepers(policy);
+  checkHasKeepers(context, policy);
   if (policy.accessOf(node.scopes.self) === "none") throw refusal(context, policy, "read");
   keepers.update();
   const exchanges = keepers.exchanges(policy.id);
@@ -172,8 +214,14 @@ export async function recoverFromKeepers(
 ): Promise<KeeperRecovery> {
   const { clock, keepers, node } = context;
   const { scopes } = node;
-  checkHasKeepers(policy);
+  checkHasKeepers(context, policy);
+  if (onlySealedHere(context, policy)) throw refusal(context, policy, "read");
   if (policy.accessOf(scopes.self) !== "write") {
+    if (seeds.length > 0 && !policy.isManager(scopes.self)) {
+      throw new CoterieError("REFUSED", `this node may not write or manage ${shownName(policy)}`, {
+        hint: "first make it an owner with: coterie network recover",
+      });
+    }
     checkManager(context, policy);
     await scopes.policies.write([
       { scope: policy.id, name: rulePrefix + scopes.self, fields: { access: "write" } },

@@ -4,16 +4,15 @@ import { defineRoute } from "../../api/route.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
 import { parseRootKey, rootIssuer, RootKeyText } from "../members/recovery.ts";
-import { privateName } from "../namespace-resolver.ts";
-import { findPolicy } from "../namespaces/manage.ts";
 import {
   addKeeper,
+  findKept,
   type KeeperContext,
   recoverFromKeepers,
   removeKeeper,
   verifyKeepers,
 } from "./manage.ts";
-import { KeeperList, KeeperRecovery, KeeperVerification } from "./schema.ts";
+import { KeeperList, KeeperRecovery, KeeperRemoval, KeeperVerification } from "./schema.ts";
 import { listCopies } from "./views.ts";
 
 const RecoveryRequest = Type.Object(
@@ -21,9 +20,13 @@ const RecoveryRequest = Type.Object(
   { title: "KeeperRecoveryRequest", additionalProperties: false },
 );
 
+const RemovalQuery = Type.Object(
+  { dryRun: Type.Optional(Type.Boolean({ description: "only say what would be lost" })) },
+  { additionalProperties: false },
+);
+
 export function keeperRoutes(context: KeeperContext & Pick<FeatureContext, "identity">) {
-  const policyOf = (name: string): Policy =>
-    findPolicy(context, privateName(name.replace(/^@?/, "@")));
+  const policyOf = (name: string): Policy => findKept(context, name);
   const response = { as: "json", schema: KeeperList } as const;
   return [
     defineRoute("GET /v1/keepers", {
@@ -42,12 +45,10 @@ export function keeperRoutes(context: KeeperContext & Pick<FeatureContext, "iden
     }),
     defineRoute("DELETE /v1/keepers/{name}/members/{member}", {
       summary: "Delete a member's sealed copy",
-      response,
-      handle: async ({ params }) => {
-        const policy = policyOf(params.name);
-        await removeKeeper(context, policy, params.member);
-        return jsonReply({ keepers: listCopies(context, policy) });
-      },
+      query: RemovalQuery,
+      response: { as: "json", schema: KeeperRemoval },
+      handle: async ({ params: { name, member }, query: { dryRun = false }, signal }) =>
+        jsonReply(await removeKeeper(context, policyOf(name), member, { dryRun, signal })),
     }),
     defineRoute("POST /v1/keepers/{name}/verify", {
       summary: "Read the sealed copies back, and replace what is damaged",

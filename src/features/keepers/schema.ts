@@ -1,4 +1,5 @@
 import { type Static, Type } from "typebox";
+import { Losses } from "../losses/loss-schema.ts";
 
 const Bytes = (description: string) => Type.Union([Type.Integer(), Type.Null()], { description });
 
@@ -56,3 +57,13 @@ export const KeeperRecovery = Type.Object(
   { title: "KeeperRecovery" },
 );
 export type KeeperRecovery = Static<typeof KeeperRecovery>;
+
+export const KeeperRemoval = Type.Object(
+  {
+    ...KeeperList.properties,
+    isMember: Type.Boolean({ description: "false if it was removed, and so cannot hear of this" }),
+    ...Losses.properties,
+  },
+  { title: "KeeperRemoval" },
+);
+export type KeeperRemoval = Static<typeof KeeperRemoval>;

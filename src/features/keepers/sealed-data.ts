@@ -17,17 +17,15 @@ const answerMs = 1_000;
 /** Returns the data set with the keepers of its namespace, if it has any. */
 export function withKeepers(deps: Deps, keepers: Keepers, data: DataSet): DataSet {
   const scope = /^(?:namespace|folder)\/([0-9a-f]{64})$/.exec(data.id)?.[1];
-  const exchanges = new Map(
-    (scope ? keepers.exchanges(scope) : []).map((each) => [each.place.keeper, each]),
-  );
-  if (exchanges.size === 0) return data;
+  if (scope === undefined) return data;
+  const exchanges = new Map(keepers.exchanges(scope).map((each) => [each.place.keeper, each]));
   const copies = Array.from(
     exchanges,
     ([peer, exchange]) => [peer, copyName(deps, exchange)] as const,
   );
   return {
     ...data,
-    keepers: [...exchanges.keys()],
+    ...(exchanges.size > 0 && { keepers: [...exchanges.keys()] }),
     holders: () => new Map([...data.holders(), ...copies]),
     offersOf: (peer, token) => {
       const exchange = exchanges.get(peer);
@@ -37,7 +35,8 @@ export function withKeepers(deps: Deps, keepers: Keepers, data: DataSet): DataSe
       const snapshot = await data.snapshot(options);
       const pending = new Map<PeerId, Promise<Lack>>();
       const audit: Snapshot["audit"] = async (ask, peer) => {
-        const exchange = exchanges.get(peer!);
+        // A `sync` keeps its snapshot while keepers are added or replaced.
+        const exchange = keepers.exchanges(scope).find(({ place }) => place.keeper === peer);
         if (exchange === undefined) return snapshot.audit(ask, peer);
         const work = pending.get(peer!) ?? confirm(deps, exchange, data, snapshot, options);
         pending.set(peer!, work);

@@ -3,6 +3,7 @@ import { CoterieError } from "../../core/errors.ts";
 import type { Contact } from "../../durability/auditor.ts";
 import type { CopiesRequest, CopiesResult } from "../../durability/copy-wait.ts";
 import type { DataSet } from "../../durability/data-set.ts";
+import { scopeDataId } from "../../durability/scope-data.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { memberName } from "../namespace-errors.ts";
 import type { ResolverContext } from "../namespace-resolver.ts";
@@ -64,8 +65,11 @@ function hintOf(
   { copies, data }: CopiesRequest,
   { outcome, confirmed, unconfirmed }: CopiesResult,
 ): string {
-  if (confirmed + unconfirmed.length < copies)
-    return "ask for fewer copies, or have more members keep the namespace";
+  if (confirmed + unconfirmed.length < copies) {
+    const policy = context.node.scopes.policies.all().find(({ id }) => scopeDataId(id) === data.id);
+    const sealed = policy?.keepers().length ? "a sealed copy does not count here; " : "";
+    return `${sealed}ask for fewer copies, or have more members keep the namespace`;
+  }
   if (outcome === "blocked") return "upgrade the members that are too old";
   const namespace = data.kind === "state" ? "default" : quote(data.name);
   const command = `coterie sync -n ${namespace} --copies ${copies}`;

@@ -4,7 +4,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import type { PolicyPreview } from "../../scopes/policies.ts";
-import type { Access } from "../../scopes/policy.ts";
+import type { Policy } from "../../scopes/policy.ts";
 import { Roster } from "../../trust/roster.ts";
 import type { Statement } from "../../trust/statement.ts";
 import {
@@ -18,6 +18,7 @@ import {
 import { farewellLimits } from "./limits.ts";
 import type { Loss } from "./loss-schema.ts";
 import { lossOf, unchecked, worstFirst } from "./losses.ts";
+import { type Outlook, readKeepersFirst, withSealedCopies } from "./sealed-losses.ts";
 import { unsentLosses } from "./unsent-losses.ts";
 
 export type AccessChange = Omit<PolicyPreview, "roster"> & {
@@ -39,30 +40,71 @@ export async function quickCheck(
   return worstFirst(losses);
 }
 
-export function accessLosses(context: LossContext, change: AccessChange): Promise<Loss[]> {
-  return quickCheck(context, (signal) => findAll(context, change, signal));
-}
+/** The network as it would be after a change. */
+type Preview = {
+  readonly stays: (peer: PeerId) => boolean;
+  readonly outlookOf: (policy: Policy) => Outlook;
+};
 
-async function* findAll(
-  context: LossContext,
-  { statements = [], ...change }: AccessChange,
-  signal: AbortSignal,
-): AsyncGenerator<Loss> {
-  const { publicData, scopes } = context.node;
+function previewOf(context: LossContext, { statements = [], ...change }: AccessChange): Preview {
   const before = context.admission.roster;
   const roster = new Roster(before.network);
   roster.add([...before.statements, ...statements]);
   const stays = (peer: PeerId): boolean => roster.isMember(peer);
+  const after = context.node.scopes.policies.preview({ ...change, roster });
+  return {
+    stays,
+    outlookOf: (policy) => ({
+      accessOf: (peer) => after.get(policy.id)?.accessOf(peer) ?? "none",
+      keepers: policy.keepers().filter(stays),
+    }),
+  };
+}
+
+/** First reads the keepers that the change concerns, for which a preview has less time than the change itself. Never rejects. */
+export async function accessLosses(
+  context: LossContext,
+  change: AccessChange,
+  { isPreview = false } = {},
+): Promise<Loss[]> {
+  const readMs = isPreview ? farewellLimits.keeperPreviewMs : farewellLimits.keeperReadMs;
+  const sealed = await readKeepers(context, change, readMs).catch((error: unknown) => [
+    unchecked(toCoterieError(error).message),
+  ]);
+  const others = await quickCheck(context, (signal) => findAll(context, change, signal));
+  return worstFirst([...others, ...sealed]);
+}
+
+async function readKeepers(
+  context: LossContext,
+  change: AccessChange,
+  withinMs: number,
+): Promise<Loss[]> {
+  const kept = context.node.scopes.policies.all().filter((each) => each.keepers().length > 0);
+  if (kept.length === 0) return [];
+  const preview = previewOf(context, change);
+  const found = kept.map((policy) =>
+    readKeepersFirst(context, policy, preview.outlookOf(policy), withinMs),
+  );
+  return (await Promise.all(found)).flat();
+}
+
+async function* findAll(
+  context: LossContext,
+  change: AccessChange,
+  signal: AbortSignal,
+): AsyncGenerator<Loss> {
+  const { publicData, scopes } = context.node;
+  const { stays, outlookOf } = previewOf(context, change);
   const removed = [...publicData.holders().keys()].filter(
-    (peer) => before.isMember(peer) && !stays(peer),
+    (peer) => context.admission.roster.isMember(peer) && !stays(peer),
   );
   const leavers = new Map([[publicData.id, removed]]);
-  const after = scopes.policies.preview({ ...change, roster });
   for (const policy of scopes.policies.all()) {
-    const accessAfter = (peer: PeerId): Access => after.get(policy.id)?.accessOf(peer) ?? "none";
-    const found = scopeLosses(context, policy, accessAfter);
-    yield* found;
-    const [peers, data] = [leaversOf(policy, accessAfter), scopeNamed(policy)];
+    const after = outlookOf(policy);
+    const found = scopeLosses(context, policy, after.accessOf);
+    yield* withSealedCopies(context, policy, after, found);
+    const [peers, data] = [leaversOf(policy, after.accessOf), scopeNamed(policy)];
     if (peers.length === 0 || found.some(({ risk }) => risk === "lastCopy")) continue;
     leavers.set(scopeDataId(policy.id), peers);
     if (data.kind === "folder" && scopes.get(policy.id) === undefined)

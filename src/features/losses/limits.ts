@@ -4,6 +4,9 @@ export const farewellLimits = {
   unsentMembersMax: 8,
   /** For all checks before a removal, a change of access, or the daemon's stop. */
   quickCheckMs: 700,
+  /** For reading keepers before such a change. An upload reads only between its commits, which are up to 5 s apart. */
+  keeperReadMs: 8_000,
+  keeperPreviewMs: 500,
   /** The command line's deadline for such a check. */
   previewMs: 1_500,
   backupCheckMs: 3_000,

@@ -5,6 +5,7 @@ import type { Policy } from "../../scopes/policy.ts";
 import { holdingLosses, holdingsOf, type LossContext, scopeLosses } from "./holder-losses.ts";
 import type { Loss, NotedLosses } from "./loss-schema.ts";
 import { lossesOf, lossOf } from "./losses.ts";
+import { leavingSealedLosses } from "./sealed-losses.ts";
 import { copiesView, notesView, pathsView } from "../sync/views.ts";
 
 export function reportLosses(
@@ -53,6 +54,7 @@ export async function* leavingLosses(
     reports.filter(({ id }) => !isUnused || id !== publicData.id),
   );
   for (const policy of scopes.policies.all()) yield* writerLosses(context, policy);
+  yield* leavingSealedLosses(context);
   for await (const holding of holdingsOf(context, signal)) {
     if (holding.needsMajority)
       yield* holdingLosses(context, holding, (peer) => peer !== scopes.self);

@@ -42,7 +42,8 @@ export async function* unsentLosses(
     for (const peer of unknown) if (peers.includes(peer)) silent.add(peer);
     const incoming = data.incoming?.() ?? nothing;
     if (unknown.length > 0 && incoming.items > 0) {
-      const detail = `${amountText(data, incoming)} may be only on ${peersText(context, unknown)}`;
+      const sealed = data.keepers ? `, or sealed on ${peersText(context, data.keepers)}` : "";
+      const detail = `${amountText(data, incoming)} may be only on ${peersText(context, unknown)}${sealed}`;
       yield lossOf(data, "unconfirmed", detail, lackView(incoming));
     }
   }

@@ -27,6 +27,7 @@ import type { FeatureContext } from "../feature.ts";
 import { type AccessChange, accessLosses } from "../losses/access-losses.ts";
 import type { LossContext } from "../losses/holder-losses.ts";
 import { Losses, lossesField } from "../losses/loss-schema.ts";
+import { keeperAccessRefusal } from "../namespace-errors.ts";
 import { rootIssuer, RootKeyText } from "./recovery.ts";
 import { grantedTags, parseTags } from "./tags.ts";
 import { quote } from "../../host/platform/shell.ts";
@@ -359,6 +360,10 @@ function nameOf({ members }: RanksContext, peer: PeerId): string {
 
 export function promoteMember(context: RanksContext, member: string): Promise<RankChange> {
   const peer = findPeer(context, member);
+  const kept = context.node.scopes.policies.all().find((each) => each.keepers().includes(peer));
+  // An admin could give itself access. `planGrant` refuses an untrusted member, for which `keeper rm` would not help.
+  if (kept && !context.admission.roster.isUntrusted(peer))
+    throw keeperAccessRefusal(context, kept, peer);
   return grant(context, peer, { rank: ranks.admin, tags: context.admission.roster.tagsOf(peer) });
 }
 
@@ -418,7 +423,9 @@ export function rankRoutes(context: RanksContext & LossContext) {
       body: { as: "json", schema: LossesRequest },
       response: { as: "json", schema: Losses },
       handle: async ({ body }) =>
-        jsonReply({ losses: await accessLosses(context, planChange(context, body.value)) }),
+        jsonReply({
+          losses: await accessLosses(context, planChange(context, body.value), { isPreview: true }),
+        }),
     }),
     defineRoute("POST /v1/members/promote", {
       summary: "Make a member an admin",

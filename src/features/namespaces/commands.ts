@@ -334,6 +334,7 @@ async function print({ out }: CommandContext, found: PrivateNamespace): Promise<
     ["managers", list(found.managers)],
     ["rules", list(found.rules.map((rule) => `${rule.name}: ${rule.access}`))],
     ["copies", placement ? placementText(placement) : list(found.holders.map(holderText))],
+    ...(found.keepers ? [["keepers", list(found.keepers)]] : []),
     ...(unplaced.length > 0 ? [["also on", list(unplaced.map(holderText))]] : []),
     ...(placement ? [["moving", movesText(placement)]] : []),
     ["quota", `${used}${humanBytes(found.quotaBytes)}${deletions}`],

@@ -14,7 +14,8 @@ const columns: readonly Column<PrivateNamespaceSummary>[] = [
   {
     title: "READY COPIES",
     plain: ({ readyCopies }) => String(readyCopies),
-    human: ({ readyCopies, copies }) => `${readyCopies}${copies ? ` of ${copies}` : ""}`,
+    human: ({ readyCopies, copies, keepers }) =>
+      `${readyCopies}${copies ? ` of ${copies}` : ""}${keepers ? `, sealed on ${keepers.join(", ")}` : ""}`,
   },
 ];
 

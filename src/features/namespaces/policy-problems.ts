@@ -22,7 +22,7 @@ export function* policyProblems(
     if (policy.lapsedSharding && policy.holders().length > 0)
       yield [policy, unsharded(context, policy)];
   }
-  const twins = relevant.filter((policy) => policy.holders().length > 0);
+  const twins = relevant.filter(({ isStored }) => isStored);
   const used = twins.length > 1 && twins.find((policy) => isBound(context, policy));
   if (used) yield [used, sharedName(context, twins)];
 }

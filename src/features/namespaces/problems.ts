@@ -12,6 +12,7 @@ import {
   notReady,
   removedText,
   roomHint,
+  sealedCure,
   stranded,
 } from "../namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
@@ -101,7 +102,9 @@ function* problemsOfCopy(
   }
   const hasWriter = policy.holders().some((peer) => policy.isReadyWriter(peer));
   if (held.access === "read" && !hasWriter && policy.sharding === undefined) {
-    const hint = `ask ${managersText(context, policy)} to run: coterie namespace recover ${quote(name)} MEMBER`;
+    const hint =
+      sealedCure(context, policy) ??
+      `ask ${managersText(context, policy)} to run: coterie namespace recover ${quote(name)} MEMBER`;
     yield warning("NAMESPACE_WITHOUT_WRITER", `no writer has a complete copy of ${name}`, hint);
   }
   for (const peer of held.sync.neighbours) yield* differencesFrom(context, held, policy, peer);

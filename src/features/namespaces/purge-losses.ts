@@ -3,7 +3,7 @@ import type { DataSet } from "../../durability/data-set.ts";
 import { durabilityLimits } from "../../durability/limits.ts";
 import { scopeDataId } from "../../durability/scope-data.ts";
 import { findBound, findHeld } from "../namespace-resolver.ts";
-import type { LossContext } from "../losses/holder-losses.ts";
+import { type LossContext, peersText } from "../losses/holder-losses.ts";
 import type { NotedLosses } from "../losses/loss-schema.ts";
 import { reportLosses, withNotes, writerLosses } from "../losses/own-losses.ts";
 
@@ -23,10 +23,15 @@ export async function purgeLosses(
     if (!isWhole) return force && id === `${whole}/${name.setAside}`;
     return includes === whole || (force && id.startsWith(whole));
   };
-  const reports = await durability.check({ select, withinMs: durabilityLimits.checkMs, signal });
+  const withinMs = durabilityLimits.checkMs;
+  const reports = await durability.check({ select, isForPurge: true, withinMs, signal });
   const losses = [
     ...reportLosses(context, reports),
     ...(force && isWhole ? writerLosses(context, policy) : []),
   ];
-  return withNotes(losses, reports);
+  const answer = withNotes(losses, reports);
+  const keepers = policy.keepers();
+  if (!isWhole || keepers.length === 0 || losses.length === 0) return answer;
+  const note = `the sealed copy on ${peersText(context, keepers)} stays, but does not count in place of a readable one`;
+  return { ...answer, notes: [...(answer.notes ?? []), note] };
 }

@@ -51,7 +51,7 @@ function printConsequences({ out }: CommandContext, removal: NamespaceRemoval): 
 }
 
 function* consequences(removal: NamespaceRemoval): Generator<string> {
-  const { name, id, creator, holders, values, bytes, isFolder } = removal;
+  const { name, id, creator, holders, keepers, values, bytes, isFolder } = removal;
   const names = (some: typeof holders): string => some.map((each) => each.name).join(", ");
   const away = uncounted(removal);
   const savingLess = away.filter(({ savesOnlyOwn, needsUpgrade }) => savesOnlyOwn && !needsUpgrade);
@@ -59,8 +59,10 @@ function* consequences(removal: NamespaceRemoval): Generator<string> {
   const amount =
     values === null ? "all its data" : `${plural(values, "value")} (${humanBytes(bytes ?? 0)})`;
   yield `${name}, created by ${creator}, id ${id.slice(0, 8)}`;
-  if (holders.length === 0) yield "  no member has a copy";
+  if (holders.length === 0) yield `  no member has a ${keepers ? "readable " : ""}copy`;
   else yield `  removing it deletes ${amount} and its history on ${names(holders)}`;
+  if (keepers)
+    yield `  the sealed copy on ${keepers.join(", ")} is deleted, with any changes that no holder has read`;
   if (isFolder) yield "  the folder stops syncing; each member keeps the files that it has now";
   if (away.length > 0) {
     yield `  ${values === null ? "that" : "the count"} leaves out what is only on members that are away or not in sync: ${names(away)}`;

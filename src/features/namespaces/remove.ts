@@ -56,7 +56,7 @@ function findOnly(context: RemoveContext, name: PrivateName): Policy {
   const policy = findPolicy(context, name);
   const others = context.node.scopes.policies
     .all()
-    .filter((each) => each !== policy && hasName(each, name) && each.holders().length > 0);
+    .filter((each) => each !== policy && hasName(each, name) && each.isStored);
   if (others.length > 0) throw ambiguousName(context, [policy, ...others]);
   checkManager(context, policy);
   return policy;
@@ -87,6 +87,9 @@ function describe(
 ): NamespaceRemoval {
   const { members, scopes } = context.node;
   const state = countedCopy(scopes.get(policy.id))?.state;
+  const keepers = [...policy.keepers(), ...policy.lapsedKeepers()].map((peer) =>
+    memberName(context, peer),
+  );
   return {
     name: `@${policy.genesis.name}`,
     id: policy.id,
@@ -104,5 +107,6 @@ function describe(
       needsUpgrade:
         peerId !== scopes.self && runsVersionBefore(members, peerId, followsRemovalsSince),
     })),
+    ...(keepers.length > 0 && { keepers }),
   };
 }

@@ -69,8 +69,16 @@ export function namespaceRoutes(context: LossContext & RemoveContext) {
     const added = await act?.(policy);
     return jsonReply({ ...detailsOf(context, scopes.policies.get(policy.id) ?? policy), ...added });
   };
-  const preview = async (policy: Policy, change: PolicyChange): Promise<Losses> => ({
-    losses: await accessLosses(context, { writes: policyWrites(context, policy, change) }),
+  const check = async (
+    policy: Policy,
+    change: PolicyChange,
+    isPreview = false,
+  ): Promise<Losses> => ({
+    losses: await accessLosses(
+      context,
+      { writes: policyWrites(context, policy, change) },
+      { isPreview },
+    ),
   });
   return [
     defineRoute("GET /v1/namespaces", {
@@ -99,7 +107,7 @@ export function namespaceRoutes(context: LossContext & RemoveContext) {
       handle: ({ params, body }) =>
         after(params.ns, async (policy) => {
           const { none, read } = body.value;
-          const losses = (none ?? read) && (await preview(policy, body.value));
+          const losses = (none ?? read) && (await check(policy, body.value));
           await changePolicy(context, policy, body.value);
           return losses;
         }),
@@ -116,7 +124,7 @@ export function namespaceRoutes(context: LossContext & RemoveContext) {
       body: { as: "json", schema: PolicyChange },
       response: { as: "json", schema: Losses },
       handle: async ({ params, body }) =>
-        jsonReply(await preview(findPolicy(context, privateName(params.ns)), body.value)),
+        jsonReply(await check(findPolicy(context, privateName(params.ns)), body.value, true)),
     }),
     defineRoute("GET /v1/namespaces/{ns}/losses", {
       summary: "List what would be lost by deleting this node's copy of a private namespace",

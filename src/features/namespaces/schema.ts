@@ -97,6 +97,9 @@ export const NamespaceRemoval = Type.Object(
         needsUpgrade: Type.Boolean({ description: "it keeps its copy until it is upgraded" }),
       }),
     ),
+    keepers: Type.Optional(
+      Type.Array(Type.String(), { description: "names of members whose sealed copies go too" }),
+    ),
     keptHere: Type.Optional(Type.String({ description: "why this node still has its copy" })),
   },
   { title: "NamespaceRemoval" },

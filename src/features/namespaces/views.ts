@@ -13,6 +13,7 @@ export function summaryOf(context: ResolverContext, policy: Policy): PrivateName
   const { scopes } = context.node;
   const held = scopes.get(policy.id);
   const { neighbours = [], runner } = held?.sync ?? {};
+  const keepers = policy.keepers().map((peer) => memberName(context, peer));
   return {
     name: `@${policy.genesis.name}`,
     id: policy.id,
@@ -23,6 +24,7 @@ export function summaryOf(context: ResolverContext, policy: Policy): PrivateName
       ({ access, ready }) => access !== "none" && ready,
     ).length,
     ...(policy.sharding && { copies: policy.sharding.copies }),
+    ...(keepers.length > 0 && { keepers }),
     connected: neighbours.length,
     inSync: neighbours.filter((peer) => runner?.outOfSyncForMs(peer) === 0).length,
   };
@@ -52,7 +54,9 @@ export function heldSummaries(context: ResolverContext): PrivateNamespaceSummary
 export function listNamespaces(context: ResolverContext): PrivateNamespaceSummary[] {
   const { scopes } = context.node;
   const others = byName(scopes.policies.all())
-    .filter(({ id, copies }) => scopes.get(id) === undefined && copies.size > 0)
+    .filter(
+      ({ id, copies, isStored }) => scopes.get(id) === undefined && (copies.size > 0 || isStored),
+    )
     .slice(0, limits.listItemsMax)
     .map((policy) => summaryOf(context, policy));
   return [...heldSummaries(context), ...others];

@@ -42,6 +42,9 @@ export const advice = {
   setAside: (copy: string) =>
     `export what you need, then run: coterie namespace purge ${quote(copy)} --force`,
 
+  sealedCopy: (name: string) =>
+    `a manager deletes it, giving this node as the member, with: coterie keeper rm ${quote(name)} MEMBER`,
+
   folderFiles: (folder: string) =>
     `to delete them on this machine only, first run: coterie folder leave ${quote(folder)}`,
   deletedPaths: (namespace: string) =>

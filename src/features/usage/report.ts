@@ -10,6 +10,7 @@ import { blockGroups } from "./block-groups.ts";
 import { folderGroup } from "./folder-group.ts";
 import { group, largestFirst, part, sumOf } from "./parts.ts";
 import type { Group, Part, Usage } from "./schema.ts";
+import { sealedGroup } from "./sealed-group.ts";
 import { privateGroup, publicGroups, scopeStore, setAsideGroups } from "./state-groups.ts";
 import type { Survey } from "./survey.ts";
 
@@ -20,8 +21,9 @@ export async function reportUsage(context: FeatureContext, signal: AbortSignal):
   const leftovers = await leftoverParts(survey);
   const blocks = await blockGroups(survey);
   const states = [...(await publicGroups(survey)), ...(await scopeGroups(survey))];
+  const sealed = await sealedGroup(survey);
   const rest = part("other files", await meter.measure(context.paths.root));
-  const groups = [...states, ...blocks, group("other", null, [...leftovers, rest])];
+  const groups = [...states, sealed, ...blocks, group("other", null, [...leftovers, rest])];
   const parts = groups.flatMap((each) => each.parts);
   const bytesIn = (place: Part["place"]): number =>
     sumOf(parts.filter((one) => one.place === place));

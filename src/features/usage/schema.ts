@@ -31,6 +31,7 @@ const Group = Type.Object({
     "sharded",
     "setAside",
     "folder",
+    "sealed",
     "shares",
     "jobs",
     "other",

@@ -9,6 +9,7 @@ const kindTitles: Readonly<Record<Group["kind"], string>> = {
   sharded: "Sharded namespace",
   setAside: "Set-aside copy",
   folder: "Folder",
+  sealed: "Sealed copies",
   shares: "Shares",
   jobs: "Jobs",
   other: "Other",

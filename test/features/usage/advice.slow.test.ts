@@ -94,6 +94,23 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     return followed;
   },
 
+  async keepers() {
+    const { run, untilPrints } = await namedDaemons(["ann"]);
+    const { ticket } = JSON.parse(await run("ann", "--json invite")) as { ticket: string };
+    const { disk, partAt, pollBytes, shell } = await crowdedNode(["--join", ticket]);
+    await shell("coterie config set keeper.quota 1GiB; coterie config reload");
+    await untilPrints("ann", "members", "bob");
+    await run("ann", "namespace create @pay");
+    await run("ann", "keeper add @pay bob");
+    await pollBytes("sealed/@pay").toBeGreaterThan(0);
+    disk.leave(10 * MiB);
+    const commands = commandsIn((await partAt("sealed/@pay"))!.advice!);
+    for (const command of commands)
+      await run("ann", `${command.replace("coterie ", "").replace("MEMBER", "bob")} --yes`);
+    await pollBytes("sealed/@pay").toBe(0);
+    return commands;
+  },
+
   async folders() {
     const { ann, disk, folder, follow, followed, shell, untilBobPrints } = await pair();
     const [here, there] = [join(folder, "notes"), join(disk.dataDir, "../notes")];

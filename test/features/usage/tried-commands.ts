@@ -25,6 +25,7 @@ export const triedCommands = {
     "coterie folder compact *",
     "coterie config set folders.history SIZE",
   ],
+  keepers: ["coterie keeper rm * MEMBER"],
   shares: [
     "coterie share rm NAME",
     "coterie share rm NAME --force",

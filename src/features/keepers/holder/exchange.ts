@@ -59,6 +59,7 @@ const restartsMax = 8;
 /** So few batches are tried again in every round. */
 const cheapBacklog = 16;
 const busyFolderMs = 1_000;
+const catchUpPollMs = 20;
 
 export class Exchange {
   readonly place: Place;
@@ -151,6 +152,25 @@ export class Exchange {
         .run()
         .then(() => signal.aborted && resolve(this.#failed(signal.reason, false)));
     });
+  }
+
+  /**
+   * Resolves once this node has the commits that the keeper has now, or with why it cannot get them. Unlike `round`, it does not wait for
+   * an upload to end: each append reads the commits that came first. Rejects only with the signal's reason.
+   */
+  async catchUp(signal: AbortSignal): Promise<Reason | undefined> {
+    const { clock, ledger, remote } = this.#parts;
+    let outcome: Outcome | undefined;
+    void this.round().then((ended) => (outcome = ended));
+    let last = Infinity;
+    if (this.#isConnected)
+      remote.state().then(
+        (state) => (last = state.last),
+        () => undefined, // The round reports it.
+      );
+    for (; outcome === undefined; await clock.sleep(catchUpPollMs, signal))
+      if (this.#activity !== "reading" && ledger.position.number >= last) return undefined;
+    return outcome.isRead ? undefined : outcome.failure;
   }
 
   stop(): Promise<void> {

@@ -1,0 +1,38 @@
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText } from "../../cli/format.ts";
+import { confirm } from "../../cli/input.ts";
+import { CoterieError } from "../../core/errors.ts";
+import { printLosses, wouldAsk } from "../losses/farewell.ts";
+import type { KeeperRemoval } from "./schema.ts";
+
+export async function remove(
+  call: CommandContext,
+  name: string,
+  member: string,
+  { yes = false }: { readonly yes?: boolean },
+): Promise<void> {
+  const { client, io, out } = call;
+  const request = (dryRun: boolean): Promise<KeeperRemoval> =>
+    client.request("DELETE /v1/keepers/{name}/members/{member}", {
+      name,
+      member,
+      query: { dryRun },
+    });
+  const copy = `the sealed copy of ${name} on ${member}`;
+  let removal = await request(!yes);
+  printLosses(call, "warning: deleting the sealed copy puts data at risk:", removal.losses);
+  if (!yes) {
+    if (!wouldAsk(call, yes))
+      throw new CoterieError("USAGE", `this would delete ${copy}`, { hint: "add --yes to do so" });
+    await confirm(io, escapeText(`Delete ${copy}?`));
+    removal = await request(false);
+  }
+  if (out.json) return out.printJson(removal);
+  out.note(
+    escapeText(
+      removal.isMember
+        ? `${member} deletes its sealed copy of ${name} once it hears of this`
+        : `${member} is no longer a member, so it cannot hear of this; delete its data directory to free the space`,
+    ),
+  );
+}
