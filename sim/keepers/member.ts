@@ -228,7 +228,7 @@ export class Member implements Drive {
     };
     const engine = new Engine(deps, index.meta === undefined);
     const data = new FolderData({ ...deps, engine: () => engine, isPaused: () => false });
-    return { parts: deps, copy, engine, data, contents: folderContents(deps, engine, data) };
+    return { parts: deps, copy, engine, data, contents: folderContents(deps, engine) };
   }
 
   /** The laptops that it is connected to, as a source of blocks. */

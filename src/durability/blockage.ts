@@ -12,6 +12,7 @@ const lasting: readonly ReasonCode[] = [
   "denied",
   "formerWriter",
   "frozen",
+  "keeperFull",
   "laterFormat",
   "noBlockStore",
   "oneCopy",
@@ -41,13 +42,18 @@ export type Circumstances = {
 export function isBlocked(progress: DataProgress, circumstances: Circumstances): boolean {
   const { phase, copies, copiesWanted, withheld, members } = progress;
   const { hasSnapshot, withheldNow, hasFixedHolders } = circumstances;
-  if (phase !== "waiting") return false;
+  if (phase !== "waiting" || members.some(({ activity }) => activity !== undefined)) return false;
   if (!isNothing(withheld) && !staysWithheld(withheld, withheldNow)) return false;
   if (!hasSnapshot) return true;
   const needsCopies = copies < copiesWanted;
   if (needsCopies && !hasFixedHolders) return false;
+  // Members that have a keeper are rarely awake together, and none can stand in for a keeper that the goal names.
+  const isKeeperStuck = members.some(
+    ({ isKeeper, isRequired, lacks }) => isKeeper && isRequired && isLasting(lacks),
+  );
   return members
     .filter(({ isRequired }) => isRequired || needsCopies)
+    .filter(({ contact, isKeeper }) => !isKeeperStuck || isKeeper || contact !== "offline")
     .every((member) => (member.lacks.code === "notKept" ? hasFixedHolders : isAtEnd(member)));
 }
 

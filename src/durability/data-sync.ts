@@ -39,6 +39,10 @@ export type MemberProgress = {
   readonly stallThere?: Reason | undefined;
   /** @internal */
   readonly stallHere?: Reason | undefined;
+  /** @internal */
+  readonly isKeeper?: true;
+  /** @internal See `DataSet.activityOf`. */
+  readonly activity?: string;
 };
 
 export type DataProgress = Pick<DataSet, "id" | "kind" | "name"> & {
@@ -139,6 +143,9 @@ export class DataSync {
       );
       return progress;
     }
+    const isAwaited = ({ isRequired }: MemberProgress): boolean =>
+      isRequired || progress.copies < progress.copiesWanted;
+    if (progress.members.some((each) => each.activity && isAwaited(each))) this.advancedMs = nowMs;
     const isSlowScan =
       progress.phase === "scanning" && !data.isImmutable && nowMs - this.#beganMs >= slowScanMs;
     if (this.#snapshot === undefined && !isSlowScan) return progress;
@@ -234,6 +241,7 @@ export class DataSync {
     const named = goal.isStrict && goal.members !== "all" ? goal.members : [];
     return Array.from(new Set([...known.keys(), ...named]), (peer) => {
       const exchange = this.#exchanges.get(peer);
+      const activity = isDone(exchange) ? undefined : data.activityOf?.(peer);
       return {
         peer,
         contact: auditor.contactOf(peer),
@@ -244,6 +252,8 @@ export class DataSync {
         offers: exchange?.offers,
         stallThere: exchange?.stallThere,
         stallHere: exchange?.stallHere,
+        ...(data.keepers?.includes(peer) && { isKeeper: true }),
+        ...(activity !== undefined && { activity }),
       };
     });
   }

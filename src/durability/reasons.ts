@@ -1,3 +1,21 @@
+/** Why a keeper lacks data. These stay on this node. */
+const keeperTexts = {
+  keeperOffline: "the keeper is not connected",
+  keeperFull: "the keeper is full",
+  rulesDiffer: "the keeper and this node have yet to agree on who has access",
+  notSealed: "the keeper's copy is not sealed to this node yet",
+  formerWriter: "the keeper has changes by a member that may no longer write",
+  sealedDamaged: "the keeper's copy is damaged",
+  laterFormat: "the keeper's copy was written by a later version",
+  tooManyReaders: "more than 64 members have access",
+  entriesRefused: "this node cannot take the keeper's entries yet",
+  clockUnchecked: "this node has not compared its clock with a member's yet",
+  noContent: "neither this node nor the keeper has the content",
+  authorFirst: "its author is sending it",
+  readOnly: "only a writer with a complete copy can send it to the keeper",
+  meteredUpload: "uploads wait while the network is metered",
+} as const;
+
 /**
  * Why data is not copied. Decisions use the code. The text is for people, but is also what JSON and
  * the wire have carried since 0.3.0, so it must not be reworded. `%` stands for a detail.
@@ -30,26 +48,20 @@ const texts = {
   quotaFull: "its files.quota is full",
   metered: "it fetches no shares on a metered connection",
 
-  keeperOffline: "the keeper is not connected",
-  keeperFull: "the keeper is full (keeper.quota)",
-  rulesDiffer: "the keeper and this node have yet to agree on who has access",
-  notSealed: "the keeper's copy is not sealed to this node yet",
-  formerWriter: "the keeper has changes by a member that may no longer write",
-  sealedDamaged: "the keeper's copy is damaged",
-  laterFormat: "the keeper's copy was written by a later version",
-  tooManyReaders: "more than 64 members have access",
-  entriesRefused: "this node cannot take the keeper's entries yet",
-  clockUnchecked: "this node has not compared its clock with a member's yet",
-  noContent: "neither this node nor the keeper has the content",
-  authorFirst: "its author is sending it",
-  readOnly: "only a writer with a complete copy can send it to the keeper",
-  meteredUpload: "uploads wait while the network is metered",
+  ...keeperTexts,
 } as const;
 
 type WordedCode = keyof typeof texts;
 
 /** The further codes are of single paths, whose texts vary and stay on this node. */
 export type ReasonCode = WordedCode | "denied" | "lateWrite" | "readersEdit" | "unsupported";
+
+/** @internal */
+export type KeeperReasonCode = keyof typeof keeperTexts;
+
+/** @internal */
+export const isKeeperReason = (code: ReasonCode | undefined): code is KeeperReasonCode =>
+  code !== undefined && code in keeperTexts;
 
 /** A reason has no code if nothing depends on it, or if it is from a plugin or a later version. */
 export type Reason = { readonly reason: string; readonly code?: ReasonCode | undefined };

@@ -15,6 +15,8 @@ const stopDuplicate =
   "Stop the duplicate, and let that machine join with a ticket and an empty data directory.";
 const exportAndPurge =
   "Save the copy with `coterie kv export`, then delete it with `coterie namespace purge`. `coterie status` shows the arguments.";
+const raiseKeeperQuota =
+  "make sure that the disk has room, and run `coterie config set keeper.quota SIZE`, then `coterie config reload`.";
 const repairFile = "Repair or remove the file that the message names, then restart the daemon.";
 
 export const problemRegistry = {
@@ -226,6 +228,48 @@ export const problemRegistry = {
       "This machine is lent for jobs but cannot run them, for example because it has no sandbox.",
     fix: "`coterie lend` shows the details.",
   },
+  KEEPER_DAMAGED: {
+    severity: "warning",
+    meaning:
+      "A keeper has lost or damaged part of a sealed copy. Writers send that part again if they have it, but the warning stays until the copy is verified.",
+    fix: "Check the keeper's disk. Run `coterie keeper verify NAME` on a writer that has all the data, and on each machine that warns.",
+  },
+  KEEPER_FORMER_WRITER: {
+    severity: "warning",
+    meaning:
+      "A keeper has unread changes by a member that may no longer write. They may be a thief's, so nothing is exchanged with that keeper.",
+    fix: "If you trust the changes, take them with `coterie keeper recover NAME` on a writer. Otherwise have a manager run `coterie keeper rm NAME MEMBER`, and add the keeper again.",
+  },
+  KEEPER_FULL: {
+    severity: "warning",
+    meaning:
+      "A keeper has no room for some of this node's changes. Its quota is 0 by default. It keeps what it has, and still takes deletions.",
+    fix: `On the keeper, ${raiseKeeperQuota}`,
+  },
+  KEEPER_LATER_FORMAT: {
+    severity: "warning",
+    meaning:
+      "A later version of Coterie has written a keeper's copy, so this node can neither read nor extend it.",
+    fix: "Upgrade Coterie on this machine.",
+  },
+  KEEPER_NOT_SEALED: {
+    severity: "warning",
+    meaning:
+      "This node got access after a keeper's copy was sealed, and no writer has sealed it again yet.",
+    fix: "Start a member that writes to it. If all are lost, run `coterie keeper recover NAME --root-key`.",
+  },
+  KEEPER_ROLLED_BACK: {
+    severity: "warning",
+    meaning:
+      "A keeper's copy went back to an earlier state, as after a restore of its disk. Writers send the rest again, but the warning stays until the copy is verified.",
+    fix: "Find out what happened on the keeper, then run `coterie keeper verify NAME` on this machine.",
+  },
+  KEEPER_TOO_MANY_READERS: {
+    severity: "warning",
+    meaning:
+      "More than 64 members have access to a folder or namespace, so its changes cannot be sealed for a keeper.",
+    fix: "Have a manager give access to fewer members, with `coterie namespace deny` and `coterie namespace allow`.",
+  },
   MEMBER_FAILED: {
     severity: "warning",
     meaning: "A member vanished without announcing that it was going offline.",
@@ -436,6 +480,23 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "A schedule has a problem, such as a failed run on any machine.",
     fix: "Read the command's output in `coterie logs` on the machine that ran it.",
+  },
+  SEALED_COPY_DAMAGED: {
+    severity: "warning",
+    meaning:
+      "This node is a keeper, and has found part of a sealed copy missing or damaged. The next writer that has the data repairs it.",
+    fix: "Check this disk, then run `coterie keeper verify NAME` on a writer that has all the data.",
+  },
+  SEALED_QUOTA_FULL: {
+    severity: "warning",
+    meaning:
+      "This node is a keeper, and its quota or its disk has no room for more. It evicts nothing.",
+    fix: `On this machine, ${raiseKeeperQuota}`,
+  },
+  SEALED_QUOTA_UNSET: {
+    severity: "warning",
+    meaning: "This node was made a keeper, but its `keeper.quota` is 0, which is the default.",
+    fix: `On this machine, ${raiseKeeperQuota}`,
   },
   SERVICE_UNAVAILABLE: {
     severity: "warning",

@@ -30,6 +30,9 @@ test.each<[string, boolean, Partial<MemberProgress>]>([
   ["has its disk back", false, { lacks: unmounted }],
   ["is scanning", false, { offers: lack("scanning") }],
   ["has no copy yet", false, { lacks: lack("noCopy") }],
+  ["is a full keeper", true, { lacks: lack("keeperFull") }],
+  ["was full, and takes data again", false, { lacks: lack("keeperFull"), activity: "uploading" }],
+  ["is a keeper that a writer may yet reseal", false, { lacks: lack("notSealed") }],
   ["gives an unknown reason", false, { lacks: { ...nothing, reason: "later" } }],
 ])("a member that %s blocks a sync: %s", (_, expected, given) => {
   const flags = { isRequired: false, isDone: false, isChecked: true };

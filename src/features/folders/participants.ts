@@ -10,7 +10,9 @@ export function otherParticipants(policy: Policy, self: PeerId): PeerId[] {
 
 export function otherMembersOf(policy: Policy, self: PeerId): OtherMembers {
   if (otherParticipants(policy, self).length > 0) return "joined";
-  const others = policy.members().filter((peer) => peer !== self);
+  const others = policy
+    .members()
+    .filter((peer) => peer !== self && !policy.keepers().includes(peer));
   if (others.length === 0) return "none";
   if (others.every((peer) => policy.accessOf(peer) === "none")) return "noAccess";
   return policy.everHolders.values().some((peer) => peer !== self) ? "left" : "notYet";

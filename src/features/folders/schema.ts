@@ -2,7 +2,13 @@ import { type Static, Type } from "typebox";
 import { Count, FolderSummary, Ok } from "../../api/schema.ts";
 import { PolicyChange } from "../namespaces/schema.ts";
 import { lossesField } from "../losses/loss-schema.ts";
-import { DataCopies, notesField, UncoveredPaths, WithheldPaths } from "../sync/schema.ts";
+import {
+  DataCopies,
+  notesField,
+  SealedCopy,
+  UncoveredPaths,
+  WithheldPaths,
+} from "../sync/schema.ts";
 
 const Text = Type.String({ minLength: 1, maxLength: 4_096 });
 const Time = Type.Number({ description: "Unix ms" });
@@ -53,12 +59,17 @@ export const FolderSettings = Type.Object({
 export type FolderSettings = Static<typeof FolderSettings>;
 
 const OtherMembers = Type.Enum(["joined", "notYet", "left", "noAccess", "none"], {
-  description: "whether another member has joined it, or why not; none: the network has no other",
+  description:
+    "whether another member has joined it, or why not; none: the network has no other, except keepers",
 });
 export type OtherMembers = Static<typeof OtherMembers>;
 
 export const FolderOverview = Type.Object(
-  { ...FolderSummary.properties, otherMembers: Type.Optional(OtherMembers) },
+  {
+    ...FolderSummary.properties,
+    otherMembers: Type.Optional(OtherMembers),
+    keepers: Type.Optional(Type.Array(SealedCopy)),
+  },
   { title: "FolderSummary" },
 );
 export type FolderOverview = Static<typeof FolderOverview>;
@@ -66,6 +77,11 @@ export type FolderOverview = Static<typeof FolderOverview>;
 const JoinedFolder = Type.Object({
   ...FolderOverview.properties,
   copies: Type.Optional(DataCopies),
+  keeperCopies: Type.Optional(
+    Type.Array(DataCopies.properties.members.items, {
+      description: "as `copies.members`, which has no keepers",
+    }),
+  ),
 });
 export type JoinedFolder = Static<typeof JoinedFolder>;
 

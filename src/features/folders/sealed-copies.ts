@@ -1,7 +1,6 @@
 /** All that folders and keepers (features/keepers) know of each other: each is a source of blocks for the other. */
-import type { Lack } from "../../durability/amount.ts";
 import type { ScopeId } from "../../scopes/genesis.ts";
-import type { FolderData } from "./audit/folder-data.ts";
+import type { SealedCopy } from "../sync/schema.ts";
 import type { Engine } from "./engine/engine.ts";
 import { readLocalBlocks } from "./engine/local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
@@ -22,6 +21,9 @@ export type SealedSource = {
   onContents(scope: ScopeId): void;
 };
 
+/** Lists a folder's sealed copies for users. */
+export type SealedViews = (scope: ScopeId) => SealedCopy[];
+
 /** A running folder. */
 export type FolderContents = {
   /** Resolves with the verified blocks, and undefined for each that the folder lacks. */
@@ -29,8 +31,7 @@ export type FolderContents = {
   isIdle(): boolean;
   /** False if the directory has nothing at the path, or has another of its live versions. */
   dependsOn(path: string, version: Content): boolean;
-  /** Resolves with the paths that the directory has yet to take. A version that loses a conflict is left to its author. */
-  missing(): Promise<Lack>;
+  isIgnored(path: string): boolean;
   /** Call it when a keeper may have blocks that were missing. */
   onNewBlocks(): void;
 };
@@ -38,7 +39,6 @@ export type FolderContents = {
 export function folderContents(
   parts: Pick<EngineDeps, "disk" | "index" | "state">,
   engine: Engine,
-  data: FolderData,
 ): FolderContents {
   return {
     read: (hashes) => readLocalBlocks(parts, hashes),
@@ -48,7 +48,7 @@ export function folderContents(
       if (own === undefined || hasSameBytes(own, version)) return own !== undefined;
       return !liveVersions(parts.state, path).some(({ content }) => hasSameBytes(content, own));
     },
-    missing: () => data.missing(),
+    isIgnored: (path) => engine.isIgnored(path),
     onNewBlocks: () => engine.onNewSources(),
   };
 }

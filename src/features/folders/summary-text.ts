@@ -1,7 +1,8 @@
 import { humanBytes, plural } from "../../cli/format.ts";
 import { memberNames } from "../../cli/member-names.ts";
 import { isNothing, isSettled } from "../../durability/amount.ts";
-import type { DataCopies } from "../sync/schema.ts";
+import { latestText, sealedStateText } from "../sync/keeper-text.ts";
+import type { DataCopies, SealedCopy } from "../sync/schema.ts";
 import { amountText, namesText } from "../sync/text.ts";
 import type { FolderSpace, JoinedFolder, OtherMembers } from "./schema.ts";
 
@@ -17,18 +18,45 @@ const unconnectedTexts: Record<OtherMembers, string> = {
 
 /** What a folder is doing, in a few words. */
 export function activityText(folder: JoinedFolder): string {
-  const { state, downloads, downloadBytes, hashBytes, connected, warnings, copies, otherMembers } =
-    folder;
+  const { state, downloads, downloadBytes, hashBytes, connected, warnings, copies } = folder;
   if (state === "scanning" && hashBytes > 0) return `scanning, ${humanBytes(hashBytes)} to read`;
+  // A new copy is stopped until it has the list of files.
+  const source = folder.keepers?.find((copy) => copy.state === "reading" && copy.problem === null);
+  if (source && state === "stopped" && folder.files === 0)
+    return `reading the list of files from ${source.keeper}`;
   const size = downloadBytes > 0 ? ` (${humanBytes(downloadBytes)})` : "";
   const left = `${plural(downloads, "file")}${size} to download`;
   if (state !== "idle") return downloads > 0 && state !== "stopped" ? `${state}, ${left}` : state;
   if (downloads > 0) return `waiting, ${left}`;
   if (warnings.length > 0) return "needs attention";
+  if (connected === 0) return unconnectedText(folder);
+  const unsealed = unsealedText(folder);
+  return unsealed ?? (copies === undefined ? "up to date here" : copiesText(copies));
+}
+
+/** Undefined unless a keeper that is online lacks something. */
+function unsealedText({ keepers = [] }: JoinedFolder): string | undefined {
+  const online = keepers.filter(({ state }) => state !== "offline");
+  const stuck = online.find(({ problem }) => problem !== null);
+  if (stuck !== undefined)
+    return stuck.fix === null
+      ? `waiting for ${stuck.keeper}`
+      : `keeper ${stuck.keeper} needs attention`;
+  const behind = online.filter(({ latest, unsentItems }) => latest === null || unsentItems > 0);
+  return behind.length === 0
+    ? undefined
+    : `uploading to ${namesText(behind.map(({ keeper }) => keeper))}`;
+}
+
+function unconnectedText(folder: JoinedFolder): string {
+  const { keepers = [], otherMembers } = folder;
   // A daemon before 0.7.0 does not say why.
-  if (connected === 0)
-    return otherMembers ? unconnectedTexts[otherMembers] : "not connected to another copy";
-  return copies === undefined ? "up to date here" : copiesText(copies);
+  if (otherMembers === undefined) return "not connected to another copy";
+  if (keepers.length === 0) return unconnectedTexts[otherMembers];
+  const others = unconnectedTexts[otherMembers === "none" ? "notYet" : otherMembers];
+  const online = keepers.filter(({ state }) => state !== "offline").map(({ keeper }) => keeper);
+  if (online.length === 0) return `its keeper is offline; ${others}`;
+  return `${unsealedText(folder) ?? `sealed on ${namesText(online)}`}; ${others}`;
 }
 
 /**
@@ -96,13 +124,31 @@ export function memberText(folder: JoinedFolder, member: Member): string {
   if (contact === "tooOld") return "unconfirmed: its version is too old to answer";
   if (isUnasked(member)) return "not asked: reached through others";
   const percent = completionOf(folder, member);
-  const pending = member.isPresumed ? "has not confirmed" : "lacks";
+  // A member that is away may have it from a keeper.
+  const isPresumed = member.isPresumed || (contact === "offline" && folder.keepers !== undefined);
+  const pending = isPresumed ? "has not confirmed" : "lacks";
   const verb = isSettled(lacks) ? "will not take" : pending;
   const missing = lacks.items === 0 ? "" : `, ${verb} ${amountText({ kind: "folder" }, lacks)}`;
   const standing = percent === null ? (lacks.reason ?? "unconfirmed") : `${percent}%${missing}`;
   return contact === "online"
     ? standing
     : `${standing}; ${contact === "silent" ? "no answer" : contact}`;
+}
+
+/** As `completionOf`, but null if the keeper has a problem. */
+export function keeperCompletionOf(folder: JoinedFolder, copy: SealedCopy): number | null {
+  const member = folder.keeperCopies?.find(({ peerId }) => peerId === copy.peer);
+  return member === undefined || copy.problem !== null ? null : completionOf(folder, member);
+}
+
+/** Such as `100%, 1.2 GiB; last from bob 2 d ago`. */
+export function keeperText(folder: JoinedFolder, copy: SealedCopy): string {
+  const { bytes, problem, state } = copy;
+  const percent = keeperCompletionOf(folder, copy);
+  const amounts = [percent !== null && `${percent}%`, bytes !== null && humanBytes(bytes)];
+  const isPlain = percent === 100 && problem === null && state !== "offline";
+  const parts = [amounts.filter(Boolean).join(", "), !isPlain && sealedStateText(copy)];
+  return [...parts, latestText(copy)].filter(Boolean).join("; ");
 }
 
 /** Less than this is not worth a line. */

@@ -25,7 +25,7 @@ const isOpen = (policy: Policy | undefined): boolean =>
   (policy?.rules.get("all")?.access ?? "none") !== "none";
 
 export function summaryOf(folder: Folder): FolderOverview {
-  const { name, settings, engine, held, policy, otherMembers } = folder;
+  const { name, settings, engine, held, policy, otherMembers, sealedCopies } = folder;
   const index = held && folder.open().index;
   const { files = 0, bytes = 0 } = index?.totals ?? {};
   const { phase, heldDeletions: _held, ...progress } = engine?.progress ?? noProgress;
@@ -42,6 +42,7 @@ export function summaryOf(folder: Folder): FolderOverview {
     ...progress,
     connected: held?.sync.neighbours.filter((peer) => !policy?.listOnly.has(peer)).length ?? 0,
     ...(otherMembers && { otherMembers }),
+    ...(sealedCopies.length > 0 && { keepers: sealedCopies }),
     problems: count(engine?.problems() ?? []),
     conflicts,
     revision: index?.meta?.counter ?? 0,
@@ -70,7 +71,12 @@ async function withCopies(
     const report = reports.find(({ id }) => id === folder.dataId);
     if (report === undefined) return summaryOf(folder);
     const holders = report.holders.filter(({ peer }) => !folder.policy?.listOnly.has(peer));
-    return { ...summaryOf(folder), copies: copiesView(context, { ...report, holders }) };
+    const { members: all, ...copies } = copiesView(context, { ...report, holders });
+    const { members = [], keeperCopies } = Object.groupBy(all, ({ peerId }) =>
+      folder.policy?.keepers().includes(peerId) ? "keeperCopies" : "members",
+    );
+    const joined = { ...summaryOf(folder), copies: { ...copies, members } };
+    return keeperCopies ? { ...joined, keeperCopies } : joined;
   });
 }
 
@@ -128,13 +134,14 @@ export async function listOf(context: FeatureContext, folders: Folders): Promise
     .slice(0, folderLimits.listedMax)
     .map((policy) => {
       const { name, creator } = policy.genesis;
+      const isHeld = otherParticipants(policy, self).length + policy.keepers().length > 0;
       return {
         name,
         creator: memberName(context, creator),
         creatorId: creator,
         access: policy.accessOf(self),
         isOpen: isOpen(policy),
-        ...(otherParticipants(policy, self).length === 0 && { isAbandoned: true }),
+        ...(!isHeld && { isAbandoned: true }),
       };
     });
   return { folders: await withCopies(context, folders.list()), others };

@@ -44,9 +44,9 @@ function partOf({ kind, name }: DataReport, amount: Lack): DataPart[] {
   return isNothing(amount) ? [] : [{ kind, name, amount: lackView(amount) }];
 }
 
-/** Audits leave out what is not on offer, such as edits in a paused folder. */
-function lackOf({ data, lacks }: Holding): Lack {
-  return isSettled(lacks) ? data.onlyHere : lacks;
+/** Audits leave out what is not on offer, such as edits in a paused folder. A member that is away may have the rest from a keeper. */
+function lackOf({ contact, data, lacks }: Holding): Lack {
+  return isSettled(lacks) || (data.hasKeepers && contact === "offline") ? data.onlyHere : lacks;
 }
 
 function stateOf(member: ComparedMember, held: readonly Holding[]): MemberStanding["state"] {

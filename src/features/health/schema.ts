@@ -10,6 +10,7 @@ import {
 } from "../../api/schema.ts";
 import { limits } from "../../core/limits.ts";
 import { FolderOverview } from "../folders/schema.ts";
+import { KeepersSummary } from "../keepers/schema.ts";
 import { Lack } from "../sync/schema.ts";
 import { healthLimits } from "./limits.ts";
 
@@ -198,6 +199,7 @@ export const Status = Type.Object(
         { description: "synchronized folders" },
       ),
     ),
+    keepers: Type.Optional(KeepersSummary),
     jobs: Type.Object({
       unfinished: Type.Integer({ minimum: 0, description: "of this node" }),
       lent: Type.Integer({ minimum: 0, description: "jobs that run on this machine" }),

@@ -11,6 +11,8 @@ import {
 import { padEnd, type Paint, truncate } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
 import { joinableText, nextStepText, summaryText } from "../folders/summary-text.ts";
+import { quotaText } from "../keepers/text.ts";
+import { sealedStateText } from "../sync/keeper-text.ts";
 import { namesText } from "../sync/text.ts";
 import { copyLines } from "./copies-text.ts";
 import { faultModeText } from "./fault-mode.ts";
@@ -95,6 +97,20 @@ function privateRows({ namespaces, folders, verdict }: Status): StatusRow[] {
   return lines.length === 0 ? [] : listRow("private", lines, "");
 }
 
+function keeperRows({ keepers }: Status): StatusRow[] {
+  if (keepers === undefined) return [];
+  const copies = keepers.copies.map(
+    (copy) => `${copy.name} on ${copy.keeper}: ${sealedStateText(copy)}`,
+  );
+  const kept = keepers.kept.map(({ name, bytes }) => `${name}: ${humanBytes(bytes)}`);
+  return [
+    ...(copies.length === 0 ? [] : listRow("keepers", copies, "")),
+    ...(kept.length === 0
+      ? []
+      : [{ title: "keeps", text: quotaText(keepers) }, ...listRow("", kept, "")]),
+  ];
+}
+
 function clockText({ clock }: Status): string {
   if (clock.offsetMs === null) return "not compared with peers yet";
   const offset = Math.round(clock.offsetMs);
@@ -151,6 +167,7 @@ function statusRows(status: Status, lastEqual: string): StatusRow[] {
     },
     ...folderRows(status),
     ...privateRows(status),
+    ...keeperRows(status),
     { title: "files", text: filesText(status) },
     { title: "services", text: servicesText(status) },
     ...jobsRows(status),

@@ -1,11 +1,13 @@
 /** `coterie status` on a terminal: the verdict, the members, the folders, and the problems. Members get the lines that are left. */
-import { escapeText, humanCount, humanDuration } from "../../cli/format.ts";
+import { escapeText, humanBytes, humanCount, humanDuration } from "../../cli/format.ts";
 import { memberNames } from "../../cli/member-names.ts";
 import { type Column, displayWidth, type Style, tableLines } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
 import type { Member, Peer } from "../../client/client.ts";
 import { statusText } from "../../core/status-text.ts";
 import { joinableText, nextStepText, summaryText } from "../folders/summary-text.ts";
+import { quotaText } from "../keepers/text.ts";
+import { runnableFix } from "../sync/text.ts";
 import { ownCopyLines, standingText } from "./copies-text.ts";
 import { withFaultNote } from "./fault-mode.ts";
 import type { Health, MemberStanding, Status } from "./schema.ts";
@@ -45,6 +47,7 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
     .map((line) => paint("yellow", line));
   const tail = [
     folderLines(status, look),
+    keptLines(status, look),
     joinableLines(status, look),
     copies,
     problemLines(overview, look),
@@ -191,6 +194,21 @@ function folderLines({ folders }: Status, { columns, paint, runnable }: Layout):
   return [...lines, ...wrap(escapeText(step), columns - 2).map((line) => `  ${line}`)];
 }
 
+function keptLines({ keepers }: Status, { paint, runnable }: Layout): string[] {
+  if (keepers === undefined || keepers.kept.length === 0) return [];
+  const lines = tableLines(
+    [
+      { title: "SEALED COPY", plain: ({ name }) => name },
+      { title: "SIZE", plain: ({ bytes }) => humanBytes(bytes), right: true },
+    ],
+    keepers.kept.slice(0, foldersMax),
+    { tty: true, paint },
+  );
+  const rest = keepers.kept.length - foldersMax;
+  if (rest > 0) lines.push(runnable(`and ${rest} more: coterie keeper ls`));
+  return [...lines, `  using ${quotaText(keepers)}`];
+}
+
 function joinableLines({ folders }: Status, { columns, runnable }: Layout): string[] {
   const text = joinableText(folders?.joinable);
   return text === undefined ? [] : wrap(escapeText(runnable(text)), columns);
@@ -204,7 +222,7 @@ function problemLines({ health, status }: Overview, look: Layout): string[] {
     .slice(0, problemsMax)
     .flatMap(({ message, hint }) => [
       ...wrap(escapeText(runnable(message)), columns).map((line) => paint("yellow", line)),
-      ...(hint === "" ? [] : wrap(escapeText(runnable(hint)), columns - 2)).map(
+      ...(hint === "" ? [] : wrap(escapeText(runnableFix(hint, runnable)), columns - 2)).map(
         (line) => `  ${line}`,
       ),
     ]);

@@ -26,10 +26,8 @@ import { keeperLimits } from "./limits.ts";
 import type { KeeperRecovery, KeeperRemoval, KeeperVerification } from "./schema.ts";
 import { copyOf, listCopies, shownName, type ViewContext } from "./views.ts";
 
-export type KeeperContext = ManageContext &
-  ViewContext &
-  LossContext &
-  Pick<FeatureContext, "members">;
+type KeeperContext = ManageContext & ViewContext;
+export type RemovalContext = KeeperContext & LossContext & Pick<FeatureContext, "members">;
 
 const since = "0.8.0";
 /** How long `add` waits for the keeper's first answer, and other commands for a connection or for the rules to reach it. */
@@ -113,7 +111,7 @@ export async function addKeeper(
 
 /** Takes in what the keeper has, and then discards its copy. The denial stays. */
 export async function removeKeeper(
-  context: KeeperContext,
+  context: RemovalContext,
   policy: Policy,
   member: string,
   { dryRun, signal }: { readonly dryRun: boolean; readonly signal: AbortSignal },

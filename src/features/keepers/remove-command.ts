@@ -31,8 +31,8 @@ export async function remove(
   out.note(
     escapeText(
       removal.isMember
-        ? `${member} deletes its sealed copy of ${name} once it hears of this`
-        : `${member} is no longer a member, so it cannot hear of this; delete its data directory to free the space`,
+        ? `${member} is no longer a keeper of ${name}, and deletes its copy once it hears of this.`
+        : `${member} is no longer a member, so it cannot hear of this. Delete its data directory to free the space.`,
     ),
   );
 }

@@ -4,15 +4,22 @@ import { defineRoute } from "../../api/route.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
 import { parseRootKey, rootIssuer, RootKeyText } from "../members/recovery.ts";
+import { findMember } from "../namespaces/manage.ts";
 import {
   addKeeper,
   findKept,
-  type KeeperContext,
   recoverFromKeepers,
+  type RemovalContext,
   removeKeeper,
   verifyKeepers,
 } from "./manage.ts";
-import { KeeperList, KeeperRecovery, KeeperRemoval, KeeperVerification } from "./schema.ts";
+import {
+  KeeperAddition,
+  KeeperList,
+  KeeperRecovery,
+  KeeperRemoval,
+  KeeperVerification,
+} from "./schema.ts";
 import { listCopies } from "./views.ts";
 
 const RecoveryRequest = Type.Object(
@@ -25,7 +32,7 @@ const RemovalQuery = Type.Object(
   { additionalProperties: false },
 );
 
-export function keeperRoutes(context: KeeperContext & Pick<FeatureContext, "identity">) {
+export function keeperRoutes(context: RemovalContext & Pick<FeatureContext, "identity">) {
   const policyOf = (name: string): Policy => findKept(context, name);
   const response = { as: "json", schema: KeeperList } as const;
   return [
@@ -36,11 +43,12 @@ export function keeperRoutes(context: KeeperContext & Pick<FeatureContext, "iden
     }),
     defineRoute("PUT /v1/keepers/{name}/members/{member}", {
       summary: "Keep a sealed copy of a folder or private namespace on a member",
-      response,
+      response: { as: "json", schema: KeeperAddition },
       handle: async ({ params, signal }) => {
         const policy = policyOf(params.name);
         await addKeeper(context, policy, params.member, signal);
-        return jsonReply({ keepers: listCopies(context, policy) });
+        const added = findMember(context, params.member);
+        return jsonReply({ keepers: listCopies(context, policy), added });
       },
     }),
     defineRoute("DELETE /v1/keepers/{name}/members/{member}", {

@@ -1,30 +1,16 @@
 import { type Static, Type } from "typebox";
 import { Losses } from "../losses/loss-schema.ts";
+import { SealedCopy } from "../sync/schema.ts";
 
-const Bytes = (description: string) => Type.Union([Type.Integer(), Type.Null()], { description });
-
-export const SealedCopy = Type.Object(
-  {
-    name: Type.String({ description: "of the folder, or of the private namespace with its @" }),
-    id: Type.String({ description: "of the namespace" }),
-    keeper: Type.String({ description: "the keeper's name" }),
-    peer: Type.String({ description: "the keeper's peer id" }),
-    online: Type.Boolean(),
-    bytes: Bytes("on the keeper; null if this node has not heard"),
-    isSettled: Type.Boolean({ description: "it has all of this node's data, and no round is due" }),
-    unsentItems: Type.Integer({ description: "changes that this node has and it lacks" }),
-    unsentBytes: Type.Integer(),
-    latest: Type.Union([Type.Object({ writer: Type.String(), at: Type.Integer() }), Type.Null()], {
-      description: "who made the last commit, and when this node read it, in Unix ms",
-    }),
-    problem: Type.Union([Type.String(), Type.Null()]),
-  },
-  { title: "SealedCopy" },
-);
-export type SealedCopy = Static<typeof SealedCopy>;
+export type { SealedCopy };
 
 export const KeeperList = Type.Object({ keepers: Type.Array(SealedCopy) }, { title: "KeeperList" });
 export type KeeperList = Static<typeof KeeperList>;
+
+export const KeeperAddition = Type.Object(
+  { ...KeeperList.properties, added: Type.String({ description: "the new keeper's peer id" }) },
+  { title: "KeeperAddition" },
+);
 
 export const KeeperVerification = Type.Object(
   {
@@ -67,3 +53,15 @@ export const KeeperRemoval = Type.Object(
   { title: "KeeperRemoval" },
 );
 export type KeeperRemoval = Static<typeof KeeperRemoval>;
+
+export const KeepersSummary = Type.Object(
+  {
+    copies: Type.Array(SealedCopy, { description: "of the data that this node holds" }),
+    kept: Type.Array(Type.Object({ name: Type.String(), bytes: Type.Integer() }), {
+      description: "the sealed copies that this node stores for others",
+    }),
+    quotaBytes: Type.Integer({ description: "for `kept`" }),
+  },
+  { description: "absent unless this node has keepers, or is one" },
+);
+export type KeepersSummary = Static<typeof KeepersSummary>;

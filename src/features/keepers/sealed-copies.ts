@@ -6,11 +6,12 @@ import type { PeerId } from "../../core/ports.ts";
 import type { Reason } from "../../durability/reasons.ts";
 import type { ScopeId } from "../../scopes/genesis.ts";
 import type { SealedCopies } from "../feature.ts";
+import { folderDataId } from "../folders/audit/folder-data.ts";
 import type { KeepersDeps } from "./deps.ts";
 import type { Exchange } from "./holder/exchange.ts";
 import type { Keepers } from "./keepers.ts";
 
-type Deps = Pick<KeepersDeps, "clock" | "contentsOf" | "node">;
+type Deps = Pick<KeepersDeps, "clock" | "node">;
 
 const pollMs = 100;
 
@@ -39,7 +40,7 @@ async function read(
   exchange: Exchange,
   { withinMs, withFiles }: Parameters<SealedCopies["read"]>[2],
 ): Promise<string | undefined> {
-  const { clock, contentsOf, node } = deps;
+  const { clock, node } = deps;
   const { scope } = exchange.place;
   let obstacle = "it could not be read in time";
   const work = async (signal: AbortSignal): Promise<string | undefined> => {
@@ -55,7 +56,8 @@ async function read(
     await exchange.sync.copy.store.flushed();
     if (!withFiles || !node.scopes.policies.get(scope)?.inForce.has("folder")) return undefined;
     for (; ; await clock.sleep(pollMs, signal)) {
-      const lack = await contentsOf(scope)?.missing();
+      const [folder] = node.durability.dataSets(({ id }) => id === folderDataId(scope));
+      const lack = await folder?.missing?.();
       if (lack === undefined) return "the folder does not run on this node";
       if (lack.items === 0) return undefined;
       obstacle = `this node has yet to download ${plural(lack.items, "path")}`;

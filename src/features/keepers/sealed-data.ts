@@ -1,10 +1,11 @@
 /** Makes keepers count as holders in `sync` and in all verdicts. A keeper cannot answer an audit, so this node does, by running a round. */
 import { settledWithin } from "../../core/concurrency.ts";
+import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { isSettled, type Lack, nothing, sumOf } from "../../durability/amount.ts";
-import type { Ask, DataSet, Snapshot } from "../../durability/data-set.ts";
-import { because } from "../../durability/reasons.ts";
+import { type Ask, type DataSet, Obstacle, type Snapshot } from "../../durability/data-set.ts";
 import { scopeData } from "../../durability/scope-data.ts";
+import { activityOf, fullText } from "./status-text.ts";
 import type { KeepersDeps } from "./deps.ts";
 import type { Exchange, Outcome } from "./holder/exchange.ts";
 import type { Keepers } from "./keepers.ts";
@@ -29,10 +30,16 @@ export function withKeepers(deps: Deps, keepers: Keepers, data: DataSet): DataSe
     holders: () => new Map([...data.holders(), ...copies]),
     offersOf: (peer, token) => {
       const exchange = exchanges.get(peer);
-      return exchange && offersOf(deps, exchange, token);
+      return exchange && offersOf(deps, exchange, data, token);
+    },
+    activityOf: (peer) => {
+      const exchange = exchanges.get(peer);
+      return exchange && activityOf(exchange.status);
     },
     snapshot: async (options) => {
-      const snapshot = await data.snapshot(options);
+      const snapshot = await data
+        .snapshot(options)
+        .catch((error: unknown) => Promise.reject(whyUnfilled(exchanges.values()) ?? error));
       const pending = new Map<PeerId, Promise<Lack>>();
       const audit: Snapshot["audit"] = async (ask, peer) => {
         // A `sync` keeps its snapshot while keepers are added or replaced.
@@ -55,11 +62,19 @@ function copyName({ node }: Deps, { place, status }: Exchange): string {
   return `sealed ${removedAt} ${status.incident?.at ?? 0}`;
 }
 
+/** Returns why a copy that is still filling gets nothing from a keeper. */
+function whyUnfilled(exchanges: IteratorObject<Exchange>): Obstacle | undefined {
+  const [failure] = exchanges.flatMap(({ status, sync }) =>
+    sync.copy.isReady || status.failure === undefined ? [] : [status.failure],
+  );
+  return failure && new Obstacle(failure);
+}
+
+/** Until a round has found what the keeper lacks, the audit has no result. */
 function progressOf({ status: { lack } }: Exchange): Lack {
   const { items, bytes, oldestAt, nonFiles } = lack;
-  return items > 0
-    ? { items, bytes, oldestAt, nonFiles }
-    : { items: 1, nonFiles: 1, bytes: 0, isAtLeast: true };
+  if (items === 0) throw new CoterieError("OVERLOADED", "the round has not ended yet");
+  return { items, bytes, oldestAt, nonFiles };
 }
 
 /** Resolves with what the keeper lacks of the snapshot. Only a round that began after the snapshot counts. */
@@ -71,7 +86,14 @@ async function confirm(
   { scan, signal }: Parameters<DataSet["snapshot"]>[0],
 ): Promise<Lack> {
   const { scope } = exchange.place;
+  const isBusy = (): boolean => contentsOf(scope)?.isIdle() === false;
+  const wasBusy = isBusy();
   const { lack } = await exchange.round(scan ? { isUrgent: true } : {});
+  if (lack.code === "keeperFull") {
+    // Garbage is freed only while the folder is idle, so waiting may still help. Without the code, `sync` goes on.
+    const code = wasBusy || isBusy() ? undefined : lack.code;
+    return { ...lack, code, reason: fullText(exchange.status) };
+  }
   if (!scan || data.kind !== "folder" || !isSettled(lack) || !contentsOf(scope)) return lack;
   // A file that was renamed meanwhile may be in the log only as a deletion. The folder's audit of itself waits for the new path.
   const entries = scopeData(node.scopes, node.scopes.get(scope)!, clock);
@@ -86,18 +108,23 @@ const readings = new WeakMap<Uint8Array, Map<Exchange, Promise<Outcome>>>();
 
 /** Resolves with what this node lacks of the log as it was at the first call with this token; undefined while that is unknown. */
 async function offersOf(
-  { clock, contentsOf }: Deps,
+  { clock }: Deps,
   exchange: Exchange,
+  data: DataSet,
   token: Uint8Array,
 ): Promise<Lack | undefined> {
   const rounds = readings.get(token) ?? new Map<Exchange, Promise<Outcome>>();
   const round = rounds.get(exchange) ?? exchange.round();
   readings.set(token, rounds.set(exchange, round));
-  if (!(await settledWithin(clock, answerMs, round)))
-    return exchange.status.phase === "sending" ? undefined : { ...nothing, ...because("scanning") };
+  if (!(await settledWithin(clock, answerMs, round))) return undefined;
   const { isRead, failure } = await round;
   if (!isRead) rounds.delete(exchange);
   if (!isRead) return { ...nothing, ...failure };
   await exchange.sync.copy.store.flushed();
-  return (await contentsOf(exchange.place.scope)?.missing()) ?? nothing;
+  try {
+    return (await data.missing?.()) ?? nothing;
+  } catch (error) {
+    if (error instanceof Obstacle) return { ...nothing, ...error.why, isLocal: true };
+    throw error;
+  }
 }

@@ -1,52 +1,104 @@
 /** Sealed copies as users see them. */
 import type { PeerId } from "../../core/ports.ts";
-import { because } from "../../durability/reasons.ts";
+import type { DataSet } from "../../durability/data-set.ts";
 import type { Policy } from "../../scopes/policy.ts";
-import { isFolder } from "../folders/folders.ts";
-import { memberName } from "../namespace-errors.ts";
-import type { ResolverContext } from "../namespace-resolver.ts";
-import type { Keepers } from "./keepers.ts";
-import type { SealedCopy } from "./schema.ts";
+import type { FeatureContext, Gauge } from "../feature.ts";
+import { isRootKeyHere } from "../members/recovery.ts";
+import { distinctName } from "../namespace-errors.ts";
+import type { SealedCopy } from "../sync/schema.ts";
+import { obstacleOf } from "./status-text.ts";
+import { readersOf } from "./format/commit.ts";
+import { byName, keptCopies, shownName, type ViewContext } from "./kept.ts";
+import { exchangeProblems, ownProblems } from "./problems.ts";
+import type { KeepersSummary } from "./schema.ts";
 
-export type ViewContext = ResolverContext & { readonly keepers: Keepers };
-
-/** As the commands take it. */
-export const shownName = (policy: Policy): string =>
-  `${isFolder(policy) ? "" : "@"}${policy.genesis.name}`;
+export { shownName, type ViewContext };
 
 export function copyOf(context: ViewContext, policy: Policy, peer: PeerId): SealedCopy {
-  const { keepers, node } = context;
-  const { status } = keepers.exchanges(policy.id).find(({ place }) => place.keeper === peer) ?? {};
+  const { admission, keepers, node } = context;
+  const exchange = keepers.exchanges(policy.id).find(({ place }) => place.keeper === peer);
+  const { status } = exchange ?? {};
+  const { lack, latest } = status ?? {};
   const isSelf = peer === node.scopes.self;
-  const own = isSelf ? keepers.server.list().find(({ scope }) => scope === policy.id) : undefined;
-  const isDamaged = own !== undefined && (own.isBroken || own.damaged.length > 0);
-  const ownProblem = isDamaged
-    ? because("sealedDamaged")
-    : own?.isFull
-      ? because("keeperFull")
-      : undefined;
+  const own = isSelf ? keptCopies(context).find(({ scope }) => scope === policy.id) : undefined;
+  const [problem] = exchange
+    ? exchangeProblems(context, policy, exchange)
+    : own
+      ? ownProblems(context, policy)
+      : [];
+  const isOffline = status ? !node.members.isConnected(peer) : node.members.isDown(peer);
+  const state = isSelf ? "kept" : isOffline ? "offline" : (status?.phase ?? "unknown");
   return {
     name: shownName(policy),
     id: policy.id,
-    keeper: memberName(context, peer),
+    keeper: distinctName(context, peer),
     peer,
-    online: isSelf || !node.members.isDown(peer),
-    bytes: isSelf ? (own?.bytes ?? 0) : (status?.usedBytes ?? null),
-    isSettled: status?.phase === "settled",
-    unsentItems: status?.lack.items ?? 0,
-    unsentBytes: status?.lack.bytes ?? 0,
-    latest: status?.latest
-      ? { writer: memberName(context, status.latest.signer), at: status.latest.at }
-      : null,
-    problem: (ownProblem ?? status?.failure ?? status?.lack)?.reason ?? null,
+    isUntrusted: admission.roster.isUntrusted(peer),
+    state,
+    movedBytes: status?.round?.movedBytes ?? 0,
+    bytes: own?.bytes ?? status?.usedBytes ?? null,
+    isSettled: state === "settled",
+    unsentItems: lack?.items ?? 0,
+    unsentBytes: lack?.bytes ?? 0,
+    latest: latest ? { writer: distinctName(context, latest.signer), at: latest.at } : null,
+    problem: problem?.message ?? (status && !isOffline ? obstacleOf(status) : undefined) ?? null,
+    fix: problem?.fix ?? null,
   };
 }
 
 /** Without a namespace, it lists those of all. */
 export function listCopies(context: ViewContext, only?: Pick<Policy, "id">): SealedCopy[] {
-  return context.node.scopes.policies
-    .all()
-    .filter(({ id }) => id === (only?.id ?? id))
+  const { policies } = context.node.scopes;
+  return (only === undefined ? policies.all() : [policies.get(only.id) ?? []].flat())
     .flatMap((policy) => policy.keepers().map((peer) => copyOf(context, policy, peer)))
-    .toSorted((a, b) => (a.name < b.name ? -1 : Number(a.name > b.name)));
+    .toSorted(byName);
+}
+
+/** Undefined unless this node has keepers, or is one. */
+export function summaryOf(context: ViewContext): KeepersSummary | undefined {
+  const held = new Set(context.keepers.exchanges().map(({ place }) => place.scope));
+  const kept = keptCopies(context).map(({ name, bytes }) => ({ name, bytes }));
+  if (held.size + kept.length === 0) return undefined;
+  const copies = listCopies(context).filter(({ id }) => held.has(id));
+  return { copies, kept, quotaBytes: context.keepers.server.quotaBytes };
+}
+
+/** Totals only: the metrics endpoint is unauthenticated, so it must not expose names. */
+export function gaugesOf({ copies, kept, quotaBytes }: KeepersSummary): Gauge[] {
+  const sum = (amounts: readonly number[]): number => amounts.reduce((a, b) => a + b, 0);
+  return [
+    {
+      name: "coterie_keeper_unsent_bytes",
+      help: "Bytes that this node's keepers lacked in their last rounds.",
+      value: sum(copies.map(({ unsentBytes }) => unsentBytes)),
+    },
+    {
+      name: "coterie_keeper_disk_bytes",
+      help: "Disk space that the sealed copies on this node take.",
+      value: sum(kept.map(({ bytes }) => bytes)),
+    },
+    {
+      name: "coterie_keeper_quota_bytes",
+      help: "Disk space that they may take, by the setting keeper.quota.",
+      value: quotaBytes,
+    },
+  ];
+}
+
+/** Lets `sync` warn if the sealed copies would be useless without this machine's disk. */
+export function withRootKeyCheck(
+  context: Pick<FeatureContext, "node" | "paths">,
+  data: DataSet,
+): DataSet {
+  if (data.keepers === undefined) return data;
+  const { policies, self } = context.node.scopes;
+  const needsRootKey = (): boolean => {
+    const policy = policies.get(data.id.split("/")[1]!);
+    return (
+      policy !== undefined &&
+      readersOf(policy).every((peer) => peer === self) &&
+      isRootKeyHere(context)
+    );
+  };
+  return { ...data, needsRootKey };
 }

@@ -2,11 +2,19 @@
 import type { PeerId } from "../../core/ports.ts";
 import { isNothing, partsOf } from "../../durability/amount.ts";
 import type { DataProgress, MemberProgress } from "../../durability/data-sync.ts";
-import type { ReasonCode } from "../../durability/reasons.ts";
+import {
+  isKeeperReason,
+  type KeeperReasonCode,
+  type ReasonCode,
+} from "../../durability/reasons.ts";
 import { quote } from "../../host/platform/shell.ts";
+import { keeperFixes } from "./keeper-fixes.ts";
 import { namesText, onThisMachine } from "./text.ts";
 
-type Fixes = Record<ReasonCode, string | undefined>;
+type Fixes = Record<Exclude<ReasonCode, KeeperReasonCode>, string | undefined>;
+
+const fixOf = (fixes: Fixes, code: ReasonCode): string | undefined =>
+  isKeeperReason(code) ? undefined : fixes[code];
 
 export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): string[] {
   const { phase, kind, copies, copiesWanted, withheld, members } = data;
@@ -15,11 +23,18 @@ export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): s
   const awaited = members.filter(({ isRequired }) => isRequired || copies < copiesWanted);
   const causesHere = [...partsOf(withheld), ...awaited.flatMap(({ stallHere }) => stallHere ?? [])];
   const general = kind === "folder" ? fixes.stopped : undefined;
-  const here = new Set(causesHere.flatMap(({ code }) => (code ? fixes[code] : general) ?? []));
+  const here = new Set(
+    causesHere.flatMap(({ code }) => (code ? fixOf(fixes, code) : general) ?? []),
+  );
   const lines = Array.from(here, (fix) => onThisMachine + fix);
   for (const [fix, group] of Map.groupBy(awaited, (member) => fixThere(member, kind, fixes))) {
     if (fix !== undefined)
       lines.push(`on ${namesText(group.map(({ peer }) => nameOf(peer)))}, ${fix}`);
+  }
+  for (const { peer, lacks, offers, activity } of awaited.filter(({ isKeeper }) => isKeeper)) {
+    const code = [lacks.code, offers?.code, withheld.code].find(isKeeperReason);
+    const fix = code && !activity && keeperFixes(data.name, nameOf(peer))[code];
+    if (fix && !lines.includes(fix)) lines.push(fix);
   }
   // Where a share is withheld, or the namespace or list of a folder is gone, the reason explains the lack of holders.
   const isStranded = withheld.code === "orphaned" || withheld.code === "unlisted";
@@ -35,7 +50,7 @@ function fixThere(member: MemberProgress, kind: string, fixes: Fixes): string | 
   const { contact, lacks, offers, stallThere } = member;
   if (contact === "tooOld") return "upgrade Coterie";
   const code = stallThere?.code ?? lacks.code ?? (offers?.isLocal ? undefined : offers?.code);
-  if (code !== undefined) return fixes[code];
+  if (code !== undefined) return fixOf(fixes, code);
   if (!lacks.declined) return undefined;
   return kind === "folder"
     ? "see why a path is excluded with: coterie folder explain PATH"
@@ -82,19 +97,5 @@ function fixesByCode({ kind, name }: DataProgress): Fixes {
     noRoom: undefined,
     quotaFull: "raise the setting files.quota",
     metered: joins["share"],
-    keeperOffline: undefined,
-    keeperFull: "raise the setting keeper.quota, and run: coterie config reload",
-    rulesDiffer: undefined,
-    notSealed: undefined,
-    formerWriter: undefined,
-    sealedDamaged: undefined,
-    laterFormat: undefined,
-    tooManyReaders: undefined,
-    entriesRefused: undefined,
-    clockUnchecked: undefined,
-    noContent: undefined,
-    authorFirst: undefined,
-    readOnly: undefined,
-    meteredUpload: undefined,
   };
 }

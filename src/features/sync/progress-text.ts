@@ -20,13 +20,37 @@ export function doneLines({ data }: SyncProgress): string[] {
       .toSorted((a, b) => a.name.localeCompare(b.name));
   const groups = Map.groupBy(done, (each) =>
     holdersOf(each)
-      .map(({ peerId }) => peerId)
+      .map(({ peerId, isKeeper }) => [peerId, isKeeper])
       .join(),
   );
-  return Array.from(
-    groups.values(),
-    (group) => `${namesText(group.map(dataTitle))}: on ${namesOf(holdersOf(group[0]!))}`,
+  return [
+    ...Array.from(
+      groups.values(),
+      (group) => `${namesText(group.map(dataTitle))}: ${placesOf(holdersOf(group[0]!))}`,
+    ),
+    ...data.flatMap(loserLines),
+  ];
+}
+
+/** Such as `on bob; sealed on vps`. */
+function placesOf(holders: readonly Member[]): string {
+  const { plain, sealed } = Object.groupBy(holders, ({ isKeeper }) =>
+    isKeeper ? "sealed" : "plain",
   );
+  return [plain && `on ${namesOf(plain)}`, sealed && `sealed on ${namesOf(sealed)}`]
+    .filter(Boolean)
+    .join("; ");
+}
+
+function loserLines(data: Data): string[] {
+  const { losingPaths = [], members } = data;
+  if (losingPaths.length === 0) return [];
+  const keepers = namesOf(members.filter(({ isKeeper, isDone }) => isKeeper && isDone));
+  const paths = namesText(losingPaths);
+  const what = losingPaths.length === 1 ? `version of ${paths} stays` : `versions of ${paths} stay`;
+  return [
+    `${dataTitle(data)}: the losing ${what} sealed on ${keepers} until the author resolves the conflict; see: coterie folder history FILE`,
+  ];
 }
 
 /** What a success does not cover. */
@@ -71,6 +95,10 @@ function obstaclesOf(data: Data): string[] {
   const { phase, copies, copiesWanted, withheld, members } = data;
   if (phase !== "waiting") return phase === "done" ? [] : ["scanning"];
   const lines: string[] = [];
+  // A new copy has nothing to offer until it is filled.
+  const filling = members.find(({ activity, isChecked }) => activity !== undefined && !isChecked);
+  if (filling !== undefined && withheld.items === 0 && withheld.reason !== undefined)
+    return [`${filling.name}: ${filling.activity}`];
   if (!isNothing(withheld)) {
     for (const part of data.withheldParts ?? [withheld]) {
       const amount = part.items > 0 ? `not sent: ${lackText(data, part)}` : undefined;
@@ -96,6 +124,10 @@ function obstaclesOf(data: Data): string[] {
   const behind = awaited.filter(
     ({ stallHere, lacks }) => stallHere === undefined || !isNothing(lacks),
   );
+  // The first line is the progress on a terminal.
+  const isFirst = ({ contact, isKeeper }: Member): boolean =>
+    isKeeper === true && contact === "online";
+  behind.sort((a, b) => Number(isFirst(b)) - Number(isFirst(a)));
   for (const group of Map.groupBy(behind, (member) => situationOf(data, member, 1)).values())
     lines.push(`${namesOf(group)} ${situationOf(data, group[0]!, group.length)}`);
   return lines;
@@ -110,7 +142,7 @@ const contactTexts = {
 
 function situationOf(
   data: Data,
-  { contact, isChecked, lacks, offers, stallHere, stallThere }: Member,
+  { activity, contact, isChecked, lacks, offers, stallHere, stallThere }: Member,
   count: number,
 ): string {
   const [has, lack] = count === 1 ? ["has", "lacks"] : ["have", "lack"];
@@ -119,6 +151,7 @@ function situationOf(
   if (stallHere === undefined && offers !== null && offers.items > 0 && !isSettled(offers))
     parts.push(`${has} yet to send ${lackText(data, offers)}`);
   const why =
+    activity ??
     contactTexts[contact] ??
     stallThere ??
     lacks.reason ??

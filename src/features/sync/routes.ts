@@ -40,7 +40,7 @@ export function syncRoutes(context: FeatureContext) {
         return eventStream(events, (event) => ({
           data: JSON.stringify({
             ...progressView(context, event),
-            ...(select === undefined && event.outcome !== "waiting" && noticesView(context)),
+            ...(event.outcome !== "waiting" && noticesView(context, select)),
           }),
         }));
       },

@@ -1,4 +1,4 @@
-import { type Static, Type } from "typebox";
+import { type Static, type TSchema, Type } from "typebox";
 import { Count } from "../../api/schema.ts";
 
 export const Lack = Type.Object(
@@ -71,6 +71,36 @@ export const DataCopies = Type.Object(
 );
 export type DataCopies = Static<typeof DataCopies>;
 
+const nullable = <Schema extends TSchema>(schema: Schema, description: string) =>
+  Type.Union([schema, Type.Null()], { description });
+
+export const SealedCopy = Type.Object(
+  {
+    name: Type.String({ description: "of the folder, or of the private namespace with its @" }),
+    id: Type.String({ description: "of the namespace" }),
+    keeper: Type.String({ description: "the keeper's name" }),
+    peer: Type.String({ description: "the keeper's peer id" }),
+    isUntrusted: Type.Boolean({ description: "the keeper joined with an untrusted invitation" }),
+    state: Type.Enum(
+      ["settled", "reading", "sending", "checkpoint", "waiting", "offline", "kept", "unknown"],
+      { description: "kept: this node is the keeper; unknown: this node has no copy to compare" },
+    ),
+    movedBytes: Type.Integer({ description: "read in the current round, or after that sent" }),
+    bytes: nullable(Type.Integer(), "on the keeper; null if this node has not heard"),
+    isSettled: Type.Boolean({ description: "it has all of this node's data, and no round is due" }),
+    unsentItems: Type.Integer({ description: "changes that it lacked in the last round" }),
+    unsentBytes: Type.Integer(),
+    latest: nullable(
+      Type.Object({ writer: Type.String(), at: Type.Integer() }),
+      "who made the last commit, and when this node read it, in Unix ms",
+    ),
+    problem: nullable(Type.String(), "what is wrong, or why changes are held back"),
+    fix: nullable(Type.String(), "what to do, if `coterie status` warns of the problem"),
+  },
+  { title: "SealedCopy" },
+);
+export type SealedCopy = Static<typeof SealedCopy>;
+
 /** For the response of a route that scans folders within a deadline. */
 export const notesField = {
   notes: Type.Optional(
@@ -138,7 +168,7 @@ export const SyncProgress = Type.Object(
     notices: Type.Optional(
       Type.Array(Type.String(), {
         description:
-          "what other members have stopped from syncing; in the last event of a sync of all data",
+          "in the last event: a root key that alone opens sealed copies; for a sync of all data, what other members have stopped from syncing",
       }),
     ),
     data: Type.Array(
@@ -157,9 +187,16 @@ export const SyncProgress = Type.Object(
         ),
         withheldPaths: Type.Optional(WithheldPaths),
         uncoveredPaths: Type.Optional(UncoveredPaths),
+        losingPaths: Type.Optional(
+          Type.Array(Type.String(), {
+            description: "conflicts whose losing version stays sealed on a keeper",
+          }),
+        ),
         members: Type.Array(
           Type.Object({
             ...member,
+            isKeeper: Type.Optional(Type.Boolean({ description: "true if its copy is sealed" })),
+            activity: Type.Optional(Type.String({ description: "a long transfer with a keeper" })),
             isRequired: Type.Boolean(),
             isDone: Type.Boolean(),
             isChecked: Type.Boolean({ description: "false if `lacks` is from earlier answers" }),

@@ -10,6 +10,11 @@ export const fixLead = "to fix this ";
 /** Leads a fix whose commands are for this node, and so may need its `--data-dir`. */
 export const onThisMachine = "on this machine, ";
 
+/** Adapts the commands of a fix to this node, unless it begins by naming another machine. */
+export function runnableFix(fix: string, runnable: (text: string) => string): string {
+  return fix.startsWith("on ") && !fix.startsWith(onThisMachine) ? fix : runnable(fix);
+}
+
 /** Such as `public state`, `@pay` or `folder notes`. */
 export function dataTitle({ kind, name }: Named): string {
   return kind === "state" || kind === "namespace" ? name : `${kind} ${name}`;

@@ -1,6 +1,7 @@
 /** Reports of audits as the API shows them. */
 import type { Lack } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
+import type { DataSet } from "../../durability/data-set.ts";
 import type { DataProgress } from "../../durability/data-sync.ts";
 import type { SyncProgress } from "../../durability/sync-run.ts";
 import type { FeatureContext } from "../feature.ts";
@@ -8,7 +9,7 @@ import { distinctName, memberName } from "../namespace-errors.ts";
 import type { WarningCode } from "../problem.ts";
 import { fixesOf } from "./fixes.ts";
 import type * as schema from "./schema.ts";
-import { dataTitle } from "./text.ts";
+import { dataTitle, namesText } from "./text.ts";
 
 type ViewContext = Pick<FeatureContext, "node">;
 type PathLists = Pick<schema.SyncProgress["data"][number], "withheldPaths" | "uncoveredPaths">;
@@ -49,10 +50,24 @@ const noticeCodes: ReadonlySet<string> = new Set<WarningCode>([
 ]);
 
 /** Repeats the warnings of `status` about data that another member has stopped from syncing. */
-export function noticesView({ daemon }: Pick<FeatureContext, "daemon">): { notices?: string[] } {
-  const notices = [...daemon.features().values()]
+function stopNotices({ daemon }: Pick<FeatureContext, "daemon">): string[] {
+  return [...daemon.features().values()]
     .flatMap((feature) => feature.problems?.() ?? [])
     .flatMap(({ code, message }) => (noticeCodes.has(code) ? message : []));
+}
+
+/** Without `select`, the sync is of all data. */
+export function noticesView(
+  context: Pick<FeatureContext, "daemon" | "node">,
+  select: ((data: DataSet) => boolean) | undefined,
+): { notices?: string[] } {
+  const notices = select === undefined ? stopNotices(context) : [];
+  const sealed = context.node.durability.dataSets(select).filter((data) => data.needsRootKey?.());
+  if (sealed.length > 0) {
+    notices.push(
+      `the root key on this disk, which alone can recover ${namesText(sealed.map(dataTitle))} if this machine is lost; write it down with: coterie network root-key`,
+    );
+  }
   return notices.length === 0 ? {} : { notices };
 }
 
@@ -60,7 +75,10 @@ export function progressView(context: ViewContext, progress: SyncProgress): sche
   const { dataSets, ...result } = progress;
   const data = dataSets.map((each) => ({
     ...dataView(context, each),
-    ...(progress.outcome !== "waiting" && pathsView(context, each.id)),
+    ...(progress.outcome !== "waiting" && {
+      ...pathsView(context, each.id),
+      ...losersView(context, each),
+    }),
   }));
   return { ...result, data };
 }
@@ -73,6 +91,16 @@ export function pathsView({ node }: ViewContext, id: string): PathLists {
     uncoveredPaths: data?.uncoveredPaths?.(),
   };
   return Object.fromEntries(Object.entries(lists).filter(([, list]) => list?.length));
+}
+
+/** Only a keeper that has everything is known to have the losing versions. */
+function losersView(
+  { node }: ViewContext,
+  { id, members }: DataProgress,
+): { losingPaths?: string[] } {
+  if (!members.some(({ isKeeper, isDone }) => isKeeper && isDone)) return {};
+  const losingPaths = node.durability.dataSets((each) => each.id === id)[0]?.losingPaths?.();
+  return losingPaths?.length ? { losingPaths } : {};
 }
 
 function dataView(context: ViewContext, data: DataProgress): schema.SyncProgress["data"][number] {

@@ -2,6 +2,7 @@
 import type { PrivateNamespaceSummary } from "../../api/schema.ts";
 import type { JoinedFolder } from "../folders/schema.ts";
 import type { Health, MemberStanding } from "../health/schema.ts";
+import type { KeepersSummary, SealedCopy } from "../keepers/schema.ts";
 
 export type NodeView = {
   readonly peerId: string;
@@ -86,6 +87,10 @@ export type Sections = {
   readonly services: ServiceView;
   readonly folders: JoinedFolder;
   readonly otherFolders: OtherFolderView;
+  /** The sealed copies of all folders and private namespaces. */
+  readonly keepers: SealedCopy;
+  /** Absent unless this node is a keeper. */
+  readonly kept: Pick<KeepersSummary, "kept" | "quotaBytes">;
   /** `isManager` is true if this node may change its rules. */
   readonly namespaces: PrivateNamespaceSummary & { readonly isManager: boolean };
 };

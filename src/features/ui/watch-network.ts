@@ -12,6 +12,8 @@ import { feature as foldersFeature } from "../folders/index.ts";
 import { ownCopyLines } from "../health/copies-text.ts";
 import { currentHealth } from "../health/health-facts.ts";
 import type { Health } from "../health/schema.ts";
+import { feature as keepersFeature } from "../keepers/index.ts";
+import { listCopies, summaryOf } from "../keepers/views.ts";
 import { listMembers } from "../members/members.ts";
 import { listNamespaces } from "../namespaces/views.ts";
 import { feature as servicesFeature } from "../services/index.ts";
@@ -101,6 +103,7 @@ async function readNetwork(context: FeatureContext, health: Health): Promise<Cha
     }),
     ...folders.map((folder): Change => ["folders", folder.name, folder]),
     ...others.map((folder): Change => ["otherFolders", folder.name, folder]),
+    ...keeperItems(context),
     ...namespaces.map((namespace): Change => {
       const isManager = scopes.policies.get(namespace.id)?.isManager(scopes.self) === true;
       return ["namespaces", namespace.id, { ...namespace, isManager }];
@@ -115,6 +118,17 @@ function healthItems({ healthy, summary, problems, copies }: Health): Change[] {
     ["health", "", { healthy, summary, problems, copyLines: ownCopyLines(copies) }],
     ...members.map((member): Change => ["standings", member.peerId, member]),
   ];
+}
+
+function keeperItems(context: FeatureContext): Change[] {
+  const views = { ...context, keepers: apiOf(context, keepersFeature) };
+  const copies = listCopies(views).map((copy): Change => [
+    "keepers",
+    `${copy.id} ${copy.peer}`,
+    copy,
+  ]);
+  const { kept = [], quotaBytes = 0 } = summaryOf(views) ?? {};
+  return kept.length === 0 ? copies : [...copies, ["kept", "", { kept, quotaBytes }]];
 }
 
 /** Empty if the block store cannot be used, as on a full disk; `coterie doctor` then says why. */

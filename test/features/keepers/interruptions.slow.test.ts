@@ -22,7 +22,7 @@ async function keptFolder(): Promise<KeeperGroup> {
 
 /** A holder repairs a keeper's loss by itself, so equal files alone would not show one. */
 async function expectNoLoss({ daemons }: KeeperGroup): Promise<void> {
-  const { counters } = await daemons.get("ann")!.client.request("GET /v1/metrics");
+  const { counters } = await daemons.get("ann")!.client.request("GET /v1/status");
   expect(counters).toHaveProperty(["keepers.rounds"]);
   expect(counters).not.toHaveProperty(["keepers.incidents"]);
 }

@@ -77,6 +77,8 @@ export class FolderData {
         const engine = this.#deps.engine();
         return engine && whyStalled(engine, this.#gaps.due, lack);
       },
+      missing: () => this.#missing(),
+      losingPaths: () => this.#gaps.missingLosers,
       isBusy: () => this.#isBusy(),
       incoming: () => {
         const { downloads = 0, downloadBytes = 0 } = this.#deps.engine()?.progress ?? {};
@@ -91,15 +93,6 @@ export class FolderData {
       },
       answer: (_peer, question) => this.#answer(question),
     };
-  }
-
-  /** Resolves with what the directory lacks of this node's own entries, without the versions that lose a conflict. */
-  async missing(): Promise<Lack> {
-    this.#checkRuns();
-    await this.#prepare();
-    const lack = this.#gaps.missingWinners;
-    await this.#deps.index.store.flushed();
-    return lack;
   }
 
   /** Call it when an engine starts or stops. */
@@ -195,6 +188,14 @@ export class FolderData {
     await index.store.flushed();
     this.#checkRuns();
     return answer;
+  }
+
+  async #missing(): Promise<Lack> {
+    this.#checkRuns();
+    await this.#prepare();
+    const lack = this.#gaps.missingWinners;
+    await this.#deps.index.store.flushed();
+    return lack;
   }
 
   async #prepare(): Promise<void> {

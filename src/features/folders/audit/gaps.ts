@@ -5,7 +5,7 @@
 import { createYielder, settledWithin } from "../../../core/concurrency.ts";
 import { toHex } from "../../../core/hex.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
-import type { Amount } from "../../../durability/amount.ts";
+import type { Lack } from "../../../durability/amount.ts";
 import { durabilityLimits } from "../../../durability/limits.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, hasSameBytes, isSameContent, stateId } from "../model/content.ts";
@@ -15,7 +15,7 @@ import { contendersOf, type Version } from "../model/planner.ts";
 import { covers, joinVectors } from "../model/vector.ts";
 import type { Base } from "../store/folder-index.ts";
 import { isPathKey, liveVersions, revisionsOf } from "../store/versions.ts";
-import { type AuditDeps, sizeOf } from "./parts.ts";
+import { type AuditDeps, lackOf, sizeOf } from "./parts.ts";
 import type { Answerer, Finding, GapPage, Verdict, Wanted } from "./questions.ts";
 import { Unflushed } from "./unflushed.ts";
 
@@ -72,26 +72,28 @@ export class Gaps implements Answerer {
     return [...this.#gaps].flatMap(([path, { isDeclined }]) => (isDeclined ? [] : path));
   }
 
-  /** The amount of `due`, without the paths where only a losing version is missing, and nothing is left to do about it here. */
-  get missingWinners(): Amount {
+  /** Those of `due` where only a losing version is missing, and nothing is left to do about it here. */
+  get missingLosers(): string[] {
     const { index, state } = this.#deps;
-    const engine = this.#deps.engine();
-    const hasWinner = (path: string): boolean => {
+    if (this.#deps.engine()?.progress.phase !== "idle") return [];
+    return this.due.filter((path) => {
       const [base, [winner, loser]] = [index.base(path), contendersOf(liveVersions(state, path))];
       return (
         loser !== undefined &&
         this.#isOnDisk(path, base) &&
         isSameContent(base.content, winner!.content)
       );
-    };
-    const isIdle = engine?.progress.phase === "idle";
-    const paths = this.due.filter((path) => !(isIdle && hasWinner(path)));
+    });
+  }
+
+  /** The amount of the rest of `due`. */
+  get missingWinners(): Lack {
+    const engine = this.#deps.engine();
+    const losers = new Set(this.missingLosers);
+    const paths = this.due.filter((path) => !losers.has(path));
     const bytesOf = (path: string): number =>
       this.#gaps.get(path)!.bytes - (engine?.downloadedBytes(path) ?? 0);
-    return {
-      items: paths.length,
-      bytes: paths.reduce((sum, path) => sum + Math.max(0, bytesOf(path)), 0),
-    };
+    return lackOf(new Map(paths.map((path) => [path, { bytes: Math.max(0, bytesOf(path)) }])));
   }
 
   /** True if an update would have more than a batch of paths to judge. */

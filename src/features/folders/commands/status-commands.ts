@@ -5,11 +5,12 @@ import { requestNames } from "../../../cli/request-names.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { type Column, truncate } from "../../../cli/table.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
-import { lackText } from "../../sync/text.ts";
+import { lackText, runnableFix } from "../../sync/text.ts";
 import type { FolderDetails, FolderPaths, FolderSpace } from "../schema.ts";
 import {
   activityText,
   isUnasked,
+  keeperText,
   memberText,
   nextStepText,
   spaceText,
@@ -164,6 +165,14 @@ export async function printFolder(call: CommandContext, folder: MeasuredFolder):
   if (readers.length > 0) await row("readers", listNames(nameOf, readers, folder.readerIds));
   for (const [title, text] of copiesRows(named, out.tty ? membersShownMax : Infinity))
     await row(title, text);
+  for (const [at, copy] of (folder.keepers ?? []).entries()) {
+    await row(at === 0 ? "keepers" : "", `${copy.keeper}: ${keeperText(folder, copy)}`);
+    if (copy.fix !== null)
+      await row(
+        "",
+        runnableFix(copy.fix, (text) => call.runnable(text)),
+      );
+  }
   const step = nextStepText(folder, (text) => call.runnable(text));
   if (step !== undefined) await row("next", step);
   for (const { message, hint } of warnings) {

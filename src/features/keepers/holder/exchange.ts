@@ -45,6 +45,14 @@ export type ExchangeStatus = {
   /** As far as the feed has been compared with the log. */
   readonly lack: Lack;
   readonly failure: Reason | undefined;
+  /** The round in progress. `movedBytes` are those that it has received while it reads, and later those that it has sent. */
+  readonly round: { readonly forMs: number; readonly movedBytes: number } | undefined;
+  /** True if the last round has failed or held entries back. */
+  readonly isRetrying: boolean;
+  /** True while blocks are being fetched, in a round or for the folder. */
+  readonly isFetching: boolean;
+  /** True if entries are held back because the keeper is full. */
+  readonly lacksRoom: boolean;
   /** Undefined until the keeper has answered. */
   readonly usedBytes: number | undefined;
   readonly freeBytes: number | undefined;
@@ -78,6 +86,7 @@ export class Exchange {
   #outcome: Outcome | undefined;
   #fruitlessRounds = 0;
   #retryAtMs = 0;
+  #began = { atMs: 0, sentBytes: 0, receivedBytes: 0 };
 
   constructor(deps: KeepersDeps, place: Place, sync: ScopeSync) {
     this.place = place;
@@ -109,15 +118,29 @@ export class Exchange {
     this.#garbage = new Garbage(parts, this.#log, this.blocks, this.#backlog);
   }
 
+  /** What takes time in a large backlog is worked out only when it is read. */
   get status(): ExchangeStatus {
-    const { ledger } = this.#parts;
+    const { clock, ledger, remote } = this.#parts;
+    const backlog = this.#backlog;
+    const direction = this.#activity === "reading" ? "receivedBytes" : "sentBytes";
     const { failure } = this.#outcome ?? {};
     const isSettled =
       this.#outcome !== undefined && !failure && this.#backlog.size === 0 && !this.#task.isBusy;
     return {
       phase: this.#activity ?? (isSettled ? "settled" : "waiting"),
-      lack: this.#backlog.lack,
+      get lack() {
+        return backlog.lack;
+      },
       failure,
+      round: this.#activity && {
+        forMs: clock.monotonicMs() - this.#began.atMs,
+        movedBytes: remote.traffic[direction] - this.#began[direction],
+      },
+      isRetrying: this.#fruitlessRounds > 0,
+      isFetching: remote.openReads > 0,
+      get lacksRoom() {
+        return backlog.lacksRoom;
+      },
       usedBytes: this.#log.lastState?.usedBytes,
       freeBytes: this.#log.lastState?.freeBytes,
       hasLostBlocks: ledger.hasLost,
@@ -178,6 +201,8 @@ export class Exchange {
   }
 
   async #work(): Promise<void> {
+    const { clock, remote } = this.#parts;
+    this.#began = { atMs: clock.monotonicMs(), ...remote.traffic };
     const requests = this.#requests.splice(0);
     const options: RoundOptions = Object.assign({}, ...requests.map((each) => each.options));
     this.#log.recovery = options.recovery;

@@ -20,6 +20,10 @@ const bulkBytesMin = 64 * 1024;
 
 /** A refusal rejects with an `Obstacle`. */
 export class Remote {
+  /** Of all requests and responses. */
+  readonly traffic = { sentBytes: 0, receivedBytes: 0 };
+  /** The `get` calls that are under way. */
+  openReads = 0;
   readonly #calls: KeeperCalls;
   readonly #keeper: PeerId;
   readonly #scope: ScopeId;
@@ -42,7 +46,9 @@ export class Remote {
 
   async get(object: string, ranges: readonly Range[], signal?: AbortSignal): Promise<Uint8Array> {
     const bytes = ranges.reduce((sum, { length }) => sum + length, 0);
-    return (await this.#call({ kind: "get", object, ranges }, bytes, signal)).body;
+    this.openReads++;
+    const answer = this.#call({ kind: "get", object, ranges }, bytes, signal);
+    return (await answer.finally(() => this.openReads--)).body;
   }
 
   async put(bytes: Uint8Array, isForCheckpoint: boolean): Promise<void> {
@@ -63,6 +69,8 @@ export class Remote {
     const encoded = encodeRequest(this.#scope, request);
     const answer = await this.#calls.call(this.#keeper, encoded, signal, bytes >= bulkBytesMin);
     signal.throwIfAborted();
+    this.traffic.sentBytes += encoded.length;
+    this.traffic.receivedBytes += answer.length;
     const response = decodeResponse(answer);
     if (response.status === "full") throw new Obstacle(because("keeperFull"));
     if (response.status === "denied" || response.status === "rulesDiffer")

@@ -38,7 +38,8 @@ const scrubPauseMs = 50;
 export class KeeperServer {
   readonly #deps: KeepersDeps;
   readonly #kept = new Map<ScopeId, Kept>();
-  readonly #full = new Set<ScopeId>();
+  /** The copies that had no room when a holder last asked, each with the quota of that time. */
+  readonly #full = new Map<ScopeId, number>();
   /** Guards the opening and deleting of copies. */
   readonly #turns = new Semaphore(1);
   readonly #deletions: BackgroundTask;
@@ -68,10 +69,14 @@ export class KeeperServer {
     return this.#kept.size;
   }
 
+  get quotaBytes(): number {
+    return this.#deps.quotaBytes();
+  }
+
   list(): KeptSummary[] {
     return Array.from(this.#kept, ([scope, { copy }]) => {
       const { isBroken, damaged } = copy.state;
-      const isFull = this.#full.has(scope);
+      const isFull = this.#deps.quotaBytes() <= (this.#full.get(scope) ?? -1);
       return { scope, bytes: copy.diskBytes, isBroken, damaged, isFull };
     });
   }
@@ -136,7 +141,7 @@ export class KeeperServer {
   #state(scope: ScopeId, copy: KeptCopy, room: Room): Response {
     const { node, sizes } = this.#deps;
     const whole = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), 2 ** 47);
-    if (room.freeBytes < sizes.packBytes) this.#full.add(scope);
+    if (room.freeBytes < sizes.packBytes) this.#full.set(scope, this.#deps.quotaBytes());
     else this.#full.delete(scope);
     const body = encodeState({
       ...copy.state,

@@ -14,6 +14,7 @@ import {
   openForm,
   TextField,
 } from "./dialogs.tsx";
+import { Keepers } from "./keeper-panels.tsx";
 import { saveOrAsk } from "./losses.tsx";
 import { tagTexts } from "./member-forms.tsx";
 import { byName } from "./names.ts";
@@ -41,10 +42,14 @@ export function AccessView(props: ViewProps): JSX.Element {
         {all.map((namespace) => {
           const { id, name, creator, access, copy, readyCopies } = namespace;
           const address = addressOf(namespace);
+          const keepers = [...network.keepers.values()].flatMap((each) =>
+            each.id === id ? each.keeper : [],
+          );
           const facts = [
             `${isFolder(name) ? "a folder by" : "by"} ${creator}`,
             `this node ${levels[access]}`,
             plural(readyCopies, "copy", "copies"),
+            ...(keepers.length === 0 ? [] : [`kept by ${keepers.join(", ")}`]),
           ];
           return (
             <Row
@@ -70,42 +75,46 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
   );
   const isManager = result.reply && network.namespaces.get(result.reply.id)?.isManager;
   const list = (names: readonly string[]): string => names.join(", ") || "nobody";
+  const copies = [...network.keepers.values()].filter(({ id }) => id === result.reply?.id);
   return (
-    <Section
-      title={`Access to ${ns}`}
-      actions={isManager && <Button text="Add a rule" act={() => setRule(ns, members)} />}
-    >
-      <Loaded result={result}>
-        {({ rules, writers, readers, managers }) => (
-          <>
-            <List empty="There are no rules.">
-              {rules.map((rule) => {
-                const who = whoText(rule.who, members);
-                return (
-                  <Row key={rule.who} title={who} detail={levels[rule.access]}>
-                    {isManager && (
-                      <Button text="Change" of={who} act={() => setRule(ns, members, rule)} />
-                    )}
-                  </Row>
-                );
-              })}
-            </List>
-            <p>
-              A member's own rule takes precedence. Without one, the most permissive matching rule
-              applies.
-            </p>
-            <dl>
-              <dt>Writers</dt>
-              <dd>{list(writers)}</dd>
-              <dt>Readers</dt>
-              <dd>{list(readers)}</dd>
-              <dt>Managers</dt>
-              <dd>{list(managers)}</dd>
-            </dl>
-          </>
-        )}
-      </Loaded>
-    </Section>
+    <>
+      <Section
+        title={`Access to ${ns}`}
+        actions={isManager && <Button text="Add a rule" act={() => setRule(ns, members)} />}
+      >
+        <Loaded result={result}>
+          {({ rules, writers, readers, managers }) => (
+            <>
+              <List empty="There are no rules.">
+                {rules.map((rule) => {
+                  const who = whoText(rule.who, members);
+                  return (
+                    <Row key={rule.who} title={who} detail={levels[rule.access]}>
+                      {isManager && (
+                        <Button text="Change" of={who} act={() => setRule(ns, members, rule)} />
+                      )}
+                    </Row>
+                  );
+                })}
+              </List>
+              <p>
+                A member's own rule takes precedence. Without one, the most permissive matching rule
+                applies.
+              </p>
+              <dl>
+                <dt>Writers</dt>
+                <dd>{list(writers)}</dd>
+                <dt>Readers</dt>
+                <dd>{list(readers)}</dd>
+                <dt>Managers</dt>
+                <dd>{list(managers)}</dd>
+              </dl>
+            </>
+          )}
+        </Loaded>
+      </Section>
+      <Keepers copies={copies} />
+    </>
   );
 }
 

@@ -8,6 +8,7 @@ import { replaceAddress, type ViewProps } from "./address.ts";
 import { client } from "./client.ts";
 import { compareConflict } from "./conflict-form.tsx";
 import { restoreVersion, versionText } from "./folder-forms.tsx";
+import { Keepers } from "./keeper-panels.tsx";
 import { byName, nameOf } from "./names.ts";
 import { Button, List, Loaded, Row, Section, ShortList } from "./parts.tsx";
 
@@ -24,6 +25,7 @@ export function FolderDetails(props: Props): JSX.Element {
       <Conflicts {...props} />
       <RecentChanges {...props} />
       <Completion {...props} />
+      <Keepers copies={folder.keepers ?? []} folder={folder} />
       <Versions {...props} />
     </>
   );
@@ -131,7 +133,9 @@ function Completion({ folder, members }: Props): JSX.Element {
     );
   return (
     <Section title="On other members">
-      <ShortList empty="No other member is known to have this folder.">
+      <ShortList
+        empty={`No other member is known to have ${folder.keepers ? "a readable copy of " : ""}this folder.`}
+      >
         {rows.map(({ member, name, percent }) => (
           <Row key={member.peerId} title={name} detail={memberText(folder, member)}>
             {percent !== null && <progress aria-label={name} value={percent} max={100} />}

@@ -100,11 +100,21 @@ function FolderRow({ folder }: { readonly folder: JoinedFolder }): JSX.Element {
   );
 }
 
-function toneOf({ state, downloads, warnings, connected, copies }: JoinedFolder): string {
+function toneOf({
+  state,
+  downloads,
+  warnings,
+  connected,
+  copies,
+  keepers = [],
+}: JoinedFolder): string {
   if (state === "paused") return "left";
   if (state === "stopped") return "failed";
   if (state !== "idle") return "alive";
   if (downloads + warnings.length > 0 || (copies && !isNothing(copies.onlyHere))) return "suspect";
+  if (keepers.some(({ problem }) => problem !== null)) return "suspect";
+  if (connected === 0)
+    return keepers.some(({ isSettled: isSealed }) => isSealed) ? "alive" : "left";
   const isCopied = copies?.members.every((member) => isSettled(member.lacks) || isUnasked(member));
-  return connected > 0 && isCopied ? "alive" : "left";
+  return isCopied ? "alive" : "left";
 }

@@ -16,6 +16,8 @@ export const emptyNetwork: Network = {
   services: new Map(),
   folders: new Map(),
   otherFolders: new Map(),
+  keepers: new Map(),
+  kept: new Map(),
   namespaces: new Map(),
   log: [],
 };

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import type { ViewProps } from "./address.ts";
 import { FolderList } from "./folders-view.tsx";
+import { KeptCopies } from "./keeper-panels.tsx";
 import { InviteButton } from "./member-forms.tsx";
 import { MemberMap } from "./member-map.tsx";
 import { MemberTable } from "./member-table.tsx";
@@ -29,6 +30,7 @@ export function Overview({ network, node, members }: ViewProps): JSX.Element {
           </p>
         )}
       </Section>
+      <KeptCopies network={network} />
       <div class="columns">
         <Section title="Folders">
           <FolderList network={network} />

@@ -121,9 +121,11 @@ function lawsOf<T>(
   decode: (encoded: Uint8Array) => unknown,
 ): void {
   test(`${name} decode as they were encoded`, () => {
-    fc.assert(fc.property(values, (value) => {
-expect(decode(encode(value))).toEqual(value);
-}));
+    fc.assert(
+      fc.property(values, (value) => {
+        expect(decode(encode(value))).toEqual(value);
+      }),
+    );
   });
 
   test(`damaged or random ${name} fail only with BAD_FORMAT`, () => {

@@ -23,7 +23,7 @@ import {
   type LogRecord,
   writeRecord,
 } from "../../../../src/features/keepers/format/records.ts";
-import { Ledger } from "../../../../src/features/keepers/holder/ledger.ts";
+import { factOf, Ledger } from "../../../../src/features/keepers/holder/ledger.ts";
 import {
   decodeCommits,
   decodeRequest,
@@ -190,7 +190,8 @@ test("the ledger has the recorded rows", () => {
   const store = memoryStore();
   const ledger = new Ledger(store, keeper.peer);
   ledger.add({ kind: "pack", blocks: [hello] });
-  for (const record of decodeRecords(fromHex(vectors.records[1]!)).slice(1)) ledger.add(record);
+  for (const record of decodeRecords(fromHex(vectors.records[1]!)).slice(1))
+    ledger.add(factOf(record));
   ledger.update({ number: 2 });
   const all = [...store.range({ from: Uint8Array.of(0), to: Uint8Array.of(255) })];
   const shown = ({ key, value }: Row): string[] => [toHex(key), toHex(value)];

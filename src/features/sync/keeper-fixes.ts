@@ -1,0 +1,33 @@
+/** What a person can do about each obstacle of a keeper, and on which machine. The results are not escaped. */
+import type { KeeperReasonCode } from "../../durability/reasons.ts";
+import { quote } from "../../host/platform/shell.ts";
+import { onThisMachine } from "./text.ts";
+
+export const quotaFix =
+  "raise the quota with: coterie config set keeper.quota SIZE; then run: coterie config reload";
+
+export const repairFix = (name: string): string =>
+  `on a writer's machine that has all the data, run: coterie keeper verify ${quote(name)}`;
+
+/** `name` is that of a folder, or of a private namespace with its @. */
+export function keeperFixes(name: string, keeper: string): Record<KeeperReasonCode, string> {
+  const command = (verb: string): string => `coterie keeper ${verb} ${quote(name)}`;
+  const namespace = quote(name.replace(/^@?/, "@"));
+  const doctor = "see the cause with: coterie doctor";
+  return {
+    keeperOffline: `on ${keeper}, start the daemon, or check the network`,
+    keeperFull: `on ${keeper}, ${quotaFix}; its disk needs room too`,
+    rulesDiffer: `on ${keeper} and on this machine, ${doctor}`,
+    notSealed: `on a member that writes to ${name}, start the daemon; if all are lost, run: ${command("recover")} --root-key`,
+    formerWriter: `on a writer's machine, take those changes with: ${command("recover")}; or on a manager's, discard the copy with: ${command("rm")} ${quote(keeper)}`,
+    sealedDamaged: repairFix(name),
+    laterFormat: `${onThisMachine}upgrade Coterie`,
+    tooManyReaders: `on a manager's machine, give fewer members access with: coterie namespace deny ${namespace} MEMBER`,
+    entriesRefused: `${onThisMachine}look for a wrong clock or a used-up quota with: coterie doctor`,
+    clockUnchecked: onThisMachine + doctor,
+    noContent: "on a member that has those files, run: coterie sync",
+    authorFirst: "on the member that made those changes, keep the daemon running",
+    readOnly: `on a member that writes to ${name}, run: coterie sync`,
+    meteredUpload: `${onThisMachine}use another network, or run: coterie config set network.cost free; then run: coterie config reload`,
+  };
+}
