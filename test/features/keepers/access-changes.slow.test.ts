@@ -77,7 +77,7 @@ test("a former writer's unread changes stop the rounds until they are taken or d
     await untilPrints("ann", `sync ${what} --timeout 5s`, "may no longer write");
   expect(filesOf("ann")).toEqual({ first: "first" });
 
-  expect(await output("ann", "keeper recover notes")).toContain("may no longer write: bob");
+  expect(await output("ann", "keeper recover notes")).toContain("Took changes by bob");
   expect(await output("ann", "keeper rm @pay vps --yes")).toContain("keeper recover");
   await run("ann", "keeper add @pay vps");
   await seal("ann");
@@ -121,7 +121,7 @@ test("keeper rm names what is wrong with its arguments, and ends the setting of 
   await run("ann", "members remove vps");
   expect(await output("ann", "keeper rm notes vps --yes")).toContain("no longer a member");
   await run("ann", "members readmit vps");
-  expect(await run("ann", "keeper ls")).toMatch(/^@pay: [^\n]*\n$/);
+  expect(await run("ann", "keeper ls")).toMatch(/^@pay\t[^\n]*\n$/);
 });
 
 test("a sync that is waiting counts a keeper that is added meanwhile", async () => {
@@ -153,7 +153,7 @@ test("a keeper gets no access and no rank, and adding one changes no creation", 
     "members promote nas",
   ])
     expect(await output("ann", line)).toMatch(/nas is a keeper of notes.*keeper rm notes nas/);
-  await untilPrints("nas", "keeper ls", "sealed on nas");
+  await untilPrints("nas", "keeper ls", "notes\tnas");
   for (const line of [
     `folder join notes ${notesOf("nas")}`,
     "namespace join notes",
@@ -211,7 +211,7 @@ describe("the setting of a manager that is removed", () => {
     await run("ann", "keeper add @more vps");
     expect(sealedFiles().filter((path) => before.includes(path))).not.toEqual([]);
     // Only the copy from before the lapse has a commit by bob.
-    expect(await output("ann", "keeper recover @more")).toContain("may no longer write: bob");
+    expect(await output("ann", "keeper recover @more")).toContain("Took changes by bob");
   });
 
   test("discards no copy after --void", async () => {

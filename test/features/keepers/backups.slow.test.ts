@@ -133,7 +133,7 @@ test("a holder that runs 0.7.0 for a while sends and gets what it has missed", a
   rmSync(join(notesOf("ann"), "first"));
   await run("ann", "kv put -n @pay second 2");
   await run("ann", "kv del -n @pay first");
-  await untilPrints("ann", "kv ls -n @notes", "by ann");
+  await untilPrints("ann", `folder history ${notesOf("ann")}`, "first");
   await stop("ann");
   delete builds["ann"];
   await start("ann");

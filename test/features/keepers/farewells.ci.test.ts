@@ -31,6 +31,6 @@ test("a sealed copy counts for no purge, and is named when it is the only one", 
     "the sealed copy on vps is deleted",
   );
   await expect.poll(() => sealedFiles().length, soon).toBeLessThan(before.length);
-  expect(await run("vps", "keeper ls")).toMatch(/^notes: [^\n]*\n$/);
+  expect(await run("vps", "keeper ls")).toMatch(/^notes\t[^\n]*\n$/);
   expect(await run("ann", "keeper verify notes")).toContain("intact");
 });

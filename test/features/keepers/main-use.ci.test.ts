@@ -90,7 +90,8 @@ test("a folder and every data type pass between laptops that never meet", async 
   write(ofBob, { "计划/一.md": "第二" });
   renameSync(join(ofBob, "large"), join(ofBob, "计划", "大"));
   rmSync(join(ofBob, "gone"));
-  await untilPrints("bob", `folder history ${join(ofBob, "计划")}`, /^(?=[^]*大)([^]*一\.md){2}/);
+  for (const name of ["大", "一.md"])
+    await untilPrints("bob", `folder history ${join(ofBob, "计划", name)}`, "\tbob\t");
   const digestOfBob = await handOver("bob", "ann", 3);
 
   await expect.poll(() => treeOf(ofAnn), soon).toEqual(treeOf(ofBob));
