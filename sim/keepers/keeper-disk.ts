@@ -8,6 +8,8 @@ export type Files = Map<string, Uint8Array>;
 
 export class KeeperDisk {
   files: Files = new Map();
+  /** A promise holds up the requests that ask for it. */
+  freeBytes: number | Promise<number> = Infinity;
   /** Called before and after each change, and may end the process. */
   onStep: () => void = () => undefined;
   onWrite: (bytes: Uint8Array) => void = () => undefined;
@@ -70,7 +72,7 @@ export class KeeperDisk {
             this.files.delete(path);
           }
         }, 2),
-      freeBytes: async () => Infinity,
+      freeBytes: async () => this.freeBytes,
     };
   }
 }

@@ -1,0 +1,194 @@
+/** What a keeper answers, accepts and deletes. */
+import { expect, test } from "vitest";
+import { idOf, noHash } from "../../../../src/features/keepers/format/commit.ts";
+import { decodeState } from "../../../../src/features/keepers/protocol.ts";
+import { keeperPrefix } from "../../../../src/scopes/policy.ts";
+import { type Story, story, text } from "./story.ts";
+
+const upload = (byte: number, length = 100) =>
+  ({ kind: "put", isForCheckpoint: false, bytes: new Uint8Array(length).fill(byte) }) as const;
+const state = (beginsRound = false) => ({ kind: "state", beginsRound }) as const;
+const stateOf = async ({ ann, ask }: Story) => decodeState((await ask(ann, state())).body!);
+const logBytes = ({ paths, vps }: Story): number =>
+  [...paths("commit"), ...paths("object")].reduce(
+    (sum, path) => sum + vps.disk.files.get(path)!.length,
+    0,
+  );
+const has = ({ paths }: Story, { bytes }: { bytes: Uint8Array }): boolean =>
+  paths("object").some((path) => path.endsWith(idOf(bytes)));
+
+test(
+  "a reader may only read, and a member without access may do nothing",
+  story(async ({ allow, ann, ask, cat, commitBy, paths, save, stop }) => {
+    await save(ann, { a: text("a") });
+    const get = { kind: "get", object: paths("object")[0]!.slice(-64), ranges: [] } as const;
+    const statuses = async (): Promise<string[]> => {
+      const append = { kind: "append", bytes: commitBy(cat) } as const;
+      const all = [state(), { kind: "commits", from: 1 }, get, upload(1), append] as const;
+      const found = [];
+      for (const request of all) found.push((await ask(cat, request)).status);
+      return found;
+    };
+    expect(await statuses()).toEqual(["ok", "ok", "ok", "denied", "denied"]);
+    await allow(cat, "none");
+    stop(ann);
+    expect(await statuses()).toEqual(Array(5).fill("denied"));
+  }),
+);
+
+test(
+  "a denial that arrives during a request counts",
+  story(async ({ allow, ask, bob, done, vps }) => {
+    const { promise, resolve } = Promise.withResolvers<number>();
+    vps.disk.freeBytes = promise;
+    const answer = vps.keepers!.server.answer(bob.peer, { ...upload(1), scope: vps.policy!.id });
+    await allow(bob, "read");
+    resolve(Infinity);
+    expect(await done(answer)).toEqual({ status: "denied" });
+    expect(await ask(bob, state())).toMatchObject({ status: "ok" });
+  }),
+);
+
+test(
+  "a commit must be its sender's, for the present readers, and the next one, with all its objects",
+  story(async (world) => {
+    const { ann, ask, bob, commitBy, paths, stop, vps } = world;
+    stop(ann);
+    const append = async (bytes: Uint8Array) => (await ask(bob, { kind: "append", bytes })).status;
+    const before = paths("commit");
+    const { last } = await stateOf(world);
+    expect(await append(commitBy(ann))).toBe("denied");
+    expect(await append(new Uint8Array(200))).toBe("denied");
+    expect(await append(world.laterCommitBy(bob))).toBe("denied");
+    expect(await append(commitBy(bob, { audience: noHash }))).toBe("rulesDiffer");
+    expect(await append(commitBy(bob, { number: last + 2 }))).toBe("outdated");
+    expect(await append(commitBy(bob, { previous: noHash }))).toBe("outdated");
+    expect(await append(commitBy(bob, { packs: [noHash] }))).toBe("outdated");
+    vps.quotaBytes = vps.disk.bytes + 10;
+    expect(await append(commitBy(bob))).toBe("full");
+    expect(await ask(bob, upload(1))).toEqual({ status: "full" });
+    expect(paths("commit")).toEqual(before);
+    vps.quotaBytes = 1e6;
+    expect(await append(commitBy(bob))).toBe("ok");
+  }),
+);
+
+test(
+  "connected holders hear of a commit at once, and not of a refused one",
+  story(async ({ ann, ask, bob, commitBy, counted, wait }) => {
+    await wait(10_000);
+    const rounds = counted(ann, "rounds");
+    await ask(bob, { kind: "append", bytes: commitBy(bob, { previous: noHash }) });
+    await wait(500);
+    expect(counted(ann, "rounds")).toBe(rounds);
+    await ask(bob, { kind: "append", bytes: commitBy(bob) });
+    await wait(500);
+    expect(counted(ann, "rounds")).toBe(rounds + 1);
+  }),
+);
+
+test(
+  "an upload stays until its writer begins another round or disconnects",
+  story(async (world) => {
+    const { ann, ask, bob, cat, wait } = world;
+    await wait(10_000);
+    const [ofAnn, ofBob] = [upload(1), upload(2)];
+    const kept = (): boolean[] => [has(world, ofAnn), has(world, ofBob)];
+    await ask(ann, ofAnn);
+    await ask(bob, ofBob);
+    await ask(ann, state());
+    expect(kept()).toEqual([true, true]);
+    await ask(cat, state(true));
+    expect(kept()).toEqual([true, false]);
+    await ask(ann, state(true));
+    expect(kept()).toEqual([false, false]);
+  }),
+);
+
+test(
+  "objects that no commit names go after a restart, unless a commit is unreadable",
+  story(async (world) => {
+    const { ann, ask, damage, paths, restart, save, stop, vps } = world;
+    await save(ann, { a: text("a") });
+    await save(ann, { b: text("b") });
+    stop(ann);
+    const objects = paths("object");
+    await ask(ann, upload(1));
+    await restart(vps);
+    expect(paths("object")).toEqual(objects);
+    expect(await stateOf(world)).toMatchObject({ isBroken: false, usedBytes: logBytes(world) });
+
+    damage(paths("commit").at(-2)!);
+    await restart(vps);
+    await ask(ann, state(true));
+    expect(paths("object")).toEqual(objects);
+    expect(await stateOf(world)).toMatchObject({ isBroken: true });
+  }),
+);
+
+test(
+  "a keeper reports a missing object until a checkpoint no longer names it",
+  story(async (world) => {
+    const { ann, ask, commitBy, corrupt, paths, restart, save, stop, vps } = world;
+    await save(ann, { a: text("a") });
+    await save(ann, { b: text("b") });
+    stop(ann);
+    corrupt();
+    const [path, other] = paths("object");
+    const lost = path!.slice(-64);
+    vps.disk.files.delete(path!);
+    await restart(vps);
+    expect((await stateOf(world)).damaged).toEqual([lost]);
+    const checkpoint = (packs: string[]) =>
+      ask(ann, { kind: "append", bytes: commitBy(ann, { isCheckpoint: true, packs }) });
+    await checkpoint([lost, other!.slice(-64)]);
+    expect((await stateOf(world)).damaged).toEqual([lost]);
+    expect([paths("object"), paths("commit").length]).toEqual([[other], 1]);
+    await checkpoint([]);
+    expect(await stateOf(world)).toMatchObject({ damaged: [], usedBytes: logBytes(world) });
+    expect(paths("object")).toEqual([]);
+  }),
+);
+
+test(
+  "a keeper notices a rollback of its directory while it runs, and keeps uploads in flight",
+  story(async (world) => {
+    const { ann, ask, bob, commitBy, corrupt, paths, save, vps, wait } = world;
+    const [earlier, { last }] = [new Map(vps.disk.files), await stateOf(world)];
+    await save(ann, { a: text("a") });
+    await wait(10_000);
+    const pack = upload(1);
+    await ask(ann, pack);
+    corrupt();
+    for (const path of paths("commit")) if (!earlier.has(path)) vps.disk.files.delete(path);
+    await ask(bob, state(true));
+    expect(await stateOf(world)).toMatchObject({ last, isBroken: false });
+    expect(paths("object").map((path) => path.slice(-64))).toEqual([idOf(pack.bytes)]);
+    const bytes = commitBy(ann, { packs: [idOf(pack.bytes)] });
+    expect(await ask(ann, { kind: "append", bytes })).toEqual({ status: "ok" });
+  }),
+);
+
+test(
+  "a copy is not served while its setting is off, and is deleted only once it is discarded",
+  story(async ({ ann, ask, keys, manage, paths, save, vps, wait }) => {
+    const set = (fields: Record<string, unknown>, thenMs?: number) =>
+      manage(keeperPrefix + vps.peer, fields, thenMs);
+    await save(ann, { a: text("a") });
+    const before = paths("object");
+    for (const removedAt of [undefined, "1", 1.5, -1]) {
+      await set({ on: false, removedAt });
+      expect(await ask(ann, state())).toEqual({ status: "denied" });
+      expect(vps.policy!.keeperRemovedAt(vps.peer)).toBe(0);
+    }
+    await wait(10_000);
+    expect(paths("object")).toEqual(before);
+
+    // The keeper first fetches the roster, which could show that the author was removed.
+    await set({ on: true, removedAt: 1 }, 100);
+    expect(await ask(ann, state())).toEqual({ status: "rulesDiffer" });
+    await wait(15_000);
+    expect(paths("object").filter((path) => before.includes(path))).toEqual([]);
+    expect(keys(vps)).toEqual(["a"]);
+  }),
+);
