@@ -16,6 +16,7 @@ import {
 } from "../../src/features/folders/sealed-copies.ts";
 import { FolderIndex } from "../../src/features/folders/store/folder-index.ts";
 import type { KeepersDeps } from "../../src/features/keepers/deps.ts";
+import type { Envelopes } from "../../src/features/keepers/format/envelopes.ts";
 import { Keepers } from "../../src/features/keepers/keepers.ts";
 import type { KeeperSizes } from "../../src/features/keepers/limits.ts";
 import { withKeepers } from "../../src/features/keepers/sealed-data.ts";
@@ -76,6 +77,8 @@ export class Member implements Drive {
   readonly role: Role;
   readonly files: SimFiles;
   readonly disk: KeeperDisk;
+  readonly envelopes: Envelopes;
+  readonly machine = { isMetered: false };
   readonly eventLoss = 0;
   readonly readMs = 0;
   quotaBytes = 0;
@@ -95,6 +98,7 @@ export class Member implements Drive {
     this.#prng = prng;
     this.files = new SimFiles("linux", () => node.wallMs());
     this.disk = new KeeperDisk(prng.fork("sealed"));
+    this.envelopes = simEnvelopes(prng, (keys) => world.onSeal(this, keys));
     node.onStart = (process) => this.#onStart(process);
   }
 
@@ -145,10 +149,10 @@ export class Member implements Drive {
       chunkBytes,
       log: { ...silentLog, debug: note, info: note, warn },
       identity: this.node.identity,
-      machine: { isMetered: false },
+      machine: this.machine,
       roster: admission.roster,
       calls: world.links.of(this.peer, clock),
-      envelopes: simEnvelopes(random, (keys) => world.onSeal(this, keys)),
+      envelopes: this.envelopes,
       files: this.disk.of(clock),
       quotaBytes: () => this.quotaBytes,
       contentsOf: () => this.folder?.contents,

@@ -213,3 +213,22 @@ test("a lapsed removal that was overruled stays void when its author is promoted
   expect(removalIn(removalBy(former), ...overruling)).toBeUndefined();
   expect(removalIn(removalBy(former, 3n), ...overruling)).toBeDefined();
 });
+
+test("a keeper's setting lapses with its author, until a manager writes it again", () => {
+  const keepersAfter = (...settings: [string | undefined, string, boolean][]) => {
+    const registers = settings.map(([author = "", name, on], at) => ({
+      author,
+      scope: id,
+      name,
+      position: BigInt(at),
+      fields: { on },
+    }));
+    const policy = new Policy(id, genesis, registers, { roster, everAdmins: new Set([former!]) });
+    return [policy.keepers(), policy.lapsedKeepers()];
+  };
+  const [setting, another] = [`keepers/${bob}`, `whatever${bob}`];
+  expect(keepersAfter([former, setting, true], [creator, another, true])).toEqual([[], [bob]]);
+  expect(keepersAfter([former, another, true])).toEqual([[], []]);
+  expect(keepersAfter([former, setting, true], [creator, setting, true])).toEqual([[bob], []]);
+  expect(keepersAfter([former, setting, true], [creator, setting, false])).toEqual([[], []]);
+});

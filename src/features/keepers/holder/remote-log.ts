@@ -81,8 +81,8 @@ export class RemoteLog {
       isResumed = false;
     }
     this.formerWriter = undefined;
-    const { number, hash, partial } = ledger.position;
-    if (number === kept.last && hash === kept.lastHash && partial === undefined) return;
+    const { number, hash } = ledger.position;
+    if (number === kept.last && hash === kept.lastHash) return;
     await this.#checkNotReplaced();
     // The keeper withholds or has lost the end of its log. Only a checkpoint can follow.
     this.#markBroken();
@@ -184,7 +184,7 @@ export class RemoteLog {
     }
     const isSameLog = first === known.first;
     const isBehind = last < known.number || (last === known.number && lastHash !== known.hash);
-    if (isBehind || (!isSameLog && first <= known.number && known.number > 0)) {
+    if (isBehind || (!isSameLog && first <= known.number)) {
       this.report(last < known.number ? "rolledBack" : "damaged");
       return this.#restart(first);
     }
@@ -236,12 +236,12 @@ export class RemoteLog {
   async #take(stored: StoredCommit, isResumed: boolean): Promise<void> {
     const { contents, ledger } = this.#parts;
     const [before, hash, commit] = [ledger.position, idOf(stored.bytes), this.#verify(stored)];
-    const isNext = stored.number === Math.max(before.first, before.number + 1);
     const isLinked = before.number === 0 ? commit?.isCheckpoint : commit?.previous === before.hash;
-    if (!isNext || !isLinked || (before.partial ?? hash) !== hash) {
+    if (!isLinked || (before.partial ?? hash) !== hash) {
       await this.#checkNotReplaced();
       if (isResumed) {
-        this.report(commit !== undefined && isNext ? "rolledBack" : "damaged");
+        // If the log is damaged instead, reading it from its start shows that.
+        this.report("rolledBack");
         await this.#restart(this.kept.first);
         throw new Outdated();
       }

@@ -1,7 +1,10 @@
 /** What a holder takes from a keeper's log, and how it repairs one. */
-import { describe, expect, test } from "vitest";
+import { describe, expect } from "vitest";
+import { Prng } from "../../../../sim/engine/prng.ts";
 import type { Member } from "../../../../sim/keepers/member.ts";
+import { sealBlock } from "../../../../src/features/keepers/format/blocks.ts";
 import { idOf, noHash } from "../../../../src/features/keepers/format/commit.ts";
+import { Ledger } from "../../../../src/features/keepers/holder/ledger.ts";
 import {
   decodeResponse,
   decodeState,
@@ -14,7 +17,6 @@ import { type Story, story, text } from "./story.ts";
 
 const ok = (body: Uint8Array): Uint8Array => encodeResponse({ status: "ok", body });
 const noCommits = ok(encodeCommits([]));
-const incidentOf = ({ exchange }: Story, laptop: Member) => exchange(laptop).status.incident?.kind;
 const isFilled = ({ held }: Member): boolean => held!.current.isReady;
 
 /** Makes the keeper change its state's fields as `change` says. */
@@ -38,32 +40,28 @@ describe("a commit with a writer's unsent entry", () => {
     "signed by a member that never had a copy": async ({ admit }) => [await admit()],
     "made for another number": async ({ bob }) => [bob, { number: 99 }],
   };
-  test.for(Object.keys(cases))("is damage if it is %s", (name) =>
-    story(async (world) => {
+  for (const name of Object.keys(cases))
+    story(`is damage if it is ${name}`, async (world) => {
       const { ann, commitBy, keys, log, plant, turn, unsentBy } = world;
       const [signer, forgery] = await cases[name]!(world);
       const records = [await unsentBy(world.bob, "unsent")];
       await plant(commitBy(signer, { records, ...forgery }));
       await turn(ann);
-      expect([keys(ann), incidentOf(world, ann), log().defects]).toEqual([[], "damaged", []]);
+      expect([keys(ann), world.incidentOf(ann), log().defects]).toEqual([[], "damaged", []]);
       expect(world.paths("commit")).toHaveLength(1);
-    })(),
-  );
+    });
 
-  test(
-    "is taken if a writer has signed it",
-    story(async (world) => {
-      const { ann, bob, commitBy, keys, plant, turn, unsentBy } = world;
-      const records = [await unsentBy(bob, "unsent")];
-      await plant(commitBy(bob, { records }));
-      await turn(ann);
-      expect([keys(ann), incidentOf(world, ann)]).toEqual([["unsent"], undefined]);
-    }),
-  );
+  story("is taken if a writer has signed it", async (world) => {
+    const { ann, bob, commitBy, keys, plant, turn, unsentBy } = world;
+    const records = [await unsentBy(bob, "unsent")];
+    await plant(commitBy(bob, { records }));
+    await turn(ann);
+    expect([keys(ann), world.incidentOf(ann)]).toEqual([["unsent"], undefined]);
+  });
 
-  test(
+  story(
     "stops all rounds if its signer may no longer write, until a recovery takes it",
-    story(async (world) => {
+    async (world) => {
       const { allow, ann, bob, commitBy, exchange, keys, plant, round, turn, unsentBy } = world;
       const records = [await unsentBy(bob, "unsent")];
       await turn(ann);
@@ -74,33 +72,30 @@ describe("a commit with a writer's unsent entry", () => {
       const recovery = { seeds: [], formerWriters: new Set<string>() };
       expect(await round(ann, { recovery })).toMatchObject({ isRead: true, failure: undefined });
       expect([keys(ann), [...recovery.formerWriters]]).toEqual([["unsent"], [bob.peer]]);
-    }),
+    },
   );
 });
 
-test(
-  "a former holder that has become the keeper cannot sign for the log",
-  story(async (world) => {
-    const { allow, ann, bob, commitBy, manage, plant, round, turn } = world;
-    await turn(bob);
-    await turn(ann);
-    await allow(bob, "none");
-    await manage(`keepers/${bob.peer}`, { on: false });
-    await plant(commitBy(bob));
-    expect(await round(ann)).toMatchObject({ failure: undefined });
-    expect(incidentOf(world, ann)).toBe("damaged");
-  }),
-);
+story("a former holder that has become the keeper cannot sign for the log", async (world) => {
+  const { allow, ann, bob, commitBy, manage, plant, round, turn } = world;
+  await turn(bob);
+  await turn(ann);
+  await allow(bob, "none");
+  await manage(`keepers/${bob.peer}`, { on: false });
+  await plant(commitBy(bob));
+  expect(await round(ann)).toMatchObject({ failure: undefined });
+  expect(world.incidentOf(ann)).toBe("damaged");
+});
 
-test(
+story(
   "a log with a commit of a later format is left alone",
-  story(async ({ ann, bob, laterCommitBy, paths, plant, put, round }) => {
+  async ({ ann, bob, laterCommitBy, paths, plant, put, round }) => {
     await plant(laterCommitBy(bob));
     const before = paths("commit");
     await put(ann, { a: "a" });
     expect(await round(ann)).toMatchObject({ failure: { code: "laterFormat" } });
     expect(paths("commit")).toEqual(before);
-  }),
+  },
 );
 
 describe("a writer's commit is damage", () => {
@@ -109,20 +104,19 @@ describe("a writer's commit is damage", () => {
     "if it has an invalid bundle": { records: [{ kind: "bundle", bundle: new Uint8Array(9) }] },
     "if it does not continue the log": { previous: noHash },
   } as const;
-  test.for(Object.keys(cases) as (keyof typeof cases)[])("%s", (name) =>
-    story(async (world) => {
+  for (const name of Object.keys(cases) as (keyof typeof cases)[])
+    story(`${name}`, async (world) => {
       const { ann, bob, commitBy, keys, log, paths, plant, vps } = world;
       await commitEach(world, "a");
       await plant(commitBy(bob, cases[name] as object));
-      expect(incidentOf(world, ann)).toMatch(/damaged|rolledBack/);
+      expect(world.incidentOf(ann)).toMatch(/damaged|rolledBack/);
       expect([keys(vps), log().defects, paths("commit").length]).toEqual([["a"], [], 1]);
-    })(),
-  );
+    });
 });
 
-test(
+story(
   "a new reader waits for a writer to seal the log again, and takes that for no damage",
-  story(async (world) => {
+  async (world) => {
     const { allow, ann, cat, files, round, save, stop, turn, vps } = world;
     await allow(cat, "none");
     await save(ann, { a: text("a") });
@@ -135,39 +129,33 @@ test(
     expect(await round(cat)).toMatchObject({ isRead: false, failure: { code: "notSealed" } });
     await turn(ann);
     await turn(cat);
-    expect([files(cat), incidentOf(world, cat)]).toEqual([files(ann), undefined]);
+    expect([files(cat), world.incidentOf(cat)]).toEqual([files(ann), undefined]);
     expect(vps.policy!.accessOf(cat.peer)).toBe("read");
-  }),
+  },
 );
 
-test(
-  "nothing is exchanged with a keeper that has other rules",
-  story(async (world) => {
-    const { bob, keys, round, turn } = world;
-    await commitEach(world, "a");
-    lieAboutState(world, () => ({ audience: noHash }));
-    await turn(bob);
-    expect(await round(bob)).toMatchObject({ failure: { code: "rulesDiffer" } });
-    expect(keys(bob)).toEqual([]);
-  }),
-);
+story("nothing is exchanged with a keeper that has other rules", async (world) => {
+  const { bob, keys, round, turn } = world;
+  await commitEach(world, "a");
+  lieAboutState(world, () => ({ audience: noHash }));
+  await turn(bob);
+  expect(await round(bob)).toMatchObject({ failure: { code: "rulesDiffer" } });
+  expect(keys(bob)).toEqual([]);
+});
 
 describe("a writer sends everything again", () => {
-  test(
-    "after a rollback",
-    story(async (world) => {
-      const { ann, corrupt, keys, restart, save, vps } = world;
-      const earlier = new Map(vps.disk.files);
-      await save(ann, { a: text("a", 3) });
-      corrupt();
-      vps.disk.files = earlier;
-      await restart(vps);
-      expect([keys(vps), incidentOf(world, ann)]).toEqual([["a"], "rolledBack"]);
-    }),
-  );
+  story("after a rollback", async (world) => {
+    const { ann, corrupt, keys, restart, save, vps } = world;
+    const earlier = new Map(vps.disk.files);
+    await save(ann, { a: text("a", 3) });
+    corrupt();
+    vps.disk.files = earlier;
+    await restart(vps);
+    expect([keys(vps), world.incidentOf(ann)]).toEqual([["a"], "rolledBack"]);
+  });
 
-  test.for([1, 2])("after a fork with %i other commits", (count) =>
-    story(async (world) => {
+  for (const count of [1, 2])
+    story(`after a fork with ${count} other commits`, async (world) => {
       const { ann, bob, corrupt, keys, put, restart, stop, turn, vps } = world;
       await turn(bob);
       await turn(ann);
@@ -182,59 +170,49 @@ describe("a writer sends everything again", () => {
       for (const key of others) await put(bob, { [key]: key });
       await turn(ann);
       expect([keys(ann), keys(vps)]).toEqual(Array(2).fill(["a", ...others]));
-      expect(incidentOf(world, ann)).toBe(count === 1 ? "damaged" : "rolledBack");
-    })(),
-  );
+      expect(world.incidentOf(ann)).toBe(count === 1 ? "damaged" : "rolledBack");
+    });
 
-  test(
-    "after a rollback to before a checkpoint, although that log is longer",
-    story(async (world) => {
-      const { allow, ann, bob, cat, commitBy, corrupt, keys, plant, stop, turn, vps } = world;
-      await commitEach(world, "a");
-      const earlier = new Map(vps.disk.files);
-      await allow(cat, "write");
-      await commitEach(world, "b");
-      stop(ann);
-      corrupt();
-      vps.disk.files = earlier;
-      for (let left = 4; left > 0; left--) await plant(commitBy(bob));
-      await turn(ann);
-      expect([keys(vps), incidentOf(world, ann)]).toEqual([["a", "b"], "damaged"]);
-    }),
-  );
+  story("after a rollback to before a checkpoint, although that log is longer", async (world) => {
+    const { allow, ann, bob, cat, commitBy, corrupt, keys, plant, stop, turn, vps } = world;
+    await commitEach(world, "a");
+    const earlier = new Map(vps.disk.files);
+    await allow(cat, "write");
+    await commitEach(world, "b");
+    stop(ann);
+    corrupt();
+    vps.disk.files = earlier;
+    for (let left = 4; left > 0; left--) await plant(commitBy(bob));
+    await turn(ann);
+    expect([keys(vps), world.incidentOf(ann)]).toEqual([["a", "b"], "damaged"]);
+  });
 
-  test(
-    "if the keeper withholds the end of its log",
-    story(async (world) => {
-      const { ann, bob, corrupt, keys, paths, put, turn, vps } = world;
-      await turn(bob);
-      await put(bob, { b: "b" });
-      corrupt(async ({ kind }, honest) => (kind === "commits" ? noCommits : honest()));
-      await turn(ann);
-      expect([incidentOf(world, ann), paths("commit").length]).toEqual(["damaged", 1]);
-      corrupt();
-      await turn(bob);
-      expect(keys(vps)).toEqual(["b"]);
-    }),
-  );
+  story("if the keeper withholds the end of its log", async (world) => {
+    const { ann, bob, corrupt, keys, paths, put, turn, vps } = world;
+    await turn(bob);
+    await put(bob, { b: "b" });
+    corrupt(async ({ kind }, honest) => (kind === "commits" ? noCommits : honest()));
+    await turn(ann);
+    expect([world.incidentOf(ann), paths("commit").length]).toEqual(["damaged", 1]);
+    corrupt();
+    await turn(bob);
+    expect(keys(vps)).toEqual(["b"]);
+  });
 
-  test(
-    "if the keeper confirms a commit and drops it",
-    story(async (world) => {
-      const { ann, corrupt, keys, put, round, vps } = world;
-      corrupt(async ({ kind }, honest) => (kind === "append" ? ok(new Uint8Array(0)) : honest()));
-      await put(ann, { a: "a" });
-      expect((await round(ann)).failure).toBeDefined();
-      corrupt();
-      await round(ann);
-      expect([keys(vps), incidentOf(world, ann)]).toEqual([["a"], "rolledBack"]);
-    }),
-  );
+  story("if the keeper confirms a commit and drops it", async (world) => {
+    const { ann, corrupt, keys, put, round, vps } = world;
+    corrupt(async ({ kind }, honest) => (kind === "append" ? ok(new Uint8Array(0)) : honest()));
+    await put(ann, { a: "a" });
+    expect((await round(ann)).failure).toBeDefined();
+    corrupt();
+    await round(ann);
+    expect([keys(vps), world.incidentOf(ann)]).toEqual([["a"], "rolledBack"]);
+  });
 });
 
 describe("a new copy is not filled", () => {
-  test.for([0, 1, 2])("by a log that lacks the commit at %i from its end", (back) =>
-    story(async (world) => {
+  for (const back of [0, 1, 2])
+    story(`by a log that lacks the commit at ${back} from its end`, async (world) => {
       const { admit, allow, ann, damage, paths, restart, stop, turn, vps } = world;
       const dan = await admit();
       await allow(dan, "write");
@@ -244,15 +222,14 @@ describe("a new copy is not filled", () => {
       damage(paths("commit").at(-1 - back)!);
       await restart(vps);
       await turn(dan);
-      expect([isFilled(dan), incidentOf(world, dan)]).toEqual([false, "damaged"]);
+      expect([isFilled(dan), world.incidentOf(dan)]).toEqual([false, "damaged"]);
       await turn(ann, 8_000);
       await turn(dan);
       expect([isFilled(dan), world.keys(dan)]).toEqual([true, ["a", "b"]]);
-    })(),
-  );
+    });
 
-  test.for(["first", "middle"])("by a log whose %s commit is skipped", (which) =>
-    story(async (world) => {
+  for (const which of ["first", "middle"])
+    story(`by a log whose ${which} commit is skipped`, async (world) => {
       const { admit, allow, ann, corrupt, paths, restart, stop, turn, vps } = world;
       const dan = await admit();
       await allow(dan, "write");
@@ -263,31 +240,27 @@ describe("a new copy is not filled", () => {
       await restart(vps);
       lieAboutState(world, () => ({ isBroken: false }));
       await turn(dan);
-      expect([isFilled(dan), incidentOf(world, dan)]).toEqual([false, "damaged"]);
-    })(),
-  );
+      expect([isFilled(dan), world.incidentOf(dan)]).toEqual([false, "damaged"]);
+    });
 
-  test(
-    "by an empty log, not even in a recovery",
-    story(async (world) => {
-      const { admit, allow, ann, corrupt, restart, round, stop, turn, vps } = world;
-      const dan = await admit();
-      await allow(dan, "write");
-      stop(ann);
-      corrupt();
-      vps.disk.files.clear();
-      await restart(vps);
-      await turn(dan);
-      await round(dan, { recovery: { seeds: [], formerWriters: new Set() } });
-      await world.wait();
-      expect([isFilled(dan), world.paths("commit")]).toEqual([false, []]);
-    }),
-  );
+  story("by an empty log, not even in a recovery", async (world) => {
+    const { admit, allow, ann, corrupt, restart, round, stop, turn, vps } = world;
+    const dan = await admit();
+    await allow(dan, "write");
+    stop(ann);
+    corrupt();
+    vps.disk.files.clear();
+    await restart(vps);
+    await turn(dan);
+    await round(dan, { recovery: { seeds: [], formerWriters: new Set() } });
+    await world.wait();
+    expect([isFilled(dan), world.paths("commit")]).toEqual([false, []]);
+  });
 });
 
 describe("verifying replaces", () => {
-  test.for(["a commit", "a segment", "a pack"])("%s that has rotted unnoticed", (what) =>
-    story(async (world) => {
+  for (const what of ["a commit", "a segment", "a pack"])
+    story(`${what} that has rotted unnoticed`, async (world) => {
       const { ann, cat, damage, files, log, paths, put, round, save, turn } = world;
       await save(ann, { a: text("a", 3) });
       const [pack] = paths("object");
@@ -296,16 +269,15 @@ describe("verifying replaces", () => {
       const segment = paths("object").find((path) => path !== pack);
       damage({ "a commit": paths("commit").at(-2), "a segment": segment, "a pack": pack }[what]!);
       await round(ann);
-      expect(incidentOf(world, ann)).toBeUndefined();
+      expect(world.incidentOf(ann)).toBeUndefined();
       await round(ann, { verifies: true });
-      expect([incidentOf(world, ann), log().defects]).toEqual(["damaged", []]);
+      expect([world.incidentOf(ann), log().defects]).toEqual(["damaged", []]);
       await turn(cat);
-      expect([files(cat), incidentOf(world, cat)]).toEqual([{ a: text("a", 3) }, undefined]);
-    })(),
-  );
+      expect([files(cat), world.incidentOf(cat)]).toEqual([{ a: text("a", 3) }, undefined]);
+    });
 
-  test.for(["first", "middle", "last"])("a %s commit that was swapped for another", (which) =>
-    story(async (world) => {
+  for (const which of ["first", "middle", "last"])
+    story(`a ${which} commit that was swapped for another`, async (world) => {
       const { ann, bob, commitBy, corrupt, paths, round, vps } = world;
       await commitEach(world, "a", "b");
       const at = { first: 0, middle: 1, last: -1 }[which]!;
@@ -314,67 +286,200 @@ describe("verifying replaces", () => {
       corrupt();
       vps.disk.files.set(path, commitBy(bob, { number: Number(path.slice(-12)), previous }));
       await round(ann, { verifies: true });
-      expect([incidentOf(world, ann), world.keys(vps)]).toEqual(["damaged", ["a", "b"]]);
-    })(),
-  );
+      expect([world.incidentOf(ann), world.keys(vps)]).toEqual(["damaged", ["a", "b"]]);
+    });
 
-  test(
-    "nothing in an intact copy",
-    story(async (world) => {
-      const { ann, paths, put, round, save } = world;
-      await save(ann, { a: text("a", 3) });
-      await put(ann, { long: "x".repeat(1_000) });
-      const before = paths("commit");
-      await round(ann, { verifies: true });
-      expect([incidentOf(world, ann), paths("commit")]).toEqual([undefined, before]);
-    }),
-  );
+  story("nothing in an intact copy", async (world) => {
+    const { ann, paths, put, round, save } = world;
+    await save(ann, { a: text("a", 3) });
+    await put(ann, { long: "x".repeat(1_000) });
+    await world.checkpoint();
+    const before = paths("commit");
+    await round(ann, { verifies: true });
+    expect([world.incidentOf(ann), paths("commit")]).toEqual([undefined, before]);
+  });
 });
 
-describe("another writer's checkpoint is no damage", () => {
-  test.for(["commits", "get"])("if it comes just before a request for %s", (kind) =>
-    story(async (world) => {
-      const { ann, ask, cat, commitBy, corrupt, keys, log, put, stop, turn } = world;
-      await put(ann, { long: "x".repeat(1_000) });
-      const { state } = ann.held!.current;
-      const records = state
-        .batchRecordsAfter(0, Infinity)
-        .map(({ bundle }) => ({ kind: "bundle", bundle }) as const);
-      stop(ann);
-      const bytes = commitBy(ann, { isCheckpoint: true, records });
-      let checkpoint: Promise<unknown> | undefined;
-      corrupt(async (request, honest) => {
-        const scope = world.vps.policy!.id;
-        if (request.kind === kind)
-          await (checkpoint ??= world.vps.keepers!.server.answer(ann.peer, {
-            kind: "append",
-            bytes,
-            scope,
-          }));
-        return honest();
+for (const kind of ["commits", "get"] as const)
+  story(`a checkpoint just before a request for ${kind} is no damage`, async (world) => {
+    const { ann, before, cat, commitBy, incidentOf, keys, paths, put, send, stop, turn } = world;
+    await put(ann, { long: "x".repeat(1_000) });
+    const bytes = commitBy(ann, { isCheckpoint: true, records: world.recordsOf(ann) });
+    stop(ann);
+    before(kind, () => send(ann, { kind: "append", bytes }));
+    await turn(cat);
+    expect([keys(cat), incidentOf(cat), paths("commit").length]).toEqual([["long"], undefined, 1]);
+  });
+
+story("a commit with an entry from the future waits until that time", async (world) => {
+  const { ann, bob, commitBy, keys, plant, round, turn, unsentBy, vps } = world;
+  await turn(bob);
+  bob.node.skewMs = vps.node.skewMs = 3_600_000;
+  const records = [await unsentBy(bob, "early")];
+  vps.node.skewMs = 0;
+  await plant(commitBy(bob, { records }));
+  await turn(ann);
+  expect(await round(ann)).toMatchObject({ isRead: false, failure: { code: "entriesRefused" } });
+  ann.node.skewMs = vps.node.skewMs = 3_600_000;
+  await world.wait(20_000);
+  expect(await round(ann)).toMatchObject({ failure: undefined });
+  expect([keys(ann), world.incidentOf(ann)]).toEqual([["early"], undefined]);
+});
+
+for (const field of ["last", "lastHash"])
+  story(`a log that does not end as its ${field} says is damaged`, async (world) => {
+    await commitEach(world, "a");
+    lieAboutState(world, ({ last }) =>
+      field === "last" ? { last: last + 1 } : { lastHash: noHash },
+    );
+    await world.turn(world.cat);
+    expect(world.incidentOf(world.cat)).toBe("damaged");
+  });
+
+story("a writer's commit counts before its copy is announced", async (world) => {
+  const { admit, allow, ann, commitBy, exchange, incidentOf, plant } = world;
+  const dan = await admit();
+  await allow(dan, "write");
+  await plant(commitBy(dan));
+  expect([incidentOf(ann), exchange(ann).status.latest?.signer]).toEqual([undefined, dan.peer]);
+});
+
+story("an untrusted member that claims a copy cannot pose as a former writer", async (world) => {
+  const { admit, ann, commitBy, done, exchange, incidentOf, plant, restart, wait } = world;
+  const eve = await admit("keeper");
+  await restart(eve);
+  const claim = { scope: ann.policy!.id, name: "copy", fields: { ready: true, store: "00" } };
+  await done(eve.node.process!.node.scopes.policies.write([claim]));
+  await wait();
+  expect(ann.policy!.everHolders).toContain(eve.peer);
+  await plant(commitBy(eve));
+  expect([incidentOf(ann), exchange(ann).status.formerWriter]).toEqual(["damaged", undefined]);
+});
+
+for (const fate of ["dropped", "replaced"])
+  story(
+    `the entries of a commit that is ${fate} when it is half read are sent again`,
+    async (world) => {
+      const { ann, bob, commitBy, keys, paths, plant, restart, round, turn, unsentBy, vps } = world;
+      const taken = await unsentBy(bob, "taken");
+      world.appendOnly(0);
+      // An entry from the future stops the reading.
+      bob.node.skewMs = vps.node.skewMs = 3_600_000;
+      const early = await unsentBy(bob, "early");
+      vps.node.skewMs = 0;
+      const other = commitBy(bob);
+      await plant(commitBy(bob, { records: [taken, early] }));
+      world.corrupt();
+      await turn(ann);
+      expect(await round(ann)).toMatchObject({
+        isRead: false,
+        failure: { code: "entriesRefused" },
       });
-      await turn(cat);
-      expect(await checkpoint).toEqual({ status: "ok" });
-      expect([keys(cat), incidentOf(world, cat), log().defects]).toEqual([["long"], undefined, []]);
-      expect(await ask(cat, { kind: "state", beginsRound: false })).toMatchObject({ status: "ok" });
-    })(),
+      vps.disk.files.delete(paths("commit").at(-1)!);
+      await (fate === "dropped" ? restart(vps) : plant(other));
+      await round(ann);
+      expect([keys(ann), keys(vps)]).toEqual([["taken"], ["taken"]]);
+    },
   );
+
+story("a block that opens is refused unless it has its hash", async (world) => {
+  const { ann, ask, commitBy, done, exchange } = world;
+  const plain = Uint8Array.of(1, 2, 3);
+  const { key, sealed: bytes } = sealBlock(new Prng(1), plain);
+  const [object, { length }] = [idOf(bytes), bytes];
+  await ask(ann, { kind: "put", isForCheckpoint: false, bytes });
+  await ask(ann, { kind: "append", bytes: commitBy(ann, { packs: [object] }) });
+  world.corrupt();
+  const place = { object, objectBytes: length, offset: 0, length, key };
+  const blocks = [idOf(plain), noHash].map((hash) => ({ ...place, hash }));
+  const [right, wrong] = await done(exchange(ann).blocks.read(blocks));
+  expect([[...right!], wrong]).toEqual([[...plain], undefined]);
 });
 
-test(
-  "a commit with an entry from the future waits until that time",
-  story(async (world) => {
-    const { ann, bob, commitBy, keys, plant, round, turn, unsentBy, vps } = world;
-    await turn(bob);
-    bob.node.skewMs = vps.node.skewMs = 3_600_000;
-    const records = [await unsentBy(bob, "early")];
-    vps.node.skewMs = 0;
-    await plant(commitBy(bob, { records }));
+story(
+  "a loss stays on record through an interrupted reading, but not for a new copy",
+  async (world) => {
+    const { ann, damage, incidentOf, manage, paths, restart, round, vps } = world;
+    damage(paths("commit")[0]!);
+    await round(ann, { verifies: true });
+    new Ledger(ann.held!.current.store, vps.peer).update({ basis: "" });
+    await restart(ann);
+    expect(incidentOf(ann)).toBe("damaged");
+    await manage(`keepers/${vps.peer}`, { on: true, removedAt: 1 }, 15_000);
+    expect(incidentOf(ann)).toBeUndefined();
+  },
+);
+
+/** Resolves with a writer that has yet to join, after ann has collected a deletion. */
+async function newcomerOf({ admit, allow, ann, collect, put }: Story): Promise<Member> {
+  await put(ann, { deleted: "value", a: "a" });
+  await put(ann, { deleted: undefined });
+  await collect(ann);
+  const dan = await admit();
+  await allow(dan, "write");
+  return dan;
+}
+
+describe("a copy does not learn which deletions were collected", () => {
+  story("from a damaged log, and vouches for nothing that follows the damage", async (world) => {
+    const { ann, damage, keys, paths, restart, round, stop, turn, vps } = world;
+    const dan = await newcomerOf(world);
+    await commitEach(world, "b", "c");
+    const { stamp } = world.log().items.find(({ entry }) => entry.key === "b")!;
+    stop(ann);
+    damage(paths("commit").at(-2)!);
+    await restart(vps);
+    await turn(dan);
+    world.appendOnly(0);
+    await round(dan, { recovery: { seeds: [], formerWriters: new Set() } });
+    const { deletions } = dan.held!.sync;
+    expect([keys(dan), deletions.knowsCollected]).toEqual([["a", "c"], false]);
+    expect(deletions.sealedVector().spans.filter((span) => span.stamp >= stamp)).toEqual([]);
+  });
+
+  story("from a log without a vector", async (world) => {
+    const { ann, checkpoint, fill, put, turn } = world;
+    const dan = await newcomerOf(world);
+    await turn(dan);
     await turn(ann);
-    expect(await round(ann)).toMatchObject({ isRead: false, failure: { code: "entriesRefused" } });
-    ann.node.skewMs = vps.node.skewMs = 3_600_000;
-    await world.wait(20_000);
-    expect(await round(ann)).toMatchObject({ failure: undefined });
-    expect([keys(ann), incidentOf(world, ann)]).toEqual([["early"], undefined]);
-  }),
+    fill();
+    await put(ann, { held: "x".repeat(20_000) });
+    await checkpoint();
+    world.appendOnly(0);
+    await turn(dan);
+    expect(dan.held!.sync.deletions.knowsCollected).toBe(false);
+  });
+});
+
+story("a holder passes on what it has read", async (world) => {
+  const { ann, ask, bob, cat, commitBy, done, keys, meet, restart, turn, unsentBy, wait } = world;
+  const records = [await unsentBy(bob, "unsent")];
+  meet();
+  await turn(ann);
+  await restart(cat, 20_000);
+  await done(cat.keepers!.stop());
+  await ask(bob, { kind: "append", bytes: commitBy(bob, { records }) });
+  await wait(7_000);
+  expect([keys(ann), ann.held!.sync.neighbours, keys(cat)]).toEqual([
+    ["unsent"],
+    [cat.peer],
+    ["unsent"],
+  ]);
+});
+
+story(
+  "a copy takes nothing before its own writes have their times, or once it has stopped",
+  async (world) => {
+    const { ann, bob, put, restart, stop, turn, unsentBy, vps } = world;
+    const { bundle } = (await unsentBy(bob, "unsent")) as { bundle: Uint8Array };
+    stop(vps);
+    await turn(ann);
+    await put(ann, { alone: "value" });
+    const { sync } = ann.held!;
+    expect(sync.ingestSealed(bundle, bob.peer)).toBe("later");
+    await restart(vps, 10_000);
+    expect(sync.ingestSealed(bundle, bob.peer)).toBe("taken");
+    sync.stop();
+    expect(sync.ingestSealed(bundle, bob.peer)).toBe("later");
+  },
 );

@@ -1,8 +1,8 @@
 /** What a keeper answers, accepts and deletes. */
-import { expect, test } from "vitest";
+import { expect } from "vitest";
 import { idOf, noHash } from "../../../../src/features/keepers/format/commit.ts";
 import { decodeState } from "../../../../src/features/keepers/protocol.ts";
-import { keeperPrefix } from "../../../../src/scopes/policy.ts";
+import { keeperPrefix, removalName } from "../../../../src/scopes/policy.ts";
 import { type Story, story, text } from "./story.ts";
 
 const upload = (byte: number, length = 100) =>
@@ -17,9 +17,9 @@ const logBytes = ({ paths, vps }: Story): number =>
 const has = ({ paths }: Story, { bytes }: { bytes: Uint8Array }): boolean =>
   paths("object").some((path) => path.endsWith(idOf(bytes)));
 
-test(
+story(
   "a reader may only read, and a member without access may do nothing",
-  story(async ({ allow, ann, ask, cat, commitBy, paths, save, stop }) => {
+  async ({ allow, ann, ask, cat, commitBy, paths, save, stop }) => {
     await save(ann, { a: text("a") });
     const get = { kind: "get", object: paths("object")[0]!.slice(-64), ranges: [] } as const;
     const statuses = async (): Promise<string[]> => {
@@ -33,25 +33,22 @@ test(
     await allow(cat, "none");
     stop(ann);
     expect(await statuses()).toEqual(Array(5).fill("denied"));
-  }),
+  },
 );
 
-test(
-  "a denial that arrives during a request counts",
-  story(async ({ allow, ask, bob, done, vps }) => {
-    const { promise, resolve } = Promise.withResolvers<number>();
-    vps.disk.freeBytes = promise;
-    const answer = vps.keepers!.server.answer(bob.peer, { ...upload(1), scope: vps.policy!.id });
-    await allow(bob, "read");
-    resolve(Infinity);
-    expect(await done(answer)).toEqual({ status: "denied" });
-    expect(await ask(bob, state())).toMatchObject({ status: "ok" });
-  }),
-);
+story("a denial that arrives during a request counts", async ({ allow, ask, bob, done, vps }) => {
+  const { promise, resolve } = Promise.withResolvers<number>();
+  vps.disk.freeBytes = promise;
+  const answer = vps.keepers!.server.answer(bob.peer, { ...upload(1), scope: vps.policy!.id });
+  await allow(bob, "read");
+  resolve(Infinity);
+  expect(await done(answer)).toEqual({ status: "denied" });
+  expect(await ask(bob, state())).toMatchObject({ status: "ok" });
+});
 
-test(
+story(
   "a commit must be its sender's, for the present readers, and the next one, with all its objects",
-  story(async (world) => {
+  async (world) => {
     const { ann, ask, bob, commitBy, paths, stop, vps } = world;
     stop(ann);
     const append = async (bytes: Uint8Array) => (await ask(bob, { kind: "append", bytes })).status;
@@ -70,12 +67,12 @@ test(
     expect(paths("commit")).toEqual(before);
     vps.quotaBytes = 1e6;
     expect(await append(commitBy(bob))).toBe("ok");
-  }),
+  },
 );
 
-test(
+story(
   "connected holders hear of a commit at once, and not of a refused one",
-  story(async ({ ann, ask, bob, commitBy, counted, wait }) => {
+  async ({ ann, ask, bob, commitBy, counted, wait }) => {
     await wait(10_000);
     const rounds = counted(ann, "rounds");
     await ask(bob, { kind: "append", bytes: commitBy(bob, { previous: noHash }) });
@@ -84,33 +81,33 @@ test(
     await ask(bob, { kind: "append", bytes: commitBy(bob) });
     await wait(500);
     expect(counted(ann, "rounds")).toBe(rounds + 1);
-  }),
+  },
 );
 
-test(
-  "an upload stays until its writer begins another round or disconnects",
-  story(async (world) => {
-    const { ann, ask, bob, cat, wait } = world;
-    await wait(10_000);
-    const [ofAnn, ofBob] = [upload(1), upload(2)];
-    const kept = (): boolean[] => [has(world, ofAnn), has(world, ofBob)];
-    await ask(ann, ofAnn);
-    await ask(bob, ofBob);
-    await ask(ann, state());
-    expect(kept()).toEqual([true, true]);
-    await ask(cat, state(true));
-    expect(kept()).toEqual([true, false]);
-    await ask(ann, state(true));
-    expect(kept()).toEqual([false, false]);
-  }),
-);
+story("an upload stays until its writer begins another round or disconnects", async (world) => {
+  const { ann, ask, bob, cat, wait } = world;
+  await wait(10_000);
+  const [ofAnn, ofBob] = [upload(1), upload(2)];
+  const kept = (): boolean[] => [has(world, ofAnn), has(world, ofBob)];
+  await ask(ann, ofAnn);
+  await ask(bob, ofBob);
+  await ask(ann, state());
+  world.before("state", () => new Promise(() => undefined));
+  await ask(bob, { kind: "append", bytes: world.commitBy(bob) });
+  expect(kept()).toEqual([true, true]);
+  await ask(cat, state(true));
+  expect(kept()).toEqual([true, false]);
+  await ask(ann, state(true));
+  expect(kept()).toEqual([false, false]);
+});
 
-test(
+story(
   "objects that no commit names go after a restart, unless a commit is unreadable",
-  story(async (world) => {
+  async (world) => {
     const { ann, ask, damage, paths, restart, save, stop, vps } = world;
     await save(ann, { a: text("a") });
     await save(ann, { b: text("b") });
+    await save(ann, { c: text("c") });
     stop(ann);
     const objects = paths("object");
     await ask(ann, upload(1));
@@ -118,41 +115,38 @@ test(
     expect(paths("object")).toEqual(objects);
     expect(await stateOf(world)).toMatchObject({ isBroken: false, usedBytes: logBytes(world) });
 
-    damage(paths("commit").at(-2)!);
+    damage(paths("commit").at(-3)!);
     await restart(vps);
     await ask(ann, state(true));
     expect(paths("object")).toEqual(objects);
     expect(await stateOf(world)).toMatchObject({ isBroken: true });
-  }),
+  },
 );
 
-test(
-  "a keeper reports a missing object until a checkpoint no longer names it",
-  story(async (world) => {
-    const { ann, ask, commitBy, corrupt, paths, restart, save, stop, vps } = world;
-    await save(ann, { a: text("a") });
-    await save(ann, { b: text("b") });
-    stop(ann);
-    corrupt();
-    const [path, other] = paths("object");
-    const lost = path!.slice(-64);
-    vps.disk.files.delete(path!);
-    await restart(vps);
-    expect((await stateOf(world)).damaged).toEqual([lost]);
-    const checkpoint = (packs: string[]) =>
-      ask(ann, { kind: "append", bytes: commitBy(ann, { isCheckpoint: true, packs }) });
-    await checkpoint([lost, other!.slice(-64)]);
-    expect((await stateOf(world)).damaged).toEqual([lost]);
-    expect([paths("object"), paths("commit").length]).toEqual([[other], 1]);
-    await checkpoint([]);
-    expect(await stateOf(world)).toMatchObject({ damaged: [], usedBytes: logBytes(world) });
-    expect(paths("object")).toEqual([]);
-  }),
-);
+story("a keeper reports a missing object until a checkpoint no longer names it", async (world) => {
+  const { ann, ask, commitBy, corrupt, paths, restart, save, stop, vps } = world;
+  await save(ann, { a: text("a") });
+  await save(ann, { b: text("b") });
+  stop(ann);
+  corrupt();
+  const [path, other] = paths("object");
+  const lost = path!.slice(-64);
+  vps.disk.files.delete(path!);
+  await restart(vps);
+  expect((await stateOf(world)).damaged).toEqual([lost]);
+  const checkpoint = (packs: string[]) =>
+    ask(ann, { kind: "append", bytes: commitBy(ann, { isCheckpoint: true, packs }) });
+  await checkpoint([lost, other!.slice(-64)]);
+  expect((await stateOf(world)).damaged).toEqual([lost]);
+  expect([paths("object"), paths("commit").length]).toEqual([[other], 1]);
+  await checkpoint([]);
+  expect(await stateOf(world)).toMatchObject({ damaged: [], usedBytes: logBytes(world) });
+  expect(paths("object")).toEqual([]);
+});
 
-test(
+story(
   "a keeper notices a rollback of its directory while it runs, and keeps uploads in flight",
-  story(async (world) => {
+  async (world) => {
     const { ann, ask, bob, commitBy, corrupt, paths, save, vps, wait } = world;
     const [earlier, { last }] = [new Map(vps.disk.files), await stateOf(world)];
     await save(ann, { a: text("a") });
@@ -166,12 +160,12 @@ test(
     expect(paths("object").map((path) => path.slice(-64))).toEqual([idOf(pack.bytes)]);
     const bytes = commitBy(ann, { packs: [idOf(pack.bytes)] });
     expect(await ask(ann, { kind: "append", bytes })).toEqual({ status: "ok" });
-  }),
+  },
 );
 
-test(
+story(
   "a copy is not served while its setting is off, and is deleted only once it is discarded",
-  story(async ({ ann, ask, keys, manage, paths, save, vps, wait }) => {
+  async ({ ann, ask, keys, manage, paths, save, vps, wait }) => {
     const set = (fields: Record<string, unknown>, thenMs?: number) =>
       manage(keeperPrefix + vps.peer, fields, thenMs);
     await save(ann, { a: text("a") });
@@ -190,5 +184,55 @@ test(
     await wait(15_000);
     expect(paths("object").filter((path) => before.includes(path))).toEqual([]);
     expect(keys(vps)).toEqual(["a"]);
-  }),
+  },
 );
+
+story("a keeper whose directory is swapped goes by what is there now", async (world) => {
+  const { ann, ask, bob, commitBy, corrupt, damage, paths, restart, stop, vps } = world;
+  const [named, gone, unnamed] = [upload(1), upload(2), upload(3)];
+  const append = (isCheckpoint: boolean, ...uploads: { bytes: Uint8Array }[]) => {
+    const packs = uploads.map(({ bytes }) => idOf(bytes));
+    return ask(bob, { kind: "append", bytes: commitBy(bob, { isCheckpoint, packs }) });
+  };
+  stop(ann);
+  corrupt();
+  for (const pack of [named, gone]) await ask(bob, pack);
+  await append(false, named, gone);
+  const earlier = new Map(
+    vps.disk.files.entries().filter(([path]) => !path.endsWith(idOf(gone.bytes))),
+  );
+  await append(true);
+  await ask(bob, unnamed);
+  damage(paths("commit")[0]!);
+  await restart(vps);
+  await ask(bob, named);
+
+  // While a commit is unreadable, the keeper deletes no object that it has found at its start.
+  vps.disk.files = earlier;
+  damage(paths("commit")[0]!);
+  await ask(bob, state(true));
+  expect([has(world, named), (await stateOf(world)).damaged]).toEqual([true, [idOf(gone.bytes)]]);
+  expect(await append(false, unnamed)).toEqual({ status: "outdated" });
+});
+
+story(
+  "a copy stays if its removal is withdrawn during the check, or its namespace is unknown",
+  async (world) => {
+    const { ann, manage, paths, restart, save, vps, wait } = world;
+    await save(ann, { a: text("a") });
+    const [before, unknown] = [paths("object"), `${noHash}.0/commit-000000000001`];
+    world.corrupt();
+    vps.disk.files.set(unknown, Uint8Array.of(1));
+    await restart(vps);
+    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 1 }, 100);
+    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 0 }, 100);
+    await wait(15_000);
+    expect([paths("object"), vps.disk.files.has(unknown)]).toEqual([before, true]);
+  },
+);
+
+story("removing the namespace deletes the copy", async ({ corrupt, manage, vps }) => {
+  corrupt();
+  await manage(removalName, {}, 15_000);
+  expect([vps.policy!.keepers(), vps.disk.bytes]).toEqual([[], 0]);
+});

@@ -1,10 +1,10 @@
 /** Scripted stories in the simulator's world, for the moments that random schedules rarely reach. Its oracle watches each of them. */
-import { expect } from "vitest";
+import { expect, test } from "vitest";
 import { save, treeOf } from "../../../../sim/folders/user.ts";
 import { sealEnvelope } from "../../../../sim/keepers/envelopes.ts";
 import { gracePeriodMs, Group } from "../../../../sim/keepers/group.ts";
 import { Hostility } from "../../../../sim/keepers/hostile.ts";
-import type { Member } from "../../../../sim/keepers/member.ts";
+import type { Member, Role } from "../../../../sim/keepers/member.ts";
 import { liveItems } from "../../../../sim/keepers/oracle.ts";
 import type { Outcome } from "../../../../sim/simulation.ts";
 import { BinaryWriter, concatBytes, encodeUtf8 } from "../../../../src/core/codec.ts";
@@ -30,22 +30,26 @@ import { type Access, keeperPrefix, rulePrefix } from "../../../../src/scopes/po
 import { noteConfirmation } from "../../../../src/state/deletions/confirmations.ts";
 import { timestampMax } from "../../../../src/state/hybrid-clock.ts";
 import { lastBatchNumber } from "../../../../src/state/storage/batch-log.ts";
+import type { Write } from "../../../../src/state/write.ts";
 import { rootKey } from "../../../trust/fixture.ts";
 
 type Interceptor = (request: Request, honest: () => Promise<Uint8Array>) => Promise<Uint8Array>;
+type Question = Exclude<Request, { kind: "changed" }>;
 type Forgery = Partial<Commit> & { records?: LogRecord[] };
 
 /** It makes the namespace a folder, and the keeper's disk a fast one. */
 const seed = 3;
-export const { signal } = new AbortController();
 
 /** Returns a file's content of this many chunks, all different. */
 export const text = (name: string, chunks = 1): string =>
   Array.from({ length: chunks }, (_, at) => `${name} ${at}`.padEnd(64, ".")).join("");
 
-/** Ann, the owner, and bob write to the folder, and cat reads it. They never meet. At first only ann and vps are up. */
-export function story(script: (world: Story) => Promise<void>): () => Promise<void> {
-  return async () => expect((await new Story(script).run()).violations).toEqual([]);
+/**
+ * Defines a test. Ann, the owner, and bob write to the folder, and cat reads it. They never meet. At first only ann and vps are up.
+ * `STORY_TRACE=1` prints the events.
+ */
+export function story(name: string, script: (world: Story) => Promise<void>): void {
+  test(name, async () => expect((await new Story(script).run()).violations).toEqual([]));
 }
 
 export class Story extends Group {
@@ -113,8 +117,8 @@ export class Story extends Group {
   meet = (areTogether = true): void => this.separate(this.laptops, !areTogether);
 
   /** Resolves with a new laptop that has no access, and is down. Ann must be up. */
-  admit = async (): Promise<Member> => {
-    const laptop = this.add("laptop");
+  admit = async (role: Role = "laptop"): Promise<Member> => {
+    const laptop = this.add(role);
     this.separate(this.laptops, true);
     await this.#enrol(laptop);
     await this.wait(1_000);
@@ -132,13 +136,13 @@ export class Story extends Group {
   }
 
   /** The deletions of this laptop stop waiting for the others, and are collected. */
-  collect = async ({ held }: Member): Promise<void> => {
+  collect = async ({ held }: Member, thenMs?: number): Promise<void> => {
     for (const { node } of this.members) node.skewMs += 3 * gracePeriodMs;
     const { store } = held!.current;
     const all = { batchNumber: lastBatchNumber(store), stamp: timestampMax };
     for (const { peer } of this.laptops) noteConfirmation(store, peer, all, gracePeriodMs);
     held!.sync.deletions.start();
-    await this.wait();
+    await this.wait(thenMs);
   };
 
   save = async (laptop: Member, files: Record<string, string>): Promise<void> => {
@@ -154,9 +158,60 @@ export class Story extends Group {
         value === undefined ? undefined : { kind: "text", bytes: encodeUtf8(value) },
       ),
     );
+    await this.write(laptop, writes, thenMs);
+  };
+
+  write = async (laptop: Member, writes: Write[], thenMs = 1_000): Promise<void> => {
     await this.done(laptop.held!.serve().node.write(scopeNamespace, writes));
     await this.wait(thenMs);
   };
+
+  /** A laptop's live entries, as a commit has them. */
+  recordsOf = ({ held }: Member): LogRecord[] =>
+    held!.current.state
+      .batchRecordsAfter(0, Infinity)
+      .map(({ bundle }) => ({ kind: "bundle", bundle }));
+
+  /** The contents of the live files in the keeper's log. */
+  sealedFiles = (): Record<string, string | undefined> => {
+    const log = this.log();
+    return Object.fromEntries(
+      log.live.flatMap(({ entry, file }) => (file ? [[entry.key, log.contentOf(file)]] : [])),
+    );
+  };
+
+  /** The keys of all entries in the keeper's log, in its order. */
+  logged = (): string[] => this.log().items.map(({ entry }) => entry.key);
+
+  incidentOf = (laptop: Member) => this.exchange(laptop).status.incident?.kind;
+
+  /** Leaves the keeper room for short entries, but for no large file or value. */
+  fill = (): void => void (this.vps.quotaBytes = 3 * this.vps.disk.bytes + 6_000);
+
+  /** Changes cat's access, so that a writer which is up replaces the log. */
+  checkpoint = async (): Promise<void> => {
+    const [first] = this.paths("commit");
+    const access = this.ann.policy!.accessOf(this.cat.peer) === "read" ? "none" : "read";
+    await this.allow(this.cat, access, 4_000);
+    expect(this.paths("commit")).not.toContain(first);
+  };
+
+  /** Runs `work` just before the keeper gets the next request of this kind. */
+  before = (kind: Request["kind"], work: () => Promise<unknown>): void => {
+    let hasRun = false;
+    this.corrupt(async (request, honest) => {
+      if (request.kind !== kind || hasRun) return honest();
+      hasRun = true;
+      await work();
+      return honest();
+    });
+  };
+
+  /** Lets this many commits through, and holds up all later ones. */
+  appendOnly = (count: number): void =>
+    this.corrupt(({ kind }, honest) =>
+      kind === "append" && count-- <= 0 ? new Promise(() => undefined) : honest(),
+    );
 
   files = (laptop: Member): Record<string, string> => treeOf(laptop);
 
@@ -189,8 +244,12 @@ export class Story extends Group {
     this.manage(rulePrefix + peer, { access }, thenMs);
 
   /** Calls the keeper's server in the name of a member. */
-  ask = ({ peer }: Member, request: Exclude<Request, { kind: "changed" }>): Promise<Response> =>
-    this.done(this.vps.keepers!.server.answer(peer, { ...request, scope: this.scope }));
+  ask = (member: Member, request: Question): Promise<Response> =>
+    this.done(this.send(member, request));
+
+  /** As `ask`, but it lets no time pass, and so can be used while time is passing. */
+  send = ({ peer }: Member, request: Question): Promise<Response> =>
+    this.vps.keepers!.server.answer(peer, { ...request, scope: this.scope });
 
   /** From now on the oracle expects nothing of the keeper, and `answer` stands between it and the laptops. */
   corrupt = (answer: Interceptor = (_, honest) => honest()): void => {
@@ -260,12 +319,10 @@ export class Story extends Group {
     await this.turn(laptop);
     this.stop(this.vps);
     await this.put(laptop, { [key]: "unsent" });
-    const { state } = laptop.held!.current;
-    await this.done(Promise.resolve(state.flushSigned()));
-    const { bundle } = state.batchRecordsAfter(0, Infinity).at(-1)!;
+    const record = this.recordsOf(laptop).at(-1)!;
     this.stop(laptop);
     await this.restart(this.vps, 1_000);
-    return { kind: "bundle", bundle };
+    return record;
   };
 
   /** Resolves with the outcome of `sync --with vps`, and what the keeper lacked in the end. */
