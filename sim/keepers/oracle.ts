@@ -131,9 +131,10 @@ export class Oracle {
   }
 
   witnessOf(keeper: Member): Witness {
-    const copies = [...keeper.disk.files.keys()].map((path) => path.split("/")[0]!);
-    const latest =
-      copies.toSorted((a, b) => Number(a.split(".")[1]) - Number(b.split(".")[1])).at(-1) ?? "";
+    // A power cut can bring back a part of a discarded copy, which the keeper deletes again.
+    const discardedAt = keeper.policy?.keeperRemovedAt(keeper.peer) ?? 0;
+    const begunAt = [...keeper.disk.files.keys()].map((path) => Number(path.split(/[./]/)[1]));
+    const latest = `${this.#scope()}.${Math.max(discardedAt, ...begunAt)}`;
     return new Witness({ scope: this.#scope(), keeper: keeper.peer }, keeper.disk.files, latest);
   }
 

@@ -45,6 +45,8 @@ export class RemoteLog {
   readonly #parts: Parts;
   readonly #blocks: BlockReader;
   #kept: KeeperState | undefined;
+  /** The ledger's basis as of `#kept`. By now a manager may have discarded that copy. */
+  #basis = "";
   /** The ledger's epoch at the last report, so that one loss is reported once. */
   #reportedEpoch = -1;
 
@@ -170,14 +172,10 @@ export class RemoteLog {
     return { audience, sealed };
   }
 
-  get #basis(): string {
-    const { place, policy, sync } = this.#parts;
-    return `${toHex(sync.copy.state.storeId)} ${policy().keeperRemovedAt(place.keeper)}`;
-  }
-
   async #align({ first, last, lastHash }: KeeperState): Promise<void> {
-    const { ledger } = this.#parts;
+    const { ledger, place, policy, sync } = this.#parts;
     const known = ledger.position;
+    this.#basis = `${toHex(sync.copy.state.storeId)} ${policy().keeperRemovedAt(place.keeper)}`;
     if (known.basis !== this.#basis) {
       if (known.basis !== "") ledger.update({ incident: undefined });
       return this.#restart(first);

@@ -113,6 +113,9 @@ export class KeeperServer {
     }
     const room = await this.#roomOf(copy);
     if (!isAllowed()) return { status: "denied" };
+    // With the audience of its successor, a discarded copy would pass for that one.
+    if (this.#kept.get(scope)?.copy !== copy || this.#discarded().includes(scope))
+      return { status: "rulesDiffer" };
     if (request.kind === "state") return this.#state(scope, copy, room);
     if (request.kind === "append") return this.#append(peer, scope, copy, request.bytes, room);
     if (request.bytes.length > room.uploadBytes(request.isForCheckpoint)) return { status: "full" };

@@ -234,3 +234,22 @@ describe("after a commit with the keys of blocks is lost", () => {
     expect(sealedFiles()).toEqual({ a: text("a", 2) });
   });
 });
+
+story(
+  "its confirmation says nothing of a copy that has replaced that one meanwhile",
+  async (world) => {
+    const { allow, ann, cat, corrupt, incidentOf, keys, manage, put, vps, wait } = world;
+    await put(ann, { a: "a" });
+    const { promise, resolve } = Promise.withResolvers<void>();
+    corrupt(async ({ kind }, honest) => {
+      const answer = await honest();
+      if (kind === "append") await promise;
+      return answer;
+    });
+    await allow(cat, "none", 1_000);
+    await manage(`keepers/${vps.peer}`, { on: true, removedAt: 1 }, 100);
+    resolve();
+    await wait(20_000);
+    expect([keys(vps), incidentOf(ann)]).toEqual([["a"], undefined]);
+  },
+);

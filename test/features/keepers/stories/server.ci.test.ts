@@ -236,3 +236,22 @@ story("removing the namespace deletes the copy", async ({ corrupt, manage, vps }
   await manage(removalName, {}, 15_000);
   expect([vps.policy!.keepers(), vps.disk.bytes]).toEqual([[], 0]);
 });
+
+story("a request that has opened a copy fails if that is discarded meanwhile", async (world) => {
+  const { bob, corrupt, done, manage, send, vps } = world;
+  corrupt(() => new Promise(() => undefined));
+  const [early, late] = [Promise.withResolvers<number>(), Promise.withResolvers<number>()];
+  const answers = [];
+  for (const { promise } of [early, late]) {
+    vps.disk.freeBytes = promise;
+    answers.push(send(bob, state()));
+    await world.wait(100);
+  }
+  await manage(keeperPrefix + vps.peer, { on: true, removedAt: 1 }, 100);
+  early.resolve(Infinity);
+  await world.wait(15_000);
+  expect(vps.disk.bytes).toBe(0);
+  late.resolve(Infinity);
+  const statuses = (await done(Promise.all(answers))).map(({ status }) => status);
+  expect(statuses).toEqual(["rulesDiffer", "rulesDiffer"]);
+});
