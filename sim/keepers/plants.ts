@@ -27,7 +27,7 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/holder/checkpoint.ts",
     from: "if (this.#held.size > 0) await",
     to: "if (false) await",
-    found: found(1, /^2: .* has lost the confirmed/),
+    found: found(2, /^2: .* has lost the confirmed/),
   },
   /** A commit carries the version vector although an entry is held back. */
   "vector-despite-held": {
@@ -48,6 +48,6 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/holder/remote-log.ts",
     from: "...readers.map(publicKeyOf)",
     to: "...[...readers, ...policy().everHolders].map(publicKeyOf)",
-    found: found(1, /^1: .* has sealed to/),
+    found: found(2, /^1: .* has sealed to/),
   },
 };

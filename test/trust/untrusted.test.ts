@@ -6,10 +6,12 @@ import { getRegister } from "../../src/crdt/register.ts";
 import { matchesRule } from "../../src/membership/access.ts";
 import { statementEntry } from "../../src/state/format/statements.ts";
 import { State } from "../../src/state/state.ts";
+import { untrustedReason } from "../../src/state/untrusted-writes.ts";
 import { answerJoinRequest } from "../../src/trust/invitation.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import {
   type Issuer,
+  type Rank,
   ranks,
   signGrant,
   signInvitation,
@@ -31,6 +33,12 @@ const grant = (issuer: Issuer, tags: Tags, signedAtMs = nowMs): Statement =>
 const marked = grant(owner, withUntrustedTag({}));
 const unmarked = grant(admin, { role: "server" }, nowMs + 1);
 const markedAgain = grant(admin, withUntrustedTag({ role: "relay" }), nowMs + 2);
+const otherMarked = signGrant(owner, {
+  subject: keyOf("other").publicKey,
+  rank: ranks.member,
+  tags: withUntrustedTag({}),
+  signedAtMs: nowMs,
+});
 const removalOf = (key: Uint8Array): Statement =>
   signRemoval(owner, { subject: key, signedAtMs: nowMs + 3, keeps: [] });
 const adminRemoved = removalOf(admin.identity.publicKey);
@@ -46,6 +54,7 @@ test.for<[string, Statement[], boolean]>([
   ["a tag that a user may have chosen", [grant(owner, { untrusted: "yes" })], false],
   ["new tags from an earlier release", [marked, unmarked], true],
   ["its removal", [marked, removalOf(subject)], true],
+  ["the removal of a trusted one", [grant(owner, {}), otherMarked, removalOf(subject)], false],
   ["a tag from a removed admin", [grant(owner, {}), markedAgain, adminRemoved], false],
 ])("whether a member is untrusted, and left out of `all`, after %s", ([, statements, is]) => {
   for (const roster of [rosterOf(...statements), rosterOf(...statements.toReversed())]) {
@@ -64,13 +73,21 @@ test("listeners hear of a mark that arrives after a later grant", () => {
   expect(changed).toContain(peer);
 });
 
-test("an untrusted member whose grant is void stays untrusted with an admin's ticket", () => {
+test("a ticket grants its terms, but an untrusted member whose grant is void stays untrusted", () => {
   const invitation = keyOf("ticket").publicKey;
-  const terms = { rank: ranks.admin, tags: { team: "red" }, uses: 1, expiresAtMs: nowMs + 9 };
-  const ticket = signInvitation(owner, { ...terms, subject: invitation, signedAtMs: nowMs });
-  const roster = rosterOf(markedAgain, adminRemoved, ticket);
-  const answer = answerJoinRequest(roster, owner, { invitation }, { subject, nowMs });
-  expect(answer).toMatchObject({ rank: ranks.member, tags: withUntrustedTag({}) });
+  const answerTo = (terms: { rank: Rank; tags: Tags }, ...known: Statement[]) => {
+    const limits = { uses: 1, expiresAtMs: nowMs + 9, signedAtMs: nowMs };
+    const ticket = signInvitation(owner, { ...terms, ...limits, subject: invitation });
+    return answerJoinRequest(rosterOf(...known, ticket), owner, { invitation }, { subject, nowMs });
+  };
+  const forAdmin = { rank: ranks.admin, tags: { team: "red" } };
+  const forRelay = { rank: ranks.member, tags: withUntrustedTag({ role: "relay" }) };
+  expect(answerTo(forAdmin)).toMatchObject(forAdmin);
+  expect(answerTo(forRelay, markedAgain, adminRemoved)).toMatchObject(forRelay);
+  expect(answerTo(forAdmin, markedAgain, adminRemoved)).toMatchObject({
+    rank: ranks.member,
+    tags: withUntrustedTag({}),
+  });
 });
 
 const scope = `members/${peer}/scopes/${"a".repeat(64)}`;
@@ -91,11 +108,24 @@ function bundleOf(statement: Statement, nonce: number): Uint8Array {
   return makeBatch({ writer: testWriter("vps", nonce + 2), namespace: "roster", entries }).bundle();
 }
 
+function stateWith(roster: Roster): State {
+  const parts = { store: memoryStore(), random: seededRandom(1), roster };
+  return new State({ ...parts, identity: testWriter("here").identity, network, origin: "here" });
+}
+
+test("its own records arrive without a complaint, and its other writes are not even kept for later", () => {
+  const state = stateWith(rosterOf(marked));
+  const entries = [register(ownRecords[0]!, "x")];
+  const own = makeBatch({ writer: vps, namespace: "sys", entries }).bundle();
+  expect(state.ingest(own, somePeer, wallMs).reason).toBeUndefined();
+  const early = state.ingest(writes[0]!, somePeer, wallMs - 3_600_000);
+  expect(early).toMatchObject({ refused: 1, quarantined: 0, reason: untrustedReason });
+  expect(rosterOf().isTrustedAuthor(subject)).toBe(false);
+});
+
 /** Offers the bundles twice, as reconciliation repeats what was refused. */
 function keysAccepted(bundles: readonly Uint8Array[]): string[] {
-  const { identity } = testWriter("here");
-  const parts = { store: memoryStore(), random: seededRandom(1), roster: new Roster(network) };
-  const state = new State({ ...parts, identity, network, origin: "here" });
+  const state = stateWith(new Roster(network));
   for (const bundle of [...bundles, ...bundles])
     expect(state.ingest(bundle, somePeer, wallMs).invalid, "the sender is blamed").toBe(false);
   return Object.entries(written).flatMap(([namespace, keys]) =>

@@ -189,7 +189,8 @@ describe("a damaged pack", () => {
       await round(ann);
       expect([hasLost(), counted(ann, "checkpoints")]).toEqual([true, 1]);
       expect(await world.sync(ann)).not.toMatchObject({ outcome: "synced" });
-      // A keeper forgets the damage when it restarts.
+      // A keeper forgets the damage when it restarts, and a stopped folder does not find it again.
+      ann.joins = false;
       world.vps.disk.files.set(
         intact[0]!.replace(/\/.*/, "/checked"),
         new BinaryWriter().u48(ann.node.wallMs()).finish(),
@@ -198,6 +199,7 @@ describe("a damaged pack", () => {
       await world.restart(world.vps);
       await checkpoint();
       expect(hasLost()).toBe(true);
+      ann.joins = true;
       await put(ann, { key: "value" });
       await turn(bob);
       expect(world.logged().toSorted()).toEqual(["a", "a", "intact", "key"]);

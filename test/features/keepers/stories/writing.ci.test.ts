@@ -125,10 +125,11 @@ describe("a deletion that was collected", () => {
     saveNow(ann, "large", text("large", 40));
     await wait(2_000);
     await put(ann, { a: undefined }, 0);
+    await put(ann, { later: "value" }, 0);
     await collect(ann, 1_500);
     resolve();
     await wait(10_000);
-    expect(keys(vps)).toEqual(["large"]);
+    expect(keys(vps)).toEqual(["large", "later"]);
   });
 
   story("while the log was empty holds nothing up", async (world) => {
@@ -221,6 +222,25 @@ describe("a deletion that was collected", () => {
 });
 
 describe("sync", () => {
+  story("waits for the new path of a file that is renamed before it was sent", async (world) => {
+    const { ann, before, keys, save, sync, vps } = world;
+    vps.quotaBytes = vps.disk.bytes;
+    await save(ann, { a: text("a") });
+    await world.wait(12_000);
+    const { clock } = ann.node.process!;
+    // The folder publishes the old path's deletion, and waits for the new path to rest.
+    before("state", async () => {
+      move(ann, "a", "b");
+      for (let left = 40; left > 0; left--)
+        clock.after(200 * left, () => saveNow(ann, "b", text("a")));
+      await clock.sleep(4_500);
+      expect(keys(ann)).toEqual([]);
+      vps.quotaBytes = 1e6;
+    });
+    expect(await sync(ann, 40_000)).toMatchObject({ outcome: "synced" });
+    expect(keys(vps)).toEqual(["b"]);
+  });
+
   story("waits for a file that is saved just before it", async (world) => {
     saveNow(world.ann, "a", text("a", 30));
     expect(await world.sync(world.ann)).toMatchObject({ outcome: "synced" });
@@ -263,15 +283,15 @@ story("the large file of a batch waits for the small files of other batches", as
 });
 
 describe("no commit has the vector", () => {
-  for (const chunks of [8, 9, 10])
-    story(`if a file of ${chunks} chunks has filled it before the next batch`, async (world) => {
-      const { ann, keys, restart, save, stop, vps } = world;
-      stop(vps);
-      await save(ann, { a: text("a", chunks) });
-      await save(ann, { b: text("b", chunks) });
-      await restart(vps, 10_000);
-      expect(keys(vps)).toEqual(["a", "b"]);
-    });
+  story("if one file has filled it before the next batch", async (world) => {
+    const { ann, keys, round, save, vps } = world;
+    vps.quotaBytes = vps.disk.bytes;
+    await save(ann, { a: text("a", 9) });
+    await save(ann, { b: text("b", 9) });
+    vps.quotaBytes = 1e6;
+    await round(ann);
+    expect(keys(vps)).toEqual(["a", "b"]);
+  });
 
   story("while a long backlog waits for its next try", async ({ ann, fill, keys, put, vps }) => {
     fill();
