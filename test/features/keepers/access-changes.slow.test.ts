@@ -230,20 +230,6 @@ describe("the setting of a manager that is removed", () => {
 });
 
 describe("giving up a readable copy", () => {
-  test("folder leave keeps the list of files while only the keeper has confirmed them", async () => {
-    const { details, filesOf, output, seal, start, stop } = await withUnreadChanges();
-    await start("bob");
-    await seal("bob");
-    expect(await output("bob", "folder leave notes --force")).toContain(
-      "only the sealed copy on vps has confirmed",
-    );
-    expect(await details("bob", "@notes")).toMatchObject({ copy: "ready" });
-    await stop("bob");
-    await start("ann");
-    await seal("ann");
-    expect(filesOf("ann")).toEqual({ first: "first", last: "last" });
-  });
-
   test("leave warns of a sealed copy that no other member can open, and of a keeper's copies", async () => {
     const { folder, output, run, seal, sealedFiles, stop } = await keptNotes(["bob"]);
     await run("ann", "namespace deny @pay bob");

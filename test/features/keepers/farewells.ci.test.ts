@@ -34,3 +34,22 @@ test("a sealed copy counts for no purge, and is named when it is the only one", 
   expect(await run("vps", "keeper ls")).toMatch(/^notes\t[^\n]*\n$/);
   expect(await run("ann", "keeper verify notes")).toContain("intact");
 });
+
+test("folder leave keeps the list of files unless a holder has confirmed them too", async () => {
+  const { details, joinBoth, notesOf, output, run, seal, start, stop, write } = await keptNotes([
+    "bob",
+  ]);
+  const note = "only the sealed copy on vps has confirmed";
+  await joinBoth("bob");
+  await stop("ann");
+  write("bob", "last");
+  await seal("bob");
+  expect(await output("bob", "folder leave notes --force")).toContain(note);
+  expect(await details("bob", "@notes")).toMatchObject({ copy: "ready" });
+
+  await start("ann");
+  await run("bob", "folder join notes", notesOf("bob"));
+  await run("bob", "sync --folder notes --with ann --with vps");
+  expect(await output("bob", "folder leave notes")).not.toContain(note);
+  expect(await details("bob", "@notes")).not.toMatchObject({ copy: "ready" });
+});

@@ -183,7 +183,8 @@ describe("a damaged pack", () => {
       await save(ann, { intact: text("intact") });
       const intact = paths("object");
       await turn(bob);
-      await save(bob, { a: text("a", 2) });
+      await save(bob, { a: text("a") });
+      await save(bob, { b: text("b", 2) });
       for (const path of paths("object")) if (!intact.includes(path)) damage(path);
       await turn(ann, 10_000);
       await round(ann);
@@ -196,15 +197,17 @@ describe("a damaged pack", () => {
         new BinaryWriter().u48(ann.node.wallMs()).finish(),
       );
       ann.machine.isMetered = true;
+      world.stop(ann);
       await world.restart(world.vps);
+      await turn(ann);
       await checkpoint();
       expect(hasLost()).toBe(true);
       ann.joins = true;
       await put(ann, { key: "value" });
       await turn(bob);
-      expect(world.logged().toSorted()).toEqual(["a", "a", "intact", "key"]);
+      expect(world.logged().toSorted()).toEqual(["a", "a", "b", "b", "intact", "key"]);
       await turn(ann);
-      expect([world.files(ann)["a"], hasLost()]).toEqual([text("a", 2), false]);
+      expect([world.files(ann)["a"], hasLost()]).toEqual([text("a"), false]);
     },
   );
 });

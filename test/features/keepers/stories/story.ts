@@ -136,13 +136,13 @@ export class Story extends Group {
   }
 
   /** The deletions of this laptop stop waiting for the others, and are collected. */
-  collect = async ({ held }: Member, thenMs?: number): Promise<void> => {
+  collect = async ({ held }: Member): Promise<void> => {
     for (const { node } of this.members) node.skewMs += 3 * gracePeriodMs;
     const { store } = held!.current;
     const all = { batchNumber: lastBatchNumber(store), stamp: timestampMax };
     for (const { peer } of this.laptops) noteConfirmation(store, peer, all, gracePeriodMs);
     held!.sync.deletions.start();
-    await this.wait(thenMs);
+    await this.wait();
   };
 
   save = async (laptop: Member, files: Record<string, string>): Promise<void> => {

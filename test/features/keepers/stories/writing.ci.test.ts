@@ -118,15 +118,17 @@ describe("a full keeper", () => {
 
 describe("a deletion that was collected", () => {
   story("in the middle of an upload still removes the value from the log", async (world) => {
-    const { ann, before, collect, keys, put, vps, wait } = world;
+    const { ann, collect, keys, put, vps, wait } = world;
     await put(ann, { a: "a" });
     const { promise, resolve } = Promise.withResolvers<void>();
-    before("append", () => promise);
+    const { contents } = ann.folder!;
+    const original = { ...contents };
+    contents.read = (hashes) => promise.then(() => original.read(hashes));
     saveNow(ann, "large", text("large", 40));
     await wait(2_000);
     await put(ann, { a: undefined }, 0);
-    await put(ann, { later: "value" }, 0);
-    await collect(ann, 1_500);
+    await collect(ann);
+    await put(ann, { later: "value" }, 20_000);
     resolve();
     await wait(10_000);
     expect(keys(vps)).toEqual(["large", "later"]);
@@ -283,14 +285,15 @@ story("the large file of a batch waits for the small files of other batches", as
 });
 
 describe("no commit has the vector", () => {
-  story("if one file has filled it before the next batch", async (world) => {
+  story("if the last block of one batch has filled it before the next", async (world) => {
     const { ann, keys, round, save, vps } = world;
     vps.quotaBytes = vps.disk.bytes;
-    await save(ann, { a: text("a", 9) });
-    await save(ann, { b: text("b", 9) });
+    await save(ann, { a: text("a", 2) });
+    await save(ann, { b: text("b", 7) });
+    await save(ann, { c: text("c", 8) });
     vps.quotaBytes = 1e6;
     await round(ann);
-    expect(keys(vps)).toEqual(["a", "b"]);
+    expect(keys(vps)).toEqual(["a", "b", "c"]);
   });
 
   story("while a long backlog waits for its next try", async ({ ann, fill, keys, put, vps }) => {
