@@ -48,7 +48,7 @@ test("folder leave keeps the list of files unless a holder has confirmed them to
   expect(await details("bob", "@notes")).toMatchObject({ copy: "ready" });
 
   await start("ann");
-  await run("bob", "folder join notes", notesOf("bob"));
+  await run("bob", "folder join notes --yes", notesOf("bob"));
   await run("bob", "sync --folder notes --with ann --with vps");
   expect(await output("bob", "folder leave notes")).not.toContain(note);
   expect(await details("bob", "@notes")).not.toMatchObject({ copy: "ready" });

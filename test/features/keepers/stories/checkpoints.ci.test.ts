@@ -202,10 +202,11 @@ describe("a damaged pack", () => {
       await turn(ann);
       await checkpoint();
       expect(hasLost()).toBe(true);
-      ann.joins = true;
+
       await put(ann, { key: "value" });
       await turn(bob);
       expect(world.logged().toSorted()).toEqual(["a", "a", "b", "b", "intact", "key"]);
+      ann.joins = true;
       await turn(ann);
       expect([world.files(ann)["a"], hasLost()]).toEqual([text("a"), false]);
     },

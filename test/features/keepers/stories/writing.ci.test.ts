@@ -129,8 +129,15 @@ describe("a deletion that was collected", () => {
     await put(ann, { a: undefined }, 0);
     await collect(ann);
     await put(ann, { later: "value" }, 20_000);
+    const seen: string[] = [];
+    world.corrupt((_, honest) => {
+      seen.push(keys(vps).join());
+      return honest();
+    });
     resolve();
     await wait(10_000);
+    // A later checkpoint for garbage would hide the fault.
+    expect(seen).not.toContain("a,large,later");
     expect(keys(vps)).toEqual(["large", "later"]);
   });
 
