@@ -66,6 +66,7 @@ async function leaving(situation: Situation) {
   vi.spyOn(folder, "policy", "get").mockReturnValue({
     genesis: folder.policy!.genesis,
     holders: () => [identity.peer, ...others],
+    keepers: () => [],
     isReadyWriter: (each: string) => each === identity.peer || other === "writer",
   } as unknown as Policy);
   vi.spyOn(held, "access", "get").mockReturnValue(situation.access ?? "write");
@@ -84,7 +85,7 @@ async function leaving(situation: Situation) {
 
   const { force = false, dryRun = false } = situation;
   const failure = await folders.leave("notes", { force, dryRun, signal: AbortSignal.any([]) }).then(
-    () => undefined,
+    ({ notes }) => void expect(notes ?? []).toEqual([]),
     (error: CoterieError) => error,
   );
   return { failure, isBound: folders.list().length > 0, purges: purge.mock.calls.length };

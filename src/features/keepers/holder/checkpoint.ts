@@ -28,6 +28,8 @@ export class Checkpoint {
   readonly #draft: Draft;
   /** The blocks of the entries that stay, and of those that wait for further blocks. */
   readonly #needed = new Set<string>();
+  /** True if an entry stays whose list of blocks cannot be read now, so that any block may be one of its own. */
+  #needsAll = false;
   /** The live entries that the log lacks, by key. */
   readonly #held = new Map<string, Item[]>();
 
@@ -89,10 +91,13 @@ export class Checkpoint {
    */
   async #mayStay({ file, hash: entryHash, isPath, isRemoval }: Item): Promise<boolean> {
     const { ledger } = this.#parts;
-    const { blocks = [] } = file ? await this.#blocks.blocksOf(file) : {};
+    const { blocks = [], isWhole = true } = file ? await this.#blocks.blocksOf(file) : {};
     for (const { hash } of blocks) this.#needed.add(hash);
-    if (ledger.hasEntry(entryHash)) return blocks.every(({ hash }) => ledger.find(hash));
-    return isRemoval || (isPath && blocks.every(({ hash }) => ledger.hasBlock(hash)));
+    if (!ledger.hasEntry(entryHash))
+      return isRemoval || (isPath && isWhole && blocks.every(({ hash }) => ledger.hasBlock(hash)));
+    if (!blocks.every(({ hash }) => ledger.find(hash))) return false;
+    this.#needsAll ||= !isWhole;
+    return true;
   }
 
   /** Resolves with the items that cannot stay. */
@@ -144,7 +149,7 @@ export class Checkpoint {
     const damaged = new Set([...this.#log.kept.damaged, ...this.#blocks.failedObjects]);
     for (const part of ["blocks", "lost"] as const) {
       for (const [object, all] of await ledger.objects(part, breathe)) {
-        const live = all.filter(({ hash }) => this.#needed.has(hash));
+        const live = all.filter(({ hash }) => this.#needsAll || this.#needed.has(hash));
         const blocks = live.filter(({ hash }) => !this.#draft.blocks.has(hash));
         if (blocks.length === 0) continue;
         const isDamaged = part === "lost" || damaged.has(object);

@@ -259,3 +259,30 @@ story(
     expect([keys(vps), incidentOf(ann)]).toEqual([["a"], undefined]);
   },
 );
+
+story("it drops no block while it cannot read a list of blocks that stays", async (world) => {
+  const { admit, allow, ann, checkpoint, corrupt, done, save, sealedFiles, wait } = world;
+  const dan = await admit("partial");
+  await allow(dan, "write");
+  await save(ann, { a: text("a", 2) });
+  dan.node.start();
+  await wait(15_000);
+  await done(ann.keepers!.stop());
+  let failures = 1;
+  corrupt(async ({ kind }, honest) => {
+    const answer = await honest();
+    return kind === "get" && failures-- > 0 ? answer.subarray(0, 1) : answer;
+  });
+  await checkpoint();
+  expect([failures < 1, sealedFiles()]).toEqual([true, { a: text("a", 2) }]);
+});
+
+story("it takes no new path whose list of blocks it cannot read", async (world) => {
+  const { ann, checkpoint, keys, save, vps } = world;
+  await save(ann, { a: text("a", 2) });
+  ann.folder!.contents.read = async (hashes) => hashes.map(() => undefined);
+  world.exchange(ann).blocks.fetch = async () => undefined;
+  await save(ann, { b: text("a", 2) });
+  await checkpoint();
+  expect(keys(vps)).toEqual(["a"]);
+});
