@@ -85,7 +85,9 @@ async function leaving(situation: Situation) {
 
   const { force = false, dryRun = false } = situation;
   const failure = await folders.leave("notes", { force, dryRun, signal: AbortSignal.any([]) }).then(
-    ({ notes }) => void expect(notes ?? []).toEqual([]),
+    ({ notes }) => {
+      expect(notes ?? []).toEqual([]);
+    },
     (error: CoterieError) => error,
   );
   return { failure, isBound: folders.list().length > 0, purges: purge.mock.calls.length };

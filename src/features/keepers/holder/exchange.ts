@@ -191,9 +191,11 @@ export class Exchange {
         (state) => (last = state.last),
         () => undefined, // The round reports it.
       );
-    for (; outcome === undefined; await clock.sleep(catchUpPollMs, signal))
+    for (;;) {
+      if (outcome !== undefined) return outcome.isRead ? undefined : outcome.failure;
       if (this.#activity !== "reading" && ledger.position.number >= last) return undefined;
-    return outcome.isRead ? undefined : outcome.failure;
+      await clock.sleep(catchUpPollMs, signal);
+    }
   }
 
   stop(): Promise<void> {

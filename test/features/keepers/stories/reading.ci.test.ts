@@ -105,7 +105,7 @@ describe("a writer's commit is damage", () => {
     "if it does not continue the log": { previous: noHash },
   } as const;
   for (const name of Object.keys(cases) as (keyof typeof cases)[])
-    story(`${name}`, async (world) => {
+    story(name, async (world) => {
       const { ann, bob, commitBy, keys, log, paths, plant, vps } = world;
       await commitEach(world, "a");
       await plant(commitBy(bob, cases[name] as object));
@@ -169,7 +169,7 @@ describe("a writer sends everything again", () => {
       const others = ["b", "c"].slice(0, count);
       for (const key of others) await put(bob, { [key]: key });
       await turn(ann);
-      expect([keys(ann), keys(vps)]).toEqual(Array(2).fill(["a", ...others]));
+      for (const member of [ann, vps]) expect(keys(member)).toEqual(["a", ...others]);
       expect(world.incidentOf(ann)).toBe(count === 1 ? "damaged" : "rolledBack");
     });
 
