@@ -38,6 +38,7 @@ async function expectOnOther(line: string, wanted: string | RegExp): Promise<voi
 /** Features with a file of their own in this folder, which `npm test` runs too. */
 const testedElsewhere = {
   events: "two-nodes",
+  keepers: "keepers",
   "public-dht": "public-dht",
   schedules: "schedules",
   usage: "usage",

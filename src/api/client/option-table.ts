@@ -141,6 +141,7 @@ export const promisedOptions: Readonly<
   "POST /v1/undo/{ns}": ["dryRun"],
   "DELETE /v1/namespaces/{ns}": ["dryRun"],
   "DELETE /v1/folders/{name}": ["dryRun"],
+  "DELETE /v1/keepers/{name}/members/{member}": ["dryRun"],
   "DELETE /v1/notices": ["dryRun"],
   "POST /v1/councils/{council}/recover": ["dryRun"],
 };

@@ -82,6 +82,6 @@ test("one that fails removes nothing and leaves nothing, also later if it was ki
 test("options that do not fit together are refused", async () => {
   for (const words of [[], ["--keep", "7"], ["a", "--every", "1d"], ["--verify", "--to", "."]]) {
     const { code, err } = await runPiped(["backup", ...words], temporaryFolder());
-    expect([code, err]).toEqual([2, expect.stringContaining("name either a file, or a folder")]);
+    expect([code, err]).toEqual([2, expect.stringContaining("name either a file, or a directory")]);
   }
 });
