@@ -23,7 +23,7 @@ import { gracePeriodMs, Group } from "./group.ts";
 import { Hostility } from "./hostile.ts";
 import type { Member, Role } from "./member.ts";
 import { liveItems } from "./oracle.ts";
-import { keyOf } from "./witness.ts";
+import { isOrReplaces, keyOf } from "./witness.ts";
 import { Workload } from "./workload.ts";
 
 type Facts = { readonly values: readonly string[]; readonly files: readonly string[] };
@@ -293,6 +293,7 @@ class KeeperSimulation extends Group {
       this.#owner.node.start();
     }
     await this.pass(turnMs / 2);
+    if (round === 0 && this.#hasStrandedVersion(laptop)) await this.#meetOwner(laptop);
     for (const exchange of laptop.held?.access === "write"
       ? (laptop.keepers?.exchanges() ?? [])
       : []) {
@@ -317,6 +318,27 @@ class KeeperSimulation extends Group {
     this.#keepOwn(laptop);
     await this.pass(turnMs / 2);
     this.#facts.set(laptop, this.#factsOf(laptop));
+  }
+
+  /** True if it has a demoted author's version of a path that it does not sync. Without the content, no keeper takes that from it. */
+  #hasStrandedVersion({ folder, keepers }: Member): boolean {
+    if (!folder?.parts.mayWrite || keepers === undefined) return false;
+    const logged = this.keepers.flatMap((keeper) => this.oracle.witnessOf(keeper).items);
+    return liveItems(folder.copy).some(
+      (item) =>
+        item.file &&
+        this.#isByDemoted(item) &&
+        folder.engine.isIgnored(item.entry.key) &&
+        !logged.some((each) => isOrReplaces(each, item)),
+    );
+  }
+
+  async #meetOwner(laptop: Member): Promise<void> {
+    this.count("meetings for a stranded version");
+    this.separate([laptop, this.#owner], false);
+    this.#owner.node.start();
+    await this.pass(turnMs);
+    this.shutDown(this.#owner, "kill");
   }
 
   /** The content of a version may have gone with a member that was denied. */

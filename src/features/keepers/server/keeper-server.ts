@@ -201,9 +201,15 @@ export class KeeperServer {
   /** The quota is shared, so no request is answered before all copies are counted. */
   async #loadAll(): Promise<void> {
     if (this.#isLoaded) return;
-    for (const name of (await this.#deps.files.copies()).toSorted()) {
+    const { files } = this.#deps;
+    const found = (await files.copies()).flatMap((name) => {
       const [, scope, removedAt] = /^([0-9a-f]{64})\.(\d+)$/.exec(name) ?? [];
-      if (scope !== undefined) await this.#load(scope, Number(removedAt));
+      return scope === undefined ? [] : { name, scope, removedAt: Number(removedAt) };
+    });
+    for (const { name, scope, removedAt } of found) {
+      // A copy is begun only after the previous one was discarded, which a restored backup can bring back.
+      const hasSuccessor = found.some((each) => each.scope === scope && each.removedAt > removedAt);
+      await (hasSuccessor ? files.remove(name) : this.#load(scope, removedAt));
     }
     this.#isLoaded = true;
     this.update();

@@ -255,3 +255,21 @@ story("a request that has opened a copy fails if that is discarded meanwhile", a
   const statuses = (await done(Promise.all(answers))).map(({ status }) => status);
   expect(statuses).toEqual(["rulesDiffer", "rulesDiffer"]);
 });
+
+story(
+  "a discarded copy that a backup brings back beside its successor is deleted again",
+  async (world) => {
+    const { ann, corrupt, keys, manage, restart, save, vps } = world;
+    await save(ann, { a: text("a") });
+    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 9 }, 15_000);
+    const earlier = new Map(vps.disk.files);
+    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 10 }, 15_000);
+    corrupt();
+    const other = `${noHash}.0/commit-000000000001`;
+    vps.disk.files = new Map([...vps.disk.files, ...earlier, [other, Uint8Array.of(1)]]);
+    await restart(vps);
+    expect(vps.disk.files.has(other)).toBe(true);
+    expect([...earlier.keys()].filter((path) => vps.disk.files.has(path))).toEqual([]);
+    expect([keys(vps), world.incidentOf(ann)]).toEqual([["a"], undefined]);
+  },
+);
