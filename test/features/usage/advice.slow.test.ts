@@ -38,7 +38,9 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     );
     for (const [index, line] of writes.entries()) await shell(`coterie ${line} -n n${index}`);
     await client.docEdit("docs", "k", [[0, 0, "text"]]);
-    expect(commandsIn((await partAt("councils/live data"))!.advice!)).toEqual([]);
+    expect((await partAt("councils/live data"))!.advice).toMatch(
+      /^Coterie maintains its own entries here; if you have added others, /,
+    );
     const values = { KEY: "k", NAME: "k", ELEMENT: "v", SIZE: "0B" };
     for (const index of writes.keys()) await follow(`n${index}/live data`, { values });
     await follow("docs/live data", { values });
