@@ -13,7 +13,7 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/server/kept-copy.ts",
     from: "if (commit.number !== last + 1 || commit.previous !== lastHash)",
     to: "if (false)",
-    found: found(1, /^2: .* (has lost the confirmed|its chain is broken)/),
+    found: found(8, /^2: .* (has lost the confirmed|its chain is broken)/),
   },
   /** An entry is appended while some of its blocks are missing. */
   "entries-before-blocks": {
@@ -34,7 +34,7 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/holder/appender.ts",
     from: "unsent.length === 0 && vector",
     to: "vector",
-    found: found(1, /^3: .* vouches for/),
+    found: found(5, /^3: .* vouches for/),
   },
   /** A keeper confirms a commit before it is on disk. */
   "unflushed-commit": {
