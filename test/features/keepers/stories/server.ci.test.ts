@@ -265,10 +265,12 @@ story(
     const earlier = new Map(vps.disk.files);
     await manage(keeperPrefix + vps.peer, { on: true, removedAt: 10 }, 15_000);
     corrupt();
-    const other = `${noHash}.0/commit-000000000001`;
-    vps.disk.files = new Map([...vps.disk.files, ...earlier, [other, Uint8Array.of(1)]]);
+    const others = [`${noHash}.0/commit-000000000001`, "lost+found/1"];
+    vps.disk.files = new Map([...earlier, ...vps.disk.files]);
+    for (const path of others) vps.disk.files.set(path, Uint8Array.of(1));
     await restart(vps);
-    expect(vps.disk.files.has(other)).toBe(true);
+    expect([...vps.disk.files.keys()]).toEqual(expect.arrayContaining(others));
+    expect(vps.keepers!.server.size).toBe(2);
     expect([...earlier.keys()].filter((path) => vps.disk.files.has(path))).toEqual([]);
     expect([keys(vps), world.incidentOf(ann)]).toEqual([["a"], undefined]);
   },
