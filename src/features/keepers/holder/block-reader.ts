@@ -58,7 +58,7 @@ export class BlockReader {
   /** The blocks must be in one object. Resolves with undefined for each that is damaged. */
   async read(refs: readonly BlockRef[], signal?: AbortSignal): Promise<(Uint8Array | undefined)[]> {
     const { ledger, metrics, remote, sizes } = this.#parts;
-    const [{ epoch }, { object }] = [ledger, refs[0]!];
+    const { object } = refs[0]!;
     const ranges = pagesOf(refs, sizes.pageBytes);
     const pages = await remote.get(object, ranges, signal);
     metrics.count("keepers.bytes_received", pages.length);
@@ -67,7 +67,12 @@ export class BlockReader {
       const bytes = openBlock({ key, sealed: pages.subarray(at, at + length) });
       return bytes !== undefined && idOf(bytes) === hash ? bytes : undefined;
     });
-    if (blocks.includes(undefined) && epoch === ledger.epoch && !this.failedObjects.has(object)) {
+    // A checkpoint may have deleted the object since its blocks were looked up.
+    const isDamaged = refs.some(
+      ({ hash }, at) => !blocks[at] && ledger.find(hash)?.object === object,
+    );
+    if (isDamaged && !this.failedObjects.has(object)) {
+      const { epoch } = ledger;
       if (this.#failed.epoch !== epoch) this.#failed = { epoch, objects: new Set() };
       this.#failed.objects.add(object);
       this.#onDamage();

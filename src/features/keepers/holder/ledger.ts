@@ -161,6 +161,7 @@ export class Ledger {
 
   /** Also finds a block that is lost. */
   find(hash: string): BlockRef | undefined {
+    if (this.#position.basis === "") return undefined; // Its rows are being cleared.
     const name = fromHex(hash);
     const row =
       this.#store.get(this.#key(parts.blocks, name)) ??

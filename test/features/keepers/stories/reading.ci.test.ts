@@ -483,3 +483,18 @@ story(
     expect(sync.ingestSealed(bundle, bob.peer)).toBe("later");
   },
 );
+
+story(
+  "a download that has looked up a block before a checkpoint finds no damage",
+  async (world) => {
+    const { ann, checkpoint, done, exchange, incidentOf, round, save, vps } = world;
+    await save(ann, { a: text("a") });
+    const { hash } = world.log().live[0]!.file!;
+    const earlier = new Ledger(ann.held!.current.store, vps.peer).find(hash)!;
+    await save(ann, { a: "" });
+    await checkpoint();
+    expect(await done(exchange(ann).blocks.read([earlier]))).toEqual([undefined]);
+    await round(ann);
+    expect(incidentOf(ann)).toBeUndefined();
+  },
+);
