@@ -88,6 +88,7 @@ describe("a folder is not compacted", () => {
       genesis: { name: "notes", creator: context.identity.peer },
       isManager: () => isManager,
       members: () => [context.identity.peer],
+      keepers: () => [],
       legacyHolders: () => (isLegacy ? [other] : []),
     };
     const held = { access, serve: vi.fn<() => never>() };
