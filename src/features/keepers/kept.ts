@@ -1,8 +1,7 @@
-/** The names of sealed copies, and those that this node stores. */
+/** The sealed copies that this node stores. */
 import type { ScopeId } from "../../scopes/genesis.ts";
-import type { Policy } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
-import { isFolder } from "../folders/folders.ts";
+import { keptName } from "../namespace-errors.ts";
 import type { ResolverContext } from "../namespace-resolver.ts";
 import type { Keepers } from "./keepers.ts";
 
@@ -17,10 +16,6 @@ export type KeptView = {
   readonly isFull: boolean;
 };
 
-/** As the commands take it. */
-export const shownName = (policy: Policy): string =>
-  `${isFolder(policy) ? "" : "@"}${policy.genesis.name}`;
-
 /** Includes the copies that have no data yet, and those whose setting has lapsed. */
 export function keptCopies({ keepers, node }: ViewContext): KeptView[] {
   const { policies, self } = node.scopes;
@@ -29,7 +24,7 @@ export function keptCopies({ keepers, node }: ViewContext): KeptView[] {
   return Array.from(new Set([...stored.keys(), ...wanted.map(({ id }) => id)]), (scope) => {
     const { bytes = 0, isBroken = false, isFull = false, damaged = [] } = stored.get(scope) ?? {};
     const policy = policies.get(scope);
-    const name = policy === undefined ? scope.slice(0, 8) : shownName(policy);
+    const name = policy === undefined ? scope.slice(0, 8) : keptName(policy);
     return { scope, name, bytes, isDamaged: isBroken || damaged.length > 0, isFull };
   }).toSorted(byName);
 }

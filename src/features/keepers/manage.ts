@@ -13,6 +13,7 @@ import { readBeforeDiscard } from "../losses/sealed-losses.ts";
 import { findPeer } from "../members/ranks.ts";
 import {
   checkManager,
+  keptName,
   memberName,
   onlySealedHere,
   refusal,
@@ -22,9 +23,10 @@ import { hasName, privateName } from "../namespace-resolver.ts";
 import { findMember, findPolicy, type ManageContext } from "../namespaces/manage.ts";
 import { readersOf } from "./format/commit.ts";
 import type { Exchange, Outcome, RoundOptions } from "./holder/exchange.ts";
+import type { ViewContext } from "./kept.ts";
 import { keeperLimits } from "./limits.ts";
 import type { KeeperRecovery, KeeperRemoval, KeeperVerification } from "./schema.ts";
-import { copyOf, listCopies, shownName, type ViewContext } from "./views.ts";
+import { copyOf, listCopies } from "./views.ts";
 
 type KeeperContext = ManageContext & ViewContext;
 export type RemovalContext = KeeperContext & LossContext & Pick<FeatureContext, "members">;
@@ -53,7 +55,7 @@ export function findKept(context: KeeperContext, text: string): Policy {
 }
 
 function checkCanKeep(context: KeeperContext, policy: Policy, peer: PeerId): void {
-  const [name, member] = [shownName(policy), memberName(context, peer)];
+  const [name, member] = [keptName(policy), memberName(context, peer)];
   const conflict = (message: string, hint: string): never => {
     throw new CoterieError("CONFLICT", message, { hint });
   };
@@ -122,7 +124,7 @@ export async function removeKeeper(
   const peer = findPeer(context, member);
   const isSet = policy.keeperSetting(peer)?.fields["on"] === true;
   if (!isSet && !policy.lapsedKeepers().includes(peer)) {
-    const message = `${memberName(context, peer)} is not a keeper of ${shownName(policy)}`;
+    const message = `${memberName(context, peer)} is not a keeper of ${keptName(policy)}`;
     throw new CoterieError("NOT_FOUND", message, {
       hint: "list the keepers with: coterie keeper ls",
     });
@@ -156,10 +158,10 @@ async function patiently(
 
 function checkHasKeepers(context: KeeperContext, policy: Policy): void {
   if (policy.keepers().length > 0) return;
-  throw new CoterieError("NOT_FOUND", `${shownName(policy)} has no keeper`, {
+  throw new CoterieError("NOT_FOUND", `${keptName(policy)} has no keeper`, {
     hint:
       sealedCure(context, policy) ??
-      `add one with: coterie keeper add ${quote(shownName(policy))} MEMBER`,
+      `add one with: coterie keeper add ${quote(keptName(policy))} MEMBER`,
   });
 }
 
@@ -174,7 +176,7 @@ export async function verifyKeepers(
   keepers.update();
   const exchanges = keepers.exchanges(policy.id);
   if (exchanges.length === 0) {
-    throw new CoterieError("NOT_FOUND", `this node has no copy of ${shownName(policy)}`, {
+    throw new CoterieError("NOT_FOUND", `this node has no copy of ${keptName(policy)}`, {
       hint: "run this on a member that has joined it",
     });
   }
@@ -203,7 +205,7 @@ export async function verifyKeepers(
   return { keepers: results };
 }
 
-/** Makes this node a writer, takes what the keepers have, whoever wrote it, and seals it again. `seeds` open commits besides this node's. */
+/** Makes this node a writer, reads the keepers' logs including former writers' commits, and reseals them. `seeds` are further decryption keys. */
 export async function recoverFromKeepers(
   context: KeeperContext,
   policy: Policy,
@@ -216,7 +218,7 @@ export async function recoverFromKeepers(
   if (onlySealedHere(context, policy)) throw refusal(context, policy, "read");
   if (policy.accessOf(scopes.self) !== "write") {
     if (seeds.length > 0 && !policy.isManager(scopes.self)) {
-      throw new CoterieError("REFUSED", `this node may not write or manage ${shownName(policy)}`, {
+      throw new CoterieError("REFUSED", `this node may not write or manage ${keptName(policy)}`, {
         hint: "first make it an owner with: coterie network recover",
       });
     }
@@ -249,7 +251,7 @@ function notRecovered(
   { place }: Exchange,
   { failure }: Outcome,
 ): CoterieError {
-  const [name, keeper] = [shownName(policy), memberName(context, place.keeper)];
+  const [name, keeper] = [keptName(policy), memberName(context, place.keeper)];
   const message = `cannot recover ${name} from ${keeper}: ${failure?.reason ?? "its copy is empty"}`;
   if (failure === undefined)
     return new CoterieError("NOT_FOUND", message, { hint: "restore a member's backup instead" });

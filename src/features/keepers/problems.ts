@@ -3,14 +3,14 @@ import { humanAgo, humanBytes } from "../../cli/format.ts";
 import type { KeeperReasonCode } from "../../durability/reasons.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Policy } from "../../scopes/policy.ts";
-import { distinctName } from "../namespace-errors.ts";
+import { distinctName, keptName } from "../namespace-errors.ts";
 import { type Problem, published, warning, type WarningCode } from "../problem.ts";
 import { keeperFixes, quotaFix, repairFix } from "../sync/keeper-fixes.ts";
 import { onThisMachine } from "../sync/text.ts";
 import { activityOf, fullText } from "./status-text.ts";
 import type { Exchange } from "./holder/exchange.ts";
 import { keeperLimits } from "./limits.ts";
-import { keptCopies, shownName, type ViewContext } from "./kept.ts";
+import { keptCopies, type ViewContext } from "./kept.ts";
 
 export function problemsOf(context: ViewContext): Problem[] {
   const ofExchanges = context.keepers.exchanges().flatMap((exchange) => {
@@ -18,7 +18,7 @@ export function problemsOf(context: ViewContext): Problem[] {
     if (policy === undefined) return [];
     return Array.from(exchangeProblems(context, policy, exchange), (problem) => {
       const keeper = distinctName(context, exchange.place.keeper);
-      const message = `keeper ${keeper} of ${shownName(policy)}: ${problem.message}`;
+      const message = `keeper ${keeper} of ${keptName(policy)}: ${problem.message}`;
       return forReaders(policy, { ...problem, message });
     });
   });
@@ -39,7 +39,7 @@ export function* exchangeProblems(
   { place, status }: Exchange,
 ): Generator<Problem, void> {
   const { failure, formerWriter, hasLostBlocks, incident, phase } = status;
-  const name = shownName(policy);
+  const name = keptName(policy);
   const problem = (code: WarningCode, reason: KeeperReasonCode, message: string): Problem =>
     warning(code, message, keeperFixes(name, distinctName(context, place.keeper))[reason]);
   if (formerWriter !== undefined) {

@@ -12,7 +12,7 @@ import type { Keepers } from "./keepers.ts";
 
 type Deps = Pick<KeepersDeps, "clock" | "contentsOf" | "identity" | "node">;
 
-/** An audit reports a longer round's progress, and the next one goes on waiting for it. */
+/** How long an audit waits for a round. After that it reports the progress, and the next audit waits for the same round. */
 const answerMs = 1_000;
 
 /** Returns the data set with the keepers of its namespace, if it has any. */
@@ -90,7 +90,7 @@ async function confirm(
   const wasBusy = isBusy();
   const { lack } = await exchange.round(scan ? { isUrgent: true } : {});
   if (lack.code === "keeperFull") {
-    // Garbage is freed only while the folder is idle, so waiting may still help. Without the code, `sync` goes on.
+    // Garbage is freed only while the folder is idle, so waiting may still help. Omitting the code keeps `sync` waiting.
     const code = wasBusy || isBusy() ? undefined : lack.code;
     return { ...lack, code, reason: fullText(exchange.status) };
   }

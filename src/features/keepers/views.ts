@@ -4,15 +4,13 @@ import type { DataSet } from "../../durability/data-set.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
 import { isRootKeyHere } from "../members/recovery.ts";
-import { distinctName } from "../namespace-errors.ts";
+import { distinctName, keptName } from "../namespace-errors.ts";
 import type { SealedCopy } from "../sync/schema.ts";
 import { obstacleOf } from "./status-text.ts";
 import { readersOf } from "./format/commit.ts";
-import { byName, keptCopies, shownName, type ViewContext } from "./kept.ts";
+import { byName, keptCopies, type ViewContext } from "./kept.ts";
 import { exchangeProblems, ownProblems } from "./problems.ts";
 import type { KeepersSummary } from "./schema.ts";
-
-export { shownName, type ViewContext };
 
 export function copyOf(context: ViewContext, policy: Policy, peer: PeerId): SealedCopy {
   const { admission, keepers, node } = context;
@@ -29,7 +27,7 @@ export function copyOf(context: ViewContext, policy: Policy, peer: PeerId): Seal
   const isOffline = status ? !node.members.isConnected(peer) : node.members.isDown(peer);
   const state = isSelf ? "kept" : isOffline ? "offline" : (status?.phase ?? "unknown");
   return {
-    name: shownName(policy),
+    name: keptName(policy),
     id: policy.id,
     keeper: distinctName(context, peer),
     peer,
