@@ -44,6 +44,8 @@ export class Backlog {
   #epoch = -1;
   /** True if the log may have entries without their blocks. */
   #checksBlocks = false;
+  /** The ledger's epoch at the last `recheck`. */
+  #recheckedEpoch = -1;
 
   constructor(parts: Parts, blocks: BlockReader) {
     this.#parts = parts;
@@ -80,7 +82,8 @@ export class Backlog {
       this.#waiting.clear();
       [this.#epoch, this.#scanned] = [ledger.epoch, ledger.position.cursor];
     }
-    this.#checksBlocks = ledger.position.isBroken || ledger.hadLost;
+    this.#checksBlocks =
+      ledger.position.isBroken || ledger.hadLost || this.#recheckedEpoch === ledger.epoch;
     return sync.copy.state.batchRecordsAfter(this.#scanned, sliceBytes);
   }
 
@@ -129,6 +132,13 @@ export class Backlog {
       hasRemovals: left.some(({ item }) => item.isRemoval),
       lacksRoom: left.some(({ why }) => why?.code === "keeperFull"),
     });
+  }
+
+  /** Compares the whole feed with the log again, without trusting that other writers have sent the blocks of their entries. */
+  recheck(): void {
+    this.#waiting.clear();
+    this.#scanned = 0;
+    this.#epoch = this.#recheckedEpoch = this.#parts.ledger.epoch;
   }
 
   /** Makes the held batches due again. */

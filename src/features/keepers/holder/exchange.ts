@@ -281,6 +281,7 @@ export class Exchange {
     // Another writer's checkpoint may have deleted objects meanwhile.
     await this.#log.read();
     if (ledger.position.first !== first) throw new Outdated();
+    this.#backlog.recheck();
   }
 
   async #write({ isUrgent, verifies }: RoundOptions): Promise<void> {

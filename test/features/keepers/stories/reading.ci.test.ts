@@ -289,6 +289,20 @@ describe("verifying replaces", () => {
       expect([world.incidentOf(ann), world.keys(vps)]).toEqual(["damaged", ["a", "b"]]);
     });
 
+  story("the blocks of an entry that a writer has sealed without them", async (world) => {
+    const { ann, commitBy, plant, recordsOf, round, save, sealedFiles, stop, turn, vps } = world;
+    stop(vps);
+    await save(ann, { a: text("a", 3) });
+    const records = recordsOf(ann);
+    stop(ann);
+    await world.restart(vps, 1_000);
+    await plant(commitBy(ann, { records }));
+    await turn(ann);
+    expect(sealedFiles()).toEqual({ a: undefined });
+    await round(ann, { verifies: true });
+    expect(sealedFiles()).toEqual({ a: text("a", 3) });
+  });
+
   story("nothing in an intact copy", async (world) => {
     const { ann, paths, put, round, save } = world;
     await save(ann, { a: text("a", 3) });
