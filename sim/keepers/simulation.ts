@@ -23,7 +23,7 @@ import { gracePeriodMs, Group } from "./group.ts";
 import { Hostility } from "./hostile.ts";
 import type { Member, Role } from "./member.ts";
 import { liveItems } from "./oracle.ts";
-import { isOrReplaces, keyOf } from "./witness.ts";
+import { fileHashOf, isOrReplaces, keyOf } from "./witness.ts";
 import { Workload } from "./workload.ts";
 
 type Facts = { readonly values: readonly string[]; readonly files: readonly string[] };
@@ -282,6 +282,24 @@ class KeeperSimulation extends Group {
     for (let round = 0; round < 3; round++)
       for (const laptop of this.#holders) await this.#turn(laptop, round);
     await this.#turn(this.#owner, 3);
+    const beyondRepair = this.keepers.filter((keeper) => this.#isBeyondRepair(keeper));
+    for (const keeper of beyondRepair) this.#replaceCopy(keeper);
+    if (beyondRepair.length > 0) await this.#turn(this.#owner, 4);
+  }
+
+  /** True if a hostile keeper has lost only content that no writer has. `status` then advises to discard its copy. */
+  #isBeyondRepair(keeper: Member): boolean {
+    if (!this.hostile.has(keeper)) return false;
+    const log = this.oracle.witnessOf(keeper);
+    const lost = log.live.filter(({ file }) => file && log.contentOf(file) === undefined);
+    const held = this.laptops
+      .filter((laptop) => this.#access.get(laptop) === "write")
+      .flatMap((laptop) => Object.values(treeOf(laptop)))
+      .map((data) => fileHashOf(Buffer.from(data, "latin1")));
+    return (
+      lost.length > 0 &&
+      lost.every((item) => this.#isByDemoted(item) && !held.includes(item.file!.hash))
+    );
   }
 
   /** The laptop wakes alone, and its user follows the advice of `status`. One without keepers needs the owner beside it. */

@@ -1,6 +1,6 @@
 /** Reads a keeper's disk with only the root key. It shares the formats with the product, and none of its decisions. */
 import { bytesKey } from "../../src/core/codec.ts";
-import { levelSizes, parseHashList } from "../../src/features/folders/model/content.ts";
+import { hashOf, levelSizes, parseHashList } from "../../src/features/folders/model/content.ts";
 import { openBlock } from "../../src/features/keepers/format/blocks.ts";
 import {
   decodeCommit,
@@ -25,6 +25,15 @@ export const keyOf = ({ entry }: VersionedEntry): string => `${entry.type} ${ent
 
 export const isOrReplaces = (a: VersionedEntry, b: VersionedEntry): boolean =>
   keyOf(a) === keyOf(b) && (bytesKey(a.hash) === bytesKey(b.hash) || supersedesEntry(a, b));
+
+/** Returns the hash by which a version names this content. */
+export function fileHashOf(bytes: Buffer): string {
+  if (bytes.length <= chunkBytes) return hashOf(bytes);
+  const hashes = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, at) =>
+    hashOf(bytes.subarray(at * chunkBytes, (at + 1) * chunkBytes)),
+  );
+  return fileHashOf(Buffer.from(hashes.join(""), "hex"));
+}
 
 /** Each commit is verified once, since a log is read after every change. */
 const commits = new WeakMap<Uint8Array, ReturnType<typeof decodeCommit>>();

@@ -232,7 +232,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning:
       "A keeper has lost or damaged part of a sealed copy. Writers send that part again if they have it, but the warning stays until the copy is verified.",
-    fix: "Check the keeper's disk. Run `coterie keeper verify NAME` on a writer that has all the data, and on each machine that warns.",
+    fix: "Check the keeper's disk. Run `coterie keeper verify NAME` on a writer that has all the data, and on each machine that warns. If no writer has the lost data, remove the keeper and add it again.",
   },
   KEEPER_FORMER_WRITER: {
     severity: "warning",

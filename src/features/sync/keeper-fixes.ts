@@ -20,7 +20,7 @@ export function keeperFixes(name: string, keeper: string): Record<KeeperReasonCo
     rulesDiffer: `on ${keeper} and on this machine, ${doctor}`,
     notSealed: `on a member that writes to ${name}, start the daemon; if all are lost, run: ${command("recover")} --root-key`,
     formerWriter: `on a writer's machine, take those changes with: ${command("recover")}; or on a manager's, discard the copy with: ${command("rm")} ${quote(keeper)}`,
-    sealedDamaged: repairFix(name),
+    sealedDamaged: `${repairFix(name)}; if none has, discard the copy on a manager's with: ${command("rm")} ${quote(keeper)}; then run: ${command("add")} ${quote(keeper)}`,
     laterFormat: `${onThisMachine}upgrade Coterie`,
     tooManyReaders: `on a manager's machine, give fewer members access with: coterie namespace deny ${namespace} MEMBER`,
     entriesRefused: `${onThisMachine}look for a wrong clock or a used-up quota with: coterie doctor`,
