@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, type TestContext } from "vitest";
 import { coterie } from "../support/coterie-command.ts";
 import { root } from "../support/daemon-process.ts";
 import { foundGroup, inSync, type Laptop } from "../support/laptops.ts";
@@ -27,28 +27,57 @@ async function writeAllTypes({ daemon: { client, info } }: Laptop, ns: string): 
   await coterie(["record", "set", info.name, "title=paint", "-n", ns], info);
 }
 
-test.for(["db03673", "65b09879", "8e77fefe"])(
+/** Resolves with two laptops on a release that have written all types, and what both export. */
+async function filledPair(context: TestContext, build: string) {
+  const pair = await foundGroup(context, ["ann", "bob"], { firstPort: 17_871, build });
+  await createNamespace("@p", "--write all", ...pair);
+  for (const laptop of pair) for (const ns of ["default", "@p"]) await writeAllTypes(laptop, ns);
+  const exported = await sharedExport(pair);
+  expect(JSON.parse(exported.at(-1)!)).toMatchObject({ entries: 28 });
+  return { pair, exported };
+}
+
+async function sharedExport(pair: readonly Laptop[]): Promise<string[]> {
+  await inSync(...pair);
+  await untilCopiesEqual("@p", ...pair);
+  const [first, second] = await Promise.all(pair.map(exportOf));
+  expect(second).toEqual(first);
+  return first!;
+}
+
+async function restartOn(laptop: Laptop, build: string): Promise<void> {
+  await laptop.stop();
+  laptop.build = build;
+  await laptop.start(0);
+}
+
+test.for(["db03673", "65b09879"])(
   "a pair that is upgraded from %s one at a time exports the same at each step",
   async (release, context) => {
-    const pair = await foundGroup(context, ["ann", "bob"], {
-      firstPort: 17_871,
-      build: buildRelease(release),
-    });
-    await createNamespace("@p", "--write all", ...pair);
-    for (const laptop of pair) for (const ns of ["default", "@p"]) await writeAllTypes(laptop, ns);
-    const exports = async (): Promise<string[][]> => {
-      await inSync(...pair);
-      await untilCopiesEqual("@p", ...pair);
-      return Promise.all(pair.map(exportOf));
-    };
-    const [before, other] = await exports();
-    expect(JSON.parse(before!.at(-1)!)).toMatchObject({ entries: 28 });
-    expect(other).toEqual(before);
+    const { pair, exported } = await filledPair(context, buildRelease(release));
     for (const laptop of pair) {
-      await laptop.stop();
-      laptop.build = root;
-      await laptop.start(0);
-      expect(await exports()).toEqual([before, before]);
+      await restartOn(laptop, root);
+      expect(await sharedExport(pair)).toEqual(exported);
     }
   },
 );
+
+test("a pair that is upgraded from 0.7.0, rolled back and upgraded again keeps what each version wrote", async (context) => {
+  const previous = buildRelease("8e77fefe");
+  const { pair } = await filledPair(context, previous);
+  for (const build of [root, previous, root]) {
+    for (const laptop of pair) {
+      const before = await sharedExport(pair);
+      if (build === previous) {
+        const { code, err } = await coterie(["downgrade", "0.7.0"], laptop);
+        expect(code, err).toBe(0);
+      }
+      await restartOn(laptop, build);
+      const status = await coterie(["status"], laptop);
+      expect(status.out.includes("coterie 0.7.0")).toBe(build === previous);
+      expect(await sharedExport(pair)).toEqual(before);
+      for (const ns of ["default", "@p"]) await writeAllTypes(laptop, ns);
+      expect(await sharedExport(pair)).not.toEqual(before);
+    }
+  }
+});
