@@ -44,8 +44,8 @@ test("the system's certificates are trusted, even if they come late", async (con
 
 test("if they cannot be read, Node's own count, and a file that is named later", async () => {
   const created = vi.spyOn(tls, "createSecureContext");
-  process.execPath = join(temporaryFolder(), "missing");
-  vi.stubEnv("NODE_EXTRA_CA_CERTS", process.execPath);
+  process.execPath = fileWith("#!/bin/sh\nexit 1");
+  vi.stubEnv("NODE_EXTRA_CA_CERTS", join(temporaryFolder(), "missing"));
   const trusted = await load("broken");
   expect((await trusted()).lacks.join()).toMatch(/system's .* cannot be read.*NODE_EXTRA_CA_CERTS/);
   vi.stubEnv("NODE_EXTRA_CA_CERTS", fileWith(certificate));
