@@ -28,7 +28,8 @@ export const storePlants: Readonly<Record<string, Plant>> = {
     file: "src/host/store/verified-rows.ts",
     from: "if (!looksDamaged() || !looksDamaged()) return;",
     to: "return;",
-    found: found(596, /^(?:spread|trusted): /),
+    // Which rows are hidden varies from run to run. A write may build on their absence, or they may keep the digests apart for ever.
+    found: found(26, /^(?:spread|trusted): |^stalled: the members do not become equal/),
   },
   /** A bad sector fails each start, instead of being repaired. */
   "fatal-bad-sector": {
