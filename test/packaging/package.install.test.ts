@@ -17,6 +17,7 @@ import { canRunHyperDht } from "../../src/host/platform/native-code.ts";
 import { root } from "../support/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { skipFor } from "../support/skipping.ts";
+import { expectFirstStepsToWork } from "../support/first-steps.ts";
 import { followGuide } from "../testnet/public-dht/guide.ts";
 import { installPackage } from "../testnet/public-dht/lab.ts";
 
@@ -170,6 +171,22 @@ test("installed into an empty folder, it runs without what only developers need"
   const words = ["--input-type=module", "-e", script];
   const { stdout } = await run(process.execPath, words, { cwd: home, timeout: commandMs });
   expect(stdout).toBe("function\n");
+});
+
+test("installed, it runs on the oldest Node that it does not replace", async (context) => {
+  const home = await installOnce(context);
+  const runtime = join(folder, "runtime");
+  expect(await install("node@22.19.0", runtime)).toBe(true);
+  const path = [join(runtime, "node_modules/.bin"), process.env["PATH"]].join(delimiter);
+  const command = join(home, "node_modules/.bin/coterie");
+  await expectFirstStepsToWork(
+    command,
+    path,
+    "sh",
+    "-c",
+    `"$0" version | grep -F 22.19.0`,
+    command,
+  );
 });
 
 test("installed, it lets two homes meet through a DHT, as the guide says", async (context) => {

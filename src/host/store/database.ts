@@ -42,10 +42,13 @@ const joinedRows =
 const rowsFromKey = (direction: "ASC" | "DESC", limit: string): string => `
   SELECT ${joinedRows}
   FROM (SELECT key, coalesce(value, (SELECT x'' FROM large WHERE key = rows.key), x'00') AS value FROM rows
-    WHERE key ${direction === "ASC" ? ">=" : "<"} ?1 ORDER BY key ${direction} LIMIT ${limit})`;
-/** The rows on both sides of a key: those of a page and one more, and two in the other direction. */
+    WHERE key ${direction === "ASC" ? ">=" : "<"} ? ORDER BY key ${direction} LIMIT ${limit})`;
+/**
+ * The rows on both sides of a key: those of a page and one more, and two in the other direction. The key is bound twice, since Node 22.19
+ * cannot bind numbered parameters.
+ */
 const pageQuery = (ahead: "ASC" | "DESC", behind: "ASC" | "DESC"): string =>
-  `SELECT (${rowsFromKey(ahead, "?2 + 1")}) AS bytes, (${rowsFromKey(behind, "2")}) AS behind`;
+  `SELECT (${rowsFromKey(ahead, "? + 1")}) AS bytes, (${rowsFromKey(behind, "2")}) AS behind`;
 const lengthDigits = 5;
 const noBytes = Buffer.alloc(0);
 
@@ -197,7 +200,7 @@ export class Database {
    */
   page(from: Uint8Array, to: Uint8Array, reverse: boolean, limit: number): PageRow[] {
     const [start, end] = reverse ? [to, from] : [from, to];
-    const found = this.#statement(reverse ? "descending" : "ascending").get(start, limit)!;
+    const found = this.#statement(reverse ? "descending" : "ascending").get(start, limit, start)!;
     const [startName, endName] = [bytesKey(start), bytesKey(end)];
     const ahead = rowsBeyond(startName, found["bytes"], reverse, endName);
     rowsBeyond(startName, found["behind"], !reverse, startName);
