@@ -62,7 +62,7 @@ test("a document may begin as an empty file, and a UTF-16 file stays one", async
   for (const file of [first, second]) await run("doc edit d", file);
   expect(readFileSync(second)).toEqual(utf16("é\nb\n"));
   truncateSync(first, 3e9);
-  expect((await run("doc edit d", first)).err).toContain("must be at most 8");
+  expect((await run("doc edit d", first)).err).toContain("must be at most 16");
 });
 
 test.each([

@@ -106,7 +106,10 @@ test("the commands of the guide do what it says", async () => {
     expect([block, code]).toEqual([block, 0]);
   };
   const guide = readFileSync(join(root, "docs/guides/hooks.md"), "utf8");
-  const blocks = [...guide.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block = ""]) => block);
+  // A watch never ends, so the tests of members run that command.
+  const blocks = [...guide.matchAll(/^```sh\n(.*?)^```/gms)]
+    .map(([, block = ""]) => block)
+    .filter((block) => !block.includes("members --watch"));
   expect(blocks).toHaveLength(5);
   const [restart, change, alert, look, remove] = blocks as [string, string, string, string, string];
   const config = (): string => read(join(folder, "web.conf"));
