@@ -46,7 +46,16 @@ async function group(context: TestContext) {
   };
   const rot = async (index: number) => {
     await net.stop("nas");
+    // Another test's mount namespace may keep the file system mounted, so unmounting need not flush or drop its cache.
+    system("sync", "--file-system", disk);
     remount(() => flipBit(index));
+    system(
+      "dd",
+      `if=${join(at("nas"), `${index}.jpg`)}`,
+      "iflag=nocache",
+      "count=0",
+      "status=none",
+    );
     expect(treeOf(at("nas"))).not.toEqual(tree);
     await net.start("nas");
   };
