@@ -205,6 +205,8 @@ export class Recorder {
   }
 
   #mark(change: "begins" | "ends", fault: ActiveFault, atMs: number): void {
+    // Operations get their times between two samples, which must not put them on the wrong side of a fault.
+    this.#sampleHistory(atMs);
     if (fault.kind === "ended") return; // Nobody injected it.
     markLogs(this.#record, change, faultText(fault), this.epochMs + atMs);
   }
@@ -246,9 +248,9 @@ export class Recorder {
     while (await this.#pause(historyMs));
   }
 
-  #sampleHistory(): void {
+  #sampleHistory(atMs = this.#now()): void {
     const bytes = statSync(historyPath(this.#dir), { throwIfNoEntry: false })?.size ?? 0;
-    this.#historySizes.push({ atMs: this.#now(), bytes });
+    this.#historySizes.push({ atMs, bytes });
   }
 
   /** All nodes are asked at the same times, so that those that agree are seen to. */
