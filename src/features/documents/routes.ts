@@ -61,7 +61,8 @@ export const DocChange = Type.Object(
   {
     ...DocState.properties,
     isWhole: Type.Boolean({
-      description: "true if the update is the whole document: at first, and after a deletion",
+      description:
+        "true if the update is the whole document: at first, after a deletion, and if a writer has taken an edit back",
     }),
     epoch: Type.Optional(
       Type.String({

@@ -8,6 +8,7 @@
  */
 /* eslint-disable no-underscore-dangle -- Yjs has no other way to the list of a text's items */
 import * as Y from "yjs";
+import { type DeletedRange, type Deletes, deletesOf, isDeleted } from "./deletes.ts";
 import { documentLimits } from "./limits.ts";
 
 /** Yjs clocks by client id. */
@@ -18,6 +19,7 @@ export type RecentChanges = {
   readonly update: Uint8Array;
   /** Of the clients in the update. */
   readonly clocks: Clocks;
+  readonly deletes: Deletes;
   readonly cursor: JournalCursor;
 };
 
@@ -25,6 +27,12 @@ export type RecentChanges = {
 type Undo = (transaction: Y.Transaction) => boolean;
 /** What is undone together, and the number of stored updates that it stands for. */
 type Step = { readonly updates: number; readonly undos: readonly Undo[] };
+
+/** The clients that have changed since a cursor, with their clocks before, and the deletions that were undone. */
+type Period = {
+  readonly clocks: Map<number, number>;
+  readonly restored: (DeletedRange & { readonly client: number })[];
+};
 
 /** An editor that is further behind is compared by its state vector. */
 const periodsKept = 256;
@@ -60,8 +68,8 @@ export class TextJournal {
   #steps: Step[] = [];
   /** Of the step that has not ended yet. */
   #undos: Undo[] = [];
-  /** Each cursor begins a period. The latest periods, with the clients that changed in each and their clocks before it. */
-  #periods: Map<number, number>[] = [];
+  /** The latest periods. Each cursor begins one. */
+  #periods: Period[] = [];
   #periodCount = 0;
 
   /** The text's document must be empty. */
@@ -73,7 +81,8 @@ export class TextJournal {
   }
 
   takeCursor(): JournalCursor {
-    if (this.#periods.push(new Map()) > periodsKept) this.#periods.shift();
+    if (this.#periods.push({ clocks: new Map(), restored: [] }) > periodsKept)
+      this.#periods.shift();
     return { guid: this.#doc.guid, period: this.#periodCount++ };
   }
 
@@ -124,19 +133,22 @@ export class TextJournal {
     return undone;
   }
 
-  /** Returns undefined if the cursor is too old or of another document, or if text that existed then is gone. */
+  /** Returns undefined if the cursor is too old or of another document, or if text or a deletion has been taken back since. */
   changesAfter({ guid, period }: JournalCursor): RecentChanges | undefined {
     const first = this.#periods.length - (this.#periodCount - period);
     if (guid !== this.#doc.guid || first < 0) return undefined;
     // The earliest clock of each client comes last, and so stays.
     const newestFirst = this.#periods.slice(first).toReversed();
-    const known = new Map(newestFirst.flatMap((before) => [...before]));
+    const known = new Map(newestFirst.flatMap(({ clocks }) => [...clocks]));
     if ([...known].some(([client, clock]) => clock > this.#clockOf(client))) return undefined;
-    const update = this.#clients.showing(known.keys(), () =>
-      Y.encodeStateAsUpdate(this.#doc, Y.encodeStateVector(known)),
-    );
+    const restored = newestFirst.flatMap((each) => each.restored);
+    if (!restored.every((range) => isDeleted(this.#doc, range.client, range))) return undefined;
+    const { update, deletes } = this.#clients.showing(known.keys(), () => ({
+      update: Y.encodeStateAsUpdate(this.#doc, Y.encodeStateVector(known)),
+      deletes: deletesOf(this.#doc),
+    }));
     const clocks = new Map(known.keys().map((client) => [client, this.#clockOf(client)]));
-    return { update, clocks, cursor: this.takeCursor() };
+    return { update, clocks, deletes, cursor: this.takeCursor() };
   }
 
   #clockOf(client: number): number {
@@ -163,8 +175,8 @@ export class TextJournal {
   }
 
   #noteChange(client: number, clockBefore = this.#clockOf(client)): void {
-    const period = this.#periods.at(-1);
-    if (period?.has(client) === false) period.set(client, clockBefore);
+    const clocks = this.#periods.at(-1)?.clocks;
+    if (clocks?.has(client) === false) clocks.set(client, clockBefore);
   }
 
   /** Returns what removes a client's text from this id on. */
@@ -187,6 +199,7 @@ export class TextJournal {
   /** Returns what brings deleted text back. Its items may have been split or merged by then. */
   #restoration({ client, clock }: Y.ID, text: string): Undo {
     return (transaction) => {
+      this.#periods.at(-1)?.restored.push({ client, clock, len: text.length });
       const lastId = Y.createID(client, clock + text.length - 1);
       Y.getItemCleanEnd(transaction, this.#doc.store, lastId);
       for (let at = 0; at < text.length;) {

@@ -12,8 +12,8 @@ import { docClientId, type DocPiece } from "../../crdt/text.ts";
 import { documentLimits } from "./limits.ts";
 import type { DocUpdates } from "./updates.ts";
 import type { Splice } from "../../crdt/splices.ts";
-import type { Clocks, JournalCursor, RecentChanges } from "./text-journal.ts";
-import type { DocApplyResult, DocChanges } from "./yjs-text.ts";
+import type { JournalCursor, RecentChanges } from "./text-journal.ts";
+import type { DocApplyResult, DocChanges, EditorPast } from "./yjs-text.ts";
 
 /** The thread starts with its first request. */
 export function createDocWorker(): WorkerThread {
@@ -92,11 +92,13 @@ export class WorkerDocument {
     const doc = this.#doc;
     if (last === undefined || last instanceof Uint8Array)
       return this.#ask({ kind: "state", doc, known: last });
-    const { vector, laterClocks, cursor } = last;
+    const { vector, past, cursor } = last;
     const { recent } = await this.#ask({ kind: "recent", doc, cursor });
-    if (recent === undefined) return this.#ask({ kind: "state", doc, known: vector, laterClocks });
-    const { clocks, ...rest } = recent;
-    return { ...rest, isWhole: false, vector, laterClocks: new Map([...laterClocks, ...clocks]) };
+    if (recent === undefined) return this.#ask({ kind: "state", doc, known: vector, past });
+    const { clocks, deletes, ...rest } = recent;
+    const laterClocks = new Map([...past.laterClocks, ...clocks]);
+    const laterDeletes = new Map([...past.laterDeletes, ...deletes]);
+    return { ...rest, isWhole: false, vector, past: { ...past, laterClocks, laterDeletes } };
   }
 
   /** Applies edits to the copy and returns their updates, which the caller writes to the store. */
@@ -215,7 +217,7 @@ export type DocRequest =
       readonly kind: "state";
       readonly doc: string;
       readonly known: Uint8Array | undefined;
-      readonly laterClocks?: Clocks;
+      readonly past?: EditorPast;
     }
   | { readonly kind: "recent"; readonly doc: string; readonly cursor: JournalCursor }
   | {

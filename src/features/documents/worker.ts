@@ -42,7 +42,7 @@ function perform(request: DocRequest): DocAnswers[DocRequest["kind"]] {
     case "text":
       return { text: documentOf(request.doc).toString() };
     case "state":
-      return documentOf(request.doc).changesSince(request.known, request.laterClocks);
+      return documentOf(request.doc).changesSince(request.known, request.past);
     case "recent":
       return { recent: documentOf(request.doc).journal.changesAfter(request.cursor) };
     case "edit": {

@@ -21,6 +21,7 @@ import {
   splitLargeSplices,
   splitsSurrogatePair,
 } from "../../crdt/splices.ts";
+import { decodeDeletes, type Deletes, encodeDeletes, isDeleted } from "./deletes.ts";
 import { documentLimits } from "./limits.ts";
 import { splitItemsAt } from "../../crdt/yjs/split-items.ts";
 import { type Clocks, type JournalCursor, TextJournal } from "./text-journal.ts";
@@ -28,13 +29,20 @@ import { type Clocks, type JournalCursor, TextJournal } from "./text-journal.ts"
 /** `refused`: invalid, or an edit of another writer's text. `partly`: some of it refers to text that is missing. */
 export type DocApplyResult = "applied" | "partly" | "refused";
 
+/** What an editor has besides its state vector. The `later` parts have come since `deletes` and the vector were taken. */
+export type EditorPast = {
+  readonly deletes: Uint8Array;
+  readonly laterClocks: Clocks;
+  readonly laterDeletes: Deletes;
+};
+
 export type DocChanges = {
   /** False if the update continues from the given state vector. */
   readonly isWhole: boolean;
   readonly update: Uint8Array;
-  /** State vector of the document, except for the clients in `laterClocks`. */
+  /** State vector of the document, except for the clients in `past.laterClocks`. */
   readonly vector: Uint8Array;
-  readonly laterClocks: Clocks;
+  readonly past: EditorPast;
   readonly cursor: JournalCursor;
 };
 
@@ -67,20 +75,29 @@ export class YjsText {
   }
 
   /**
-   * What an editor lacks that has everything up to a Yjs state vector. Without a vector, or if the editor has text that is not
-   * here any more, this is the whole document.
+   * What an editor lacks that has everything up to a Yjs state vector. Without a vector, or if the editor has text or a deletion that
+   * is not here any more, this is the whole document.
    */
-  changesSince(known: Uint8Array | undefined, laterClocks: Clocks = new Map()): DocChanges {
-    const clocks = known && new Map([...Y.decodeStateVector(known), ...laterClocks]);
+  changesSince(known: Uint8Array | undefined, past?: EditorPast): DocChanges {
+    const clocks = known && new Map([...Y.decodeStateVector(known), ...(past?.laterClocks ?? [])]);
+    const deletes = past ? [...decodeDeletes(past.deletes), ...past.laterDeletes] : [];
     const isWhole =
       clocks === undefined ||
-      [...clocks].some(([client, clock]) => clock > Y.getState(this.#doc.store, client));
+      [...clocks].some(([client, clock]) => clock > Y.getState(this.#doc.store, client)) ||
+      deletes.some(
+        ([client, ranges]) => !ranges.every((range) => isDeleted(this.#doc, client, range)),
+      );
     const update = Y.encodeStateAsUpdate(
       this.#doc,
       isWhole ? undefined : Y.encodeStateVector(clocks),
     );
     const vector = Y.encodeStateVector(this.#doc);
-    return { isWhole, update, vector, laterClocks: new Map(), cursor: this.journal.takeCursor() };
+    const now = {
+      deletes: encodeDeletes(this.#doc),
+      laterClocks: new Map(),
+      laterDeletes: new Map(),
+    };
+    return { isWhole, update, vector, past: now, cursor: this.journal.takeCursor() };
   }
 
   /** Applies updates in order. Refuses those that edit the text of another client. */

@@ -198,6 +198,46 @@ test("a document and its editor equal a whole read after late, missing and repla
   await fc.assert(property, { numRuns: scaled(60) });
 }, 600_000);
 
+test.for([
+  { docRecentUpdatesMax: 100, isFollowed: true },
+  { docRecentUpdatesMax: 100, isFollowed: false },
+  { docRecentUpdatesMax: 1, isFollowed: true },
+  { docRecentUpdatesMax: 1, isFollowed: false },
+])(
+  "an editor gets back text whose deletion was taken back: %o",
+  async ({ docRecentUpdatesMax, isFollowed }) => {
+    setLimits({ docRecentUpdatesMax });
+    const member = new Member("member 0", newWorld());
+    await member.type("a");
+    await member.type("bc", 1);
+    const early = await member.follow();
+    await member.type("", 1, 1);
+    const editor = isFollowed ? early : await member.follow();
+    if (isFollowed) expect(await editor()).toMatchObject({ isWhole: false, text: "ac" });
+    const forged = forgedCheckpoint(0, member.state);
+    for (const insert of "de") await member.type(insert);
+    member.take([forged]);
+    expect(await editor()).toMatchObject({ isWhole: true, text: "edabc" });
+  },
+);
+
+test.for([100, 1])(
+  "an entry that arrives after a later deletion is no reason to start over, with %i recent updates",
+  async (docRecentUpdatesMax) => {
+    setLimits({ docRecentUpdatesMax });
+    const world = newWorld();
+    const [ann, bob] = [new Member("ann", world), new Member("bob", world)];
+    await ann.type("abc");
+    bob.take(ann.bundles);
+    await bob.type("x");
+    await ann.type("", 1, 1);
+    await ann.type("d", 2);
+    const editor = await ann.follow();
+    ann.take(bob.bundles);
+    expect(await editor()).toMatchObject({ isWhole: false, text: "xacd" });
+  },
+);
+
 test("a reader gets the whole document if it was deleted and written again since its last read", async () => {
   const member = new Member("ann", newWorld());
   const editor = await member.follow();
