@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Stream } from "@libp2p/interface";
 import { yamux } from "@libp2p/yamux";
 import { expect, test } from "vitest";
+import { bulkProtocol } from "../../../../../src/host/net/channels/bulk-handshake.ts";
 import { Libp2pByteStream } from "../../../../../src/host/net/channels/byte-stream.ts";
 import { initialWindowBytes } from "../../../../../src/host/net/connections/receive-window.ts";
 import { setJoining } from "../../../../../src/host/net/libp2p/patches/joined-frames.ts";
@@ -127,6 +128,16 @@ test("a tunnel's small frames leave together, and no other frame waits for them 
   other.send(Uint8Array.of(8));
   await nextTurn();
   expect(near.sent.map((message) => [message.get(12), message.get(25)])).toEqual([[7, 8]]);
+});
+
+test("a frame of a channel that is no tunnel leaves at once", async () => {
+  const { near, muxer, roundTrips } = line({ streamBytes: 0 });
+  const channel = await muxer.createStream();
+  channel.protocol = bulkProtocol;
+  await roundTrips(2);
+  near.sent.length = 0;
+  channel.send(Uint8Array.of(1));
+  expect(near.sent).toHaveLength(1);
 });
 
 test("the small frames of a turn share a message, and a ping takes them along at once", async () => {
