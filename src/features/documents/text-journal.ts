@@ -130,6 +130,9 @@ export class TextJournal {
       if (!step?.undos.toReversed().every((undo) => undo(transaction))) return undefined;
       undone += step.updates;
     }
+    // Once all editors have left, no cursor ends the last period, which would grow with every rewind.
+    const restored = this.#periods.at(-1)?.restored ?? [];
+    if (restored.length > documentLimits.docRecentUpdatesMax) this.#periods = [];
     return undone;
   }
 

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import * as Y from "yjs";
 import { encodeDocUpdate } from "../../../src/crdt/text.ts";
+import { documentLimits } from "../../../src/features/documents/limits.ts";
 import { YjsText } from "../../../src/features/documents/yjs-text.ts";
 import { scaled } from "../../support/suite.ts";
 import { letter, updateOf } from "./sample-updates.ts";
@@ -113,6 +114,24 @@ test("a cursor from before changes that are final is refused", () => {
   text.edit(16, [{ at: 0, remove: 0, insert: "a" }]);
   text.journal.clear();
   expect(text.journal.changesAfter(cursor)).toBeUndefined();
+});
+
+test("a cursor is given up before the undone deletions since then take much memory", () => {
+  const text = typed([16, 0, 0, "one two"]);
+  const deleteWord = () =>
+    text.journal.endStep(text.edit(16, [{ at: 0, remove: 4, insert: "" }]).length);
+  const changesAfterRewinds = (rewinds: number) => {
+    const since = text.journal.takeCursor();
+    for (let done = 0; done < rewinds; done++) {
+      expect(text.journal.rewind(1)).toBe(1);
+      deleteWord();
+    }
+    return text.journal.changesAfter(since);
+  };
+  deleteWord();
+  expect(changesAfterRewinds(documentLimits.docRecentUpdatesMax)).toBeDefined();
+  expect(changesAfterRewinds(documentLimits.docRecentUpdatesMax + 1)).toBeUndefined();
+  expect(text.toString()).toBe("two");
 });
 
 test("an editor gets only the clients that have changed, and nothing once it has text that is gone", () => {
