@@ -1,6 +1,7 @@
 /** Denials, removals and `keeper rm`, among laptops that are never up together. */
 import { randomBytes } from "node:crypto";
-import { join, sep } from "node:path";
+import { writeFileSync } from "node:fs";
+import { dirname, join, sep } from "node:path";
 import { describe, expect, test } from "vitest";
 import { soon } from "../../support/named-daemons.ts";
 import { filesUnder } from "./group.ts";
@@ -218,14 +219,16 @@ describe("the setting of a manager that is removed", () => {
     const { output, run, sealedFiles, start, stop, untilPrints } = await keptNotes(["bob"]);
     await untilPrints("bob", "keeper ls", "@pay");
     await stop("vps");
-    const before = sealedFiles();
+    // The change of access makes ann rewrite the copies, so only a file of our own shows that their directories stay.
+    const markers = [...new Set(sealedFiles().map((path) => join(dirname(path), "marker")))];
+    for (const path of markers) writeFileSync(path, "");
     await run("bob", "keeper rm @pay vps --yes");
     await expect.poll(() => output("ann", "keeper ls"), soon).not.toContain("@pay");
     await run("ann", "members remove bob --void");
     expect(await run("ann", "keeper ls")).toContain("@pay");
     await start("vps");
     await untilPrints("ann", "keeper verify @pay", "intact");
-    expect(sealedFiles().filter((path) => before.includes(path))).not.toEqual([]);
+    expect(sealedFiles().filter((path) => markers.includes(path))).toHaveLength(2);
   });
 });
 
