@@ -14,7 +14,7 @@ import { readOpenRows } from "../state/writes/open-batch.ts";
 import { keyAfter, metaKey, prefixEnd, schemaVersion, tables } from "../state/storage/tables.ts";
 
 const previousRelease = "0.2.0";
-const sameSchemaReleases = ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"];
+const sameSchemaReleases = ["0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"];
 const rowsAtOnce = 64;
 /** Where a row of the history queue has the key of its version. */
 const queuedKeyAt = 10;

@@ -5,6 +5,7 @@ import type { Client } from "../../src/client/client.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
 import { hasPrivateData, writePrivateData } from "./private-data.ts";
+import { hasKeepers, writeSealedCopy } from "./sealed-copy.ts";
 
 /** The first one creates the network. */
 export const memberNames = ["ann", "ben", "cat"];
@@ -38,6 +39,7 @@ export async function writeNetwork(
     return launchDaemon({ build, dataDir, words: [...words, ...joining] });
   };
   try {
+    if (hasKeepers(surface)) await writeSealedCopy(build, folder);
     for (const [member, name] of memberNames.entries()) {
       for (const [key = "", setting] of Object.entries(settingsOf(name))) {
         if (surface.includes(`setting ${key.replace(".role", "")}`))

@@ -51,7 +51,7 @@ async function restartOn(laptop: Laptop, build: string): Promise<void> {
   await laptop.start(0);
 }
 
-test.for(["db03673", "65b09879"])(
+test.for(["db03673", "65b09879", "8e77fefe"])(
   "a pair that is upgraded from %s one at a time exports the same at each step",
   async (release, context) => {
     const { pair, exported } = await filledPair(context, buildRelease(release));
@@ -62,19 +62,19 @@ test.for(["db03673", "65b09879"])(
   },
 );
 
-test("a pair that is upgraded from 0.7.0, rolled back and upgraded again keeps what each version wrote", async (context) => {
-  const previous = buildRelease("8e77fefe");
+test("a pair that is upgraded from 0.8.0, rolled back and upgraded again keeps what each version wrote", async (context) => {
+  const previous = buildRelease("fb7b96ea");
   const { pair } = await filledPair(context, previous);
   for (const build of [root, previous, root]) {
     for (const laptop of pair) {
       const before = await sharedExport(pair);
       if (build === previous) {
-        const { code, err } = await coterie(["downgrade", "0.7.0"], laptop);
+        const { code, err } = await coterie(["downgrade", "0.8.0"], laptop);
         expect(code, err).toBe(0);
       }
       await restartOn(laptop, build);
       const status = await coterie(["status"], laptop);
-      expect(status.out.includes("coterie 0.7.0")).toBe(build === previous);
+      expect(status.out.includes("coterie 0.8.0")).toBe(build === previous);
       expect(await sharedExport(pair)).toEqual(before);
       for (const ns of ["default", "@p"]) await writeAllTypes(laptop, ns);
       expect(await sharedExport(pair)).not.toEqual(before);

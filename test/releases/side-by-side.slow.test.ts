@@ -26,6 +26,7 @@ const compatibleReleases = [
   "db03673",
   "65b09879",
   "8e77fefe",
+  "fb7b96ea",
 ];
 
 /** Once a share is removed, no record names a holder, so only the DHT leads to its pinned copy. */

@@ -26,6 +26,7 @@ test("all exports, commands, flags, routes, fields, settings and error codes rem
       "db03673",
       "65b09879",
       "8e77fefe",
+      "fb7b96ea",
     ]),
   );
   for (const release of recordedReleases()) {

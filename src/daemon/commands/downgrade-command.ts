@@ -8,7 +8,7 @@ export function downgradeCommand(command: Command): void {
     .description(
       "Names the settings that the release cannot read, and the keepers that it would ignore. While the daemon runs, it also names the untrusted members. 0.3.0 and later releases need nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
     )
-    .argument("<release>", "the release to return to: 0.2.0, 0.3.0, 0.4.0, 0.5.0, 0.6.0 or 0.7.0")
+    .argument("<release>", "the release to return to, from 0.2.0 to 0.8.0")
     .examples("coterie downgrade 0.2.0")
     .run(downgrade);
 }
@@ -22,8 +22,10 @@ async function downgrade(call: CommandContext, release: string): Promise<void> {
   const converted = await downgradeNode(dataDir, release, (scope, store) => {
     for (const trap of scopeTraps(paths, scope, store)) traps.push(trap);
   });
-  const ofKeepers = await keeperTraps(call, paths, release);
-  const warnings = [...new Set([...traps, ...nodeTraps(paths, release), ...ofKeepers])];
+  // 0.8.0 knows all the settings, hooks and keepers of this version.
+  if (release !== "0.8.0")
+    traps.push(...nodeTraps(paths, release), ...(await keeperTraps(call, paths, release)));
+  const warnings = [...new Set(traps)];
   if (out.json) return out.printJson({ release, converted, warnings });
   for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
   const first = warnings.length > 0 ? "deal with the warnings, " : "";

@@ -56,6 +56,9 @@ test("downgrade names the traps that apply to this node, each time", async () =>
     const unchanged = await runPiped(["downgrade", release, "--json"], dataDir);
     expect(JSON.parse(unchanged.out)).toEqual({ release, converted: 0, warnings: [] });
   }
+  write(join(dataDir, "config.toml"), 'keeper.quota = "1GiB"');
+  expect((await runPiped(["downgrade", "0.7.0"], dataDir)).err).toContain("keeper.quota");
+  expect(await runPiped(["downgrade", "0.8.0"], dataDir)).toMatchObject({ code: 0, err: "" });
 
   rmSync(root, { recursive: true });
   expect((await downgrade()).err).toContain("warning: could not check a folder");

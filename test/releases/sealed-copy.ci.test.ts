@@ -1,0 +1,47 @@
+/** The sealed copies that a release left on a keeper open whole. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { soon, treeOf, write } from "../features/folders/folder-of-test.ts";
+import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { daemonOfTest } from "../support/daemon-of-test.ts";
+import { recordedReleases } from "./build.ts";
+import { surfaceOf, unpack } from "./fixture.ts";
+import { hasKeepers, sealedFiles, sealedPartsOf } from "./sealed-copy.ts";
+
+const releases = recordedReleases().filter((release) => hasKeepers(surfaceOf(release)));
+
+describe.each(releases)("a sealed copy of %s", (release) => {
+  test("is recovered with the root key alone", async () => {
+    const folder = unpack(release, "network");
+    const parts = sealedPartsOf(folder);
+    const keeper = await daemonOfTest({ dataDir: parts.vps });
+    const { ticket } = await coterieJson<{ ticket: string }>(["invite", "--recovery"], keeper.info);
+    const [dataDir, notes] = [join(folder, "new"), join(folder, "new-notes")];
+    const input = readFileSync(parts.rootKey, "utf8");
+    const run = (line: string) => coterieJson(line.split(" "), { dataDir, input });
+    onTestFinished(async () => void (await coterie(["down"], { dataDir })));
+    await run(`up --detach --no-mdns --listen /ip4/127.0.0.1/tcp/0 --join ${ticket} --root-key`);
+    for (const name of ["notes", "@pay"]) await run(`keeper recover ${name} --root-key`);
+    await coterieJson(["folder", "join", "notes", notes], { dataDir });
+    write(join(folder, "expected"), sealedFiles);
+    await expect.poll(() => treeOf(notes), soon).toEqual(treeOf(join(folder, "expected")));
+    expect(await run("kv get -n @pay salary")).toMatchObject({ value: "second" });
+    expect(await run("counter get -n @pay visits")).toMatchObject({ value: "7" });
+  });
+
+  test("is continued by its writer", async () => {
+    const parts = sealedPartsOf(unpack(release, "network"));
+    const keeper = await daemonOfTest({ dataDir: parts.vps });
+    const { client, info } = await daemonOfTest({ dataDir: parts.laptop });
+    await client.dial(keeper.info.addresses);
+    // Unpacking has moved the folder's directory.
+    await coterieJson(["folder", "join", "notes", parts.notes], info);
+    write(parts.notes, { "plan.md": "third" });
+    await coterieJson(["sync", "--with", "vps"], info);
+    for (const name of ["notes", "@pay"]) {
+      const { code, out } = await coterie(["keeper", "verify", name], info);
+      expect({ code, out }).toEqual({ code: 0, out: expect.stringContaining("intact") });
+    }
+  });
+});
