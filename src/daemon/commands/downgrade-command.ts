@@ -23,9 +23,11 @@ async function downgrade(call: CommandContext, release: string): Promise<void> {
     for (const trap of scopeTraps(paths, scope, store)) traps.push(trap);
   });
   // 0.8.0 knows all the settings, hooks and keepers of this version.
-  if (release !== "0.8.0")
-    traps.push(...nodeTraps(paths, release), ...(await keeperTraps(call, paths, release)));
-  const warnings = [...new Set(traps)];
+  const ofNode =
+    release === "0.8.0"
+      ? []
+      : [...nodeTraps(paths, release), ...(await keeperTraps(call, paths, release))];
+  const warnings = [...new Set([...traps, ...ofNode])];
   if (out.json) return out.printJson({ release, converted, warnings });
   for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
   const first = warnings.length > 0 ? "deal with the warnings, " : "";
