@@ -45,6 +45,7 @@ const measurements: Readonly<Record<string, string>> = {
   "hostile-jobs": "how fast jobs that use too much memory, disk or time are ended",
   replay: "recorded editing histories as documents; --restarts N stops their daemons",
   "text-merge": "doc edit after a search and replace on every line",
+  "git-merges": "the merges of git repositories, replayed as a folder would make them",
   yjs: "opening a Yjs document of many updates, and keystrokes beside y-websocket",
   "old-documents": "documents that 30 members have edited in five runs a day; --years N",
   "put-rate": "puts and batches beside 0.7.0, in short alternating rounds",

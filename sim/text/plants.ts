@@ -4,7 +4,7 @@ import type { Plant } from "../plant.ts";
 const found = (seed: number, violation: RegExp): Plant["found"] => ({
   mode: ["--text"],
   seed,
-  seedsMax: 500,
+  seedsMax: 1_500,
   violation,
 });
 
@@ -14,27 +14,34 @@ export const textPlants: Readonly<Record<string, Plant>> = {
     file: "src/crdt/diff/align.ts",
     from: "const shared =",
     to: "if (!isFound) return;\nconst shared =",
-    found: found(3, /^garbled: /),
+    found: found(398, /^garbled: /),
   },
-  /** A clause without spaces is one word. */
-  "clause-is-a-word": {
-    file: "src/crdt/diff/tokens.ts",
-    from: "[^\\P{L}${unspaced}]",
-    to: "\\p{L}",
-    found: found(73, /^garbled: .*(?:chinese|japanese|thai)/),
+  /** Changes of different letters in one value both apply. */
+  "values-mixed": {
+    file: "src/crdt/diff/text-diff.ts",
+    from: "return widenToValues(base, other, separate);",
+    to: "return separate;",
+    found: found(129, /^garbled: folder,/),
+  },
+  /** A change of white space applies, whatever the other side has put beside it. */
+  "lines-swallowed": {
+    file: "src/crdt/seams.ts",
+    from: "mostBreaks(gap, needed, alsoNeeded)",
+    to: "gap",
+    found: found(39, /^garbled: folder, .* is no longer a line/),
+  },
+  /** A changed line is guessed among similar pasted ones. */
+  "lookalikes-guessed": {
+    file: "src/crdt/diff/text-diff.ts",
+    from: ", ...guessed]",
+    to: "]",
+    found: found(359, /^garbled: (?:doc edit|folder),/),
   },
   /** A change in moved text is merged. */
   "moves-unnoticed": {
     file: "src/crdt/merge-text.ts",
     from: "return spans.some(",
     to: "return [].some(",
-    found: found(30, /^garbled: (?:doc edit|folder),/),
-  },
-  /** The first alignment stands beside a pasted passage. */
-  "words-scattered": {
-    file: "src/crdt/diff/words.ts",
-    from: "realign(a, b, alignment.matches, budget);",
-    to: "",
-    found: found(226, /^garbled: /),
+    found: found(10, /^garbled: (?:doc edit|folder),/),
   },
 };

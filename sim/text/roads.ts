@@ -8,29 +8,30 @@ import { YjsText } from "../../src/features/documents/yjs-text.ts";
 import { mergeLines } from "../../src/features/folders/model/merge-lines.ts";
 import { SharedTextArea } from "../../src/features/ui/page/text-area.ts";
 import type { Prng } from "../engine/prng.ts";
+import type { Sight } from "./oracle.ts";
 import { type Story, textOf } from "./story.ts";
 
 export type Road = {
   readonly name: string;
-  /** True if each author's edits are written before the others' arrive, as in a partition. */
-  readonly isBlind: boolean;
+  /** Unless the merge sees both, each author's edits are written before the others' arrive, as in a partition. */
+  readonly sight: Sight;
   merge(story: Story, prng: Prng): string | undefined;
 };
 
 export const roads: readonly Road[] = [
-  { name: "doc edit", isBlind: false, merge: editInTurn },
-  { name: "doc edit offline", isBlind: true, merge: (story) => apart(story, editFile) },
+  { name: "doc edit", sight: "sees both", merge: editInTurn },
+  { name: "doc edit offline", sight: "blind", merge: (story) => apart(story, editFile) },
   {
     name: "TextBinding",
-    isBlind: true,
+    sight: "live",
     merge: (story, prng) => apart(story, inEditor(prng, typeEdits)),
   },
   {
     name: "text area",
-    isBlind: true,
+    sight: "blind",
     merge: (story, prng) => apart(story, inEditor(prng, pasteAll)),
   },
-  { name: "folder", isBlind: false, merge: mergeFiles },
+  { name: "folder", sight: "sees both", merge: mergeFiles },
 ];
 
 /** Makes an author's edits on a member's document, and returns the updates with their writers' client ids. */
@@ -134,19 +135,15 @@ function pasteAll(story: Story, author: number, text: Y.Text): void {
   shared.show(true);
   area.value = textOf(story, author);
   area.selectionEnd = area.value.length;
-  shared.typed();
+  shared.typed("insertFromPaste");
 }
 
 function mergeFiles(story: Story): string | undefined {
   const base = textOf(story);
-  let merged = fileOf(story, 0);
-  for (let author = 1; author < story.activities.length; author++) {
-    const file = fileOf(story, author);
-    const next = mergeLines(base, merged, file);
-    if (next !== mergeLines(base, file, merged)) throw new Error("the order of two files matters");
-    if (next === undefined) return undefined;
-    merged = next;
-  }
+  const [one, other] = [fileOf(story, 0), fileOf(story, 1)];
+  const merged = mergeLines(base, one, other);
+  if (merged !== mergeLines(base, other, one)) throw new Error("the order of two files matters");
+  if (merged === undefined) return undefined;
   const wantsReturns = story.activities.flat().includes("line ends") && base.includes("\n");
   if (wantsReturns && /(?<!\r)\n/.test(merged)) throw new Error("the line ends are mixed");
   return merged.replaceAll("\r\n", "\n");

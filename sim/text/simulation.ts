@@ -1,51 +1,103 @@
 /**
- * Authors edit copies of one text, and the copies are merged by one of the roads in `roads.ts`. The result must be as in `oracle.ts`, or
- * else a refusal that has a reason.
+ * Authors edit copies of one text, and the copies are merged by one of the roads in `roads.ts`. The result must be as in `oracle.ts`, for
+ * one of the readings in `readings.ts`, or else a refusal that has a reason.
  */
 import { Prng } from "../engine/prng.ts";
 import type { Outcome } from "../simulation.ts";
-import { isRoutine } from "./ambiguity.ts";
-import { expectedOf, mismatch } from "./oracle.ts";
+import { brokenLine, doubtedAtoms, expectedOf, mismatch, type Sight } from "./oracle.ts";
+import { lookalikeZones, meets } from "./possible.ts";
+import { readingsOf } from "./readings.ts";
 import { type Road, roads } from "./roads.ts";
-import { drawStory, type Edit, type Story, textOf } from "./story.ts";
+import { drawStory, type Edit, isRoutine, type Story, textOf } from "./story.ts";
 
 export function simulateText(seed: number, print?: (line: string) => void): Outcome {
   const prng = new Prng(seed);
   const road = roads[seed % roads.length]!;
-  const story = drawStory(prng, road.isBlind);
+  const story = drawStory(prng, road.sight !== "sees both");
   print?.(`${road.name}, ${story.kind}: ${JSON.stringify(story.activities)}`);
   for (const author of [undefined, ...story.activities.keys()])
     print?.(`${author ?? "base"}: ${JSON.stringify(textOf(story, author))}`);
   const merged = road.merge(story, prng);
-  const reason = refusalReason(road, story);
-  const wrong = merged === undefined ? undefined : mismatch(expectedOf(story), merged);
-  const violations = wrong === undefined ? [] : [`garbled: ${road.name}, ${story.kind}: ${wrong}`];
-  if (merged === undefined && reason === undefined)
-    violations.push(`refused: ${road.name}, ${story.kind}: the edits are apart`);
-  const result = merged === undefined ? "refused" : "merged";
-  const happened = { [`${road.name}, ${reason ?? "other edits"}: ${result}`]: 1 };
+  const { result, violations } =
+    merged === undefined ? judgeRefusal(road, story) : judge(road, story, merged);
   const trace = { hash: "", events: 0, virtualMs: 0, agreedMs: undefined };
+  const happened = { [`${road.name}: ${result}`]: 1 };
   return { ...trace, acknowledged: story.edits.length, happened, violations };
+}
+
+type Verdict = { readonly result: string; readonly violations: string[] };
+
+export function judge(road: Road, story: Story, merged: string): Verdict {
+  let first: string | undefined;
+  for (const reading of readingsOf(story, road.sight)) {
+    const fault = faultOf(reading, road.sight, merged);
+    if (fault === undefined)
+      return {
+        result: reading === story ? "merged" : "merged, in another reading",
+        violations: [],
+      };
+    first ??= fault;
+  }
+  return { result: "garbled", violations: [`garbled: ${road.name}, ${story.kind}: ${first}`] };
+}
+
+/** Only a merge that sees both sides can put back a line break that one of them has deleted. */
+export function faultOf(story: Story, sight: Sight, merged: string): string | undefined {
+  const wrong = mismatch(expectedOf(story, sight), merged);
+  return wrong ?? (sight === "sees both" ? brokenLine(story, merged) : undefined);
+}
+
+export function judgeRefusal(road: Road, story: Story): Verdict {
+  for (const reading of readingsOf(story, "blind")) {
+    const reason = refusalReason(road, reading);
+    if (reason !== undefined) return { result: `refused, since ${reason}`, violations: [] };
+  }
+  return {
+    result: "refused",
+    violations: [`refused: ${road.name}, ${story.kind}: the edits are apart`],
+  };
 }
 
 /** What may cause a refusal in this story. */
 function refusalReason(road: Road, story: Story): string | undefined {
   if (story.reordering !== undefined) return "text was moved or sorted";
-  return road.name === "folder" && changeSameLines(story) ? "edits of the same lines" : undefined;
+  if (road.name === "folder" && changeSameLines(story)) return "both changed the same lines";
+  return changeLookalikes(story) ? "a changed line is beside added or deleted ones" : undefined;
 }
 
-/** True if two authors changed the same or neighbouring lines by hand, or the same word in any way. */
-function changeSameLines({ atoms, edits }: Story): boolean {
+/** True if two authors changed the same or neighbouring lines by hand, or the same word or white space in any way. */
+function changeSameLines(story: Story): boolean {
+  const { atoms, edits } = story;
   const lines = [0];
   for (const atom of atoms) lines.push(lines.at(-1)! + Number(atom === "\n"));
-  const series = Map.groupBy(edits, ({ insert }) => insert);
+  // Two changed words in a row are one change.
+  const inWords = edits.filter(({ insert }) => /\S/.test(insert));
+  const isAlone = (edit: Edit, at: number): boolean =>
+    ![...inWords.slice(Math.max(0, at - 3), at), ...inWords.slice(at + 1, at + 4)].some(
+      (other) =>
+        other.author === edit.author && other.from <= edit.to + 1 && edit.from <= other.to + 1,
+    );
+  const series = Map.groupBy(inWords.filter(isAlone), ({ insert }) => insert);
+  const repeated = new Set([...series.values()].filter(({ length }) => length >= 3).flat());
   const isByHand = (edit: Edit): boolean =>
-    !isRoutine(edit) || (/\S/.test(edit.insert) && series.get(edit.insert)!.length < 3);
-  const areClose = (a: Edit, b: Edit): boolean =>
-    isByHand(b)
-      ? lines[a.from]! <= lines[b.to]! + 1 && lines[b.from]! <= lines[a.to]! + 1
-      : a.from === b.from && a.to === b.to;
-  return edits
-    .filter(isByHand)
-    .some((edit) => edits.some((other) => other.author !== edit.author && areClose(edit, other)));
+    !isRoutine(edit) || (/\S/.test(edit.insert) && !repeated.has(edit));
+  const isJoin = ({ from, to }: Edit): boolean => to === from + 1 && atoms[from] === "\n";
+  const areClose = (a: Edit, b: Edit): boolean => {
+    if (isByHand(a) && isByHand(b))
+      return lines[a.from]! <= lines[b.to]! + 1 && lines[b.from]! <= lines[a.to]! + 1;
+    if (a.from > b.to || b.from > a.to) return false;
+    return isJoin(a) || isJoin(b) || (a.from === b.from && a.to === b.to);
+  };
+  const [ours, theirs] = [0, 1].map((author) => edits.filter((edit) => edit.author === author));
+  return (
+    doubtedAtoms(story).size > 0 ||
+    ours!.some((edit) => theirs!.some((other) => areClose(edit, other)))
+  );
+}
+
+/** True if an author changed a line that the other one has made hard to recognize. */
+function changeLookalikes(story: Story): boolean {
+  return lookalikeZones(story, story.edits).some((zone) =>
+    story.edits.some((edit) => edit.author !== zone.author && meets(zone, edit)),
+  );
 }

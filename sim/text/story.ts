@@ -1,7 +1,7 @@
 /** A text, and the edits that two or three authors make in their copies of it. */
 import { documentLimits } from "../../src/features/documents/limits.ts";
 import type { Prng } from "../engine/prng.ts";
-import { unambiguous } from "./ambiguity.ts";
+import { possibleEdits } from "./possible.ts";
 import { type TextKind, textKinds, Writer } from "./texts.ts";
 
 /** Replaces the atoms `from` to `to` of the base. */
@@ -10,12 +10,13 @@ export type Edit = {
   readonly from: number;
   readonly to: number;
   readonly insert: string;
-  /**
-   * A `routine` edit is one of many that one command makes, and a `respelling` is one that keeps a part of its word.
-   * A `rewrite` replaces records with others.
-   */
-  readonly kind: "words" | "records" | "rewrite" | "routine" | "respelling";
+  /** A `routine` edit changes white space, or is one of a series. A `rewrite` replaces records with others. */
+  readonly kind: "words" | "records" | "rewrite" | "routine";
 };
+
+export function isRoutine({ kind }: Edit): boolean {
+  return kind === "routine";
+}
 
 /** A new order of some atoms, which begin at `from`. */
 export type Reordering = {
@@ -29,6 +30,8 @@ export type Activity = (typeof activities)[number];
 export type Story = {
   readonly kind: TextKind;
   readonly atoms: readonly string[];
+  /** See `Draft.starts`. */
+  readonly starts: readonly number[];
   /** For each author. */
   readonly activities: readonly (readonly Activity[])[];
   /** Ascending. One author's edits do not overlap. */
@@ -39,7 +42,10 @@ export type Story = {
 const activities = [
   "typing",
   "pasting",
+  "imitating",
   "replacing",
+  "correcting",
+  "joining",
   "indenting",
   "reflowing",
   "moving",
@@ -47,23 +53,41 @@ const activities = [
   "line ends",
 ] as const;
 
-/** With `isBlind`, no author's merge sees the others' edits. Then nobody edits text that another reorders: that limit is documented. */
+/** Several authors can do these, and they are drawn twice as often. */
+const repeatable: readonly Activity[] = ["typing", "correcting"];
+
+/**
+ * With `isBlind`, no author's merge sees the others' edits. Then nobody edits text that another reorders: that limit is documented.
+ * Otherwise there are two authors who do more each, since a third would merge with what the first two did together.
+ */
 export function drawStory(prng: Prng, isBlind: boolean): Story {
   const draft = new Draft(prng);
   const unused = new Set<Activity>(activities);
   if (prng.chance(0.7)) for (const each of ["moving", "sorting"] as const) unused.delete(each);
-  const chosen = Array.from({ length: 2 + prng.below(2) }, () => {
-    const own = prng.some([...unused, "typing" as const], 1 + prng.below(2));
+  const chosen = Array.from({ length: isBlind ? 2 + prng.below(2) : 2 }, () => {
+    const own = prng.some([...unused, ...repeatable], 1 + prng.below(isBlind ? 2 : 3));
     const reorders = own.find((each) => each === "moving" || each === "sorting");
     // Equal changes by two authors count once, which the oracle does not model.
-    for (const each of own) if (each !== "typing" && each !== "pasting") unused.delete(each);
+    if (own.includes("joining") || own.includes("reflowing"))
+      for (const each of ["joining", "reflowing"] as const) unused.delete(each);
+    for (const each of own)
+      if (each !== "pasting" && !repeatable.includes(each)) unused.delete(each);
     if (reorders === undefined) return [...new Set(own)];
     for (const each of ["moving", "sorting"] as const) unused.delete(each);
     return [reorders];
   });
+  // Joined lines matter only beside the other author's change, which chance alone seldom brings about.
+  if (prng.chance(0.1)) chosen.splice(0, Infinity, ["joining"], [prng.pick(["typing", "pasting"])]);
   const edits = chosen.flatMap((own, author) => own.flatMap((each) => draft.perform(author, each)));
-  const { kind, atoms, reordering } = draft;
-  return { kind, atoms, activities: chosen, reordering, edits: unambiguous(draft, edits, isBlind) };
+  const { kind, atoms, starts, reordering } = draft;
+  return {
+    kind,
+    atoms,
+    starts,
+    activities: chosen,
+    reordering,
+    edits: possibleEdits(draft, edits, isBlind),
+  };
 }
 
 /** An author's copy, or with no author the base. */
@@ -85,7 +109,6 @@ export class Draft {
   /** The first atom of each record, and then the number of atoms. */
   readonly starts = [0];
   reordering: Reordering | undefined;
-  isReflowed = false;
   readonly #prng: Prng;
   readonly #writer: Writer;
   /** The record around which all authors type, so that their edits meet. */
@@ -113,7 +136,10 @@ export class Draft {
     const actions: Record<Activity, () => Omit<Edit, "author">[]> = {
       typing: () => times(8, () => this.#type()),
       pasting: () => times(2, () => this.#paste()),
+      imitating: () => this.#imitate(),
       replacing: () => this.#replace(),
+      correcting: () => this.#correct(author),
+      joining: () => times(3, () => this.#joinOrSplit()).filter(({ from, to }) => from < to),
       indenting: () => this.#indent(),
       reflowing: () => this.#reflow(),
       moving: () => this.#reorder(author, (records) => this.#move(records)),
@@ -171,17 +197,64 @@ export class Draft {
     return { ...span, insert, kind: replaced > 0 ? "rewrite" : "records" };
   }
 
+  /** Changes a word of a record, and pastes copies of that record beside it, each with another word there. */
+  #imitate(): Omit<Edit, "author">[] {
+    const prng = this.#prng;
+    const line = this.#span(this.#focus, 1);
+    const words = range(line.from + 1, line.to).filter((at) => isWord(this.atoms[at]!));
+    if (words.length === 0) return [];
+    const [from, place] = [prng.pick(words), prng.pick([line.from, line.to])];
+    const copy = (): string =>
+      this.atoms
+        .slice(line.from, line.to)
+        .with(from - line.from, this.#writer.typedWord())
+        .join("");
+    const insert = Array.from({ length: 1 + prng.below(3) }, copy).join("");
+    return [
+      { from, to: from + 1, insert: this.#writer.typedWord(), kind: "words" },
+      { from: place, to: place, insert, kind: "records" },
+    ];
+  }
+
   #replace(): Omit<Edit, "author">[] {
     const prng = this.#prng;
-    const word = prng.pick(this.atoms.filter(isWord));
+    const word = prng.pick(
+      this.atoms.filter((atom) => isWord(atom) && atom !== this.#writer.versions[0]),
+    );
     const letters = word.match(/\p{L}\p{M}*/gu) ?? [];
     const respelled = [word + this.#writer.typedWord(), letters.toSpliced(-2, 1).join("")];
-    const isRespelling = letters.length > 2 && prng.chance(0.4);
+    const isRespelling = letters.length > 2 && this.#writer.space !== "" && prng.chance(0.4);
     const insert = isRespelling ? prng.pick(respelled) : this.#writer.typedWord();
-    const kind = isRespelling ? "respelling" : "routine";
     return range(0, this.atoms.length)
       .filter((at) => this.atoms[at] === word)
-      .map((from) => ({ from, to: from + 1, insert, kind }));
+      .map((from) => ({ from, to: from + 1, insert, kind: "routine" }));
+  }
+
+  /** Each author makes another version of the text's recurring value, in the places nearest to the focus or everywhere. */
+  #correct(author: number): Omit<Edit, "author">[] {
+    const { versions } = this.#writer;
+    const distance = (at: number): number => Math.abs(at - this.starts[this.#focus]!);
+    const places = range(0, this.atoms.length)
+      .filter((at) => this.atoms[at] === versions[0])
+      .toSorted((a, b) => distance(a) - distance(b))
+      .slice(0, this.#prng.pick([1, 1, 2, 3, 4, Infinity]));
+    const kind = places.length > 2 ? "routine" : "words";
+    return places.map((from) => ({ from, to: from + 1, insert: versions[author + 1]!, kind }));
+  }
+
+  /** Joins a line to the one before it, or splits it. The edit is empty if the line allows neither. */
+  #joinOrSplit(): Omit<Edit, "author"> {
+    const { from, to } = this.#span(this.#someRecord(), 1);
+    const gaps = range(Math.max(1, from - 1), to - 1).filter(
+      (at) =>
+        /^[ \n]$/.test(this.atoms[at]!) &&
+        [at - 1, at + 1].every(
+          (each) => /\S/.test(this.atoms[each]!) && !this.atoms[each]!.startsWith("- ["),
+        ),
+    );
+    const at = this.#prng.chance(0.6) || gaps.length === 0 ? gaps[0] : this.#prng.pick(gaps);
+    if (at === undefined) return { from, to: from, insert: "", kind: "routine" };
+    return { from: at, to: at + 1, insert: this.atoms[at] === " " ? "\n" : " ", kind: "routine" };
   }
 
   /** JSON is printed with a record on each line. */
@@ -195,13 +268,14 @@ export class Draft {
 
   #reflow(): Omit<Edit, "author">[] {
     const [{ atoms }, { from, to }] = [this, this.#selection()];
-    this.isReflowed = true;
     const [width, space] = [30 + this.#prng.below(60), this.#writer.space];
     const edits: Omit<Edit, "author">[] = [];
     for (let at = from + 1, column = 0; at < to - 1; at++) {
       const atom = atoms[at]!;
       const isGap =
-        (atom === "\n" || atom === " ") && /\S/.test(atoms[at - 1]!) && isWord(atoms[at + 1]!);
+        (atom === "\n" || atom === " ") &&
+        /^(?!- \[)\S/.test(atoms[at - 1]!) &&
+        isWord(atoms[at + 1]!);
       const breaks =
         column > width && (isGap || (space === "" && isWord(atom) && isWord(atoms[at - 1]!)));
       const insert = breaks ? "\n" : isGap && atom === "\n" && space !== "" ? space : atom;

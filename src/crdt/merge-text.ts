@@ -1,92 +1,110 @@
 /**
- * Three-way merge of texts: applies the changes of an edited copy to a text that others have changed since. Where both inserted text
- * at the same place, both insertions stay, and a change that both made is applied once. An insertion survives the deletion of the text
- * around it, unless it is routine: a deleted line leaves no indentation or replaced word behind.
+ * Three-way merge of texts. A change that both sides made is applied once. Where both changed one value, or inserted at one place, both
+ * texts stay, and `seams.ts` keeps them apart. An insertion survives the deletion of the text around it, unless it is routine: a deleted
+ * line leaves no indentation or replaced word behind.
  */
 import type { Span } from "./diff/align.ts";
-import { growthOf, type Hunk, isLineStart } from "./diff/hunks.ts";
-import { type Change, type Difference, differenceBetween } from "./diff/text-diff.ts";
-import { isWordUnit } from "./diff/tokens.ts";
-import type { Splice } from "./splices.ts";
+import { type Change, type Hunk, isLineStart, trimLetters } from "./diff/hunks.ts";
+import { type Difference, differenceBetween } from "./diff/text-diff.ts";
+import { type Meeting, type Side, textOfMeeting } from "./seams.ts";
 
-/** One of my changes, those of the others that it touches, and how much their earlier changes have shifted the text. */
-export type Meeting = {
-  readonly mine: Change;
-  readonly theirs: readonly Change[];
-  readonly shift: number;
+export type Merge = {
+  readonly text: string;
+  /** True if the text has rival versions side by side, or white space that neither side wrote. */
+  readonly hasClashes: boolean;
 };
 
 /** A replacement must remove this many more units than a routine change, or it is a rival version of the same word. */
 const absorbingUnitsMin = 4;
 
-/**
- * Returns the splices that apply the changes between `base` and `mine` to `current`, last position first. Undefined if one side changed
- * text that the other moved, or changed too much to follow.
- */
-export function mergeTexts(base: string, mine: string, current: string): Splice[] | undefined {
-  return mergeDifferences(base, differenceBetween(base, mine), differenceBetween(base, current));
+/** Applies the changes between `base` and `mine` to `current`. Undefined if one side changed text in which the other's edits are unsure. */
+export function mergeTexts(base: string, mine: string, current: string): string | undefined {
+  if (current === base) return mine;
+  if (mine === base) return current;
+  const [own, others] = [differenceBetween(base, mine), differenceBetween(base, current)];
+  return mergeDifferences(base, own, others)?.text;
 }
 
 export function mergeDifferences(
   base: string,
   mine: Difference,
   theirs: Difference,
-): Splice[] | undefined {
-  const own = changesNotIn(mine, theirs);
-  if (own.length === 0) return [];
+): Merge | undefined {
   // Equal changes count here: two people who move one chapter to different places make the same deletion.
-  if (changesWithin(base, mine.changes, theirs.unsure)) return undefined;
-  if (changesWithin(base, theirs.changes, mine.unsure)) return undefined;
-  return rebaseChanges(base, own, theirs.changes);
-}
-
-/** Converts changes of the base to splices of the text that the others' changes have made of it, last position first. */
-export function rebaseChanges(
-  base: string,
-  own: readonly Change[],
-  others: readonly Change[],
-): Splice[] {
-  return meetings(own, others)
-    .flatMap((meeting) => rebase(base, meeting))
-    .toReversed();
-}
-
-/**
- * Divides splices, last position first, into two such lists to apply in turn. Yjs puts a replacement after the text that it removes, where
- * somebody else's indentation could come between a word and its new ending. So the white space after that word is replaced afterwards.
- */
-export function endingsFirst(text: string, splices: readonly Splice[]): Splice[][] {
-  const [first, second]: [Splice[], Splice[]] = [[], []];
-  let shift = 0;
-  for (const splice of splices.toReversed()) {
-    const { at, remove, insert } = splice;
-    const replacesSpace = remove === 1 && /\s/.test(text[at]!) && /\s$/.test(insert);
-    if (replacesSpace && continuesWord(text, { from: at, to: at, insert })) {
-      first.push({ at, remove: 0, insert: insert.slice(0, -1) });
-      second.push({ at: at + shift + insert.length - 1, remove, insert: insert.slice(-1) });
-    } else first.push(splice);
-    shift += insert.length - remove;
+  const isUnsure =
+    changesWithin(base, mine.changes, theirs.unsure) ||
+    changesWithin(base, theirs.changes, mine.unsure);
+  const haveOwn = changesNotIn(mine, theirs).length > 0 && changesNotIn(theirs, mine).length > 0;
+  if (isUnsure && haveOwn) return undefined;
+  let [text, next, hasClashes] = ["", 0, false];
+  for (const meeting of meetingsOf(base, mine.changes, theirs.changes)) {
+    const kept = survivorsOf(base, meeting.sides);
+    const merged = textOfMeeting(base, meeting, kept);
+    text += base.slice(next, meeting.from) + merged.text;
+    next = meeting.to;
+    hasClashes ||= merged.isMended || hasRivals(base, kept);
   }
-  return [first.toReversed(), second.toReversed()].filter(({ length }) => length > 0);
+  return { text: text + base.slice(next), hasClashes };
 }
 
 /** The changes that only the first side made. */
 export function changesNotIn(one: Difference, other: Difference): Change[] {
-  const byPlace = new Map(other.changes.map((change) => [change.from, change]));
-  return one.changes.filter(({ from, to, insert }) => {
-    const same = byPlace.get(from);
-    return same?.to !== to || same.insert !== insert;
-  });
+  const made = new Set(other.changes.map(keyOf));
+  return one.changes.filter((change) => !made.has(keyOf(change)));
 }
 
-export function meetings(own: readonly Change[], others: readonly Change[]): Meeting[] {
-  let [first, shift] = [0, 0];
-  return own.map((mine) => {
-    while (first < others.length && others[first]!.to < mine.from)
-      shift += growthOf(others[first++]!);
-    let end = first;
-    while (end < others.length && others[end]!.from <= mine.to) end++;
-    return { mine, theirs: others.slice(first, end), shift };
+function keyOf({ from, to, insert }: Hunk): string {
+  return `${from} ${to} ${insert}`;
+}
+
+/** Groups the changes that have at most white space between them. Each meeting includes the white space around it. */
+function meetingsOf(base: string, mine: Side, theirs: Side): Meeting[] {
+  const all = [mine, theirs].flatMap((changes, side) =>
+    changes.map((change) => ({ change, side })),
+  );
+  const meetings: { from: number; to: number; sides: [Change[], Change[]] }[] = [];
+  for (const { change, side } of all.toSorted((a, b) => a.change.from - b.change.from)) {
+    if (change.from > (meetings.at(-1)?.to ?? -1)) {
+      let { from } = change;
+      while (/\s/.test(base[from - 1] ?? "")) from--;
+      meetings.push({ from, to: from, sides: [[], []] });
+    }
+    const meeting = meetings.at(-1)!;
+    meeting.sides[side]!.push(change);
+    meeting.to = Math.max(meeting.to, change.to);
+    while (/\s/.test(base[meeting.to] ?? "")) meeting.to++;
+  }
+  return meetings;
+}
+
+/** The changes of a meeting that apply, in the order of the merged text. */
+function survivorsOf(base: string, [mine, theirs]: Meeting["sides"]): readonly Change[] {
+  if (mine.length === 0 || theirs.length === 0) return [...mine, ...theirs];
+  const made = new Set(theirs.map(keyOf));
+  const all = [...theirs, ...mine.filter((change) => !made.has(keyOf(change)))];
+  // Whatever absorbs a change comes before it, and is the one that reaches furthest.
+  let outer: Change | undefined;
+  const kept = all
+    .toSorted((a, b) => a.from - b.from || b.to - a.to || Number(a.isRoutine) - Number(b.isRoutine))
+    .filter((change) => {
+      if (outer !== undefined && absorbs(base, outer, change)) return false;
+      if (change.to > (outer?.to ?? -1)) outer = change;
+      return true;
+    });
+  const isLive = new Set(kept);
+  return all
+    .filter((change) => isLive.has(change))
+    .toSorted((a, b) => a.from - b.from || rankOf(base, a) - rankOf(base, b) || a.to - b.to);
+}
+
+/** True if both sides changed the same characters, or inserted the same kind of text at one place. */
+function hasRivals(base: string, changes: readonly Change[]): boolean {
+  let end = 0;
+  return changes.some((change, at) => {
+    const [last, rank] = [changes[at - 1], rankOf(base, change)];
+    const isInOther = change.from < end && rank !== ranks.space;
+    end = Math.max(end, change.to);
+    return isInOther || (last?.from === change.from && rankOf(base, last) === rank);
   });
 }
 
@@ -99,14 +117,13 @@ function changesWithin(base: string, changes: readonly Change[], spans: readonly
   });
 }
 
-/** True if a hunk changes the span's text. An insertion at its edge does so if it belongs to the span's first line or last word. */
+/** True if a hunk changes the span's text. An insertion at its start does so if it belongs to the span's first line. */
 function overlaps(base: string, { from, to }: Span, hunk: Hunk): boolean {
   if (hunk.from < to && hunk.to > from) return true;
-  if (hunk.from < hunk.to || from === to) return false;
-  if (hunk.from === to) return continuesWord(base, hunk);
-  if (hunk.from === from && /^\n\s*$/.test(hunk.insert)) return isRecordStart(base, to);
+  if (hunk.from < hunk.to || from === to || hunk.from !== from) return false;
+  if (/^\n\s*$/.test(hunk.insert)) return isRecordStart(base, to);
   const hasLines = isLineStart(base, from) && base.lastIndexOf("\n", to - 1) >= from;
-  return hunk.from === from && hasLines && !hunk.insert.endsWith("\n");
+  return hasLines && !hunk.insert.endsWith("\n");
 }
 
 /** JSON on one line is indented by a line break before each record. */
@@ -114,57 +131,26 @@ function isRecordStart(base: string, at: number): boolean {
   return /^[}\]],(?!\s)/.test(base.slice(at - 2, at + 1));
 }
 
-function continuesWord(base: string, { from, insert }: Hunk): boolean {
-  return isWordUnit(base[from - 1]) && isWordUnit(insert[0]) && !isWordUnit(base[from]);
-}
-
 /** True if `inner` is a routine change of text that `outer` removes, so that nothing is left for it to apply to. */
-export function absorbs(base: string, outer: Change, inner: Change): boolean {
-  if (!inner.isRoutine || inner.from < outer.from || inner.to > outer.to) return false;
-  if (inner.from === outer.from && inner.from === inner.to)
-    return (
-      (isLineStart(base, outer.to) || isRecordStart(base, outer.to)) &&
-      outer.insert === "" &&
-      overlaps(base, outer, inner)
-    );
-  const extraUnits = outer.to - outer.from - (inner.to - inner.from);
-  const leavesNothing = outer.insert === "" || extraUnits >= absorbingUnitsMin;
-  const repeats = !outer.isRoutine && outer.insert.includes(inner.insert);
-  return (leavesNothing || repeats) && overlaps(base, outer, inner);
-}
-
-/** Converts one of my changes to splices of the current text, first position first. */
-function rebase(base: string, { mine, theirs, shift: shiftBefore }: Meeting): Splice[] {
-  const splices: Splice[] = [];
-  let [from, shift] = [mine.from, shiftBefore];
-  let insert = theirs.some((their) => absorbs(base, their, mine)) ? "" : mine.insert;
-  /** Removes what is left of my range before a position, and puts my insertion at the first opportunity. */
-  const replaceUpTo = (to: number): void => {
-    if (to > from || insert !== "")
-      splices.push({ at: from + shift, remove: Math.max(0, to - from), insert });
-    insert = "";
-  };
-  for (const their of theirs) {
-    const isLater = their.from - mine.from || rankOf(base, their) - rankOf(base, mine);
-    if (isLater > 0) replaceUpTo(their.from);
-    if (their.insert !== "" && absorbs(base, mine, their))
-      splices.push({ at: their.from + shift, remove: their.insert.length, insert: "" });
-    from = Math.max(from, their.to);
-    shift += growthOf(their);
-  }
-  replaceUpTo(mine.to);
-  return splices;
+function absorbs(base: string, outer: Change, inner: Change): boolean {
+  if (!inner.isRoutine || inner.to > outer.to || !overlaps(base, outer, inner)) return false;
+  if (inner.to === outer.from)
+    return outer.insert === "" && (isLineStart(base, outer.to) || isRecordStart(base, outer.to));
+  if (outer.insert === "") return true;
+  if (!outer.isRoutine && ` ${outer.insert} `.includes(` ${inner.insert} `)) return true;
+  // The unchanged ends of a widened change remove nothing.
+  const [removed = outer] = trimLetters(base, outer);
+  const extraUnits = removed.to - removed.from - (inner.to - inner.from);
+  return extraUnits >= absorbingUnitsMin && overlaps(base, removed, inner);
 }
 
 /** Changes that begin at the same place are made in this order, so that each stays with its line or word. */
-const ranks = { lines: 0, wordEnding: 1, space: 2, words: 3, lineBreak: 4, replacement: 5 };
+const ranks = { lines: 0, space: 1, words: 2, lineBreak: 3, replacement: 4 };
 
 /** At equal rank, the change that is already in the text comes first. */
-export function rankOf(base: string, hunk: Hunk): number {
-  const { from, to, insert } = hunk;
+function rankOf(base: string, { from, to, insert }: Hunk): number {
   if (from < to) return ranks.replacement;
   if (isLineStart(base, from) && insert.endsWith("\n")) return ranks.lines;
   if (/^[\r\n]/.test(insert)) return ranks.lineBreak;
-  if (continuesWord(base, hunk)) return ranks.wordEnding;
   return /\S/.test(insert) ? ranks.words : ranks.space;
 }

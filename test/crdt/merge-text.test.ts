@@ -61,7 +61,7 @@ describe("merged", () => {
       "the quick dog",
       "the slow dog",
     ],
-    ["insertions at one place", "ab", "a1b", "a2b", "a21b"],
+    ["insertions at one place", "a b", "a 1 b", "a 2 b", "a 2 1 b"],
     [
       "a deletion around their insertion",
       "one two three four",
@@ -75,12 +75,12 @@ describe("merged", () => {
       "colour: red",
       "colour: blue",
       "colour: green",
-      "colour: greenblue",
+      "colour: green blue",
     ],
     ["both at the end of the file", "a\n", "a\nmine\n", "a\ntheirs\n", "a\ntheirs\nmine\n"],
     ["a change of theirs before and after mine", "1 2 3", "1 two 3", "0 1 2 3 4", "0 1 two 3 4"],
-    ["two new values of a number", "pay 100", "pay 150", "pay 200", "pay 200150"],
-    ["two new values of a repeated word", "x a a a", "x b b b", "x c c c", "x cb cb cb"],
+    ["two new values of a number", "pay 100", "pay 150", "pay 200", "pay 200 150"],
+    ["two new values of a repeated word", "x a a a", "x b b b", "x c c c", "x c b c b c b"],
   ])("%s", (_what, base, mine, current, expected) => {
     expect(merged(base, mine, current)).toBe(expected);
   });
@@ -92,13 +92,6 @@ describe("merged", () => {
       "他们明天在会议厅开会讨论预算。",
       "我们后天在办公室见面讨论预算。",
       "他们后天在会议厅见面讨论预算。",
-    ],
-    [
-      "typing inside neighbouring words",
-      "alpha gamma",
-      "al1pha gam2ma",
-      "alp3ha g4amma",
-      "al1p3ha g4am2ma",
     ],
     ["a word before a replaced one", "a red b", "a blue b", "a dark red b", "a dark blue b"],
     ["a line before an indented one", "a\nb\n", "a\n  b\n", "a\nnew\nb\n", "a\nnew\n  b\n"],

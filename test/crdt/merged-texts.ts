@@ -1,12 +1,6 @@
-import { expect } from "vitest";
 import { mergeTexts } from "../../src/crdt/merge-text.ts";
 
-export function merged(base: string, mine: string, current: string): string | undefined {
-  return mergeTexts(base, mine, current)?.reduce((before, { at, remove, insert }) => {
-    expect(at + remove).toBeLessThanOrEqual(before.length);
-    return before.slice(0, at) + insert + before.slice(at + remove);
-  }, current);
-}
+export const merged = mergeTexts;
 
 export type Edit = (text: string) => string;
 

@@ -2,6 +2,9 @@
  * Aligns two lists of tokens, such as lines or words. Myers' search (1986) finds the fewest differences, but its cost grows with their
  * square. So it looks only a fixed number of differences ahead. Lists with more are cut at anchors, as in patience diff, and
  * lists without anchors are searched window by window. The time is about linear, and every machine gets the same result.
+ *
+ *     lists     a b c d   and   a c x d
+ *     matches   0, -1, 1, 3
  */
 import { crdtLimits } from "../limits.ts";
 import { longestChain, sharedPlaces } from "./anchors.ts";

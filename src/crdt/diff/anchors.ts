@@ -1,4 +1,10 @@
-/** Anchors are places that two lists of tokens certainly share: a token, or a run of them, that occurs exactly once in each. */
+/**
+ * Anchors are places that two lists of tokens certainly share: a token, or a run of them, that occurs exactly once in each.
+ *
+ *     lists           a x b x c   and   c a x x b
+ *     shared places   a, b and c
+ *     longest chain   a and b, since c crosses both
+ */
 
 /** An index in the first list, and one in the second. */
 export type Pair = { readonly x: number; readonly y: number };

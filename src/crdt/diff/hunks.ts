@@ -1,8 +1,19 @@
-/** Hunks, and where exactly they begin and end. */
+/**
+ * Hunks, and where exactly they begin and end. In the examples of this directory, `[a→b]` is a hunk and ⏎ a line break.
+ *
+ *     hunk      row [1: red⏎row →]2: red⏎
+ *     settled   [row 1: red⏎→]row 2: red⏎
+ */
 import { splitsSurrogatePair } from "../splices.ts";
+import type { Span } from "./align.ts";
 
 /** Replaces the UTF-16 units `from` to `to` of the base by `insert`. */
 export type Hunk = { readonly from: number; readonly to: number; readonly insert: string };
+
+export type Change = Hunk & {
+  /** True for a change of white space, and for one that is made in many places, as by search and replace. */
+  readonly isRoutine: boolean;
+};
 
 /** How far a hunk is widened or moved to reach the start of a line or sentence. */
 const contextUnitsMax = 4_096;
@@ -13,6 +24,14 @@ const passageEnds = [/\n$/, /[.!?。！？}\]],? ?$/];
 
 export function growthOf({ from, to, insert }: Hunk): number {
   return insert.length - (to - from);
+}
+
+/** Returns a span of the base with ascending hunks applied. */
+export function applyHunks(base: string, hunks: readonly Hunk[], { from, to }: Span): string {
+  const parts = hunks.map(
+    (each, at) => base.slice(hunks[at - 1]?.to ?? from, each.from) + each.insert,
+  );
+  return parts.join("") + base.slice(hunks.at(-1)?.to ?? from, to);
 }
 
 export function isLineStart(text: string, at: number): boolean {

@@ -1,6 +1,9 @@
 /**
  * The first step of a comparison finds the lines that are certainly the same in both texts. Those that keep their order divide the
  * texts into small parts. The others were moved, and are blanked out: word by word, a sorted table would look like one with new values.
+ *
+ *     lines    A B C D E   and   B C2 D E A
+ *     parts    [▒→] B [C→C2] D E [→░], where ▒ and ░ hide the moved line A
  */
 import { align, type Span } from "./align.ts";
 import { longestChain, type Pair, placesOf, uniquePairs } from "./anchors.ts";

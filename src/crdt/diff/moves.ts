@@ -1,4 +1,9 @@
-/** Finds moved passages that are not whole lines, or were also changed: text that is unique in the base, and reappears elsewhere. */
+/**
+ * Finds moved passages that are not whole lines, or were also changed: text that is unique in the base, and reappears elsewhere.
+ *
+ *     hunks    [The committee approved the budget. →]Nobody objected. …[→The committee approved the new budget. ]
+ *     result   the span of the first sentence
+ */
 import type { Span } from "./align.ts";
 import { forEachRun, notePlace, type Pair, sampleMask, uniquePairs } from "./anchors.ts";
 import { growthOf, type Hunk } from "./hunks.ts";

@@ -2,6 +2,9 @@
  * The fewest differences are not always the edits that somebody made. Beside a pasted or deleted passage, the words of a changed line
  * also match words in that passage. So the surroundings of each large difference are aligned again, by an edit distance with affine
  * gaps (Gotoh 1982) that prefers few differences, whole lines and rare words.
+ *
+ *     before   row [→7: is red⏎row ]1: [is→was] red⏎
+ *     after    [→row 7: is red⏎]row 1: [is→was] red⏎
  */
 import type { Span } from "./align.ts";
 import { placesOf } from "./anchors.ts";

@@ -1,21 +1,23 @@
 /**
- * Works out which edits turned one text into another: by lines (`lines.ts`), then by words and letters (`words.ts`). A hunk must not
- * include unchanged text, since a merge would insert that text again. Where that cannot be avoided, as for moved text, the result says so.
+ * Works out which edits turned one text into another: by lines (`lines.ts`), then by words (`words.ts`), widened to whole values
+ * (`values.ts`). A hunk must not include other unchanged text, since a merge would insert that text again. Where that cannot be avoided
+ * (`moves.ts`), or the edits are a guess (`lookalikes.ts`), the result says so.
+ *
+ *     base     tea 4.50⏎cake 4.50⏎pie 4.50 each⏎
+ *     other    tea 4.90⏎cake 4.90⏎pie 4.90 a slice⏎
+ *     result   three routine changes [4.50→4.90], and [each→a slice]
  */
 import { crdtLimits } from "../limits.ts";
 import type { Span } from "./align.ts";
-import { growthOf, type Hunk, settle, trimLines } from "./hunks.ts";
+import { applyHunks, type Change, growthOf, type Hunk, settle, trimLines } from "./hunks.ts";
 import { compareLines, reordered } from "./lines.ts";
+import { lookalikeLines } from "./lookalikes.ts";
 import { movedPassages } from "./moves.ts";
+import { widenToValues } from "./values.ts";
 import { compareWords, repetitionOf } from "./words.ts";
 
-export type Change = Hunk & {
-  /** True for a change of white space, and for one that is made in many places, as by search and replace. */
-  readonly isRoutine: boolean;
-};
-
 export type Difference = {
-  /** Ascending. Only replacements can be adjacent. */
+  /** Ascending, and of whole values. */
   readonly changes: readonly Change[];
   /** The parts of the base that were moved, or could not be aligned. The changes give the right text there, but are not the real edits. */
   readonly unsure: readonly Span[];
@@ -34,13 +36,25 @@ export function hunksBetween(base: string, other: string): readonly Change[] {
   return compareTexts(base, other).changes;
 }
 
+/** As `differenceBetween`, for callers that have no other edit to merge with. */
+export function valueChangesBetween(base: string, other: string): readonly Change[] {
+  return wholeChanges(base, other, hunksBetween(base, other));
+}
+
 export function differenceBetween(base: string, other: string): Difference {
   const { changes, unsure } = compareTexts(base, other);
   const moved = movedPassages(base, other, changes, ({ isRoutine }) => !isRoutine);
+  const whole = wholeChanges(base, other, changes);
+  const guessed = lookalikeLines(base, other, whole);
   return {
-    changes: changes.flatMap((change) => splitOffSpace(base, change)),
-    unsure: [...unsure, ...moved].toSorted((a, b) => a.from - b.from),
+    changes: whole,
+    unsure: [...unsure, ...moved, ...guessed].toSorted((a, b) => a.from - b.from),
   };
+}
+
+function wholeChanges(base: string, other: string, changes: readonly Change[]): Change[] {
+  const separate = changes.flatMap((change) => splitOffSpace(base, change));
+  return widenToValues(base, other, separate);
 }
 
 /** A moved line break and the replaced word after it are two changes, since somebody else may have typed between them. */
@@ -114,9 +128,6 @@ function joinRewrites(base: string, changes: readonly Change[]): Change[] {
 }
 
 function joined(base: string, changes: readonly Change[]): Change {
-  const [{ from }, { to }] = [changes[0]!, changes.at(-1)!];
-  const parts = changes.map(
-    (each, at) => base.slice(changes[at - 1]?.to ?? from, each.from) + each.insert,
-  );
-  return { from, to, insert: parts.join(""), isRoutine: false };
+  const span = { from: changes[0]!.from, to: changes.at(-1)!.to };
+  return { ...span, insert: applyHunks(base, changes, span), isRoutine: false };
 }

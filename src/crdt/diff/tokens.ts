@@ -2,6 +2,9 @@
  * Splits texts into the tokens that are compared. White space is never a token, so indenting and reflowing leave the tokens equal.
  *
  * In scripts that put no spaces between words, each character is a token. docs/internals/decisions.md says why.
+ *
+ *     text     pay 4.50 明天
+ *     tokens   pay | 4 | . | 50 | 明 | 天
  */
 
 export type Tokens = {
@@ -18,7 +21,8 @@ export type Tokens = {
  */
 export const blanks = ["\uD800", "\uD801"] as const;
 
-const unspaced = ["Hani", "Hira", "Kana", "Thai", "Laoo", "Khmr", "Mymr", "Tibt"]
+/** The scripts without spaces, for a character class. */
+export const unspaced = ["Hani", "Hira", "Kana", "Thai", "Laoo", "Khmr", "Mymr", "Tibt"]
   .map((script) => String.raw`\p{scx=${script}}`)
   .join("");
 const spacedLetter = String.raw`[^\P{L}${unspaced}]`;
@@ -32,17 +36,8 @@ const blankRun = String.raw`\p{Cs}{1,4096}`;
 const character = String.raw`\p{RI}{2}|\S(?:[\p{M}\p{EMod}]|\u200d\S){0,16}`;
 
 export const wordPattern = new RegExp(`${word}|${number}|${blankRun}|${character}`, "uy");
-/** Within words, white space counts too. Numbers stay whole, since digits from two edits would make a third number. */
-export const characterPattern = new RegExp(String.raw`${number}|${blankRun}|${character}|\s`, "uy");
 export const linePattern = /\S(?:[^\n]*\S)?/y;
 const lineEndPattern = /\n|[}\]],/g;
-
-const wordUnit = new RegExp(String.raw`^(?:${spacedLetter}|\p{Nd})$`, "u");
-
-/** True for a letter or digit of a script that has spaces between its words. */
-export function isWordUnit(unit: string | undefined): boolean {
-  return wordUnit.test(unit ?? "");
-}
 
 export function tokensOf(before: string, after: string, pattern: RegExp): [Tokens, Tokens] {
   const known = new Map<string, number>();

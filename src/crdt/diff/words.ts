@@ -1,9 +1,14 @@
-/** The second step of a comparison finds the changed words in a part of the text, and then the changed letters in those. */
+/**
+ * The second step of a comparison finds the changed words in a part of the text.
+ *
+ *     part     [the colour is red⏎→the color is dark red⏎]
+ *     result   the colo[u→]r is [→dark ]red⏎
+ */
 import { align, type Alignment, type Span } from "./align.ts";
 import { notePlace, uniquePairs } from "./anchors.ts";
 import { type Hunk, isLineStart, trimLetters } from "./hunks.ts";
 import { type Budget, realign } from "./realign.ts";
-import { characterPattern, type Tokens, tokensOf, wordPattern } from "./tokens.ts";
+import { type Tokens, tokensOf, wordPattern } from "./tokens.ts";
 
 export type WordDifference = {
   readonly hunks: readonly Hunk[];
@@ -11,10 +16,6 @@ export type WordDifference = {
   readonly unsure: readonly Span[];
 };
 
-/** A longer passage without one unchanged word was rewritten. */
-const spelledUnitsMax = 1_024;
-const keptRunMin = 3;
-const wordUnitsMax = 16;
 /** Fewer words in a new order can be a coincidence. */
 const shuffledWordsMin = 6;
 
@@ -31,7 +32,7 @@ export function compareWords(
   const hunks = unmatched(base, part, a, b, alignment)
     .flatMap((hunk) => splitByLines(base, hunk))
     .flatMap((hunk) => splitByWords(base, hunk))
-    .flatMap((hunk) => splitByLetters(base, hunk, workload));
+    .flatMap((hunk) => trimLetters(base, hunk));
   const unsure = [...alignment.guessed, ...shuffledWords(a, b, alignment)].map(({ from, to }) => {
     return { from: part.from + a.starts[from]!, to: part.from + a.ends[to - 1]! };
   });
@@ -59,22 +60,12 @@ function unmatched(base: string, part: Hunk, a: Tokens, b: Tokens, { matches }: 
 /** A change at the end of a line is separate from those of the following lines, and likewise one at the start. */
 function splitByLines(base: string, hunk: Hunk): Hunk[] {
   if (!hunk.insert.includes("\n")) return [hunk];
-  const rewrapped = asRespelledWord(base, hunk);
-  if (rewrapped !== undefined) return rewrapped;
   const atEnds = isLineStart(base, hunk.from) ? [atLastBreak] : [atOuterBreaks, atFirstBreak];
   for (const split of [(text: string) => text.split(/(\n)/), ...atEnds]) {
     const hunks = pairUp(base, hunk, split);
     if (hunks !== undefined) return hunks;
   }
   return [hunk];
-}
-
-/** A respelled word stays the same word, even if reflowing has put it on another line. */
-function asRespelledWord(base: string, hunk: Hunk): Hunk[] | undefined {
-  const partsOf = (text: string): string[] => /^(\s+)(\S{1,64})(\s+)$/.exec(text)?.slice(1) ?? [];
-  const [, before = ""] = partsOf(base.slice(hunk.from, hunk.to));
-  const [, after = ""] = partsOf(hunk.insert);
-  return sharesRun(before, after) ? pairUp(base, hunk, partsOf) : undefined;
 }
 
 function atFirstBreak(text: string): string[] {
@@ -114,33 +105,14 @@ function pairUp(base: string, hunk: Hunk, split: (text: string) => string[]): Hu
   });
 }
 
-/** Any two words share some letters, so the letters are matched only if most of them are, in runs. */
-function splitByLetters(base: string, words: Hunk, workload: number): Hunk[] {
-  const [hunk] = trimLetters(base, words);
-  if (hunk === undefined) return [];
-  const lengths = [hunk.to - hunk.from, hunk.insert.length];
-  const shorter = Math.min(...lengths);
-  if (shorter < keptRunMin || Math.max(...lengths) > spelledUnitsMax) return [hunk];
-  const removed = base.slice(hunk.from, hunk.to);
-  if (shorter < wordUnitsMax && !sharesRun(removed, hunk.insert)) return [hunk];
-  const [a, b] = tokensOf(removed, hunk.insert, characterPattern);
-  const hunks = unmatched(base, hunk, a, b, align(a.numbers, b.numbers, workload));
-  const kept = hunks.reduce((units, { from, to }) => units - (to - from), lengths[0]!);
-  return 3 * kept >= 2 * shorter && kept >= keptRunMin * (hunks.length - 1) ? hunks : [hunk];
-}
-
-/** A quick test that spares most replaced words the comparison of their letters. */
-function sharesRun(one: string, other: string): boolean {
-  for (let at = 0; at + keptRunMin <= one.length; at++)
-    if (other.includes(one.slice(at, at + keptRunMin))) return true;
-  return false;
-}
-
 /** The `key` is equal for hunks that make the same change apart from white space. A hunk makes it so many `times` in a row. */
 export function repetitionOf(base: string, hunk: Hunk): { key: string; times: number } {
-  const sides = [base.slice(hunk.from, hunk.to), hunk.insert].map((text) =>
+  const [removed = "", insert = ""] = [base.slice(hunk.from, hunk.to), hunk.insert].map((text) =>
     text.replaceAll(/\s/g, ""),
   );
+  // Changed white space beside a word has kept its equal letters in the hunk.
+  const [letters] = trimLetters(removed, { from: 0, to: removed.length, insert });
+  const sides = [removed.slice(letters?.from, letters?.to ?? 0), letters?.insert ?? ""];
   const partOf = (text: string, times: number): string => text.slice(0, text.length / times);
   const repeats = (times: number): boolean =>
     sides.every((text) => partOf(text, times).repeat(times) === text);

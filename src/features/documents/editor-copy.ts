@@ -12,6 +12,7 @@
  */
 import * as Y from "yjs";
 import { CoterieError } from "../../core/errors.ts";
+import { editsOfCopy } from "../../crdt/copy-edits.ts";
 import type { Hunk } from "../../crdt/diff/hunks.ts";
 import { hunksBetween } from "../../crdt/diff/text-diff.ts";
 import { mergeTexts } from "../../crdt/merge-text.ts";
@@ -206,17 +207,15 @@ export class EditorCopy {
     const isForeign = this.#copy === undefined && this.hasForeignText;
     if (isForeign && mine !== shared) return this.#listeners.onOtherProvider();
     const base = copy.isNew ? "" : earlier;
-    const splices = this.hasUnsent && !isForeign ? mergeTexts(base, mine, shared) : [];
-    if (splices === undefined) {
+    const merged = this.hasUnsent && !isForeign ? mergeTexts(base, mine, shared) : shared;
+    if (merged === undefined) {
       this.#copy = undefined;
       this.#base = base;
       return this.#listeners.onUnmergeable?.();
     }
     this.#copy = copy;
     this.#hidesReturns = shared.length < copy.text.length;
-    // The splices begin with the last position, so they all refer to `shared`.
-    const hunks = splices.map(({ at, remove, insert }) => ({ from: at, to: at + remove, insert }));
-    this.#edit(copy, hunks.toReversed());
+    this.#edit(copy, editsOfCopy(shared, merged));
     this.#write(hunksBetween(mine, this.#sharedText()));
   }
 

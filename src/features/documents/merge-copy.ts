@@ -1,5 +1,7 @@
 import { CoterieError } from "../../core/errors.ts";
-import { endingsFirst, mergeTexts } from "../../crdt/merge-text.ts";
+import { editsOfCopy } from "../../crdt/copy-edits.ts";
+import { growthOf } from "../../crdt/diff/hunks.ts";
+import { mergeTexts } from "../../crdt/merge-text.ts";
 import { findReturns, withLineFeeds } from "../../crdt/line-breaks.ts";
 import type { YjsText } from "./yjs-text.ts";
 
@@ -19,10 +21,10 @@ export function* mergeCopy(
   }
   const current = document.toString();
   const plain = withLineFeeds(current);
-  const splices = mergeTexts(base, text, plain);
-  if (splices === undefined) {
+  const merged = mergeTexts(base, text, plain);
+  if (merged === undefined) {
     const message =
-      "the copy cannot be merged exactly: one side moved, sorted or rewrote text that the other changed";
+      "the copy cannot be merged exactly: one side changed text that the other moved, sorted, rewrote or mixed with similar lines";
     throw new CoterieError("CONFLICT", message, {
       hint: "nothing was changed; get the current text, and repeat the edit in it",
     });
@@ -34,5 +36,11 @@ export function* mergeCopy(
     insert: "",
   }));
   yield* document.edit(client, returns.toReversed());
-  for (const pass of endingsFirst(plain, splices)) yield* document.edit(client, pass);
+  let shift = 0;
+  const splices = editsOfCopy(plain, merged).map((hunk) => {
+    const splice = { at: hunk.from + shift, remove: hunk.to - hunk.from, insert: hunk.insert };
+    shift += growthOf(hunk);
+    return splice;
+  });
+  yield* document.edit(client, splices);
 }

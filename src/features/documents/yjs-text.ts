@@ -223,17 +223,21 @@ export class YjsText {
   #checkSplices(splices: readonly Splice[]): void {
     let { length } = this;
     const cuts: number[] = [];
-    let firstChange = Infinity;
+    /** Positions outside these two convert at once, so that ascending and descending splices take linear time. */
+    let [firstChange, lastChange] = [Infinity, 0];
     for (const [index, { at, remove, insert }] of splices.entries()) {
       if (at + remove > length) {
         throw badSplice(`ends at ${at + remove}, beyond the document's end at ${length}`);
       }
       if (!insert.isWellFormed()) throw badSplice("inserts half a surrogate pair");
       for (const end of [at, at + remove]) {
-        const cut = end < firstChange ? end : positionBefore(splices, index, end);
+        let cut: number | undefined = end;
+        if (end >= lastChange) cut -= length - this.length;
+        else if (end >= firstChange) cut = positionBefore(splices, index, end);
         if (cut !== undefined) cuts.push(cut);
       }
       firstChange = Math.min(firstChange, at);
+      lastChange = Math.max(lastChange, at + remove) + insert.length - remove;
       length += insert.length - remove;
     }
     if (this.#splitsCharacter(cuts)) throw badSplice("splits a surrogate pair");

@@ -163,7 +163,10 @@ const steps = fc.record({
 });
 type Step = typeof steps extends fc.Arbitrary<infer T> ? T : never;
 
-/** Each character is inserted only once, so the final text must have exactly those that nobody deleted, in an order that all have seen. */
+/**
+ * Each word is inserted only once, so the final text must have exactly those that nobody deleted, in an order that all have seen. A word
+ * is one character and a space.
+ */
 async function checkStory(world: World, story: readonly Step[]): Promise<void> {
   const machines = [new Machine("ann", world), new Machine("bob", world)];
   const nas = new Machine("nas", world);
@@ -171,11 +174,13 @@ async function checkStory(world: World, story: readonly Step[]): Promise<void> {
   const seen: string[] = [];
   let code = 0x4e00;
   const plan = (text: string, { place, removed, inserted }: Omit<Step, "who" | "kind">): Splice => {
-    const at = place % (text.length + 1);
-    const gone = text.slice(at, at + removed);
-    const insert = Array.from({ length: inserted }, () => String.fromCodePoint(code++)).join("");
-    for (const character of gone) expected.delete(character);
-    for (const character of insert) expected.add(character);
+    const at = 2 * (place % (text.length / 2 + 1));
+    const gone = text.slice(at, at + 2 * removed);
+    const insert = Array.from({ length: inserted }, () => `${String.fromCodePoint(code++)} `).join(
+      "",
+    );
+    for (const word of wordsOf(gone)) expected.delete(word);
+    for (const word of wordsOf(insert)) expected.add(word);
     return { at, remove: gone.length, insert };
   };
   for (const { who, kind, ...edit } of story) {
@@ -192,7 +197,7 @@ async function checkStory(world: World, story: readonly Step[]): Promise<void> {
     nas.takeFrom(machine);
   }
   const final = await nas.text();
-  expect(final.split("").toSorted()).toEqual([...expected].toSorted());
+  expect(wordsOf(final).toSorted()).toEqual([...expected].toSorted());
   for (const text of seen) expect(commonPart(final, text)).toBe(commonPart(text, final));
   for (const machine of machines) {
     machine.takeFrom(nas);
@@ -201,7 +206,11 @@ async function checkStory(world: World, story: readonly Step[]): Promise<void> {
 }
 
 function commonPart(text: string, other: string): string {
-  return text.replaceAll(/./g, (character) => (other.includes(character) ? character : ""));
+  return text.replaceAll(/. /g, (word) => (other.includes(word) ? word : ""));
+}
+
+function wordsOf(text: string): string[] {
+  return text.match(/..?/g) ?? [];
 }
 
 const numRuns = Number(process.env["ROLLBACK_STORIES"] ?? scaled(50));

@@ -29,7 +29,7 @@ describe("merging", () => {
     ["1\n2\n", "x\n2\n", "1\ny\n", undefined],
     ["1\n", "1\nann\n", "1\nbob\n", undefined],
     ["", "ann", "bob", undefined],
-    ["a 1\na 2\na 3\n", "b 1\nb 2\nb 3\n", "a 1\na two\n", "b 1\nb two\n"],
+    ["a 1\na 2\na 3\n", "b 1\nb 2\nb 3\n", "a 1\na two\na 3\n", "b 1\nb two\nb 3\n"],
     ["a 1\na 2\na 3\n", "b 1\nb 2\nb 3\n", "a 1\nc 2\na 3\n", undefined],
     ["1\n2\n", " 1\n 2\n", "1\ntwo\nthree\n", " 1\n two\nthree\n"],
     ["1\n2\n", " 1\n 2\n", "\t1\n\t2\n", undefined],

@@ -20,9 +20,9 @@ function openArea(initial: string) {
   };
   const shared = new SharedTextArea(area, text);
   shared.show(initial !== "");
-  const type = (value: string): void => {
+  const type = (value: string, inputType = "insertText"): void => {
     area.value = value;
-    shared.typed();
+    shared.typed(inputType);
   };
   return { area, shared, text, type };
 }
@@ -57,13 +57,32 @@ test("a typed letter goes in at the cursor, and not after an equal letter", () =
   expect(deltas).toEqual([[{ retain: 4 }, { insert: "t" }]]);
 });
 
-test("pasting a changed copy over the text edits only what differs", () => {
+test("an input that changes several places edits only the letters that differ", () => {
   const { area, text, type } = openArea("colour one, colour two");
   const deltas: unknown[] = [];
   text.observe(({ delta }) => deltas.push(delta));
   area.selectionEnd = 20;
-  type("color one, color two");
+  type("color one, color two", "historyUndo");
   expect(deltas).toEqual([[{ retain: 4 }, { delete: 1 }, { retain: 11 }, { delete: 1 }]]);
+});
+
+test("a pasted copy replaces whole values, even if it only adds a digit at the cursor", () => {
+  const { area, text, type } = openArea("pay 450");
+  const deltas: unknown[] = [];
+  text.observe(({ delta }) => deltas.push(delta));
+  area.selectionEnd = 8;
+  type("pay 4500", "insertFromPaste");
+  expect(deltas).toEqual([[{ retain: 3 }, { delete: 3 }, { insert: " 4500" }, { delete: 1 }]]);
+});
+
+test("a word that is being composed removes nothing that others insert meanwhile", () => {
+  const { shared, text, type } = openArea("one two three");
+  shared.compose(true);
+  text.insert(8, "new ");
+  text.insert(0, "zero ");
+  shared.show(true);
+  type("one に");
+  expect(text.toJSON()).toBe("zero one にnew ");
 });
 
 test("a new document gets each input once", () => {

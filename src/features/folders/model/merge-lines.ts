@@ -1,15 +1,8 @@
 /** The merge of two versions of a text file. Unlike a document, a folder can keep both, so it does when their edits are close. */
 import type { Span } from "../../../crdt/diff/align.ts";
-import { isLineStart } from "../../../crdt/diff/hunks.ts";
-import { type Change, differenceBetween } from "../../../crdt/diff/text-diff.ts";
-import {
-  absorbs,
-  changesNotIn,
-  type Meeting,
-  meetings,
-  mergeDifferences,
-  rankOf,
-} from "../../../crdt/merge-text.ts";
+import { type Change, isLineStart } from "../../../crdt/diff/hunks.ts";
+import { differenceBetween } from "../../../crdt/diff/text-diff.ts";
+import { changesNotIn, mergeDifferences } from "../../../crdt/merge-text.ts";
 
 /** Undefined for a conflict. The order of `one` and `other` does not matter. */
 export function mergeLines(base: string, one: string, other: string): string | undefined {
@@ -27,26 +20,9 @@ export function mergeLines(base: string, one: string, other: string): string | u
 function merge(base: string, one: string, other: string): string | undefined {
   const [ours, theirs] = [differenceBetween(base, one), differenceBetween(base, other)];
   const [own, foreign] = [changesNotIn(ours, theirs), changesNotIn(theirs, ours)];
-  if (meetings(own, foreign).some((meeting) => clashes(base, meeting))) return undefined;
   if (areClose(editedLines(base, own), editedLines(base, foreign))) return undefined;
-  const splices = mergeDifferences(base, ours, theirs);
-  if (splices === undefined) return undefined;
-  let [text, next] = ["", 0];
-  for (const { at, remove, insert } of splices.toReversed()) {
-    text += other.slice(next, at) + insert;
-    next = at + remove;
-  }
-  return text + other.slice(next);
-}
-
-/** True if both sides changed the same characters, or inserted the same kind of text at one place. */
-function clashes(base: string, { mine, theirs }: Meeting): boolean {
-  const addsSpace = ({ from, to, insert }: Change): boolean => from === to && insert.trim() === "";
-  return theirs.some((their) => {
-    if (absorbs(base, mine, their) || absorbs(base, their, mine)) return false;
-    if (mine.from < their.to && their.from < mine.to) return !addsSpace(mine) && !addsSpace(their);
-    return mine.from === their.from && rankOf(base, mine) === rankOf(base, their);
-  });
+  const merged = mergeDifferences(base, ours, theirs);
+  return merged?.hasClashes ? undefined : merged?.text;
 }
 
 /** The lines with changes that are not routine. New lines take up no room, and lie between two others. */

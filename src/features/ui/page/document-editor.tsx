@@ -67,7 +67,7 @@ export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
         aria-labelledby="document"
         aria-describedby="save-state"
         readOnly={state === "loading"}
-        onInput={() => shared.current?.typed()}
+        onInput={(event) => shared.current?.typed(event.inputType)}
         onCompositionStart={() => shared.current?.compose(true)}
         onCompositionEnd={() => shared.current?.compose(false)}
       />

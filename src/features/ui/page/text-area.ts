@@ -1,7 +1,7 @@
 import type * as Y from "yjs";
+import { editsOfCopy } from "../../../crdt/copy-edits.ts";
 import { growthOf, type Hunk } from "../../../crdt/diff/hunks.ts";
-import { type Change, hunksBetween } from "../../../crdt/diff/text-diff.ts";
-import { endingsFirst, rebaseChanges } from "../../../crdt/merge-text.ts";
+import { hunksBetween } from "../../../crdt/diff/text-diff.ts";
 import { applyEdits, editsOf } from "../../../crdt/yjs/id-edits.ts";
 
 /** The part of `HTMLTextAreaElement` that is used. */
@@ -28,24 +28,24 @@ export class SharedTextArea {
     this.#text = text;
   }
 
-  /** Makes edits of what was typed. Call it after each input. */
-  typed(): void {
+  /** Makes edits of what was typed. Call it after each input, with the event's `inputType`. */
+  typed(inputType = ""): void {
     const text = this.#text.toJSON();
     const { value, selectionEnd } = this.#area;
     const [head, tail] = [value.slice(0, selectionEnd), value.slice(selectionEnd)].map((part) =>
       part.replaceAll("\n", text.includes("\r\n") ? "\r\n" : "\n"),
     );
     const seen = this.#seen;
-    const splices = rebaseChanges(seen, inputChanges(seen, head!, tail!), hunksBetween(seen, text));
     this.#seen = head! + tail!;
+    // A pasted text may be an edited copy, whose values must stay whole. Typing is shared letter by letter.
+    const own = inputType.startsWith("insertFrom")
+      ? editsOfCopy(seen, this.#seen)
+      : typedHunks(seen, head!, tail!);
+    const others = hunksBetween(seen, text);
+    const hunks = own.flatMap((hunk) => rebased(hunk, others));
     const doc = this.#text.doc!;
-    doc.transact(() => {
-      for (const pass of endingsFirst(text, splices)) {
-        const hunks = pass.map(({ at, remove, insert }) => ({ from: at, to: at + remove, insert }));
-        // By position, an edit of every line would take quadratic time.
-        applyEdits(this.#text, doc.clientID, editsOf(this.#text, hunks.toReversed()));
-      }
-    });
+    // By position, an edit of every line would take quadratic time.
+    doc.transact(() => applyEdits(this.#text, doc.clientID, editsOf(this.#text, hunks)));
   }
 
   /** Call it with true while an input method composes text; replacing the text would interrupt it. */
@@ -77,14 +77,31 @@ export class SharedTextArea {
 
 /**
  * The changes of one input, after which `head` is before the cursor and `tail` after it. Typing and deleting end at the cursor, which
- * tells a typed letter from an equal one beside it. Other inputs, such as pasting over everything, can change many places.
+ * tells a typed letter from an equal one beside it. Other inputs, such as an undo, can change many places.
  */
-function inputChanges(before: string, head: string, tail: string): readonly Change[] {
+function typedHunks(before: string, head: string, tail: string): readonly Hunk[] {
   const to = before.length - tail.length;
   const from = Math.min(to, head.length);
   const isAtCursor = before.endsWith(tail) && before.startsWith(head.slice(0, from));
   if (!isAtCursor) return hunksBetween(before, head + tail);
-  return [{ from, to, insert: head.slice(from), isRoutine: false }];
+  return [{ from, to, insert: head.slice(from) }];
+}
+
+/** Moves a hunk past the changes that others made while a word was being composed. It removes nothing that they inserted. */
+function rebased(hunk: Hunk, others: readonly Hunk[]): Hunk[] {
+  const parts: Hunk[] = [];
+  let { from, insert } = hunk;
+  let shift = 0;
+  for (const other of others) {
+    if (other.from > hunk.to) break;
+    if (other.from > from) {
+      parts.push({ from: from + shift, to: other.from + shift, insert });
+      insert = "";
+    }
+    from = Math.max(from, other.to);
+    shift += growthOf(other);
+  }
+  return [...parts, { from: from + shift, to: Math.max(from, hunk.to) + shift, insert }];
 }
 
 /** Where a position is after the hunks. */

@@ -1,0 +1,238 @@
+/** What a reader takes for one value or one line survives a merge whole. */
+import { describe, expect, test } from "vitest";
+import { docClientsMax } from "../../src/crdt/text.ts";
+import { mergeCopy } from "../../src/features/documents/merge-copy.ts";
+import { YjsText } from "../../src/features/documents/yjs-text.ts";
+import { mergeLines } from "../../src/features/folders/model/merge-lines.ts";
+import { type Edit, merged, rows, tableRow } from "./merged-texts.ts";
+import { clashes } from "./reported-merges.ts";
+
+/** Both orders of client ids, which decide the order of insertions at one place. */
+function mergedOffline(base: string, one: string, other: string): string[] {
+  const documentOfBase = (): YjsText => {
+    const document = new YjsText();
+    document.create(base);
+    return document;
+  };
+  return [
+    [one, other],
+    [other, one],
+  ].map((texts) => {
+    const all = documentOfBase();
+    for (const [author, text] of texts.entries()) {
+      const client = docClientsMax * (1 + author);
+      all.apply(
+        Array.from(mergeCopy(documentOfBase(), client, { base, text }), (update) => ({
+          client,
+          update,
+        })),
+      );
+    }
+    return all.toString();
+  });
+}
+
+test.each(clashes)(
+  "$name: a folder has a conflict, and a document keeps what was written",
+  (clash) => {
+    const { base, ann, bob } = clash;
+    expect([mergeLines(base, ann, bob), mergeLines(base, bob, ann)]).toEqual([
+      undefined,
+      undefined,
+    ]);
+    expect(merged(base, ann, bob)).toBe(clash.merged);
+  },
+);
+
+describe.each([
+  ["due % at noon", "10 March 2027", "24 March 2027", "10 April 2027", " "],
+  ["am % um acht", "10. März 2027", "24. März 2027", "10. Mai 2027", " "],
+  ["due %.", "March 10, 2027", "March 24, 2027", "April 10, 2027", " "],
+  ["take % daily", "5 mg", "10 mg", "5 g", " "],
+  ["pay % today", "1,250", "1,350", "2,250", " "],
+  ["zahle % heute", "4,50", "4,90", "5,50", " "],
+  ["it is % now", "5", "-5", "7", " "],
+  ["pay % today", "1500", "150", "500", " "],
+  ["see % too", "a.org/x?p=1", "a.com/x?p=1", "a.org/x?p=2", " "],
+  ["7,tea,%,3", "4.50", "4.90", "5.50", ","],
+  ['{"id":7,"price":%}', "4.50", "4.90", "5.50", ":"],
+  ["%", "4.50", "4.90", "5.50", "\n"],
+  ["%: hello", "Tim", "Tom", "Tina", ":"],
+  ["会议在%举行。", "3月10日", "3月24日", "4月10日", ""],
+  ["会议在%举行。", "三月十日", "三月十五日", "四月十日", ""],
+  ["我们通知%开会。", "王小明", "李小明", "王小红", ""],
+  ["我们通知%开会。", "张建国", "李建国", "张建华", ""],
+  ["我们%开会。", "明天", "后天", "明年", ""],
+  ["需要%。", "120个", "150个", "120箱", ""],
+  ["これは%です。", "データベース", "データセンター", "ナレッジベース", ""],
+])("in %j, two versions of %s", (line, old, hers, his, separator) => {
+  const text = (value: string): string => `${line.replace("%", value)}\n`;
+
+  test("conflict in a folder, though one is a search and replace", () => {
+    const three = (outer: string, middle: string): string =>
+      [outer, middle, outer].map(text).join("---\n");
+    expect(mergeLines(three(old, old), three(hers, hers), three(old, his))).toBeUndefined();
+  });
+
+  test("stay side by side in a document", () => {
+    expect(merged(text(old), text(hers), text(his))).toBe(
+      text(his + (line === "%" ? "\n" : " ") + hers),
+    );
+    expect(mergedOffline(text(old), text(hers), text(his))).toEqual([
+      text(hers + separator + his),
+      text(his + separator + hers),
+    ]);
+  });
+});
+
+test.each([
+  ["neighbouring words", "a red fox ran", "a big fox ran", "a red dog ran", "a big dog ran"],
+  [
+    "a word before a replaced one",
+    "a red fox ran",
+    "a big red fox ran",
+    "a grey fox ran",
+    "a big grey fox ran",
+  ],
+  [
+    "a word after a replaced one",
+    "a red fox ran",
+    "a red old fox ran",
+    "a grey fox ran",
+    "a grey old fox ran",
+  ],
+  ["a word after a replaced last one", "a red fox", "a red fox ran", "a red dog", "a red dog ran"],
+  [
+    "a word and the space after it",
+    "a red fox ran",
+    "a red\nfox ran",
+    "a red old fox ran",
+    "a red\nold fox ran",
+  ],
+  ["neighbouring fields", "7,1,20,300", "7,2,20,300", "7,1,30,300", "7,2,30,300"],
+  ["the first two fields", "Tim,4.50", "Tom,4.50", "Tim,4.90", "Tom,4.90"],
+  ["a new field before a changed one", "a,b,c", "a,x,b,c", "a,y,c", "a,x,y,c"],
+  ["a deleted field before a changed one", "a,b,c,d", "a,c,d", "a,b,y,d", "a,y,d"],
+  ["a key and its value", '{"qty":1}', '{"count":1}', '{"qty":2}', '{"count":2}'],
+  [
+    "words of one Chinese clause",
+    "我们明天在办公室开会。",
+    "我们后天在办公室开会。",
+    "我们明天在办公室见面。",
+    "我们后天在办公室见面。",
+  ],
+  [
+    "a date and a word in Chinese",
+    "3月10日开会。",
+    "3月24日开会。",
+    "3月10日聚餐。",
+    "3月24日聚餐。",
+  ],
+])("edits of %s both apply, online and offline", (_what, base, one, other, both) => {
+  expect([
+    merged(base, one, other),
+    merged(base, other, one),
+    ...mergedOffline(base, one, other),
+  ]).toEqual([both, both, both, both]);
+});
+
+test.each([
+  ["a word before a replaced last one", "a red", "a dark red", "a blue", ["a", "dark", "blue"]],
+  [
+    "a word before a replaced last date",
+    "due March 10",
+    "due on March 10",
+    "due April 10",
+    ["due", "on", "April", "10"],
+  ],
+  ["the last two words", "a red fox", "a big fox", "a red dog", ["a", "big", "dog"]],
+  [
+    "a word before two replaced last ones",
+    "a red fox",
+    "a big red fox",
+    "a grey dog",
+    ["a", "big", "grey", "dog"],
+  ],
+])("offline edits of %s keep the words apart", (_what, base, one, other, words) => {
+  expect(mergedOffline(base, one, other).map((text) => text.split(/ +/))).toEqual([words, words]);
+});
+
+test.each([
+  ["typing in a deleted line", "a\nb c\n# d\n", "a\nb x c\n# d\n", "a\n# d\n", "a\nx\n# d\n"],
+  ["typing in a deleted first line", "b c\n# d\n", "b x c\n# d\n", "# d\n", "x\n# d\n"],
+  ["a new line between joined ones", "a\nb\n", "a b\n", "a\n# new\nb\n", "a\n# new\nb\n"],
+  ["a blank line between joined ones", "a\nb\n", "a b\n", "a\n\nb\n", "a\n\nb\n"],
+  ["a new paragraph between joined lines", "a\nb\n", "a b\n", "a\n\nnew\nb\n", "a\n\nnew\nb\n"],
+  [
+    "a new heading after a joined and deleted line",
+    "a\nb\nc d\n",
+    "a b\nc d\n",
+    "a\n# c d\n",
+    "a\n# c d\n",
+  ],
+  ["a joined line that became a list item", "a\nb c\n", "a b c\n", "a\n- b c\n", "a\n- b c\n"],
+])("%s leaves the other lines whole", (_what, base, one, other, both) => {
+  expect([merged(base, one, other), merged(base, other, one)]).toEqual([both, both]);
+  expect([mergeLines(base, one, other), mergeLines(base, other, one)]).toEqual([
+    undefined,
+    undefined,
+  ]);
+});
+
+test.each([
+  ["a rival of a word that ends a split line", "a b c\n", "a x\nc\n", "a y c\n", "a y x\nc\n"],
+  [
+    "typing in a deleted line, before a changed one",
+    "a\nb c\nd.e\n",
+    "a\nx c\nd.e\n",
+    "a\nd.f\n",
+    "a\nx\nd.f\n",
+  ],
+  [
+    "two changes, one of them in a deleted line",
+    "a 1.\n\n1 b\n",
+    "a 2.\n\n2 b\n",
+    "1 b\n",
+    "2\n2 b\n",
+  ],
+  [
+    "deleted blank lines before a changed word",
+    "a\n\n\nb c\n",
+    "a\nb c\n",
+    "a\n\n\nx c\n",
+    "a\nx c\n",
+  ],
+])("%s has the right line breaks", (_what, base, one, other, both) => {
+  expect([merged(base, one, other), merged(base, other, one)]).toEqual([both, both]);
+});
+
+describe("another member's edit of a changed line", () => {
+  const base = "shopping\nbuy 2 red pens\nthe end\n";
+  const edit = base.replace("pens", "pens today");
+
+  test.each([
+    ["pasted after it", "buy 2 blue pens\nbuy 5 red pens\n"],
+    ["pasted before it", "buy 5 red pens\nbuy 2 blue pens\n"],
+  ])("is refused if a similar line was %s", (_where, lines) => {
+    const mine = base.replace("buy 2 red pens\n", lines);
+    expect([merged(base, mine, edit), merged(base, edit, mine)]).toEqual([undefined, undefined]);
+  });
+
+  test("merges if the pasted line is different", () => {
+    const mine = base.replace("2 red pens\n", "3 red pens\ncall Tim about it\n");
+    expect(merged(base, mine, edit)).toBe(mine.replace("pens", "pens today"));
+  });
+
+  test.each([
+    ["merges if a rare word tells it from the pasted line", "row 7: colour is not red", true],
+    ["is refused if only the pasted line ends like it", "line 7: colour is red", false],
+  ])("%s", (_what, line, merges) => {
+    const table = rows(20, tableRow);
+    const mine = table.replace(
+      tableRow(7),
+      `${line}\n${merges ? "row 40: size is big\n" : tableRow(40)}`,
+    );
+    const replace: Edit = (text) => text.replace("7: colour", "7: hue");
+    expect(merged(table, mine, replace(table))).toBe(merges ? replace(mine) : undefined);
+  });
+});
