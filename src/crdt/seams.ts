@@ -106,7 +106,7 @@ function needsOfInsertions(base: string, meeting: Meeting, side: number): [Chang
 /** True if a side has put nothing between the start of a line and a place in a meeting. `last` is its last change up to there. */
 function startsLine(base: string, meeting: Meeting, at: number, last: Change | undefined): boolean {
   const hasBreak = (from: number, to: number): boolean =>
-    from === 0 || (to > from && base.lastIndexOf("\n", to - 1) >= from);
+    from === 0 || base.slice(from, to).includes("\n");
   if (last === undefined) return hasBreak(meeting.from, at);
   if (hasBreak(Math.max(1, last.to), at) || spaceAtEnd(last.insert).includes("\n")) return true;
   const isBlank = last.insert.trim() === "";

@@ -1,5 +1,8 @@
 /** What a reader takes for one value or one line survives a merge whole. */
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { editsOfCopy } from "../../src/crdt/copy-edits.ts";
+import { valueChangesBetween } from "../../src/crdt/diff/text-diff.ts";
 import { docClientsMax } from "../../src/crdt/text.ts";
 import { mergeCopy } from "../../src/features/documents/merge-copy.ts";
 import { YjsText } from "../../src/features/documents/yjs-text.ts";
@@ -235,4 +238,118 @@ describe("another member's edit of a changed line", () => {
     const replace: Edit = (text) => text.replace("7: colour", "7: hue");
     expect(merged(table, mine, replace(table))).toBe(merges ? replace(mine) : undefined);
   });
+});
+
+/** Shows hunks in the base, as `[removed→inserted]`. */
+function marked(
+  base: string,
+  hunks: readonly { from: number; to: number; insert: string }[],
+): string {
+  return hunks.reduceRight(
+    (text, { from, to, insert }) =>
+      `${text.slice(0, from)}[${text.slice(from, to)}→${insert}]${text.slice(to)}`,
+    base,
+  );
+}
+
+const sidesOf = (text: string) =>
+  ["$1", "$2"].map((side) => text.replaceAll(/\[([^→]*)→([^\]]*)\]/g, side)) as [string, string];
+
+test.each([
+  "a [foo bar→foobar] b",
+  "a [foobar→foo bar] b",
+  "on 10[ →\n]March 2027",
+  "a[ →\n]b[\n→ ]c",
+  "我们在开[→\n]会。",
+  "([→ ]a[→ ])",
+  "在[李明华→李明强]。",
+  "是[500个→600个]。",
+])("changes are widened to %j", (expected) => {
+  const [base, other] = sidesOf(expected);
+  expect(marked(base, valueChangesBetween(base, other))).toBe(expected);
+});
+
+test.each([
+  "a [re→blue ][d →]fox ran",
+  "a [red →]fox ran",
+  "a[ re→ blue][d→]",
+  "a [re→reds ][d →][fo→foxes][x→]",
+  "a,[→x ]b c,d",
+  "a[→,x],b",
+  "a[\n→ ]b[→\n][ →]c",
+  "x\n  [red→blue\n][\n→]y",
+  "好！[→🚀][😀→]！",
+])("a copy gives the edits %j", (expected) => {
+  const [base, other] = sidesOf(expected);
+  expect(marked(base, editsOfCopy(base, other))).toBe(expected);
+});
+
+test("the edits of a copy make exactly that copy", () => {
+  const pieces = [
+    "a",
+    "Tim",
+    "4.50",
+    " ",
+    "  ",
+    "\n",
+    ",",
+    "!",
+    "😀",
+    "𠀀",
+    "张",
+    "- [ ] ",
+    "10 March",
+  ];
+  const text = fc
+    .array(fc.constantFrom(...pieces), { minLength: 1, maxLength: 12 })
+    .map((all) => all.join(""));
+  const property = fc.property(text, text, (base, copy) => {
+    const document = new YjsText();
+    document.create(base);
+    Array.from(mergeCopy(document, docClientsMax, { base, text: copy }));
+    expect(document.toString()).toBe(copy);
+  });
+  fc.assert(property, { numRuns: 500 });
+});
+
+test.each([
+  ["a word that the deletion of a separator would join", "a,b c", "a,x b c", "ab c"],
+  ["overlapping changes", "a b c d\n", "a x d\n", "a b y\n"],
+])("%s is no new word", (_what, base, one, other) => {
+  const written = new Set(`${one} ${other}`.split(/[\s,]+/));
+  for (const text of [merged(base, one, other), merged(base, other, one)])
+    expect(text!.split(/[\s,]+/).filter((word) => !written.has(word))).toEqual([]);
+});
+
+test("a folder has a conflict where a search and replace reaches out of deleted text", () => {
+  const text = (value: string): string => `${value}\n--\n${value}\n--\nx y ${value}\n`;
+  const base = text("5 mg");
+  expect(mergeLines(base, text("7 mg"), base.replace("y 5 ", ""))).toBeUndefined();
+});
+
+test.each([
+  ["after", "buy 2 blue pens now\nbuy 2 green pens now\n"],
+  ["before", "buy 2 red pens soon\nget 2 red pens now\n"],
+  ["around", "buy 2 red\nx y z\nw pens now\n"],
+])("an edit is refused if lines like its own are pasted %s it", (_where, lines) => {
+  const base = "shopping list\nbuy 2 red pens now\nthe end\n";
+  expect(
+    merged(base, base.replace("buy 2 red pens now\n", lines), base.replace("2", "3")),
+  ).toBeUndefined();
+});
+
+test.each([
+  ["after", "buy 2 red pens\nbuy 2 red caps\n"],
+  ["before", "buy 2 red caps\nbuy 2 red pens\n"],
+])("an unchanged line is edited, though a similar one is pasted %s it", (_where, lines) => {
+  const base = "list\nbuy 2 red pens\nend\n";
+  const mine = base.replace("buy 2 red pens\n", lines);
+  expect(merged(base, mine, base.replace("2", "3"))).toBe(mine.replace("2 red pens", "3 red pens"));
+});
+
+test("a change that both made merges in either order, though it is beside pasted lines", () => {
+  const base = "list\nbuy 2 red pens\nand so on\nthe end\n";
+  const both = base.replace("red pens\n", "blue pens\nbuy 2 green pens\n");
+  const more = both.replace("the end", "done");
+  expect([merged(base, both, more), merged(base, more, both)]).toEqual([more, more]);
 });

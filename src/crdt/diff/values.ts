@@ -31,14 +31,15 @@ const valuePattern = new RegExp(
     String.raw`(?:${numeral}{1,32}(?:\.\d+)?[年月日号点时時分秒元円块半]){1,8}`,
     String.raw`(?:${grouped}${unit}{0,8}(?<!${mark})|${run})(?:(?<=\d)[ \u00a0](?:${measure})(?![\p{L}\d]))?`,
     String.raw`[\p{sc=Kana}ー]{2,64}`,
-    String.raw`(?<words>(?:(?!${numeral}+[年月日号点时時分秒元円块]|[\p{sc=Kana}\p{P}])[${unspaced}]){2,256})`,
+    String.raw`(?<words>(?:(?!${numeral}{1,32}[年月日号点时時分秒元円块]|[\p{sc=Kana}\p{P}])[${unspaced}]){2,256})`,
   ].join("|"),
   "gmu",
 );
 const valueUnit = new RegExp(unit, "u");
 const unspacedLetter = new RegExp(String.raw`(?=\p{L})[${unspaced}]`, "u");
 
-const segmenter = new Intl.Segmenter("und", { granularity: "word" });
+/** It is created on first use, since that would slow down the start of every command. */
+let segmenter: Intl.Segmenter | undefined;
 /** Names are not in the dictionary, and come out as single characters. These characters are words of their own, though. */
 const nameCharacter = /^(?![的之了在和是与與把被给給对對从從到也都就])\p{sc=Han}$/u;
 /** Common surnames, and "last" and "next", belong to the word after them. */
@@ -77,6 +78,7 @@ export class Values {
     while (this.#places[from] === places.unsegmented) from--;
     while (this.#places[to] === places.unsegmented) to++;
     this.#places.fill(places.inside, from + 1, to);
+    segmenter ??= new Intl.Segmenter("und", { granularity: "word" });
     let last = "";
     for (const { index, segment } of segmenter.segment(this.#text.slice(from, to))) {
       const isName =
