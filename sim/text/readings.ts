@@ -133,8 +133,8 @@ function isAdmitted(story: Story, { real, read }: Choice, sight: Sight): boolean
   if (read.some((edit) => isPastedAgain(story, edit))) return true;
   const surplus = costOf(reading) - costOf(truth);
   if (sight === "sees both" && takesPasteForOld(story, real, read)) return surplus < 0;
-  // The same words may be divided into twice as many edits.
-  return surplus <= editCost * truth.length;
+  // Each edit may be read as two.
+  return surplus <= editCost * real.length;
 }
 
 /** The number of words that each edit removes and inserts. Edits of white space are left out. */

@@ -97,7 +97,20 @@ function changeSameLines(story: Story): boolean {
 
 /** True if an author changed a line that the other one has made hard to recognize. */
 function changeLookalikes(story: Story): boolean {
-  return lookalikeZones(story, story.edits).some((zone) =>
+  // A new line break between two new words looks like pasted lines.
+  const edits = [0, 1].flatMap((author) =>
+    story.edits
+      .filter((edit) => edit.author === author)
+      .map((edit, at, own): Edit => {
+        const isNear = (other: Edit | undefined): boolean =>
+          other !== undefined && /\S/.test(other.insert) && Math.abs(other.from - edit.from) <= 4;
+        const isBetween = edit.insert === "\n" && isNear(own[at - 1]) && isNear(own[at + 1]);
+        return isBetween && !(isRoutine(own[at - 1]!) && isRoutine(own[at + 1]!))
+          ? { ...edit, kind: "records" }
+          : edit;
+      }),
+  );
+  return lookalikeZones(story, edits).some((zone) =>
     story.edits.some((edit) => edit.author !== zone.author && meets(zone, edit)),
   );
 }

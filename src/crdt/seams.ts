@@ -50,6 +50,9 @@ export function textOfMeeting(
     const words = insert.trim();
     gap += base.slice(next, from) + spaceAtStart(insert);
     next = Math.max(next, to);
+    // A new blank line stays one, even if the other side has joined the lines around it.
+    if (isLineStart(base, from) && /^\s*\n$/.test(insert))
+      needed = mostBreaks(needed, `\n${insert}`);
     if (words === "") continue;
     const { before, after } = needs.get(change)!;
     closeGap(words, before, from < replaced);
@@ -61,19 +64,15 @@ export function textOfMeeting(
   return { text, isMended };
 }
 
-/** The words around a meeting keep the line breaks that both sides give them, and a blank line that one side has added. */
+/** The words around a meeting keep the line breaks that both sides give them. */
 function needsAtEnds(base: string, meeting: Meeting): Needs {
   const { sides, to } = meeting;
   const versions = sides.map((changes) => applyHunks(base, changes, meeting));
   const ends = versions.map(spaceAtEnd);
   const startsOwnLine = sides.every((side) => startsLine(base, meeting, to, side.at(-1)));
-  const added = ends.filter((_, side) => {
-    const { from, insert } = sides[side]!.at(-1)!;
-    return isLineStart(base, from) && /^\s*\n$/.test(insert);
-  });
   return {
     before: fewestBreaks(versions.map(spaceAtStart)),
-    after: mostBreaks(fewestBreaks(ends), ...added, startsOwnLine && to < base.length ? "\n" : ""),
+    after: mostBreaks(fewestBreaks(ends), startsOwnLine && to < base.length ? "\n" : ""),
   };
 }
 

@@ -199,6 +199,13 @@ test.each([
     "2\n2 b\n",
   ],
   [
+    "a blank line and a word before one line",
+    "a\n  b\n",
+    "a\n\n  b\n",
+    "a\n  x b\n",
+    "a\n\n  x b\n",
+  ],
+  [
     "deleted blank lines before a changed word",
     "a\n\n\nb c\n",
     "a\nb c\n",

@@ -7,13 +7,13 @@
  *     result   the span of the base's line, since either new line may be that one
  */
 import type { Span } from "./align.ts";
-import { growthOf, type Hunk } from "./hunks.ts";
+import { type Change, growthOf } from "./hunks.ts";
 import { type Tokens, tokensOf, wordPattern } from "./tokens.ts";
 
 /** The tokens of an edit in the base, and in the other text. */
-type Edit = { readonly removed: Span; readonly added: Span };
+type Edit = { readonly removed: Span; readonly added: Span; readonly isRoutine: boolean };
 
-export function lookalikeLines(base: string, other: string, hunks: readonly Hunk[]): Span[] {
+export function lookalikeLines(base: string, other: string, hunks: readonly Change[]): Span[] {
   if (!hunks.some(({ insert }) => /\n|[}\]],/.test(insert) && /\S/.test(insert))) return [];
   const [first, second] = tokensOf(base, other, wordPattern);
   const [before, after] = [new Lines(first), new Lines(second)];
@@ -23,7 +23,7 @@ export function lookalikeLines(base: string, other: string, hunks: readonly Hunk
     shift += growthOf(hunk);
     if (!/\S/.test(hunk.insert + base.slice(hunk.from, hunk.to))) return [];
     const added = after.tokensIn({ from, to: from + hunk.insert.length });
-    return [{ removed: before.tokensIn(hunk), added }];
+    return [{ removed: before.tokensIn(hunk), added, isRoutine: hunk.isRoutine }];
   });
   return edits
     .flatMap((_, at) => doubtedLines(before, after, edits, at))
@@ -32,7 +32,9 @@ export function lookalikeLines(base: string, other: string, hunks: readonly Hunk
 
 /** Of the lines at the two ends of an edit, those that may have become another line than it seems. */
 function doubtedLines(before: Lines, after: Lines, edits: readonly Edit[], at: number): Span[] {
-  const { removed, added } = edits[at]!;
+  const { removed, added, isRoutine } = edits[at]!;
+  // Rewrapping puts line breaks between replaced words, but pastes nothing.
+  if (isRoutine && removed.from < removed.to) return [];
   const [head, tail] = [before.lineOf(removed.from - 1), before.lineOf(removed.to)];
   const lines = after.linesOver(added);
   // If new lines are in the middle of an old one, either end of that one may be a match by chance.

@@ -12,7 +12,7 @@ import { type Tokens, tokensOf, wordPattern } from "./tokens.ts";
 
 export type WordDifference = {
   readonly hunks: readonly Hunk[];
-  /** See `Difference.unsure`. */
+  /** See `Difference.unsure`. They are whole lines or records. */
   readonly unsure: readonly Span[];
 };
 
@@ -34,7 +34,8 @@ export function compareWords(
     .flatMap((hunk) => splitByWords(base, hunk))
     .flatMap((hunk) => trimLetters(base, hunk));
   const unsure = [...alignment.guessed, ...shuffledWords(a, b, alignment)].map(({ from, to }) => {
-    return { from: part.from + a.starts[from]!, to: part.from + a.ends[to - 1]! };
+    const [first, end] = [a.startsLine.lastIndexOf(1, from), a.startsLine.indexOf(1, to)];
+    return { from: part.from + a.starts[first]!, to: part.from + a.ends[end - 1]! };
   });
   return { hunks, unsure };
 }
