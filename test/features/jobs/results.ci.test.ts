@@ -69,7 +69,7 @@ test("a start releases only what no job needs", () => {
   expect([...used]).toEqual(["needed"]);
 });
 
-test("a job goes when it has expired, or was delivered a while ago and its place is needed", async () => {
+test("a job goes only once it is delivered: when it has expired, or when its place is needed", async () => {
   const usual = { ...jobLimits };
   onTestFinished(() => void Object.assign(jobLimits, usual));
   Object.assign(jobLimits, { jobsMax: 4, keptMsMin: 20_000, keptMs: 60_000 });
@@ -94,6 +94,6 @@ test("a job goes when it has expired, or was delivered a while ago and its place
   expect(await namesAt(30_000)).toBe("waiting,unread,late,read");
   submit("new", ["true", "1"]);
   expect(await namesAt(55_000)).toBe("waiting,unread,late,new");
-  expect(await namesAt(70_000)).toBe("waiting,late,new");
-  expect(await namesAt(100_000)).toBe("waiting");
+  expect(await namesAt(70_000)).toBe("waiting,unread,late,new");
+  expect(await namesAt(100_000)).toBe("waiting,unread");
 });

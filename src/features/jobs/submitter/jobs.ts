@@ -155,7 +155,7 @@ export class Jobs {
     const problem = similar.length === 0 ? "there is no job" : "several jobs begin with";
     const expiry =
       similar.length === 0
-        ? "jobs are removed a week after they end, or earlier to make room; "
+        ? "delivered jobs are removed a week after they end, or earlier to make room; "
         : "";
     throw new CoterieError("NOT_FOUND", `${problem} ${JSON.stringify(id)}`, {
       hint: `${expiry}list them with: coterie jobs ls`,
@@ -445,6 +445,7 @@ export class Jobs {
   }
 
   /** Those that ended long ago; later ones only if new jobs need their places, and their results were delivered. */
+  /** An undelivered result may be the only copy, so its job stays until the user removes it. */
   #removeOld(newJobs = 0): void {
     const nowMs = this.#deps.clock.wallMs();
     for (const job of this.#jobs.values()) {
@@ -452,8 +453,7 @@ export class Jobs {
       const oldest = nowMs - (isFull ? jobLimits.keptMsMin : jobLimits.keptMs);
       if (job.submittedAt > oldest) return;
       if (job.endedAt === null || job.endedAt > oldest) continue;
-      const hasExpired = job.endedAt <= nowMs - jobLimits.keptMs;
-      if (hasExpired || undeliveredParts(job).length === 0) this.#remove(job);
+      if (undeliveredParts(job).length === 0) this.#remove(job);
     }
   }
 
