@@ -10,7 +10,7 @@ import type { CID } from "multiformats/cid";
 import { BlockStore } from "../../src/features/files/blocks/block-store.ts";
 import { blockCodecs, cidFromKey, sha256Of } from "../../src/features/files/blocks/cid.ts";
 import { CopyRepair } from "../../src/features/files/copies/copy-repair.ts";
-import { readPackSeal, writePackSeal } from "../../src/features/files/copies/pack-seal.ts";
+import { takePackSeal, writePackSeal } from "../../src/features/files/copies/pack-seal.ts";
 import { isWholeOnDisk } from "../../src/features/files/dag/whole-on-disk.ts";
 import { fileLimits } from "../../src/features/files/limits.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
@@ -21,7 +21,7 @@ import type { StoryResult } from "./restores.ts";
 import { overwrite, SealStory } from "./seal-story.ts";
 
 type Block = { readonly cid: CID; readonly bytes: Uint8Array };
-type SealDeps = Parameters<typeof readPackSeal>[0];
+type SealDeps = Parameters<typeof takePackSeal>[0];
 type RepairDeps = ConstructorParameters<typeof CopyRepair>[0];
 
 const sessions = 20;
@@ -71,7 +71,7 @@ class PackSealStory extends SealStory {
     const deps = { clock, store, log: silentLog, metrics: createMetrics() };
     const node = { state: { storeId: new Uint8Array(16) }, paths: { blocks: folder } };
     const sealDeps = { ...deps, ...node } as unknown as SealDeps;
-    const sealedWholeAt = readPackSeal(sealDeps);
+    const sealedWholeAt = takePackSeal(sealDeps);
     const blocks = await BlockStore.open({ ...deps, folder, packBytes, quotaBytes: () => 2 ** 30 });
     const repair = new CopyRepair({ ...alone, ...deps, blocks, sealedWholeAt });
     repair.start();

@@ -28,7 +28,7 @@ import { earlierHoldings, earlierVersionsOf } from "./copies/earlier-versions.ts
 import { Files } from "./files.ts";
 import { freeSpaceOf, publishFreeSpace } from "./copies/free-space.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
-import { readPackSeal, writePackSeal } from "./copies/pack-seal.ts";
+import { takePackSeal, writePackSeal } from "./copies/pack-seal.ts";
 import { openPinFile, pinFileName } from "./pins/pin-file.ts";
 import { outdatedPinProblems, pinFileProblems, stalledPinProblem } from "./pins/pin-problems.ts";
 import { ownShares } from "./removed-shares.ts";
@@ -128,7 +128,7 @@ async function startFiles(
 ): Promise<RunningFeature<FilesApi>> {
   const { identity, log, members, paths, store } = context;
   const pinFile = await openPinFile(paths.pins);
-  const sealedWholeAt = readPackSeal(context);
+  const sealedWholeAt = takePackSeal(context);
   const { copies, transfers, reads } = await startCopies(context, tools);
   const { announcer, blocks, catalog, held, local, proof, shares } = copies;
   const { hasher } = tools;

@@ -58,3 +58,7 @@ test("the stories of the seals let starts skip their checks", async () => {
   expect((await simulateStoreSeals(6)).happened).toHaveProperty("store seals checked");
   expect((await simulatePackSeals(7)).happened).toHaveProperty("pack seals checked");
 });
+
+test("a pack seal does not fit again once a later pack is lost and collected", async () => {
+  expect((await simulatePackSeals(91229089)).violations).toEqual([]);
+});

@@ -20,7 +20,7 @@ type CopyRepairDeps = Pick<
 > & {
   readonly blocks: BlockStore;
   readonly catalog: Pick<ShareCatalog, "get" | "named">;
-  /** See `readPackSeal`. */
+  /** See `takePackSeal`. */
   readonly sealedWholeAt?: number | undefined;
 };
 

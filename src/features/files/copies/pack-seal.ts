@@ -10,6 +10,7 @@ import { toHex } from "../../../core/hex.ts";
 import { unlessFailing } from "../../../host/files.ts";
 import { fileStamp, isRecent } from "../../../host/store/seal.ts";
 import { sizeOf } from "../../../host/store/store-folder.ts";
+import { unlessReadOnly } from "../../../state/storage/metadata.ts";
 import { metaKey } from "../../../state/storage/tables.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { decodePackRow, keySuffix, rowKinds, rowRange } from "../blocks/index-rows.ts";
@@ -19,11 +20,15 @@ type PackSealDeps = Pick<FeatureContext, "store" | "state" | "paths" | "log">;
 
 const sealKey = metaKey("pack-seal/1");
 
-/** Returns when all copies were found whole, unless the seal is void or too old. Call it before the block store opens. */
-export function readPackSeal(deps: PackSealDeps): number | undefined {
+/**
+ * Returns when all copies were found whole, unless the seal is void or too old. Call it before the block store opens. It removes the seal,
+ * which would otherwise fit again if a later pack were lost and collected.
+ */
+export function takePackSeal(deps: PackSealDeps): number | undefined {
   const row = deps.store.get(sealKey);
   if (row === undefined) return undefined;
   const seal = new BinaryReader(new Uint8Array(row));
+  unlessReadOnly(() => deps.store.transaction((tx) => tx.remove(sealKey)));
   const wholeAt = seal.u48();
   const isUnchanged = digestOf(deps)?.equals(seal.bytes(seal.remaining));
   return isUnchanged && isRecent(wholeAt, fileLimits.packSealValidMs) ? wholeAt : undefined;
