@@ -100,6 +100,39 @@ export function testFlows(setup: () => Setup): void {
     await otherHas("a/b?#", "theirs");
   });
 
+  test("Undo and Delete leave a value that was written after their dialog opened", async () => {
+    await onOne("kv", "put", "race", "first");
+    const { page } = await signIn(setup(), "keys?ns=default&key=race");
+    for (const button of ["Undo", "Delete"]) {
+      await press(page, button);
+      await page.getByRole("dialog").waitFor();
+      await onOne("kv", "put", "race", `before ${button}`);
+      await submit(page, button);
+      await page.getByRole("alert").getByText("has changed meanwhile").waitFor();
+      await otherHas("race", `before ${button}`);
+      await page.keyboard.press("Escape");
+    }
+  });
+
+  test("an edited key keeps its expiry, and a deleted one returns only on request", async () => {
+    const read = async () => JSON.parse((await onOne("--json", "kv", "get", "token")).out);
+    await onOne("kv", "put", "token", "abc", "--ttl", "1h");
+    const { expiresAt } = await read();
+    const { page } = await signIn(setup(), "keys?ns=default&key=token");
+    await press(page, "Edit");
+    await submit(page, "Save", { Value: "edited" });
+    await otherHas("token", "edited");
+    expect(Math.abs((await read()).expiresAt - expiresAt)).toBeLessThan(60_000);
+
+    await press(page, "Edit");
+    await page.getByRole("dialog").waitFor();
+    await onOne("kv", "del", "token");
+    await submit(page, "Save", { Value: "again" });
+    await page.getByRole("alert").getByText("was deleted or has expired").waitFor();
+    await submit(page, "Save");
+    await otherHas("token", "again");
+  });
+
   test("another member's share is browsed, downloaded and saved", async () => {
     const [html, large] = ["<script>alert(1)</script>", randomBytes(1_100_000)];
     write(at("site"), { "sub dir/ä.html": html, large });
@@ -150,6 +183,14 @@ export function testFlows(setup: () => Setup): void {
     const conflict = page.getByRole("listitem").filter({ hasText: "A conflict copy" });
     await conflict.waitFor();
     await settled(one.daemon, "notes");
+    await press(conflict, "Compare plan.doc");
+    await page.getByRole("radio", { name: "conflict" }).press("Space");
+    write(at("b"), { "plan.doc": "saved while the dialog was open" });
+    await expect.poll(() => treeOf(at("a"))["plan.doc"], soon).toContain("dialog");
+    await submit(page, "Keep");
+    await page.getByRole("alert").getByText("has changed meanwhile").waitFor();
+    await page.keyboard.press("Escape");
+
     const { "plan.doc": winner = "", ...copies } = treeOf(at("a"));
     await press(conflict, "Compare plan.doc");
     await page.getByRole("radio", { name: "conflict" }).press("Space");

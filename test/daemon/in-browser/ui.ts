@@ -86,7 +86,8 @@ export function testPage(setup: () => Setup): void {
         json: { base, text },
       });
     await merge("", "first\nlast\n");
-    const { page } = await openPage("keys?ns=board&key=plan");
+    const { page } = await openPage("members");
+    await page.goto(page.url().replace("members", "keys?ns=board&key=plan"));
     await press(page, "Edit");
     const area = page.getByRole("textbox", { name: "plan" });
     const hasText = (text: string) => until(text, async () => (await area.inputValue()) === text);
@@ -102,6 +103,10 @@ export function testPage(setup: () => Setup): void {
     await one.daemon.kill();
     await page.keyboard.type(" too");
     await page.getByRole("alert").getByText("Not saved").waitFor();
+    const question = page.waitForEvent("dialog");
+    await page.evaluate("setTimeout(() => history.back())");
+    await (await question).dismiss();
+    await expect.poll(() => page.url()).toContain("key=plan");
     one.daemon = await launchOne(join(folder, "one"));
     await page.getByText("Saved", { exact: true }).waitFor();
     const expected = { text: "first\nmiddle\nlast\nmine too" };

@@ -5,6 +5,7 @@ import { client } from "./client.ts";
 import { act, type Choice, type Fields, type Form, RadioField } from "./dialogs.tsx";
 import { versionText } from "./folder-forms.tsx";
 import { diffLines } from "./line-diff.ts";
+import { requireSame } from "./unchanged.ts";
 
 type Version = Comparison["versions"][number];
 
@@ -14,15 +15,18 @@ const describe = (version: Version): string => versionText({ ...version, at: ver
 
 /** `original` is given if `path` is a conflict copy that this node may resolve. Without one, there is nothing to choose. */
 export function compareConflict(name: string, path: string, original?: string): Promise<void> {
-  const run = async (fields: Fields, signal: AbortSignal): Promise<string> => {
-    const json = { path, keep: fields("keep") as "original" | "copy" };
-    const input = { name, json, signal, timeoutMs: Infinity };
-    await client.request("POST /v1/folders/{name}/resolve", input);
-    return `Resolved the conflict in ${original}.`;
-  };
+  const compare = async (): Promise<Version[]> =>
+    (await client.request("GET /v1/folders/{name}/compare", { name, query: { path } })).versions;
+  const idsOf = (versions: readonly Version[]): unknown[] => versions.map(({ id }) => id);
   return act(async (): Promise<Form> => {
-    const input = { name, query: { path } };
-    const { versions } = await client.request("GET /v1/folders/{name}/compare", input);
+    const versions = await compare();
+    const run = async (fields: Fields, signal: AbortSignal): Promise<string> => {
+      requireSame(original ?? path, idsOf(versions), idsOf(await compare()));
+      const json = { path, keep: fields("keep") as "original" | "copy" };
+      const input = { name, json, signal, timeoutMs: Infinity };
+      await client.request("POST /v1/folders/{name}/resolve", input);
+      return `Resolved the conflict in ${original}.`;
+    };
     const differences = versions
       .slice(1)
       .map((other) => <Difference key={other.id} first={versions[0]!} second={other} />);

@@ -32,8 +32,15 @@ export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
     const warn = (event: BeforeUnloadEvent): void => {
       if (binding.hasUnsent) event.preventDefault();
     };
+    // Another address shows another view, without this editor. The page notices only at the `hashchange` that follows.
+    const address = location.href;
+    const stay = (): void => {
+      if (binding.hasUnsent && !confirm(discardQuestion)) history.pushState(null, "", address);
+    };
     addEventListener("beforeunload", warn);
+    addEventListener("popstate", stay);
     return () => {
+      removeEventListener("popstate", stay);
       removeEventListener("beforeunload", warn);
       binding.destroy();
     };
@@ -41,7 +48,7 @@ export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
   useEffect(() => {
     if (!isClosing) return;
     const isSaved = status?.hasUnsent !== true;
-    if (isSaved || (state === "failed" && confirm("Discard unsaved changes?"))) close();
+    if (isSaved || (state === "failed" && confirm(discardQuestion))) close();
     else if (state === "failed") setIsClosing(false);
   }, [isClosing, status]);
 
@@ -84,6 +91,8 @@ export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
     </dialog>
   );
 }
+
+const discardQuestion = "Discard unsaved changes?";
 
 const texts = {
   loading: "Loading...",

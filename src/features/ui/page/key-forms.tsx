@@ -12,6 +12,7 @@ import {
   openForm,
   TextField,
 } from "./dialogs.tsx";
+import { checkOfKey } from "./unchanged.ts";
 
 export type Target = { readonly ns: string; readonly key: string };
 type Value = { readonly kind: string; readonly text: string };
@@ -38,7 +39,14 @@ async function readValue(target: Target): Promise<Value | undefined> {
   }
 }
 
-/** Returns a function that writes the form's value. If the key has one that the user has not seen, it refuses once. */
+/** The time that a key has left, if it has a lifetime. */
+async function ttlOf(target: Target): Promise<number | undefined> {
+  const { versions } = await client.request("GET /v1/history/{ns}/{key}", target);
+  const expiresAt = versions[0]?.expiresAt;
+  return expiresAt === undefined ? undefined : Math.max(1, expiresAt - Date.now());
+}
+
+/** Returns a function that writes the form's value. If the key is not as the user has seen it, it refuses once. An edit keeps the expiry. */
 function createWriter(shown?: Value): (target: Target, fields: Fields) => Promise<string> {
   let seen = shown?.text;
   // a text area turns all line ends into \n
@@ -50,9 +58,17 @@ function createWriter(shown?: Value): (target: Target, fields: Fields) => Promis
       const message = shown ? "the value has changed meanwhile" : "this key already exists";
       throw new CoterieError("CONFLICT", message, { hint: "save again to overwrite it" });
     }
+    if (current !== seen) {
+      seen = current;
+      throw new CoterieError("CONFLICT", "the key was deleted or has expired meanwhile", {
+        hint: "save again to create it, without an expiry",
+      });
+    }
+    const ttlMs = shown && current !== undefined ? await ttlOf(target) : undefined;
+    const query = ttlMs === undefined ? {} : { ttlMs };
     const type = valueTypes[fields("kind") as "text" | "json"];
     const body = fields("value").replaceAll(/\r?\n/g, lineEnd);
-    await client.request("PUT /v1/kv/{ns}/{key}", { ...target, type, body });
+    await client.request("PUT /v1/kv/{ns}/{key}", { ...target, query, type, body });
     return `Saved ${target.key}.`;
   };
 }
@@ -108,14 +124,18 @@ export function editKey(target: Target): Promise<void> {
   });
 }
 
-export function deleteKey(target: Target, type: keyof typeof deleteRoutes): void {
-  const run = async (): Promise<string> => {
-    await client.request(deleteRoutes[type], target);
-    return `Deleted ${target.key}.`;
-  };
-  openForm({
-    title: `Delete ${target.key}?`,
-    body: <p>It is deleted on all members. {type !== "value" && "This cannot be undone."}</p>,
-    action: { text: "Delete", isDestructive: true, run },
+export function deleteKey(target: Target, type: keyof typeof deleteRoutes): Promise<void> {
+  return act(async (): Promise<Form> => {
+    const check = await checkOfKey(target);
+    const run = async (): Promise<string> => {
+      await check();
+      await client.request(deleteRoutes[type], target);
+      return `Deleted ${target.key}.`;
+    };
+    return {
+      title: `Delete ${target.key}?`,
+      body: <p>It is deleted on all members. {type !== "value" && "This cannot be undone."}</p>,
+      action: { text: "Delete", isDestructive: true, run },
+    };
   });
 }

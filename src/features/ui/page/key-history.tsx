@@ -8,6 +8,7 @@ import type { Target } from "./key-forms.tsx";
 import { type KeyDetails, valueText, type Written } from "./keys.ts";
 import { nameOf } from "./names.ts";
 import { Button } from "./parts.tsx";
+import { type Check, checkOfKey } from "./unchanged.ts";
 
 type Props = Pick<KeyDetails, "members" | "mayWrite"> & { readonly target: Target };
 type Version = Written & { readonly deleted: boolean };
@@ -47,7 +48,8 @@ function versionText(version: Version, members: Props["members"]): string {
   return `${what} by ${nameOf(version.author, members)}, ${humanAgo(version.writtenAt)}`;
 }
 
-async function undo(target: Target, to: string | undefined): Promise<string> {
+async function undo(target: Target, to: string | undefined, check: Check): Promise<string> {
+  await check();
   const query = to === undefined ? {} : { to };
   const { action } = await client.request("POST /v1/undo/{ns}/{key}", { ...target, query });
   if (action === "changed") return `${target.key} was written meanwhile, and was left alone.`;
@@ -55,6 +57,7 @@ async function undo(target: Target, to: string | undefined): Promise<string> {
 }
 
 async function undoForm({ target, members }: Props): Promise<Form> {
+  const check = await checkOfKey(target);
   const query = { dryRun: true };
   const { version } = await client.request("POST /v1/undo/{ns}/{key}", { ...target, query });
   const text = version
@@ -63,11 +66,12 @@ async function undoForm({ target, members }: Props): Promise<Form> {
   return {
     title: `Undo the last write of ${target.key}?`,
     body: <p>{text}</p>,
-    action: { text: "Undo", run: () => undo(target, version?.stamp) },
+    action: { text: "Undo", run: () => undo(target, version?.stamp, check) },
   };
 }
 
 async function historyForm({ target, members, mayWrite }: Props): Promise<Form> {
+  const check = await checkOfKey(target);
   const { versions } = await client.request("GET /v1/history/{ns}/{key}", target);
   const choices = versions.slice(0, versionsShownMax).map((version, index) => {
     return [
@@ -87,5 +91,8 @@ async function historyForm({ target, members, mayWrite }: Props): Promise<Form> 
   );
   const form = { title: `History of ${target.key}`, body };
   if (!mayWrite) return form;
-  return { ...form, action: { text: "Restore", run: (fields) => undo(target, fields("to")) } };
+  return {
+    ...form,
+    action: { text: "Restore", run: (fields) => undo(target, fields("to"), check) },
+  };
 }
