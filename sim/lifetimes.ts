@@ -8,7 +8,7 @@ import { decodeUtf8, encodeUtf8 } from "../src/core/codec.ts";
 import { decodeValue } from "../src/core/value.ts";
 import { registerEntry, registerKeyRef } from "../src/crdt/register.ts";
 import { Expiry } from "../src/features/kv/expiry/expiry.ts";
-import { entryLifetime } from "../src/features/kv/expiry/put-lifetime.ts";
+import { entryLifetime } from "../src/features/put-lifetime.ts";
 import { decodeEntry } from "../src/state/format/entry.ts";
 import { withLifetime } from "../src/state/lifetimes.ts";
 import type { LiveEntry } from "../src/state/storage/live-entries.ts";

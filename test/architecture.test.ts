@@ -95,6 +95,7 @@ const belowFeatures = [
     "namespace-errors",
     "namespace-resolver",
     "pin-namespace",
+    "put-lifetime",
     "reporting",
   ].map((name) => `src/features/${name}.ts`),
   ...state,

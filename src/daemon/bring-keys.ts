@@ -13,7 +13,7 @@ import { listRegisters, registerEntry, registerKeyRef, registerType } from "../c
 import type { BroughtKeys } from "../features/admin/join-schema.ts";
 import { adminLimits } from "../features/admin/limits.ts";
 import { councilNames } from "../features/council/directory.ts";
-import { entryLifetime } from "../features/kv/expiry/put-lifetime.ts";
+import { entryLifetime } from "../features/put-lifetime.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { unlockCopy } from "../host/data-dir/passphrase.ts";
 import type { Node } from "../node.ts";

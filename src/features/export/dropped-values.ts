@@ -76,7 +76,6 @@ async function checkRoom(folder: string, bytesMax: number): Promise<void> {
   });
 }
 
-/** An import would make such a value permanent. */
 function hasExpired({ namespace, entry, stamp }: JudgedEntry, nowMs: number): boolean {
   return (deadlineOf(namespace, entry, stamp) ?? Infinity) <= nowMs;
 }
@@ -95,10 +94,16 @@ function linesOf(values: readonly JudgedEntry[]): string[] {
 
 /** The entries are concurrent values of one key, the latest first. */
 function itemOf(entries: readonly JudgedEntry[]): Item {
-  const { class: entryClass, type, key } = entries[0]!.entry;
+  const { namespace, entry: latest, stamp } = entries[0]!;
+  const { class: entryClass, type, key } = latest;
   const values = entries.map(({ entry }) => decodeValue(entry.body!));
   const parts = type === setType ? setKeyParts(key) : undefined;
   if (parts !== undefined) return { type: "set", key: parts.name, element: parts.element };
   if (entryClass === mergeClasses.multiValue) return { type: "multi", key, values };
-  return { type: "register", key, value: values[0]! };
+  return {
+    type: "register",
+    key,
+    value: values[0]!,
+    expiresAt: deadlineOf(namespace, latest, stamp),
+  };
 }

@@ -109,7 +109,7 @@ async function* itemPages(
   for (const type of types) {
     if (type === "log") yield* logItems(source, prefix);
     else if (type === "doc") yield* documents(source, prefix, leftOut);
-    else if (type === "register") yield* registers(source, prefix, skip);
+    else if (type === "register") yield* registers(source, prefix);
     else yield* keyPages(source, type, prefix, (key, live) => readers[type](key, live, isExported));
   }
   if (hasBookkeeping) skip(bookkeeping.get(shownAs)!);
@@ -171,21 +171,9 @@ function keyPages<T>(
   return pagesOf((after) => listKeys(state, space, { prefix, after, limit }, read));
 }
 
-/** The format has no lifetimes, so an import would make such keys permanent. */
-function* registers(
-  { state, namespace }: Source,
-  prefix: string,
-  skip: (reason: string) => void,
-): Generator<Item[], void> {
-  let expiring = 0;
-  for (const page of pagesOf((after) =>
-    listRegisters(state, namespace, { prefix, after, limit }),
-  )) {
-    const permanent = page.filter(({ expiresAt }) => expiresAt === undefined);
-    expiring += page.length - permanent.length;
-    yield permanent.map(({ key, value }) => ({ type: "register", key, value }));
-  }
-  if (expiring > 0) skip("keys with a lifetime, which kv export keeps");
+function* registers({ state, namespace }: Source, prefix: string): Generator<Item[], void> {
+  for (const page of pagesOf((after) => listRegisters(state, namespace, { prefix, after, limit })))
+    yield page.map(({ key, value, expiresAt }) => ({ type: "register", key, value, expiresAt }));
 }
 
 function* keysOf(source: Source, type: ItemType, prefix: string): Generator<string, void> {

@@ -28,7 +28,7 @@ type Field = { readonly name: string; readonly value: Value };
 
 /** A key with its content; for a set one element, and for a log one item. */
 export type Item = { readonly key: string } & (
-  | { readonly type: "register"; readonly value: Value }
+  | { readonly type: "register"; readonly value: Value; readonly expiresAt?: number | undefined }
   | { readonly type: "multi"; readonly values: readonly Value[] }
   | { readonly type: "record"; readonly fields: readonly Field[] }
   | { readonly type: "counter"; readonly value: bigint }
@@ -63,6 +63,11 @@ export function itemLine(namespace: string, item: Item): string {
 
 function contentText(item: Item): string {
   switch (item.type) {
+    case "register":
+      return (
+        valueText(item.value) +
+        (item.expiresAt === undefined ? "" : `,"expiresAt":${item.expiresAt}`)
+      );
     case "multi":
       return `"values":[${item.values.map((value) => `{${valueText(value)}}`).join(",")}]`;
     case "record":
@@ -134,7 +139,15 @@ function parseItem(line: Properties): Item {
   checkKey(key);
   const type = stringIn(line, "type") as ItemType;
   switch (type) {
-    case "register":
+    case "register": {
+      const time = line.get("expiresAt");
+      return {
+        type,
+        key,
+        value: valueIn(line),
+        expiresAt: time === undefined ? undefined : parseTime(time),
+      };
+    }
     case "log":
       return { type, key, value: valueIn(line) };
     case "multi":
@@ -175,6 +188,13 @@ function parseFields(text: string): Field[] {
 function parseInteger(text: string): bigint {
   const [, digits] = /^"?(-?\d{1,40})"?$/.exec(text) ?? [];
   return BigInt(digits ?? badFormat("the value of a counter must be a whole number"));
+}
+
+/** A shorter number is in seconds, and would make the key count as expired. */
+function parseTime(text: string): number {
+  if (!/^[1-9]\d{12}$/.test(text))
+    badFormat('"expiresAt" must be a Unix time in milliseconds, without quotes');
+  return Number(text);
 }
 
 const valueNames = ["value", "valueBase64", "valueJson"];

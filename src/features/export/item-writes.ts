@@ -7,19 +7,21 @@ import { readRecord, recordChange } from "../../crdt/record.ts";
 import { registerEntry } from "../../crdt/register.ts";
 import { setAdd } from "../../crdt/set.ts";
 import { decodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
-import { lifetimeOf } from "../../state/lifetimes.ts";
+import { deadlineOf, withLifetime } from "../../state/lifetimes.ts";
 import { anyBody, type DeferredWrite, type KeyEntries } from "../../state/write.ts";
+import { entryLifetime } from "../put-lifetime.ts";
 import type { OpenNamespace } from "../namespace-resolver.ts";
 import type { Item } from "./format.ts";
 
 export function itemWrites(
-  { state, namespace }: OpenNamespace,
+  open: OpenNamespace,
   item: Exclude<Item, { type: "log" | "doc" }>,
 ): DeferredWrite[] {
+  const { state, namespace } = open;
   const { key } = item;
   switch (item.type) {
     case "register":
-      return [registerWrite(key, item.value)];
+      return [registerWrite(open, item)];
     case "counter":
       return [counterSet(key, item.value)];
     case "set":
@@ -45,14 +47,28 @@ export function itemWrites(
   }
 }
 
-function registerWrite(key: string, value: Value): DeferredWrite {
+/** A deadline becomes a lifetime and back, which moves it by the time that the write takes. */
+const deadlineDriftMsMax = 5_000;
+
+/** Writes nothing for a key that has expired since the export. */
+function registerWrite(
+  open: OpenNamespace,
+  { key, value, expiresAt }: Extract<Item, { type: "register" }>,
+): DeferredWrite {
   const entry = registerEntry(key, value);
-  const make: DeferredWrite["make"] = ([live]) => {
+  const isEqual = ([live]: KeyEntries): boolean => {
     const held = live && decodeEntry(live.encoded);
-    if (held?.body === undefined || lifetimeOf(held) !== undefined) return entry;
-    return equals(held.body, entry.body!) ? undefined : entry;
+    if (held?.body === undefined || !equals(held.body, entry.body!)) return false;
+    const deadline = deadlineOf(open.namespace, held, live!.stamp);
+    return Math.abs((deadline ?? 0) - (expiresAt ?? 0)) <= deadlineDriftMsMax;
   };
-  return { class: entry.class, type: entry.type, key, bytes: entryBytesUpperBound(entry), make };
+  const make: DeferredWrite["make"] = () => {
+    if (expiresAt === undefined) return entry;
+    const ttlMs = expiresAt - open.state.nowMs();
+    return ttlMs > 0 ? withLifetime(entry, entryLifetime(open, ttlMs)) : undefined;
+  };
+  const bytes = entryBytesUpperBound(withLifetime(entry, expiresAt));
+  return unless(isEqual, { class: entry.class, type: entry.type, key, bytes, make });
 }
 
 function unless(isEqual: (live: KeyEntries) => boolean, write: DeferredWrite): DeferredWrite {

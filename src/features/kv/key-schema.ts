@@ -2,6 +2,7 @@
 import { type Static, Type } from "typebox";
 import { WrittenValue } from "../../api/schema.ts";
 import type { KeySelection } from "../../crdt/key-events.ts";
+import { kvLimits } from "./limits.ts";
 
 export const ExpiresAt = Type.Optional(
   Type.Integer({ description: "when a value with a lifetime expires, Unix ms" }),
@@ -38,3 +39,9 @@ export const SelectionQuery = Type.Object(
 export function selectionOf({ prefix = "", types }: Static<typeof SelectionQuery>): KeySelection {
   return { prefix, types: types === undefined ? undefined : new Set(types.split(",")) };
 }
+
+export const TtlMs = Type.Integer({
+  minimum: 1,
+  maximum: kvLimits.lifetimeMsMax,
+  description: "the value expires after this time; only in public namespaces",
+});

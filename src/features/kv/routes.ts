@@ -16,8 +16,8 @@ import {
   type RegisterRecord,
 } from "../../crdt/register.ts";
 import { withLifetime } from "../../state/lifetimes.ts";
-import { ExpiresAt } from "./key-schema.ts";
-import { entryLifetime, type LifetimePlace, TtlMs } from "./expiry/put-lifetime.ts";
+import { ExpiresAt, TtlMs } from "./key-schema.ts";
+import { entryLifetime, type LifetimePlace } from "../put-lifetime.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
 import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";

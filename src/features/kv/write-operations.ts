@@ -15,9 +15,9 @@ import {
 import type { Entry } from "../../state/format/entry.ts";
 import { registerEntry } from "../../crdt/register.ts";
 import { withLifetime } from "../../state/lifetimes.ts";
-import { ExpiresAt } from "./key-schema.ts";
+import { ExpiresAt, TtlMs } from "./key-schema.ts";
 import { kvLimits } from "./limits.ts";
-import { entryLifetime, type LifetimePlace, TtlMs } from "./expiry/put-lifetime.ts";
+import { entryLifetime, type LifetimePlace } from "../put-lifetime.ts";
 
 export const KvOp = Type.Object(
   {

@@ -33,13 +33,15 @@ test("dropped values are saved as an export, without those that have expired", a
     valueOf(multi("one"), "shares"),
     valueOf(multi("two"), "shares"),
     valueOf(withLifetime(register("expired", "v"), 1)),
+    valueOf(withLifetime(register("expiring", "v"), 3_600_000)),
   ]);
   const text = readFileSync(join(folder, readdirSync(folder)[0]!), "utf8");
   expect(text.trimEnd().split("\n").map(parseLine)).toMatchObject([
     { kind: "header" },
     { namespace: "default", item: { type: "register", key: "k" } },
     { namespace: "dropped-shares", item: { type: "multi", values: { length: 2 } } },
-    { kind: "end", entries: 2 },
+    { item: { key: "expiring", expiresAt: expect.any(Number) } },
+    { kind: "end", entries: 3 },
   ]);
 });
 

@@ -6,7 +6,7 @@ import { exportLine } from "../../../src/features/kv/import/import.ts";
 import { kvItemText } from "../../../src/features/kv/routes.ts";
 import { parseImportLine } from "../../../src/features/kv/write-operations.ts";
 import type { RegisterRecord } from "../../../src/crdt/register.ts";
-import type { LifetimePlace } from "../../../src/features/kv/expiry/put-lifetime.ts";
+import type { LifetimePlace } from "../../../src/features/put-lifetime.ts";
 
 /** Only a write with a lifetime looks at it. */
 const place = {} as LifetimePlace;

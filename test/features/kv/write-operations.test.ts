@@ -5,7 +5,7 @@ import { limits } from "../../../src/core/limits.ts";
 import { decodeValue, type Value } from "../../../src/core/value.ts";
 import { parseBatch, parseImportLine } from "../../../src/features/kv/write-operations.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";
-import type { LifetimePlace } from "../../../src/features/kv/expiry/put-lifetime.ts";
+import type { LifetimePlace } from "../../../src/features/put-lifetime.ts";
 
 /** Only a write with a lifetime looks at it. */
 const place = {} as LifetimePlace;

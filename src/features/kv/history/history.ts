@@ -14,7 +14,7 @@ import { liveEntriesBetween, type LiveEntry } from "../../../state/storage/live-
 import { keyTextOf, prefixEnd, typePrefix } from "../../../state/storage/tables.ts";
 import type { DeferredWrite } from "../../../state/write.ts";
 import type { OpenNamespace } from "../../namespace-resolver.ts";
-import { entryLifetime, type LifetimePlace } from "../expiry/put-lifetime.ts";
+import { entryLifetime, type LifetimePlace } from "../../put-lifetime.ts";
 
 type Place = Pick<OpenNamespace, "state" | "namespace">;
 

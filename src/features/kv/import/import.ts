@@ -16,7 +16,7 @@ import { contentProperties, listRegisters, type RegisterRecord } from "../../../
 import { ImportBatcher, type ImportedWrite, type WriteEntries } from "./group-writer.ts";
 import { ImportProgress, ImportStats } from "./import-progress.ts";
 import { kvLimits } from "../limits.ts";
-import type { LifetimePlace } from "../expiry/put-lifetime.ts";
+import type { LifetimePlace } from "../../put-lifetime.ts";
 import { KvOp, parseImportLine } from "../write-operations.ts";
 import { openNamespace, type ResolverContext } from "../../namespace-resolver.ts";
 

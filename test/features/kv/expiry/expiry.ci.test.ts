@@ -8,7 +8,7 @@ import { createReader } from "../../../../src/features/hooks/event-reader.ts";
 import { DeadlineIndex } from "../../../../src/features/kv/expiry/deadline-index.ts";
 import { Expiry } from "../../../../src/features/kv/expiry/expiry.ts";
 import { planUndo } from "../../../../src/features/kv/history/history.ts";
-import { entryLifetime } from "../../../../src/features/kv/expiry/put-lifetime.ts";
+import { entryLifetime } from "../../../../src/features/put-lifetime.ts";
 import type { Entry } from "../../../../src/state/format/entry.ts";
 import { timestampMs } from "../../../../src/state/hybrid-clock.ts";
 import { expiryOf, withLifetime } from "../../../../src/state/lifetimes.ts";

@@ -63,7 +63,7 @@ test("the library gives a lifetime to puts and batches, and refuses it for other
     await expect(node.put("library", "bad", 1, { ttlMs })).rejects.toThrow(/ttl/);
 });
 
-test("kv export carries the deadline, and the export of all types leaves the key out", async () => {
+test("kv export carries the deadline", async () => {
   await run("kv put -n from k v --ttl 1h");
   const { out } = await run("kv export -n from");
   const stale = JSON.stringify({ key: "k", value: "stale", expiresAt: Date.now() - hourMs });
@@ -72,9 +72,25 @@ test("kv export carries the deadline, and the export of all types leaves the key
   const { value, expiresAt } = await json("kv get -n to k");
   expect(value).toBe("v");
   expect(Math.abs(expiresAt - JSON.parse(out).expiresAt)).toBeLessThan(60_000);
-  const all = await run("export -n from");
-  expect(all.out).not.toContain('"key"');
-  expect(all.err).toContain("keys with a lifetime");
+});
+
+test("the export of all types carries the deadline, and its import repeats", async () => {
+  await run("kv put -n all k v --ttl 1h");
+  const { out } = await run("export -n all");
+  const { expiresAt } = await json("kv get -n all k");
+  expect(out).toContain(`"value":"v","expiresAt":${expiresAt}}`);
+  const load = (text: string) => run("--json import", fileOf(text));
+  await run("kv put -n all k v");
+  expect(JSON.parse((await load(out)).out)).toMatchObject({ written: 1 });
+  expect(Math.abs((await json("kv get -n all k")).expiresAt - expiresAt)).toBeLessThan(60_000);
+  expect(JSON.parse((await load(out)).out)).toMatchObject({ written: 0, unchanged: 1 });
+
+  await run("kv put -n all k newer");
+  const stale = await load(out.replace(`${expiresAt}`, `${Date.now() - hourMs}`));
+  expect(JSON.parse(stale.out)).toMatchObject({ written: 0 });
+  const inSeconds = await load(out.replace(`${expiresAt}`, `${Math.round(expiresAt / 1_000)}`));
+  expect(inSeconds.out + inSeconds.err).toContain("Unix time in milliseconds");
+  expect(await json("kv get -n all k")).toMatchObject({ value: "newer" });
 });
 
 test.each([

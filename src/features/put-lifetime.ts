@@ -1,17 +1,9 @@
 /** Checks the lifetime that a request asks for, and converts it to the one that its entry carries. */
-import { Type } from "typebox";
-import { CoterieError } from "../../../core/errors.ts";
-import { timestampMs } from "../../../state/hybrid-clock.ts";
-import type { OpenNamespace } from "../../namespace-resolver.ts";
-import { kvLimits } from "../limits.ts";
+import { CoterieError } from "../core/errors.ts";
+import { timestampMs } from "../state/hybrid-clock.ts";
+import type { OpenNamespace } from "./namespace-resolver.ts";
 
 export type LifetimePlace = Pick<OpenNamespace, "clock" | "shownAs" | "state">;
-
-export const TtlMs = Type.Integer({
-  minimum: 1,
-  maximum: kvLimits.lifetimeMsMax,
-  description: "the value expires after this time; only in public namespaces",
-});
 
 /** Throws `BAD_REQUEST` if the lifetime cannot be honoured. */
 export function entryLifetime(place: LifetimePlace, ttlMs: number | undefined): number | undefined {
