@@ -38,23 +38,21 @@ function stepsOf(disk: string, base: string, live: string, rest: Partial<Situati
     base: base === "" ? undefined : versionOf(base),
     live: live === "" ? [] : live.split(" ").map(versionOf),
     hasLiveChild: false,
-    isJoining: false,
     ...rest,
   };
   return [true, false].map((mayWrite) => plan({ ...situation, mayWrite }));
 }
 
-describe.each([false, true])("the steps of a writer and a reader (joining: %s)", (isJoining) => {
+describe("the steps of a writer and a reader", () => {
   test.each([...withBase, ...withoutBase])("for %s", (_what, disk, base, live, ...steps) => {
-    expect(stepsOf(disk, base, live, { isJoining })).toEqual(steps);
+    expect(stepsOf(disk, base, live)).toEqual(steps);
   });
 });
 
 test.each([
   ["a", "-a@A2"],
   ["/", "-@A2"],
-])("%s where the history has %s is an old copy only while joining", (disk, live) => {
-  expect(stepsOf(disk, "", live, { isJoining: true })).toEqual(["apply", "apply"]);
+])("%s where the history has %s is new, and may be the only copy", (disk, live) => {
   expect(stepsOf(disk, "", live)).toEqual(["publish", "withhold"]);
 });
 

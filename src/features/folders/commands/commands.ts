@@ -133,7 +133,7 @@ export function folderCommands(folder: Command): void {
     .run(confirm);
   ofFolder("compact", "free the quota that deleted paths take")
     .description(
-      "For the folder's managers. No file changes. Afterwards, an old copy of a deleted file counts as a new file in a directory that has never been part of the folder.",
+      "For the folder's managers. No file changes. The folder forgets what each deleted file contained.",
     )
     .examples("coterie folder compact notes")
     .run(compact);

@@ -271,7 +271,7 @@ export class Examiner {
     const isNew = base === undefined && seen.content.kind === "deleted";
     const entries = await liveCache.read(path, isNew, breathe);
     const live = withCollectedDeletion(state, path, base, entries.live);
-    const situation = { disk: seen.content, base, ...entries, live, mayWrite, isJoining };
+    const situation = { disk: seen.content, base, ...entries, live, mayWrite };
     const planned = { path, seen, base, live, step: plan(situation), winner: winnerOf(situation) };
     const wanted = restores.override(planned);
     const task = rot ? withRepair(this.#deps, wanted, rot, found) : wanted;

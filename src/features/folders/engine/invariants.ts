@@ -5,7 +5,7 @@
 import { CoterieError } from "../../../core/errors.ts";
 import { invariant } from "../../../core/invariant.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, bytesId, hasSameBytes } from "../model/content.ts";
+import { absent, hasSameBytes } from "../model/content.ts";
 import type { FolderIndex, PastVersion } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Task } from "./parts.ts";
@@ -24,13 +24,10 @@ export function passesCheck(backlog: Backlog, path: string, check: () => void): 
 
 /** For a file that is about to go to history. A merge, a conflict copy and a restore take unsent edits there on purpose. */
 export function checkDisplacement(index: FolderIndex, task: Task): void {
-  const { path, step, isRestore, live, seen } = task;
+  const { path, step, isRestore, seen } = task;
   if (step === "resolve" || isRestore) return;
   invariant(
-    hasSameBytes(index.base(path)?.content ?? absent, seen.content) ||
-      live.some(
-        ({ content }) => content.kind === "deleted" && content.removed === bytesId(seen.content),
-      ),
+    hasSameBytes(index.base(path)?.content ?? absent, seen.content),
     "a folder replaces or removes only files that it has synchronized",
   );
 }

@@ -51,8 +51,6 @@ export type Situation = {
   /** True if a path below it is live. Only matters unless a directory is live here. */
   readonly hasLiveChild: boolean;
   readonly mayWrite: boolean;
-  /** True until the first scan of an existing directory is over. */
-  readonly isJoining: boolean;
 };
 
 export type Step =
@@ -130,14 +128,8 @@ export function plan(situation: Situation): Step {
   return hasLost && mayWrite ? "resolve" : "apply";
 }
 
-/** Something is on the disk that this node has never synchronized. */
-function planNewPath({ disk, live, mayWrite, isJoining }: Situation, winner: Content): Step {
-  const wasDeleted = live.some(
-    ({ content }) =>
-      content.kind === "deleted" &&
-      (disk.kind === "directory" || content.removed === bytesId(disk)),
-  );
-  if (isJoining && wasDeleted && winner.kind === "deleted") return "apply";
+/** Something is on the disk that this node has never synchronized. It may be the only copy of a file that the folder once deleted. */
+function planNewPath({ disk, mayWrite }: Situation, winner: Content): Step {
   if (winner.kind === "deleted" || disk.kind === "directory") {
     return mayWrite ? "publish" : "withhold";
   }
