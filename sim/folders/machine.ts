@@ -68,7 +68,7 @@ export class Machine {
   eventLoss = 0;
   /** How long each read of a chunk keeps the disk busy. */
   readMs = 0;
-  historyBytes = 2 ** 30;
+  historyCap: number | undefined;
   /** False while its writes cannot have reached anyone, see unshared-writes.ts. */
   isShared = true;
   running: Running | undefined;
@@ -155,7 +155,7 @@ export class Machine {
       mayWrite: this.mayWrite,
       only: this.#only,
       mergeable: new Patterns("*.md"),
-      historyBytes: () => this.historyBytes,
+      historyCap: () => this.historyCap,
       hasCaughtUp: () => this.#world.hasCaughtUp(this),
       hasHeardAll: () => this.#world.hasHeardAll(this),
       openWatcher: (listener) => watcherOf(this, random, listener, clock),

@@ -224,7 +224,7 @@ export class Member implements Drive {
       mayWrite: held.access === "write",
       only: this.role === "partial" ? ["secret-dir"] : [],
       mergeable: new Patterns(""),
-      historyBytes: () => 2 ** 30,
+      historyCap: () => undefined,
       hasCaughtUp: () => sync.isFilled || Number.isFinite(sync.equalToWriterMs),
       hasHeardAll: () => false,
       openWatcher: (listener) => watcherOf(this, this.#prng, listener, clock),

@@ -159,7 +159,7 @@ export class RottenFiles extends FolderStory {
   /** A version that ann has lost must be named, outlast history, and come back everywhere. */
   async #checkKept(): Promise<void> {
     const { ann, nas, world } = this;
-    ann.historyBytes = 0;
+    ann.historyCap = 0;
     await this.passMonth();
     for (const path of this.#victims.filter(
       (each) => this.read(ann, each) !== this.written[each],

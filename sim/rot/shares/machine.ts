@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Hasher, Store } from "../../../src/core/ports.ts";
 import { sha256Of } from "../../../src/features/files/blocks/cid.ts";
 import { CopyRepair } from "../../../src/features/files/copies/copy-repair.ts";
-import { readPackSeal, writePackSeal } from "../../../src/features/files/copies/pack-seal.ts";
+import { takePackSeal, writePackSeal } from "../../../src/features/files/copies/pack-seal.ts";
 import {
   startTransfers,
   type TransfersDeps,
@@ -64,7 +64,7 @@ export class ShareMachine {
   /** Returns true if the pack seal has spared it the search for lost blocks. */
   async start(): Promise<boolean> {
     const { folder, peer, store } = this;
-    const sealedWholeAt = readPackSeal(this.#sealDeps);
+    const sealedWholeAt = takePackSeal(this.#sealDeps);
     const disk = { ...(await openBlocks(folder, { store })), folder };
     const transfers = startTransfers({
       ...disk,
@@ -122,7 +122,7 @@ export class ShareMachine {
     return readdirSync(this.#packs).map((name) => join(this.#packs, name));
   }
 
-  get #sealDeps(): Parameters<typeof readPackSeal>[0] {
+  get #sealDeps(): Parameters<typeof takePackSeal>[0] {
     const node = { state: { storeId: this.peer }, paths: { blocks: this.#packs } };
     return { ...node, store: this.store, log: silentLog } as never;
   }

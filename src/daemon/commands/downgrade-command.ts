@@ -16,18 +16,18 @@ export function downgradeCommand(command: Command): void {
 async function downgrade(call: CommandContext, release: string): Promise<void> {
   const { dataDir, out } = call;
   const { downgradeNode } = await import("../../migrations/downgrade.ts");
-  const { keeperTraps, nodeTraps, scopeTraps } = await import("./downgrade-traps.ts");
+  const { historyTraps, keeperTraps, nodeTraps, scopeTraps } = await import("./downgrade-traps.ts");
   const paths = dataDirPaths(dataDir);
   const traps: string[] = [];
   const converted = await downgradeNode(dataDir, release, (scope, store) => {
     for (const trap of scopeTraps(paths, scope, store)) traps.push(trap);
   });
-  // 0.8.0 knows all the settings, hooks and keepers of this version.
+  // 0.8.0 knows the hooks, the keepers and all other settings of this version.
   const ofNode =
     release === "0.8.0"
       ? []
       : [...nodeTraps(paths, release), ...(await keeperTraps(call, paths, release))];
-  const warnings = [...new Set([...traps, ...ofNode])];
+  const warnings = [...new Set([...traps, ...historyTraps(paths, release), ...ofNode])];
   if (out.json) return out.printJson({ release, converted, warnings });
   for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
   const first = warnings.length > 0 ? "deal with the warnings, " : "";

@@ -26,6 +26,16 @@ export function nodeTraps(paths: DataDirPaths, release: string): string[] {
   ];
 }
 
+/** No release up to 0.8.0 can read the default of `folders.history`, if the user has written it down. */
+export function historyTraps({ config }: DataDirPaths, release: string): string[] {
+  function* traps(): Generator<string> {
+    const { folders } = parseToml({ path: config, text: textOf(config) });
+    if ((folders as Record<string, unknown> | undefined)?.["history"] === "auto")
+      yield `${release} cannot read folders.history = auto; run: coterie config unset folders.history`;
+  }
+  return checked("the settings", traps());
+}
+
 /** The traps of the folder that is bound to a private namespace, if one is. */
 export function scopeTraps(paths: DataDirPaths, scope: string, store: Store): string[] {
   return checked("a folder's ignored files", boundFolderTraps(paths.folders, scope, store));

@@ -122,6 +122,10 @@ export const folderLimits = {
 
   /** Free space that downloads leave, since the store may be on the same disk. */
   headroomBytes: 16 * MiB,
+  /** With less free space, the last versions of deleted files leave the history early. */
+  nearlyFullBytes: 1024 * MiB,
+  /** For replaced versions, unless the user has set a cap. */
+  historyBytes: 1024 * MiB,
   historyMs: 30 * dayMs,
   /** Over its budget, history still keeps the first and last version of each file from this period. */
   historyRecentMs: dayMs,

@@ -49,7 +49,7 @@ export const advice = {
     `to delete them on this machine only, first run: coterie folder leave ${quote(folder)}`,
   deletedPaths: (namespace: string) =>
     `a manager turns them into deletions, which are collected, with: coterie folder compact ${quote(namespace.slice(1))}`,
-  folderHistory: `each file's first and last version of the past day stay; ${lowerSetting("folders.history")}`,
+  folderHistory: `deleted files stay for 30 days, or under a cap for a day; ${lowerSetting("folders.history")}`,
   folderDownloads: "removed when the folder is up to date",
 
   ownShares: `remove one with: coterie share rm NAME; ${thenCollect}`,

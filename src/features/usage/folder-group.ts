@@ -26,11 +26,10 @@ export async function folderGroup(
     part("unfinished downloads", temporaryBytes, advice.folderDownloads, "folder"),
     part("journal", journalBytes, null, "folder"),
   ];
-  const limitBytes = parseByteSize(survey.config().folders.history) ?? 0;
-  const history = {
-    name: "quota for history (folders.history)",
-    usedBytes: historyBytes,
-    limitBytes,
-  };
-  return group("folder", name, [...parts, ...store.parts], [...store.quotas, history]);
+  const limitBytes = parseByteSize(survey.config().folders.history);
+  const cap =
+    limitBytes === undefined
+      ? []
+      : [{ name: "quota for history (folders.history)", usedBytes: historyBytes, limitBytes }];
+  return group("folder", name, [...parts, ...store.parts], [...store.quotas, ...cap]);
 }

@@ -59,6 +59,8 @@ test("downgrade names the traps that apply to this node, each time", async () =>
   write(join(dataDir, "config.toml"), 'keeper.quota = "1GiB"');
   expect((await runPiped(["downgrade", "0.7.0"], dataDir)).err).toContain("keeper.quota");
   expect(await runPiped(["downgrade", "0.8.0"], dataDir)).toMatchObject({ code: 0, err: "" });
+  write(join(dataDir, "config.toml"), 'folders.history = "auto"');
+  expect((await runPiped(["downgrade", "0.8.0"], dataDir)).err).toContain("unset folders.history");
 
   rmSync(root, { recursive: true });
   expect((await downgrade()).err).toContain("warning: could not check a folder");

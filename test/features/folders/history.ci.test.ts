@@ -85,7 +85,7 @@ test.each([
   [31, []],
 ])("after %i days, the rows of pruned files name %j", async (days, named) => {
   const { bob, history, index, outcome, world } = await displaced(true);
-  Object.assign(bob, { clockOffsetMs: days * 24 * hourMs, historyBytes: 0 });
+  Object.assign(bob, { clockOffsetMs: days * 24 * hourMs, historyCap: 0 });
   await during(world, history.maintain());
   expect(outcome().pruned).toContain("untouched");
   const rows = [...index.allHistory("untouched")];

@@ -58,7 +58,7 @@ test("the latest version of the last day is not pruned", async () => {
     yield* rows;
     yield ["x", phantom];
   });
-  bob.historyBytes = 0;
+  bob.historyCap = 0;
   await world.run(3_700_000);
   expect(takeViolations()).toEqual([expect.stringContaining("keeps the latest version")]);
   const kept = bob.files.find(".coterie/history")!.children.values();

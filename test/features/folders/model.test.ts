@@ -17,7 +17,6 @@ import {
   pathProblem,
 } from "../../../src/features/folders/model/paths.ts";
 import { contendersOf } from "../../../src/features/folders/model/planner.ts";
-import { toPrune } from "../../../src/features/folders/model/retention.ts";
 
 describe("merging", () => {
   test.each([
@@ -169,15 +168,6 @@ test("a file is named by the hash of its hash list", () => {
     hashList([hashList(hashes.slice(0, 2)), hashList(hashes.slice(2))]),
   );
   expect([levelSizes(64, 64), levelSizes(129, 64)]).toEqual([[64], [64, 96, 129]]);
-});
-
-test("history drops what has expired, then the oldest, but keeps the ends of the last day", () => {
-  const hourMs = 3_600_000;
-  const all = [800, 799, 48, 30, 20, 10, 1].map((hours) => {
-    return { hours, path: "x", untilMs: -hours * hourMs, bytes: 1, isAncestor: hours === 799 };
-  });
-  const pruned = (budget: number) => toPrune(all, 0, budget).map(({ hours }) => hours);
-  expect([pruned(9), pruned(5), pruned(0)]).toEqual([[800], [800, 48], [800, 48, 30, 10, 799]]);
 });
 
 test("a past time is a duration or a date", () => {

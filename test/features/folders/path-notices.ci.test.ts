@@ -35,7 +35,7 @@ describe("other bytes under the same size and time", () => {
       await settle();
     }
     await restart(ann);
-    ann.historyBytes = 0;
+    ann.historyCap = 0;
     await passMonth();
     expect(historyOn(ann)).toEqual(["good"]);
     await restoreOn(world, bob, { path: "x", id: hashOf("good").slice(0, 8) });

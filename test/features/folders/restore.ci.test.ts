@@ -1,7 +1,8 @@
 /** `COTERIE_TEST_BUILDS=65b09879` fails the story with real daemons. */
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { folderLimits } from "../../../src/features/folders/limits.ts";
 import { restoreOn, simulateRestores } from "../../../sim/folders/restores.ts";
 import { move, remove, save, treeOf as simTreeOf } from "../../../sim/folders/user.ts";
 import { testedBuild } from "../../releases/build.ts";
@@ -64,13 +65,27 @@ test("a path that has changed its kind stays, and what was there is named", asyn
 
 test("a file that history had no room for is named", async () => {
   const { world, ann, bob } = await group({ "d/large": "x".repeat(200), "d/empty": "" });
-  bob.historyBytes = 100;
+  bob.historyCap = 100;
   remove(ann, "d");
   await world.run(26 * 3_600_000);
   expect(JSON.parse(await restoreOn(world, bob, { path: "d" }))).toMatchObject({
     restored: 1,
     failed: [{ path: "d/large" }],
   });
+});
+
+test("a deleted directory that exceeds the budget of history is restored after 29 days", async () => {
+  const { historyBytes } = folderLimits;
+  onTestFinished(() => void Object.assign(folderLimits, { historyBytes }));
+  Object.assign(folderLimits, { historyBytes: 100 });
+  const { world, ann, bob } = await group(filesIn("d", 3, (at) => `${at}`.repeat(200)));
+  const before = simTreeOf(bob);
+  remove(ann, "d");
+  await world.run(3_600_000);
+  for (const machine of [ann, bob]) machine.clockOffsetMs = 29 * 24 * 3_600_000;
+  await world.run(2 * 3_600_000);
+  expect(JSON.parse(await restoreOn(world, bob, { path: "d" }))).toMatchObject({ failed: [] });
+  expect(simTreeOf(bob)).toEqual(before);
 });
 
 test("equal files elsewhere do not hide a mass deletion", async () => {

@@ -17,6 +17,34 @@ test.each([
     untilMs: -Number.parseInt(name) * 3_600_000,
     bytes: name.endsWith("e") ? 0 : 1,
     isAncestor: name.endsWith("t"),
+    isDeleted: false,
   }));
-  expect(toPrune(all, 0, budget).map(({ name }) => name)).toEqual(pruned.split(" "));
+  for (const isCap of [false, true])
+    expect(toPrune(all, 0, { budget, isCap, spare: 0 }).map(({ name }) => name)).toEqual(
+      pruned.split(" "),
+    );
+});
+
+/** A version is its file and its age in hours. The files a and b were deleted, and each version takes one byte. */
+test.each([
+  ["stay beyond the budget", { budget: 0, isCap: false, spare: 0 }, "a800 a90 x60"],
+  ["take nothing from replaced versions", { budget: 2, isCap: false, spare: 0 }, "a800"],
+  [
+    "go last if the disk is nearly full",
+    { budget: 0, isCap: false, spare: -3 },
+    "a800 a90 x60 b80",
+  ],
+  ["keep the budget even on a full disk", { budget: 2, isCap: false, spare: -9 }, "a800 a90 x60"],
+  ["go last under a cap", { budget: 2, isCap: true, spare: 9 }, "a800 a90 x60"],
+  ["go if they exceed a cap", { budget: 1, isCap: true, spare: 9 }, "a800 a90 x60 b80"],
+])("the last versions of deleted files %s", (_what, room, pruned) => {
+  const all = ["a800", "a90", "b80", "a70", "x60"].map((name) => ({
+    name,
+    path: name[0]!,
+    untilMs: -Number(name.slice(1)) * 3_600_000,
+    bytes: 1,
+    isAncestor: false,
+    isDeleted: name[0] !== "x",
+  }));
+  expect(toPrune(all, 0, room).map(({ name }) => name)).toEqual(pruned.split(" "));
 });

@@ -66,8 +66,13 @@ export class History {
   }
 
   get isDue(): boolean {
-    const { clock, historyBytes } = this.#deps;
-    return clock.monotonicMs() >= this.#pruneDueMs || this.#addedBytes > historyBytes() / 8;
+    return (
+      this.#deps.clock.monotonicMs() >= this.#pruneDueMs || this.#addedBytes > this.#budget / 8
+    );
+  }
+
+  get #budget(): number {
+    return this.#deps.historyCap() ?? folderLimits.historyBytes;
   }
 
   /** Does what is due. No intent may be open. */
@@ -112,7 +117,7 @@ export class History {
   }
 
   async #prune(): Promise<void> {
-    const { clock, disk, historyBytes, index } = this.#deps;
+    const { clock, disk, historyCap, index } = this.#deps;
     const breathe = createYielder(clock);
     const entries = await Array.fromAsync(this.#entries());
     const unsafe = await this.#lateWrites.rescueChanged(entries);
@@ -123,7 +128,9 @@ export class History {
       await breathe();
     }
     const nowMs = clock.wallMs();
-    const expired = toPrune(kept, nowMs, historyBytes()).map(({ entry }) => entry);
+    const spare = (await disk.freeBytes()) - folderLimits.nearlyFullBytes;
+    const room = { budget: this.#budget, isCap: historyCap() !== undefined, spare };
+    const expired = toPrune(kept, nowMs, room).map(({ entry }) => entry);
     const pruned = await this.#withoutHiddenEdits(await this.#withoutViolations(expired, nowMs));
     const strays = await this.#checkStrays();
     const files = [...strays, ...pruned.flatMap(([, { file }]) => file ?? [])];
@@ -215,6 +222,8 @@ export class History {
     const [block] = size <= chunkBytes ? index.blocks.of({ path, id }, content) : [];
     const isText = block?.bytes !== undefined;
     const bytes = size * (Number(isText) + Number(file !== undefined));
-    return { path, untilMs, bytes, isAncestor: isText && index.base(path) !== undefined };
+    const base = index.base(path);
+    const isDeleted = base?.content.kind !== "file";
+    return { path, untilMs, bytes, isAncestor: isText && base !== undefined, isDeleted };
   }
 }

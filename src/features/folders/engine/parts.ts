@@ -46,7 +46,8 @@ export type EngineDeps = {
   /** The files whose concurrent edits are merged. */
   readonly mergeable: Patterns;
   readonly chunkBytes: number;
-  historyBytes(): number;
+  /** The bytes to which the user has limited the history, if any. */
+  historyCap(): number | undefined;
   /** True if this copy has had all entries of another writer since the start, or there is no other writer. */
   hasCaughtUp(): boolean;
   /** The same for every other writer. */

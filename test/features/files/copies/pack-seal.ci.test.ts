@@ -6,7 +6,7 @@ import { BlockStore } from "../../../../src/features/files/blocks/block-store.ts
 import { BlockIndex } from "../../../../src/features/files/blocks/block-index.ts";
 import { keyFromCid } from "../../../../src/features/files/blocks/cid.ts";
 import { CopyRepair } from "../../../../src/features/files/copies/copy-repair.ts";
-import { readPackSeal, writePackSeal } from "../../../../src/features/files/copies/pack-seal.ts";
+import { takePackSeal, writePackSeal } from "../../../../src/features/files/copies/pack-seal.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { openNode } from "../../../../src/index.ts";
 import { runPiped } from "../../../support/cli-terminal.ts";
@@ -58,7 +58,7 @@ test.each([
 ])("a seal for %s holds or not", (_packs, pack, holds) => {
   const [store, blocks] = [memoryStore(), temporaryFolder()];
   const parts = { store, state: { storeId: "id" }, paths: { blocks }, log: silentLog };
-  const deps = parts as unknown as Parameters<typeof readPackSeal>[0];
+  const deps = parts as unknown as Parameters<typeof takePackSeal>[0];
   if (pack !== undefined) {
     const index = new BlockIndex(store);
     const place = { pack: 1, at: 0, length: 1 };
@@ -66,12 +66,12 @@ test.each([
     index.markIndexed(1, 100);
     writeFileSync(join(blocks, "00000001.pack"), new Uint8Array(pack.fileBytes));
   }
-  expect(readPackSeal(deps)).toBeUndefined();
+  expect(takePackSeal(deps)).toBeUndefined();
   const wholeAt = Date.now() - 60_000;
   writePackSeal(deps, wholeAt);
-  expect(readPackSeal(deps)).toBe(holds ? wholeAt : undefined);
+  expect(takePackSeal(deps)).toBe(holds ? wholeAt : undefined);
   parts.state.storeId = "repaired";
-  expect(readPackSeal(deps)).toBeUndefined();
+  expect(takePackSeal(deps)).toBeUndefined();
 });
 
 test("a start after a clean stop walks no share, until the last search is too old", async () => {
