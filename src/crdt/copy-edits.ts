@@ -31,7 +31,8 @@ function hasWords(text: string, { from, to, insert }: Hunk): boolean {
 
 /**
  * A word owns the space after it, as a deleted or inserted one does anyway. A field, or the last word before punctuation, owns the
- * separator before it. Line breaks stay as they are, since two authors who each replaced one would add a blank line.
+ * separator before it. Only a value that is alone on its line owns the line break, since two authors who each replaced one in the same
+ * line would add a blank line.
  */
 function withSeparator(text: string, hunk: Hunk): Hunk {
   const { from, to, insert } = hunk;

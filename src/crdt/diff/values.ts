@@ -18,7 +18,7 @@ const month = String.raw`(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)\p{L
 const day = String.raw`\d\d?(?:st|nd|rd|th)?`;
 const measure = String.raw`[kcmµ]?[glmsLVW]|[kKMGT]i?[Bb]|h|min|[ap]m|[AP]M|EUR|USD|GBP|[%\p{Sc}]|°[CF]`;
 /** Between digits, a comma separates fields unless the whole has the form of a number. */
-const grouped = String.raw`(?<!,)[-+\p{Sc}]?\d{1,3}(?:(?:[,\u00a0\u202f]\d{3})+(?:\.\d+)?|(?:\.?\d{3})*,\d\d?)(?!\d|,\S)`;
+const grouped = String.raw`(?<!,)[-+\p{Sc}]?\d{1,3}(?:(?:[, \u00a0\u202f]\d{3}){1,6}(?:\.\d+|(?<!,\d{3}),\d\d?)?|(?:\.?\d{3})*,\d\d?)(?!\d|,\S)`;
 const numeral = String.raw`[\d０-９〇零一二三四五六七八九十百千万亿两]`;
 
 /** The first pattern that matches at a place wins. */
@@ -26,10 +26,14 @@ const valuePattern = new RegExp(
   [
     // A tick says something about the whole task.
     String.raw`(?=[-*+\d[TD])(?<=^[ \t]{0,64})(?:(?:[-*+]|\d+[.)]) )?(?:\[[ xX]\]|TODO|DONE) .{0,2048}\S`,
+    // Dates with a month's name: "10. März 2027", "10 March", "March 10, 2027".
     String.raw`${day}\.? (?:\p{L}{3,12}\.? \d{4}|${month})(?!\p{L})`,
     String.raw`${month}\.? ${day}(?:,? \d{4})?(?![\p{L}\d]|[.:-]\d)`,
+    // Chinese and Japanese dates, times and prices: "3月10日".
     String.raw`(?:${numeral}{1,32}(?:\.\d+)?[年月日号点时時分秒元円块半]){1,8}`,
+    // Any other word or number, with its unit: "a.org/x", "1,250", "5 mg".
     String.raw`(?:${grouped}${unit}{0,8}(?<!${mark})|${run})(?:(?<=\d)[ \u00a0](?:${measure})(?![\p{L}\d]))?`,
+    // A word in katakana, and a clause that the dictionary must divide.
     String.raw`[\p{sc=Kana}ー]{2,64}`,
     String.raw`(?<words>(?:(?!${numeral}{1,32}[年月日号点时時分秒元円块]|[\p{sc=Kana}\p{P}])[${unspaced}]){2,256})`,
   ].join("|"),
@@ -94,7 +98,7 @@ export function isValueUnit(character: string | undefined): boolean {
   return valueUnit.test(character ?? " ");
 }
 
-/** True if a space or punctuation is all that could keep two texts from reading as one value. */
+/** True if the end of one text and the start of another would read as one value. */
 export function runTogether(left: string, right: string): boolean {
   const end = left.slice(-64).replace(/^[^]*\s/, "");
   return new Values(end + right.slice(0, 64)).isInside(end.length);

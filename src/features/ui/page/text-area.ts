@@ -38,7 +38,7 @@ export class SharedTextArea {
     const seen = this.#seen;
     this.#seen = head! + tail!;
     // A pasted text may be an edited copy, whose values must stay whole. Typing is shared letter by letter.
-    const own = inputType.startsWith("insertFrom")
+    const own = /^insertFrom(?:Paste|Drop)/.test(inputType)
       ? editsOfCopy(seen, this.#seen)
       : typedHunks(seen, head!, tail!);
     const others = hunksBetween(seen, text);
