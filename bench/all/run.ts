@@ -80,6 +80,7 @@ const speed: Readonly<Record<string, Step>> = {
   batch: bench("batch"),
   yjs: bench("yjs"),
   "text-merge": bench("text-merge"),
+  "git-merges": bench("git-merges"),
   "old-documents": bench("old-documents"),
   "put-rate": bench("put-rate"),
   keystrokes: bench("keystrokes"),
