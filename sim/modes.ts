@@ -1,4 +1,5 @@
 /** Chooses the simulation that the flags of `npm run sim` ask for. */
+import { simulateCareless } from "./careless/simulation.ts";
 import { simulateFolder } from "./folders/simulation.ts";
 import { simulateKeepers } from "./keepers/simulation.ts";
 import { simulateLifetimes } from "./lifetimes.ts";
@@ -29,7 +30,8 @@ export type ModeFlag =
   | "network"
   | "years"
   | "rot"
-  | "text";
+  | "text"
+  | "careless";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
 export function simulateMode(
@@ -41,6 +43,7 @@ export function simulateMode(
   const options = { ...more, sync };
   if (mode.rot) return simulateRot(seed);
   if (mode.text) return Promise.resolve(simulateText(seed, more.print));
+  if (mode.careless) return simulateCareless(seed, options);
   if (mode.years) return playStory(drawStory(seed, mode.private === true), options);
   if (mode.network && isSplitSeed(seed)) return simulateSilentSplits(seed, options);
   if (mode.network) return simulateNetwork(seed, options);

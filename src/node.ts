@@ -158,10 +158,12 @@ export class Node implements Replication {
     state.nowMs = () => this.clocks.medianMs();
     if (deps.historyLimits) state.keepHistory(deps.historyLimits, clock.wallMs());
     const gracePeriodMs = deps.gracePeriodMs ?? (() => limits.gracePeriodMs);
+    const awaited = (): PeerId[] => awaitedMembers(this.members.list(clock.wallMs()));
+    state.startWriter.peers = awaited;
     this.#collector = new DeletionCollector({
       ...shared,
       gracePeriodMs,
-      awaitedMembers: () => awaitedMembers(this.members.list(clock.wallMs())),
+      awaitedMembers: awaited,
       isOutdated: (wallMs) => this.#recency.isOutdated(wallMs),
       // The collector also runs inside sessions, which must not be fed in the same turn.
       onCollected: () => void clock.after(0, () => this.#sync.feed({ kind: "changed" })),

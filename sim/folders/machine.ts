@@ -186,6 +186,7 @@ export class Machine {
       holders: () => world.machines.map(({ peer }) => peer),
       accessOf: (peer: string): Access =>
         world.machines.some((each) => each.peer === peer && each.mayWrite) ? "write" : "read",
+      keepers: () => [],
       legacyHolders: () => [],
     };
     return new ScopeDeletions({

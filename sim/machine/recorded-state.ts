@@ -12,6 +12,7 @@ import {
 import { writerOf } from "../../src/state/format/header.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import { type LocalBatch, State, type StateDeps } from "../../src/state/state.ts";
+import type { LiveEntry } from "../../src/state/storage/live-entries.ts";
 import type { WriteBatch } from "../../src/state/write.ts";
 import { endBound, type KeyRef, startBound } from "../../src/state/storage/tables.ts";
 import { type Move, moved, moveEntry } from "../../src/state/writes/unshared-writes.ts";
@@ -71,6 +72,12 @@ export type History = {
 
 function isSameEntry(a: Entry, b: Entry): boolean {
   return equals(encodeEntry(a), encodeEntry(b));
+}
+
+/** An import writes the concurrent values of a key as entries with one causal context, which has neither of them. */
+function isSibling(row: LiveEntry, { entry, hash }: Written): boolean {
+  if (entry.type !== "multi" || entry.body === undefined || toHex(row.hash) === hash) return false;
+  return isSameEntry({ ...decodeEntry(row.encoded), body: entry.body }, entry);
 }
 
 export class RecordedState extends State {
@@ -180,7 +187,8 @@ export class RecordedState extends State {
     const lives = live.some((row) => toHex(row.hash) === hash);
     const mayHaveOthers = subject.class === mergeClasses.perWriter;
     const others = live.filter((row) => {
-      return !mayHaveOthers || bytesKey(row.writer) === bytesKey(writer);
+      const isSameWriter = bytesKey(row.writer) === bytesKey(writer);
+      return mayHaveOthers ? isSameWriter : !(isSameWriter && isSibling(row, written));
     });
     if (lives && others.length === 1) return;
     const what = lives ? "did not replace what it had seen" : "does not live";

@@ -9,6 +9,7 @@ import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { Node } from "../../src/node.ts";
 import type { SaveDropped } from "../../src/reconciliation/obsolete-entries.ts";
+import type { HistoryLimits } from "../../src/state/history/history.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import type { Grant } from "../../src/trust/statement.ts";
 import { DiallingNet, type DiallingNetParts } from "../transport/dialling-net.ts";
@@ -55,6 +56,8 @@ export type SimNodeParts = {
   readonly grant?: Grant;
   /** Of the whole state; there is none by default. */
   readonly quotaBytes?: number;
+  /** No history is kept by default. */
+  readonly historyLimits?: HistoryLimits;
   /** A `DiallingNet` by default. */
   readonly createNet?: (parts: NetParts) => SimNet;
 };
@@ -134,7 +137,7 @@ export class SimNode {
     const options = { store, identity, network, random, origin: this.origin, roster, quotaBytes };
     const state = new RecordedState(options, this.index, recorder, this.#history);
     const { banned, createNet = (net) => new DiallingNet(net) } = this.#deps;
-    const log = this.#log();
+    const { log } = this;
     const admission = new Admission({
       clock,
       log,
@@ -157,14 +160,19 @@ export class SimNode {
       gate: admission,
     });
     const parts = { clock, random, log, metrics, store, net, state, identity, network };
-    const { gracePeriodMs } = this.#deps;
+    const { gracePeriodMs, historyLimits } = this.#deps;
     const scopeStores = this.scopeStores.of(clock, this.origin);
     const saveDropped: SaveDropped = async (values) => {
       await clock.sleep(random.between(1, 10));
       for (const { hash } of values) this.saved.add(toHex(hash));
       for (const { entry } of values) this.savedKeys.add(entry.key);
     };
-    const ports = { pubsub: net.gossip, scopeStores, saveDropped };
+    const ports = {
+      pubsub: net.gossip,
+      scopeStores,
+      saveDropped,
+      ...(historyLimits && { historyLimits }),
+    };
     const node = new Node({ ...parts, ...ports, gracePeriodMs, admission });
     this.note("starts");
     this.process = { clock, metrics, store, net, state, admission, node };
@@ -212,7 +220,7 @@ export class SimNode {
     this.note("stopped");
   }
 
-  #log(): Log {
+  get log(): Log {
     const line = (level: string, message: string, fields: object = {}): void => {
       this.note(`${level}: ${message} ${JSON.stringify(fields)}`);
     };

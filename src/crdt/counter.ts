@@ -9,7 +9,7 @@ import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { mergeClasses, decodeEntry } from "../state/format/entry.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
-import type { LiveEntry } from "../state/storage/live-entries.ts";
+import type { ReadEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
@@ -53,15 +53,11 @@ export function decodeCounterSums(body: Uint8Array | undefined): CounterSums | u
 
 /** Adds to the counter; a negative number subtracts. Refused with `OVERFLOW` if the sum of this writer would exceed 64 bits. */
 export function counterAdd(key: string, by: bigint): DeferredWrite {
-  return counterAddSums(key, by < 0n ? { added: 0n, taken: -by } : { added: by, taken: 0n });
+  return counterAddSums(key, sumsOf(by));
 }
 
-/** Adds the difference to the value that this node has. Writes nothing if there is none. */
-export function counterSet(key: string, value: bigint): DeferredWrite {
-  return counterWrite(key, (live, at) => {
-    const held = readCounter(key, live)?.value;
-    return held === value ? undefined : counterAdd(key, value - (held ?? 0n)).make(live, at);
-  });
+export function sumsOf(amount: bigint): CounterSums {
+  return amount < 0n ? { added: 0n, taken: -amount } : { added: amount, taken: 0n };
 }
 
 function counterAddSums(key: string, by: CounterSums): DeferredWrite {
@@ -107,9 +103,9 @@ export function listCounters(
   return listKeys(state, space, options, readCounter);
 }
 
-export function readCounter(key: string, live: Iterable<LiveEntry>): CounterRecord | undefined {
+export function readCounter(key: string, live: Iterable<ReadEntry>): CounterRecord | undefined {
   let value = 0n;
-  let latest: LiveEntry | undefined;
+  let latest: ReadEntry | undefined;
   for (const row of live) {
     const sums = decodeCounterSums(decodeEntry(row.encoded).body);
     if (sums === undefined) continue;

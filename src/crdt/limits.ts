@@ -6,11 +6,8 @@ export const crdtLimits = {
   /** Items of a log checkpoint. Each is removed from the store in the same transaction. */
   logCheckpointItemsMin: 16,
   logCheckpointItemsMax: 256,
-  /** Length of the name of a field of a record. */
-  fieldNameBytesMax: 128,
-  /** Fields of a record after a local write, also removed ones, and their size: an edit writes many of them again. */
+  /** Fields of a record after a local write, also removed ones. */
   recordFieldsMax: 256,
-  recordBytesMax: 64 * KiB,
   /** Fields that are read. There can be more than one node may write if several add some at the same time. */
   recordFieldsReadMax: 1_024,
   /** Unknown types per class that `explain` and `trace` read. */

@@ -17,7 +17,7 @@ import { limits } from "../core/limits.ts";
 import { type Value, encodeValue } from "../core/value.ts";
 import { mergeClasses, decodeEntry, type TimestampRange } from "../state/format/entry.ts";
 import { listKeys, type Page, type PageOptions, writersOf } from "../state/storage/list-keys.ts";
-import type { EntryFilter, LiveEntry } from "../state/storage/live-entries.ts";
+import type { EntryFilter, LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
 import {
@@ -86,9 +86,7 @@ export function listLogs(state: State, namespace: string, options: PageOptions):
 }
 
 /** Returns the item of a live entry, or those of a checkpoint. Missing and malformed bodies have none. */
-export function itemsOf(
-  row: Pick<LiveEntry, "encoded" | "writer" | "stamp" | "index" | "range">,
-): LogItem[] {
+export function itemsOf(row: Omit<ReadEntry, "hash">): LogItem[] {
   const { body } = decodeEntry(row.encoded);
   const { writer, stamp, index, range } = row;
   if (body === undefined) return [];

@@ -15,7 +15,7 @@ import {
   type Entry,
 } from "../state/format/entry.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
-import type { LiveEntry } from "../state/storage/live-entries.ts";
+import type { LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
@@ -164,7 +164,7 @@ export function listMultiValues(
 
 export function readMultiValue(
   key: string,
-  live: Iterable<LiveEntry>,
+  live: Iterable<ReadEntry>,
 ): MultiValueRecord | undefined {
   let latest: Ranked[] = [];
   let count = 0;

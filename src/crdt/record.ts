@@ -4,24 +4,24 @@
  * another. A deletion opens an epoch: it removes all fields, also those that others edit concurrently. Layout:
  * docs/reference/formats/state.md, "Values".
  */
-import {
-  badFormat,
-  BinaryReader,
-  BinaryWriter,
-  compareBytes,
-  concatBytes,
-  decodeUtf8,
-  encodeUtf8,
-} from "../core/codec.ts";
+import { compareBytes, encodeUtf8 } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { decodeValue, encodeValue, type Value } from "../core/value.ts";
 import { readHorizon } from "../state/storage/deletions.ts";
-import { decodeEntry, type Entry, mergeClasses, recordType } from "../state/format/entry.ts";
+import { type Entry, mergeClasses, recordType } from "../state/format/entry.ts";
+import {
+  type EncodedField,
+  encodeFields,
+  fieldsOf,
+  isLaterField,
+  type WrittenField,
+} from "../state/format/record-fields.ts";
+import { stateLimits } from "../state/limits.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
-import type { LiveEntry } from "../state/storage/live-entries.ts";
+import type { ReadEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
 import {
@@ -39,16 +39,6 @@ import { recordProperties } from "./register.ts";
 
 /** Without a value, the field is removed. */
 export type FieldChange = { readonly name: string; readonly value: Value | undefined };
-
-/** A field in the body of an entry. */
-type EncodedField = {
-  readonly name: string;
-  readonly stamp: bigint;
-  /** As in core/value.ts; empty if the field is removed. */
-  readonly value: Uint8Array;
-};
-
-type WrittenField = EncodedField & { readonly writer: Uint8Array };
 
 export type RecordField = {
   readonly name: string;
@@ -69,52 +59,8 @@ export function recordKeyRef(namespace: string, key: string): KeyRef {
   return { namespace, class: mergeClasses.perWriter, type: recordType, key };
 }
 
-/** The fields must be sorted by name. */
-export function encodeFields(fields: readonly EncodedField[]): Uint8Array {
-  const out = new BinaryWriter();
-  for (const { name, value, stamp } of fields) {
-    const nameBytes = encodeUtf8(name);
-    out.u64(stamp).u16(nameBytes.length).prefixed(concatBytes(nameBytes, value));
-  }
-  return out.finish();
-}
-
 function toEncodedField({ name, value }: FieldChange, stamp: bigint): EncodedField {
   return { name, stamp, value: value === undefined ? new Uint8Array(0) : encodeValue(value) };
-}
-
-/** Returns the fields in a live entry; none if its body is malformed. */
-export function fieldsOf(row: Pick<LiveEntry, "encoded" | "writer" | "stamp">): WrittenField[] {
-  const { body } = decodeEntry(row.encoded);
-  if (body === undefined) return [];
-  try {
-    return decodeFields(body, row);
-  } catch (error) {
-    if (error instanceof CoterieError && error.code === "BAD_FORMAT") return [];
-    throw error;
-  }
-}
-
-const fieldBytesMax = crdtLimits.fieldNameBytesMax + 1 + crdtLimits.recordBytesMax;
-
-function decodeFields(
-  body: Uint8Array,
-  { writer, stamp: stampMax }: Pick<WrittenField, "writer" | "stamp">,
-): WrittenField[] {
-  const reader = new BinaryReader(body);
-  const fields: WrittenField[] = [];
-  let previous: Uint8Array = new Uint8Array(0);
-  while (reader.remaining > 0) {
-    const [stamp, nameLength] = [reader.u64(), reader.u16()];
-    const content = reader.prefixed(fieldBytesMax);
-    const [name, value] = [content.subarray(0, nameLength), content.slice(nameLength)];
-    if (nameLength > Math.min(content.length, crdtLimits.fieldNameBytesMax)) badFormat("bad name");
-    if (compareBytes(name, previous) <= 0) badFormat("fields out of order");
-    if (stamp > stampMax) badFormat("field after its entry");
-    previous = name;
-    fields.push({ name: decodeUtf8(name), value, writer, stamp });
-  }
-  return fields;
 }
 
 /** The latest write of a field. */
@@ -124,7 +70,7 @@ type LatestField = WrittenField & {
 };
 
 /** Returns the latest write of each field, sorted by name: the first ones within the limits, also removed ones. */
-function latestFields(live: Iterable<LiveEntry>): Map<string, LatestField> {
+function latestFields(live: Iterable<ReadEntry>): Map<string, LatestField> {
   let latest = new Map<string, LatestField>();
   for (const row of live) {
     for (const field of fieldsOf(row)) {
@@ -135,11 +81,6 @@ function latestFields(live: Iterable<LiveEntry>): Map<string, LatestField> {
     if (latest.size >= 2 * crdtLimits.recordFieldsReadMax) latest = firstFields(latest);
   }
   return firstFields(latest);
-}
-
-/** A writer has one live entry, in which a field occurs once. */
-function isLaterField(a: WrittenField, b: WrittenField): boolean {
-  return a.stamp === b.stamp ? compareBytes(a.writer, b.writer) > 0 : a.stamp > b.stamp;
 }
 
 function firstFields(fields: ReadonlyMap<string, LatestField>): Map<string, LatestField> {
@@ -161,8 +102,8 @@ export function fieldNameProblem(name: string): string | undefined {
   if (name === "") return "the name of a field cannot be empty";
   if (!name.isWellFormed()) return "the name of a field must be well-formed Unicode";
   const length = encodeUtf8(name).length;
-  if (length <= crdtLimits.fieldNameBytesMax) return undefined;
-  return `a field name must be at most ${crdtLimits.fieldNameBytesMax} bytes; this one has ${length}`;
+  if (length <= stateLimits.fieldNameBytesMax) return undefined;
+  return `a field name must be at most ${stateLimits.fieldNameBytesMax} bytes; this one has ${length}`;
 }
 
 /**
@@ -231,7 +172,7 @@ function changedBody(
     return encodeFields(kept.toSorted(byName));
   };
   const body = encodeSince(horizon);
-  return body.length <= crdtLimits.recordBytesMax ? body : encodeSince(stamp);
+  return body.length <= stateLimits.recordBytesMax ? body : encodeSince(stamp);
 }
 
 /** Throws `TOO_LARGE`. */
@@ -242,8 +183,8 @@ function requireRoom(fields: readonly LatestField[]): void {
     throw new CoterieError("TOO_LARGE", `${most}, including recently removed ones`, { hint });
   }
   const bytes = encodeFields(fields).length;
-  if (bytes > crdtLimits.recordBytesMax) {
-    const most = `the fields of a record must total at most ${crdtLimits.recordBytesMax} bytes`;
+  if (bytes > stateLimits.recordBytesMax) {
+    const most = `the fields of a record must total at most ${stateLimits.recordBytesMax} bytes`;
     throw new CoterieError("TOO_LARGE", `${most}; they would total ${bytes}`, { hint });
   }
 }
@@ -262,7 +203,7 @@ export function listRecords(
 }
 
 /** Returns undefined for a record without fields. */
-export function readRecord(key: string, live: Iterable<LiveEntry>): FieldsRecord | undefined {
+export function readRecord(key: string, live: Iterable<ReadEntry>): FieldsRecord | undefined {
   const latest = [...latestFields(live).values()];
   const fields = latest.filter(hasValue).map(({ name, value, writer, stamp }) => {
     return { name, value: decodeValue(value), author: authorOf(writer), stamp };

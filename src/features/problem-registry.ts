@@ -610,6 +610,12 @@ export const problemRegistry = {
       "This node dropped old values because other members had deleted them or removed their namespace, and saved a copy in `dropped/` in its data directory.",
     fix: "Delete the copy to clear the warning. `coterie import FILE` brings its values back.",
   },
+  WORK_ERASED: {
+    severity: "warning",
+    meaning:
+      "Another member deleted or overwrote what this node wrote, and may not have seen it. This node keeps that work until you decide.",
+    fix: "Run the `undo` command that the message names, or give the work up with `coterie dismiss KEY`.",
+  },
   WRITER_FORKED: {
     severity: "warning",
     meaning:

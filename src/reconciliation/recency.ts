@@ -205,6 +205,7 @@ export class Recency {
   /** Call this when both states were equal, as far as `compared` says. */
   onEqual(peer: PeerId, theirs: PeerRecency, compared: Confirmation, wallMs: number): void {
     const { store, gracePeriodMs } = this.#deps;
+    this.#deps.state.startWriter.onEqual(peer);
     const saved = readRecency(store);
     const own = (this.#own = this.#afterEqual(theirs, compared, wallMs));
     this.#tryWrite(() => {

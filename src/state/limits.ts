@@ -4,6 +4,15 @@ const MiB = 1024 * KiB;
 export const stateLimits = {
   // state
   unknownFieldsBytesMax: 4 * KiB,
+  /** Marks of one entry, 12 bytes each. Those of a register must fit in the slack of `entryBytesUpperBound`. */
+  marksMax: 256,
+  registerMarksMax: 4,
+  /** A key counts as written by a program if this node wrote so many of its last versions within that time. */
+  busyKey: { ownVersionsMin: 10, versionsRead: 64, withinMs: 86_400_000 },
+  /** Length of the name of a field of a record. */
+  fieldNameBytesMax: 128,
+  /** Size of a record's fields after a local write: an edit writes many of them again. */
+  recordBytesMax: 64 * KiB,
   /** A batch that is fetched later than this was written while the node was out of touch. */
   promptArrivalMs: 2_000,
   capabilityBytesMax: 4 * KiB,
@@ -41,6 +50,8 @@ export const stateLimits = {
   spanGapMsMax: 300_000,
   /** A store takes a new writer after a pause of this length. Each time, the next pause has to be longer by as much. */
   longPauseMs: 86_400_000,
+  /** A member that was last met this long ago is not expected to have what a rollback has undone. */
+  rollbackWitnessMs: 30 * 86_400_000,
   /** A run's writer ends if the wall clock is stepped by more, or if the clock was not checked for longer. */
   runClockStepMsMax: 5_000,
   runUncheckedMsMax: 120_000,

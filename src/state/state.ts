@@ -8,7 +8,7 @@ import { followingMembers, freeingSpace } from "../core/headroom.ts";
 import { BinaryWriter, concatBytes } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
-import { authorBytes, nonceBytes, peerIdOf, systemNamespaces } from "../core/ids.ts";
+import { authorBytes, isBookkeeping, nonceBytes, peerIdOf, systemNamespaces } from "../core/ids.ts";
 import { invariant } from "../core/invariant.ts";
 import { limits } from "../core/limits.ts";
 import type {
@@ -44,6 +44,7 @@ import { isCollectable, removeEntries, saveCollected } from "./storage/deletions
 import type { Entry } from "./format/entry.ts";
 import { detectForks, missingRetirements } from "./forks/fork-detector.ts";
 import { noteForgotten } from "./forks/fork-windows.ts";
+import { Erasures } from "./history/erasures.ts";
 import { History, type HistoryLimits } from "./history/history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
 import { stateLimits } from "./limits.ts";
@@ -72,6 +73,7 @@ import { RangeIndexWriter } from "./storage/range-index-writer.ts";
 import { BoundaryHasher } from "./storage/range-index.ts";
 import { noteRestart } from "./storage/restarts.ts";
 import { RunWriter } from "./writes/run-writer.ts";
+import { StartWriter } from "./writes/start-writer.ts";
 import { entryKey, type EntryLocator, type KeyRef, keyRefOf } from "./storage/tables.ts";
 import type { Roster } from "../trust/roster.ts";
 import { acceptedStatement, rosterNamespace } from "./format/statements.ts";
@@ -81,9 +83,10 @@ import { completeValueIndex, ValueIndexWriter } from "./storage/value-index.ts";
 import {
   onlyRemovals,
   resolveWrites,
-  usesRunWriter,
   type WriteBatch,
   type WriteConditions,
+  type WriterKind,
+  writerKindOf,
 } from "./write.ts";
 import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./storage/writer.ts";
 
@@ -153,6 +156,8 @@ export class State {
   readonly #own: LocalWriter;
   /** @internal */
   readonly runWriter: RunWriter;
+  /** @internal */
+  readonly startWriter: StartWriter;
   /** Writers for which proofs were searched. */
   readonly #provenForks = new QuickLRU<string, true>({ maxSize: stateLimits.forkMemoryMax });
   readonly unshared: UnsharedWrites;
@@ -160,6 +165,8 @@ export class State {
   readonly spans: OwnSpans;
   readonly quota: Quota;
   readonly history: History;
+  /** @internal */
+  readonly erasures: Erasures;
   readonly #skipped: SkippedNumbers;
   /** No entry with a later revision has been superseded. */
   #lastSuperseded: bigint;
@@ -185,6 +192,7 @@ export class State {
     const { quotaBytes = () => Number.POSITIVE_INFINITY } = options;
     this.quota = new Quota(options.store, quotaBytes, options.isQuotaShared);
     this.history = new History(options.store, options.identity.publicKey);
+    this.erasures = new Erasures(options.store, this.history, options.identity.publicKey);
     migrateSchema(options.store, options.keepsSchema);
     const meta = openStoreMetadata(options.store, options.random, options);
     this.#skipped = meta.skipped;
@@ -197,6 +205,8 @@ export class State {
     this.#open = new OpenBatch(options.store);
     if (this.#open.batch !== undefined) this.history.resume();
     const inheritedWriter = meta.nonceBefore && concatBytes(this.#own.author, meta.nonceBefore);
+    const temporary = new RunWriter(options.identity.publicKey, options.random);
+    this.startWriter = new StartWriter(options.store, temporary, inheritedWriter);
     this.spans = new OwnSpans({ inheritedWriter, inheritedStamp: this.#open.batch?.stamp });
     if (!options.keepsSchema)
       migrateOwnSpan(this.#store, inheritedWriter, lastSettledStamp(this.#store));
@@ -378,13 +388,13 @@ export class State {
       let stamp = this.clock.last;
       const parts = batches.map((batch) => {
         stamp = nextTimestamp(stamp, wallMs);
-        const writer = batch.entries.every(usesRunWriter) ? this.runWriter.bytes : this.writer;
+        const writer = this.#writerOf(batch, wallMs);
         return this.#writeBatch(tx, live, batch, { writer, stamp, budget });
       });
       const made = parts.flatMap((part) => part.made ?? []);
       this.unshared.record(tx, made, isShared);
       const beginsRun = made.some(({ signed: { header, writer } }) => {
-        return header.seq === 1n && this.runWriter.isCurrent(writer);
+        return header.seq === 1n && this.#isTemporary(writer);
       });
       if (beginsRun && !this.unshared.exist) this.#forgetFormerWriters(tx);
       return {
@@ -462,6 +472,18 @@ export class State {
       .then(() => void (signings.flushed = Math.max(signings.flushed, committed)));
   }
 
+  #writerOf({ namespace, entries }: WriteBatch, wallMs: number): Uint8Array {
+    const areAll = (kind: WriterKind): boolean =>
+      entries.every((each) => writerKindOf(each) === kind);
+    if (areAll("run")) return this.runWriter.bytes;
+    const isUsers = !systemNamespaces.includes(namespace) && !isBookkeeping(namespace);
+    return isUsers && areAll("start") ? this.startWriter.choose(this.writer, wallMs) : this.writer;
+  }
+
+  #isTemporary(writer: Uint8Array): boolean {
+    return this.runWriter.isCurrent(writer) || this.startWriter.temporary.isCurrent(writer);
+  }
+
   #writeBatch(
     tx: StoreWriter,
     live: LiveEntriesWriter,
@@ -473,7 +495,9 @@ export class State {
     const { entries, refused } = resolveWrites(tx, batchToWrite, at);
     const batch = { namespace, bundle: emptyBundle, stamp, entries: entries.length, refused };
     if (entries.length === 0) return { batch };
-    const linked = entries.map((entry) => this.history.link(tx, namespace, entry));
+    const linked = entries.map((entry) =>
+      this.erasures.mark(tx, namespace, { ...at, entry: this.history.link(tx, namespace, entry) }),
+    );
     const signer = { ...this.#signer(), nonce: at.writer.subarray(authorBytes) };
     const made = signAndApply(tx, live, signer, { namespace, entries: linked, stamp });
     return { batch: { ...batch, bundle: made.signed.bytes }, made };
@@ -540,7 +564,10 @@ export class State {
         const results = bundles.map((accepted) => {
           const result = live.apply(accepted);
           this.history.recordReceived(tx, accepted, result, fetchedMs);
-          if (result.applied > 0) this.runWriter.onReceived(accepted.writer);
+          for (const writer of result.applied > 0
+            ? [this.runWriter, this.startWriter.temporary]
+            : [])
+            writer.onReceived(accepted.writer);
           return result;
         });
         const found = detectForks(tx, live, this.#own, this.#provenForks, bundles, results);
@@ -623,17 +650,19 @@ export class State {
   ): LiveEntriesWriter {
     this.#index = undefined;
     this.#skipBatchNumbers(tx); // the disk may have been full at the start
-    return new LiveEntriesWriter(tx, index, this.#own, (entry, stamp) => {
-      if (keepsHistory) this.history.record(tx, entry, stamp);
-      if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
-      for (const listener of this.#overwriteListeners) listener(entry);
+    return new LiveEntriesWriter(tx, index, this.#own, (arrival) => {
+      if (keepsHistory) this.erasures.record(tx, arrival);
+      for (const entry of arrival.superseded) {
+        if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
+        for (const listener of this.#overwriteListeners) listener(entry);
+      }
     });
   }
 
   /** Call this only without unshared writes, which a former writer may have to sign again. */
   #forgetFormerWriters(tx: StoreWriter): void {
     forgetFormerWriters(tx, this.#own.author, (writer) => {
-      return this.#own.isCurrent(writer) || this.runWriter.isCurrent(writer);
+      return this.#own.isCurrent(writer) || this.#isTemporary(writer);
     });
   }
 

@@ -7,7 +7,13 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { systemNamespaces } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { StoreReader } from "../core/ports.ts";
-import { decodeEntry, encodeEntry, type Entry, entryBytesUpperBound } from "./format/entry.ts";
+import {
+  decodeEntry,
+  encodeEntry,
+  type Entry,
+  entryBytesUpperBound,
+  mergeClasses,
+} from "./format/entry.ts";
 import { type EntryFilter, liveEntries, type LiveEntry } from "./storage/live-entries.ts";
 import type { Budget } from "./quota.ts";
 import { readRestarts } from "./storage/restarts.ts";
@@ -28,7 +34,7 @@ export type DeferredWrite = Omit<KeyRef, "namespace"> & {
   readonly bytes: number;
   /** Class `appendOnly`: the batch must have no other entry of the same key. */
   readonly alone?: true;
-  /** @internal The run's writer signs it (run-writer.ts), so it shares a batch only with its like. */
+  /** @internal The run's writer signs it (run-writer.ts). */
   readonly usesRunWriter?: true;
   /** It only removes content, so it is allowed at the quota. */
   readonly onlyRemoves?: boolean;
@@ -48,9 +54,13 @@ export function isDeferred(write: Write): write is DeferredWrite {
   return "make" in write;
 }
 
+/** @internal Writes share a batch only with their like, since they may get another writer: run-writer.ts and start-writer.ts. */
+export type WriterKind = "lasting" | "run" | "start";
+
 /** @internal */
-export function usesRunWriter(write: Write): boolean {
-  return isDeferred(write) && write.usesRunWriter === true;
+export function writerKindOf(write: Write): WriterKind {
+  if (isDeferred(write) && write.usesRunWriter === true) return "run";
+  return write.class === mergeClasses.perWriter ? "start" : "lasting";
 }
 
 /** Writes to one namespace that get one signature. */

@@ -6,11 +6,11 @@ import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import { crdtLimits } from "../../src/crdt/limits.ts";
+import { encodeFields, fieldsOf } from "../../src/state/format/record-fields.ts";
+import { stateLimits } from "../../src/state/limits.ts";
 import { horizonAt, moveHorizon } from "../../src/state/storage/deletions.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import {
-  encodeFields,
-  fieldsOf,
   getRecord,
   listRecords,
   recordChange,
@@ -164,7 +164,7 @@ describe("a record", () => {
 
   test("has a largest size, over which fields can only be removed", async () => {
     const [a, b] = twoNodes();
-    const large = "x".repeat(crdtLimits.recordBytesMax / 2);
+    const large = "x".repeat(stateLimits.recordBytesMax / 2);
     change(a, { a1: large });
     change(b, { b1: large });
     await codedError(() => change(a, { a2: large }), "TOO_LARGE");

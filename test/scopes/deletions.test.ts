@@ -55,6 +55,7 @@ function annsCopy(
     genesis,
     holders: () => ["ann", "bob"],
     accessOf: (peer: string) => (peer === "bob" ? bob : readers.includes(peer) ? "read" : "write"),
+    keepers: () => [],
     legacyHolders: () => legacyHolders,
   };
   const store = memoryStore();

@@ -13,6 +13,7 @@ import {
 } from "../../cli/options.ts";
 import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { erasureCommands } from "../erasures/commands.ts";
 import type { CounterItem } from "./routes.ts";
 
 export function counterCommands(counter: Command): void {
@@ -62,6 +63,7 @@ export function counterCommands(counter: Command): void {
     .option("-l, --long", "show the value, and who last updated it and when")
     .examples("coterie counter ls --long")
     .runWithPrefix(ls);
+  erasureCommands(counter, "counter");
 }
 
 async function add(

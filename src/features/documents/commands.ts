@@ -15,6 +15,7 @@ import {
 import { openOutputFile } from "../../cli/output-file.ts";
 import type { Output } from "../../cli/output.ts";
 import { type Column, timeColumn } from "../../cli/table.ts";
+import { erasureCommands } from "../erasures/commands.ts";
 import { editCommand } from "./edit-command.ts";
 import type { DocList } from "./routes.ts";
 
@@ -86,6 +87,7 @@ export function docCommands(doc: Command): void {
     .addOption(namespaceOption())
     .examples("coterie doc del notes")
     .run(del);
+  erasureCommands(doc, "doc");
 }
 
 async function get(

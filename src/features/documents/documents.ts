@@ -2,9 +2,10 @@ import type { ListPage, ListOptions } from "../../api/route.ts";
 import { toHex } from "../../core/hex.ts";
 import { mergeClasses } from "../../state/format/entry.ts";
 import { liveKeys } from "../../state/storage/list-keys.ts";
+import type { ReadEntry } from "../../state/storage/live-entries.ts";
 import { followChanges } from "../../state/change-feed.ts";
 import { isSameKey } from "../../state/storage/tables.ts";
-import { docKeyRef, docType } from "../../crdt/text.ts";
+import { comparePieces, docKeyRef, docType } from "../../crdt/text.ts";
 import { type Problem, warning } from "../problem.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf, isFilling } from "./document-load.ts";
 import {
@@ -14,8 +15,8 @@ import {
   OpenDocument,
 } from "./document.ts";
 import { documentLimits } from "./limits.ts";
-import { readDocSize } from "./updates.ts";
-import type { DocEdit } from "./worker-client.ts";
+import { readDocSize, readUpdateRow } from "./updates.ts";
+import { type DocEdit, WorkerDocument } from "./worker-client.ts";
 
 export type DocumentText = {
   readonly key: string;
@@ -81,6 +82,20 @@ export class Documents {
     const { stamp, entries } = log;
     const { refused, partly } = document.workerDocument.problems;
     return { key, text, stamp, entries, refused: log.refused + refused, partly };
+  }
+
+  /** @internal Returns the text that erased entries of a document had. Throws as `get`. */
+  async textOf(namespace: string, key: string, entries: readonly ReadEntry[]): Promise<string> {
+    const { thread, metrics, random } = this.#deps;
+    const keyRef = docKeyRef(namespace, key);
+    const pieces = entries.flatMap((row) => readUpdateRow({ ...row, keyRef }).found ?? []);
+    const copy = new WorkerDocument(thread, metrics, `erased ${toHex(random.bytes(8))}`, key);
+    try {
+      await copy.sync({ pieces: pieces.toSorted(comparePieces), skipped: 0 });
+      return await copy.text();
+    } finally {
+      await copy.drop();
+    }
   }
 
   /** In key order, without their texts. */

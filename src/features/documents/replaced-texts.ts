@@ -1,4 +1,4 @@
-/** Documents have no history, so `doc edit` keeps each text from which it removes something, in the data directory. */
+/** The history has no edits of documents, so `doc edit` keeps each text from which it removes something, in the data directory. */
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { writeFileAtomic } from "../../host/files.ts";

@@ -60,7 +60,7 @@ export class WorkerDocument {
   }
 
   /** Brings the thread's copy up to date with the store. Returns false if that needs more than the recent updates. */
-  async sync({ pieces, skipped }: DocUpdates): Promise<boolean> {
+  async sync({ pieces, skipped }: Pick<DocUpdates, "pieces" | "skipped">): Promise<boolean> {
     const isKnown = this.#isKnown && this.#generation === this.#thread.generation;
     this.#isKnown = false;
     if (!isKnown || !(await this.#rewindTo(pieces, skipped))) {

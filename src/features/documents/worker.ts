@@ -15,22 +15,30 @@ import { mergeCopy } from "./merge-copy.ts";
 import type { DocAnswers, DocEdit, DocRequest, EditOutcome } from "./worker-client.ts";
 import { type DocApplyResult, YjsText } from "./yjs-text.ts";
 
-const documents = new Map<string, YjsText>();
+type Copies = Map<string, YjsText>;
+
+const copies: Copies = new Map();
 
 parentPort?.on("message", (request: DocRequest) => {
   // eslint-disable-next-line unicorn/require-post-message-target-origin -- a thread's port has none
-  parentPort?.postMessage(answerRequest(request));
+  parentPort?.postMessage(answerRequest(copies, request));
 });
 
-function answerRequest(request: DocRequest): WorkerAnswer {
+function answerRequest(documents: Copies, request: DocRequest): WorkerAnswer {
   try {
-    return { value: perform(request) };
+    return { value: perform(documents, request) };
   } catch (error) {
     return { error: toCoterieError(error).toBody() };
   }
 }
 
-function perform(request: DocRequest): DocAnswers[DocRequest["kind"]] {
+/** The simulator calls this without a thread. */
+export function perform(documents: Copies, request: DocRequest): DocAnswers[DocRequest["kind"]] {
+  const documentOf = (doc: string): YjsText => {
+    const document = documents.get(doc);
+    if (document !== undefined) return document;
+    throw new CoterieError("INTERNAL", "the document is not in memory");
+  };
   switch (request.kind) {
     case "create":
       documents.set(request.doc, new YjsText());
@@ -56,12 +64,6 @@ function perform(request: DocRequest): DocAnswers[DocRequest["kind"]] {
       documents.delete(request.doc);
       return {};
   }
-}
-
-function documentOf(doc: string): YjsText {
-  const document = documents.get(doc);
-  if (document === undefined) throw new CoterieError("INTERNAL", "the document is not in memory");
-  return document;
 }
 
 /** Each recent update can be undone by itself. The older ones share a transaction, which is faster. */

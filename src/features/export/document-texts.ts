@@ -1,8 +1,11 @@
 import { keyParam } from "../../api/router.ts";
 import { feature as documents } from "../documents/index.ts";
 import { withLineFeeds } from "../../crdt/line-breaks.ts";
+import { docKeyRef } from "../../crdt/text.ts";
+import { nextTimestamp } from "../../state/hybrid-clock.ts";
+import { hasBody } from "../../state/write.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
-import { openNamespace } from "../namespace-resolver.ts";
+import { type OpenNamespace, openNamespace } from "../namespace-resolver.ts";
 
 /** Whole texts of documents. All edits of a node must pass through one copy of a document, or they would use its Yjs clock twice. */
 export class DocumentTexts {
@@ -33,7 +36,15 @@ export class DocumentTexts {
     const change =
       text !== "" && text === withLineFeeds(text) ? { base: base ?? "", text } : { splices };
     const open = openNamespace(this.#context, { ns }, "write");
+    if (base) keepText(open, key);
     await apiOf(this.#context, documents).of(open).edit(open.namespace, key, change, this.#signal);
     return true;
   }
+}
+
+/** Nothing tells a replacement from ordinary edits, so the history is told of it. */
+function keepText({ state, namespace }: OpenNamespace, key: string): void {
+  const keyRef = docKeyRef(namespace, key);
+  const entries = state.live(keyRef).filter(hasBody).toArray();
+  state.erasures.keep(keyRef, { stamp: nextTimestamp(state.clock.last, state.nowMs()), entries });
 }

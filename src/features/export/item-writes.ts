@@ -1,12 +1,13 @@
 /** Writes that make a key equal to an item. They compare inside their transaction, and write nothing if it is equal already. */
 import { equals } from "uint8arrays/equals";
 import type { Value } from "../../core/value.ts";
-import { counterSet } from "../../crdt/counter.ts";
+import { counterAdd, encodeCounterSums, readCounter, sumsOf } from "../../crdt/counter.ts";
 import { multiValuesWrite, readMultiValue } from "../../crdt/multi-value.ts";
 import { readRecord, recordChange } from "../../crdt/record.ts";
 import { registerEntry } from "../../crdt/register.ts";
 import { setAdd } from "../../crdt/set.ts";
-import { decodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
+import { decodeEntry, encodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
+import { zeroHash } from "../../state/format/header.ts";
 import { deadlineOf, withLifetime } from "../../state/lifetimes.ts";
 import { anyBody, type DeferredWrite, type KeyEntries } from "../../state/write.ts";
 import { entryLifetime } from "../put-lifetime.ts";
@@ -23,15 +24,18 @@ export function itemWrites(
     case "register":
       return [registerWrite(open, item)];
     case "counter":
-      return [counterSet(key, item.value)];
+      return [counterWrite(open, item)];
     case "set":
       return [unless(anyBody, setAdd(state, namespace, key, item.element))];
     case "record": {
-      const hasFields = (live: KeyEntries): boolean => {
+      const changed = (live: KeyEntries): typeof item.fields => {
         const held = new Map(readRecord(key, live)?.fields.map(({ name, value }) => [name, value]));
-        return item.fields.every(({ name, value }) => isSameValue(value, held.get(name)));
+        return item.fields.filter(({ name, value }) => !isSameValue(value, held.get(name)));
       };
-      return [unless(hasFields, recordChange(state, namespace, key, item.fields))];
+      // A field that is written again would overwrite a concurrent change of it.
+      const make: DeferredWrite["make"] = (live, at) =>
+        recordChange(state, namespace, key, changed(live)).make(live, at);
+      return [{ ...recordChange(state, namespace, key, item.fields), make }];
     }
     default: {
       const hasValues = (live: KeyEntries): boolean => {
@@ -45,6 +49,25 @@ export function itemWrites(
       return [unless(hasValues, first!), ...others];
     }
   }
+}
+
+/** Adds the difference. Nothing tells that from an ordinary addition, so the history is told what the counter loses. */
+function counterWrite(
+  { state, namespace }: OpenNamespace,
+  { type, key, value }: Extract<Item, { type: "counter" }>,
+): DeferredWrite {
+  let keepLoss: (() => void) | undefined;
+  const make: DeferredWrite["make"] = (live, at) => {
+    const held = readCounter(key, live)?.value;
+    if (held === value) return undefined;
+    const entry = counterAdd(key, value - (held ?? 0n)).make(live, at)!;
+    if (held === undefined) return entry;
+    const encoded = encodeEntry({ ...entry, body: encodeCounterSums(sumsOf(held - value)) });
+    const entries = [{ ...at, index: 0, hash: zeroHash, encoded }];
+    keepLoss = () => state.erasures.keep({ namespace, type, key }, { stamp: at.stamp, entries });
+    return entry;
+  };
+  return { ...counterAdd(key, 0n), make, onAccepted: () => keepLoss?.() };
 }
 
 /** A deadline becomes a lifetime and back, which moves it by the time that the write takes. */

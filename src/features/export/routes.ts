@@ -3,13 +3,13 @@ import { defineRoute } from "../../api/route.ts";
 import { abortable, settledWithin } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { Clock } from "../../core/ports.ts";
-import { Semaphore } from "../../core/semaphore.ts";
-import { apiOf, type FeatureContext } from "../feature.ts";
-import { feature as logs } from "../logs/index.ts";
+import type { Semaphore } from "../../core/semaphore.ts";
+import type { FeatureContext } from "../feature.ts";
 import { DocumentTexts } from "./document-texts.ts";
 import { exportLines } from "./exporter.ts";
 import { emptyReport, ImportReport, nameFailedLines } from "./import-report.ts";
 import { Importer } from "./importer.ts";
+import type { ItemWriterDeps } from "./item-writer.ts";
 import { exportLimits } from "./limits.ts";
 import { nodeSources } from "./node-sources.ts";
 import { selectionOf } from "./selection.ts";
@@ -29,11 +29,12 @@ const ExportLine = Type.Record(Type.String(), Type.Unknown(), {
   description: "a header, entries and an end; see docs/reference/formats/export.md",
 });
 
-export function exportRoutes(context: FeatureContext) {
+export function exportRoutes(
+  context: FeatureContext,
+  imports: Semaphore,
+  writerDeps: (signal: AbortSignal) => ItemWriterDeps,
+) {
   const { clock } = context;
-  const compactor = apiOf(context, logs);
-  /** Two imports at once would both append the items that a log lacks. */
-  const imports = new Semaphore(1);
   return [
     defineRoute("GET /v1/export", {
       summary: "Export keys of all types and namespaces as JSON lines",
@@ -55,8 +56,7 @@ export function exportRoutes(context: FeatureContext) {
       response: { as: "lines", schema: ImportReport },
       handle: async ({ query, body, signal }) => {
         const report = emptyReport();
-        const deps = { context, compactor, texts: new DocumentTexts(context, signal), signal };
-        const importer = new Importer(deps, selectionOf(query), report);
+        const importer = new Importer(writerDeps(signal), selectionOf(query), report);
         const run = (): Promise<void> =>
           importer.run(abortable(body, signal)).catch((error: unknown) => {
             report.fileError = toCoterieError(error).toBody();

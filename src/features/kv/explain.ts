@@ -24,7 +24,7 @@ import type { KeyRef } from "../../state/storage/tables.ts";
 import { counterType, decodeCounterSums } from "../../crdt/counter.ts";
 import { keyOfEveryType } from "../../crdt/key-types.ts";
 import { itemsOf, logType } from "../../crdt/log.ts";
-import { fieldsOf } from "../../crdt/record.ts";
+import { fieldsOf } from "../../state/format/record-fields.ts";
 import { listElements, setKey } from "../../crdt/set.ts";
 import { docEntryProblem, docType, piecesOf } from "../../crdt/text.ts";
 import { kvLimits } from "./limits.ts";

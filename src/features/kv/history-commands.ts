@@ -1,19 +1,15 @@
 /** `kv history` and `kv undo`. */
-import { InvalidArgumentError } from "commander";
 import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount, plural, valueText } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
-import {
-  namespaceOption,
-  type NamespaceOptions,
-  parsePastTime,
-  prefixOption,
-} from "../../cli/options.ts";
+import { namespaceOption, type NamespaceOptions } from "../../cli/options.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { type Column, timeColumn, truncate } from "../../cli/table.ts";
-import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { checkUndoChoice, type UndoOptions, withUndoOptions } from "../../cli/undo-options.ts";
+import { exitCodes } from "../../core/errors.ts";
+import { listErasures, undoErasures } from "../erasures/commands.ts";
 import type { KeyUndo, KeyVersion } from "./history/history-routes.ts";
 import { expiryPrefix } from "./expiry/expiry-text.ts";
 
@@ -21,35 +17,25 @@ export function historyCommands(kv: Command): void {
   kv.command("history")
     .summary("list the earlier values of a key")
     .description(
-      "Lists the values that this node has had, the latest first. Each node keeps replaced and deleted values for 7 days, up to 64 MiB (settings state.historyDays and state.historySize). Keys written with --multi have no history.",
+      "Lists the values that this node has had, the latest first. Each node keeps replaced and deleted values for 7 days, up to 64 MiB (settings state.historyDays and state.historySize).",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
+    .option("--multi", "for a multi-value key")
     .examples("coterie kv history hello")
     .run(history);
-  kv.command("undo")
+  withUndoOptions(kv.command("undo"))
     .summary("write the previous value of a key again")
     .description(
       "An undo is a new write, so it reaches every member, and a second undo reverts it. A key that did not exist before is deleted. If this node may have missed the earlier value, the key is left alone, and a member to try instead is named.\n\nWith --since, keys get the values that they had at that time. Exits with 5 if some were left alone, because the history is incomplete or they were written meanwhile.",
     )
     .argument("[key]", "1 to 1,024 bytes of text")
-    .addOption(namespaceOption())
-    .addOption(prefixOption())
-    .option(
-      "--since <when>",
-      "undo all writes since a duration ago, such as 10m, or an ISO time",
-      parsePastTime,
-    )
-    .option("--to <stamp>", "restore this version, as listed by kv history", parseStamp)
-    .option("--dry-run", "show what would change, and write nothing")
+    .option("--multi", "for a multi-value key")
     .examples("coterie kv undo hello", "coterie kv undo --prefix config/ --since 10m --dry-run")
     .run(undo);
 }
 
-function parseStamp(text: string): string {
-  if (/^[0-9a-f]{16}$/i.test(text)) return text.toLowerCase();
-  throw new InvalidArgumentError("It must be a stamp that coterie kv history shows.");
-}
+type Multi = { readonly multi?: boolean };
 
 const valueColumns = 60;
 
@@ -62,7 +48,8 @@ function shownValue(version: KeyVersion): string {
   return isExpiry(version) ? "(expired)" : "(deleted)";
 }
 
-async function history(call: CommandContext, key: string, options: NamespaceOptions) {
+async function history(call: CommandContext, key: string, options: NamespaceOptions & Multi) {
+  if (options.multi) return listErasures(call, "multi", key, options);
   const { client, out } = call;
   const found = await client.request("GET /v1/history/{ns}/{key}", { ns: options.namespace, key });
   if (out.json) return out.printJson(found);
@@ -82,26 +69,11 @@ async function history(call: CommandContext, key: string, options: NamespaceOpti
   if (found.truncated) out.note("Older versions are not shown; kv undo --since reaches them.");
 }
 
-type UndoOptions = NamespaceOptions & {
-  readonly prefix?: string;
-  readonly since?: number;
-  readonly to?: string;
-  readonly dryRun?: boolean;
-};
-
-async function undo(call: CommandContext, key: string | undefined, options: UndoOptions) {
+async function undo(call: CommandContext, key: string | undefined, options: UndoOptions & Multi) {
+  if (options.multi) return undoErasures(call, "multi", key, options);
+  checkUndoChoice("kv undo", key, options);
   const { namespace: ns, prefix, since, to, dryRun = false } = options;
-  if (to !== undefined && (since !== undefined || key === undefined)) {
-    throw new CoterieError("USAGE", "--to needs a key, and cannot be combined with --since");
-  }
-  if (key === undefined && prefix !== undefined && since !== undefined) {
-    return undoPrefix(call, ns, { prefix, since, dryRun });
-  }
-  if (key === undefined || prefix !== undefined) {
-    throw new CoterieError("USAGE", "give either a key, or both --prefix and --since", {
-      hint: "for example: coterie kv undo --prefix config/ --since 10m --dry-run",
-    });
-  }
+  if (key === undefined) return undoPrefix(call, ns, { prefix: prefix!, since: since!, dryRun });
   const query = { dryRun, ...(since !== undefined && { since }), ...(to !== undefined && { to }) };
   const done = await call.client.request("POST /v1/undo/{ns}/{key}", { ns, key, query });
   if (call.out.json) await call.out.printJson(done);

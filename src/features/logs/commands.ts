@@ -28,6 +28,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
 import { asUtf8 } from "../../core/text-file.ts";
+import { erasureCommands } from "../erasures/commands.ts";
 import { logLimits } from "./limits.ts";
 import type { LogItemView } from "./routes.ts";
 
@@ -91,6 +92,7 @@ export function logCommands(log: Command): void {
     .addOption(namespaceOption())
     .examples("coterie log del diary")
     .run(del);
+  erasureCommands(log, "log");
 }
 
 const carriageReturn = 0x0d;

@@ -18,6 +18,7 @@ import type { WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { ifFound } from "../../core/if-found.ts";
 import { quote } from "../../host/platform/shell.ts";
+import { erasureCommands } from "../erasures/commands.ts";
 import type { RecordItem } from "./routes.ts";
 
 export function recordCommands(record: Command): void {
@@ -77,6 +78,7 @@ export function recordCommands(record: Command): void {
     .addOption(namespaceOption())
     .examples("coterie record rm task/1")
     .run(rm);
+  erasureCommands(record, "record");
 }
 
 async function set(

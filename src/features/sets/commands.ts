@@ -15,6 +15,7 @@ import {
 import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { ifFound } from "../../core/if-found.ts";
+import { erasureCommands } from "../erasures/commands.ts";
 import { setLimits } from "./limits.ts";
 import type { SetElementView } from "./routes.ts";
 
@@ -61,6 +62,7 @@ export function setCommands(set: Command): void {
     .option("-l, --long", "show who added each element last, and when")
     .examples("coterie set ls", "coterie set ls fruits")
     .run(ls);
+  erasureCommands(set, "set");
 }
 
 async function changeSet(

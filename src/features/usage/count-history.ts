@@ -39,7 +39,7 @@ export async function addHistory(
   const unread = [...long].map(([name, tally]) =>
     Math.max(1, (sampled.get(name) ?? 0) - tally.history),
   );
-  const shares = apportion(bytes - readBytes, unread);
+  const shares = apportion(Math.max(0, bytes - readBytes), unread);
   for (const [at, tally] of [...long.values()].entries()) {
     tally.history += shares[at]!;
     tally.estimated.add("history");

@@ -1,11 +1,11 @@
 /**
  * The earlier versions of registers, as this node received them. They can have gaps, see predecessors.ts. A second table has them in
  * the order in which they were added, and the oldest go first. Its keys count bytes, so the size of the history is
- * the difference of two keys.
+ * the difference of two keys. Other types have their erasures here (erasure-rows.ts).
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter, decodeUtf8 } from "../../core/codec.ts";
-import { authorBytes, systemNamespaces } from "../../core/ids.ts";
+import { BinaryReader, BinaryWriter, compareBytes, decodeUtf8 } from "../../core/codec.ts";
+import { authorBytes, keyProblem, systemNamespaces } from "../../core/ids.ts";
 import { freeingSpace } from "../../core/headroom.ts";
 import type { Row, Store, StoreReader, StoreWriter } from "../../core/ports.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
@@ -26,6 +26,8 @@ import { lifetimeOf } from "../lifetimes.ts";
 import { stateLimits } from "../limits.ts";
 import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
 import type { ApplyResult } from "../storage/live-entries-writer.ts";
+import { historyName, isErasureName } from "./erasure-rows.ts";
+import { type Hold, UnseenWork } from "./unseen-work.ts";
 import { noteReceived, readReceived, withPredecessor } from "./predecessors.ts";
 import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "../storage/tables.ts";
 
@@ -60,6 +62,8 @@ const queueKey = (position: number): Uint8Array =>
 const positionOf = (key: Uint8Array): number => new BinaryReader(key.subarray(1)).u48();
 
 export class History {
+  /** @internal */
+  readonly unseen: UnseenWork;
   readonly #store: Store;
   readonly #author: Uint8Array;
   #startedMs = 0;
@@ -71,6 +75,7 @@ export class History {
   constructor(store: Store, author: Uint8Array) {
     this.#author = author;
     this.#store = store;
+    this.unseen = new UnseenWork(store);
   }
 
   get isOn(): boolean {
@@ -92,6 +97,9 @@ export class History {
     for (const { key, value } of this.#store.range({ ...queue, reverse: true })) {
       this.#next = positionOf(key) + new BinaryReader(value).u32();
     }
+    // A repair, or an earlier release, may have removed held versions.
+    for (const hold of this.unseen.list().toArray())
+      if (!this.isOn || this.#heldBy(hold).length === 0) this.release(hold);
     if (this.isOn === this.completeSinceMs < Infinity) return;
     this.#store.transaction(
       (tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)),
@@ -124,7 +132,7 @@ export class History {
   /** Call it in the transaction in which an entry with this timestamp supersedes another. */
   record(tx: StoreWriter, replaced: LiveEntry, by: bigint): void {
     if (!this.#covers(replaced.keyRef)) return;
-    this.#add(tx, {
+    this.add(tx, {
       name: replaced.keyRef,
       version: versionOf(replaced),
       replacedMs: timestampMs(by),
@@ -154,8 +162,9 @@ export class History {
   }
 
   /** Follows a correction of this node's timestamps, see unshared-writes.ts. */
-  move(tx: StoreWriter, name: KeyRef, after: bigint, move: (stamp: bigint) => bigint): void {
-    if (!this.#covers(name)) return;
+  move(tx: StoreWriter, keyRef: KeyRef, after: bigint, move: (stamp: bigint) => bigint): void {
+    if (!this.isOn) return;
+    const name = historyName(keyRef);
     const from = stampPrefix(name, after + 1n).finish();
     const rows = tx.range({ from, to: prefixEnd(versionsPrefix(name).finish()) });
     for (const row of Array.from(rows)) {
@@ -163,7 +172,7 @@ export class History {
       if (!equals(old.author, this.#author)) continue;
       const [stamp, predecessor] = [move(old.stamp), old.predecessor && move(old.predecessor)];
       removeVersion(tx, row.key);
-      this.#add(tx, {
+      this.add(tx, {
         name,
         version: { ...old, stamp, predecessor },
         replacedMs: timestampMs(stamp),
@@ -182,6 +191,21 @@ export class History {
     const [from, to] = [versionsPrefix(name).finish(), prefixEnd(stampPrefix(name, upTo).finish())];
     for (const row of this.#store.range({ from, to, reverse: true }))
       yield readVersion(this.#store, row);
+  }
+
+  /** @internal Yields the names that have versions and begin like `prefix`, in order, from the key `from`. */
+  *namesFrom({ namespace, key: prefix }: RegisterName, from: string): Generator<RegisterName> {
+    const start = (key: string): Uint8Array =>
+      versionsPrefix({ namespace, key }).finish().subarray(0, -1);
+    const to = prefixEnd(start(prefix));
+    let next = compareBytes(start(from), start(prefix)) > 0 ? start(from) : start(prefix);
+    for (;;) {
+      const [row] = this.#store.range({ from: next, to, limit: 1 });
+      if (row === undefined) return;
+      const { name } = decodeRow(row);
+      yield name;
+      next = prefixEnd(versionsPrefix(name).finish());
+    }
   }
 
   /** The live entry counts too. */
@@ -208,11 +232,38 @@ export class History {
       const value = this.#store.get(key);
       if (value === undefined) continue; // see `move`
       const { name, version } = decodeRow({ key, value });
+      if (keyProblem(name.key) !== undefined) continue; // The name of an erasure can be too long to send.
       const predecessor = this.precededAt(name.namespace, version);
       versions.push({ name, version: { ...version, predecessor }, replacedMs });
     }
     const completeSinceMs = Math.min(this.completeSinceMs, timestampMs(timestampMax));
     return { versions, completeSinceMs, next, hasMore: isFull() };
+  }
+
+  /** @internal False for an erasure that would push out its own beginning. */
+  canKeep(bytes: number): boolean {
+    return this.isOn && bytes <= 0.9 * this.#limits.bytes;
+  }
+
+  /** @internal Keeps versions beyond the limits. All holds together may take as much again as the history. */
+  hold(tx: StoreWriter, hold: Hold): void {
+    this.unseen.add(tx, { ...hold, bytes: hold.bytes + 4 * overheadBytes }, this.#limits.bytes);
+  }
+
+  /** @internal Lets held versions expire. They are queued again, since their turn may have passed. Throws errors of the store. */
+  release(hold: Hold, replacedMs = timestampMs(hold.stamp)): void {
+    const { name } = hold;
+    this.#store.transaction((tx) => {
+      if (!this.unseen.remove(tx, hold)) return;
+      for (const version of this.#heldBy(hold)) this.add(tx, { name, version, replacedMs });
+    }, freeingSpace);
+  }
+
+  #heldBy({ name, stamp }: Hold): PastEntry[] {
+    const from = stampPrefix(name, stamp).finish();
+    return Array.from(this.#store.range({ from, to: prefixEnd(from) }), (row) =>
+      readVersion(this.#store, row),
+    );
   }
 
   /** @internal The size that counts for the limit. */
@@ -268,15 +319,17 @@ export class History {
 
   /** Nothing can be put between the rows of version 0.2.0. */
   #addIfMissing(tx: StoreWriter, replaced: ReplacedVersion): void {
-    const { stamp, author } = replaced.version;
+    const { stamp, author, rank } = replaced.version;
     for (const known of this.versionsOf(replaced.name, stamp)) {
       if (known.stamp < stamp) break;
-      if (known.stamp > stamp || equals(known.author, author)) return;
+      const isOtherPart = isErasureName(replaced.name) && known.rank !== rank;
+      if (known.stamp > stamp || (equals(known.author, author) && !isOtherPart)) return;
     }
-    this.#add(tx, replaced);
+    this.add(tx, replaced);
   }
 
-  #add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion): void {
+  /** @internal */
+  add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion): void {
     if (isExpiry(version)) return; // The lifetime of its value tells the same.
     const { key, value } = encodeRow(name, version);
     tx.put(key, value);
@@ -296,7 +349,8 @@ export class History {
       const [position, bytes, replacedMs] = [positionOf(key), row.u32(), row.u48()];
       const isWithin = this.#next - position <= bytesMax && replacedMs >= beforeMs;
       if (isWithin || dropped === prunedMax) break;
-      removeVersion(tx, row.bytes(row.remaining));
+      const versionKey = row.bytes(row.remaining);
+      if (!this.unseen.holds(versionKey)) removeVersion(tx, versionKey);
       tx.remove(key);
       this.#first = position + bytes;
       sinceMs = Math.max(sinceMs, replacedMs + 1);

@@ -6,7 +6,7 @@ import type { VerifiedBundle, VerifiedEntry } from "../format/bundle.ts";
 import { deletionKey, deletionRow, isCollectable, readHorizon } from "./deletions.ts";
 import { isScattered, isWorthCopying } from "./entry-copies.ts";
 import { type Entry, mergeClasses } from "../format/entry.ts";
-import { entriesSupersededBy, type LiveEntry } from "./live-entries.ts";
+import { entriesDuring, entriesSupersededBy, type LiveEntry } from "./live-entries.ts";
 import { LeafSet } from "../format/merkle.ts";
 import { ValueCounter } from "./namespaces.ts";
 import { itemsWithin } from "./range-index.ts";
@@ -18,10 +18,11 @@ import {
   encodeKeyRow,
   type EntryMetadata,
   entryKey,
+  type KeyRef,
   keyRefOf,
 } from "./tables.ts";
 import { ValueIndexWriter } from "./value-index.ts";
-import { anyBody } from "../write.ts";
+import { anyBody, type WriterStamp } from "../write.ts";
 import type { LocalWriter } from "./writer.ts";
 
 export type ApplyResult = {
@@ -30,8 +31,13 @@ export type ApplyResult = {
   readonly forked: boolean;
 };
 
-/** Gets an entry while it can still be read, and the timestamp of the one that supersedes it. */
-type OverwriteHandler = (entry: LiveEntry, stamp: bigint) => void;
+/** An entry that is about to become live. The others can still be read: those that it supersedes, and all of its key. */
+export type Arrival = WriterStamp & {
+  readonly keyRef: KeyRef;
+  readonly entry: Entry;
+  readonly superseded: readonly LiveEntry[];
+  readonly live: () => Iterable<LiveEntry>;
+};
 
 /** The bundle that is being applied, with the entries of it that live so far. */
 type BundleProgress = {
@@ -51,16 +57,16 @@ export class LiveEntriesWriter {
   readonly #valueIndex: ValueIndexWriter;
   readonly #batches: BatchLogWriter;
   readonly #horizon: bigint;
-  readonly #onOverwrite: OverwriteHandler;
+  readonly #onArrival: (arrival: Arrival) => void;
 
   /** For `own` see `BatchLogWriter`. */
   constructor(
     tx: StoreWriter,
     index: RangeIndexWriter,
     own: LocalWriter,
-    onOverwrite: OverwriteHandler,
+    onArrival: (arrival: Arrival) => void,
   ) {
-    this.#onOverwrite = onOverwrite;
+    this.#onArrival = onArrival;
     this.#tx = tx;
     this.#index = index;
     this.#values = new ValueCounter(tx);
@@ -137,10 +143,9 @@ export class LiveEntriesWriter {
     if (overwritten === undefined) return false;
     // A deletion from before the horizon is collected already, unless its value is still here.
     if (isCollected && stamp < this.#horizon && !anyBody(overwritten)) return false;
-    for (const row of overwritten) {
-      this.#onOverwrite(row, stamp);
-      this.#remove(row, incoming);
-    }
+    const live = (): Iterable<LiveEntry> => entriesDuring(this.#tx, keyRef, incoming);
+    this.#onArrival({ keyRef, entry, writer, stamp, superseded: overwritten, live });
+    for (const row of overwritten) this.#remove(row, incoming);
     const locator = { batchNumber, index };
     this.#index.insert(shard, { ts: descendingTimestamp(stamp), id: hash }, locator);
     if (!isDeletion) this.#values.add(namespace, 1);

@@ -16,6 +16,7 @@ import {
   decodeKeyRow,
   type EntryBytes,
   entryKeyPrefix,
+  type EntryMetadata,
   type KeyRef,
   type KeyRow,
   prefixEnd,
@@ -134,6 +135,9 @@ export class LiveEntry {
   }
 }
 
+/** What the readers of values need of an entry, which the history also has for erased ones. */
+export type ReadEntry = Omit<EntryMetadata, "keyRef"> & { readonly encoded: Uint8Array };
+
 /** Revisions ascend by batch number, then by the index in the batch, which is less than 128. */
 export function revisionOf(batchNumber: number, index: number): bigint {
   return (BigInt(batchNumber) << 7n) | BigInt(index);
@@ -152,6 +156,15 @@ export function liveEntries(
   return filter === undefined
     ? entriesOf(store, keyRef, source)
     : filteredEntries(store, keyRef, source, filter);
+}
+
+/** As `liveEntries`, while a bundle is being applied. */
+export function entriesDuring(
+  store: StoreReader,
+  keyRef: KeyRef,
+  incoming: IncomingBundle,
+): Generator<LiveEntry> {
+  return entriesOf(store, keyRef, new EntrySource(store, incoming));
 }
 
 function* entriesOf(store: StoreReader, keyRef: KeyRef, source: EntrySource): Generator<LiveEntry> {

@@ -14,7 +14,7 @@ import type { LocalBatch, State } from "../state.ts";
 import type { KeyRef } from "../storage/tables.ts";
 import { type FlushResult, type QueuedEntry, WriteBatcher } from "./write-queue.ts";
 import { mayUntrustedWrite } from "../untrusted-writes.ts";
-import { isDeferred, usesRunWriter, type Write } from "../write.ts";
+import { isDeferred, type Write, writerKindOf } from "../write.ts";
 
 /** Throws `BAD_NAMESPACE`. */
 function checkNamespace(namespace: string): void {
@@ -294,7 +294,7 @@ function toQueuedEntry(entry: QueuedWrite): QueuedEntry<QueuedWrite> {
     keyId: `${write.class} ${write.type} ${write.key}`,
     allowsDuplicates:
       write.class === mergeClasses.appendOnly && !(isDeferred(write) && write.alone === true),
-    usesRunWriter: usesRunWriter(write),
+    writerKind: writerKindOf(write),
     bytes: isDeferred(write) ? write.bytes : entryBytesUpperBound(write),
   };
 }

@@ -14,7 +14,7 @@ export type QueuedEntry<Entry> = {
   /** True for log items: a batch can have several of one key. */
   readonly allowsDuplicates: boolean;
   /** @internal A batch has one signature, so all its entries agree in this. */
-  readonly usesRunWriter?: boolean;
+  readonly writerKind?: string;
   readonly bytes: number;
 };
 
@@ -141,7 +141,7 @@ class BatchBuilder<Entry> {
   /** Keys in the batch, with true if they can occur again. */
   readonly #keys = new Map<string, boolean>();
   #bytes = 0;
-  #usesRunWriter: boolean | undefined;
+  #writerKind: string | undefined;
 
   /** Relative to a full batch. */
   get cost(): number {
@@ -150,9 +150,9 @@ class BatchBuilder<Entry> {
   }
 
   /** The first entry always fits. */
-  fits({ keyId, allowsDuplicates, usesRunWriter, bytes }: QueuedEntry<Entry>): boolean {
+  fits({ keyId, allowsDuplicates, writerKind, bytes }: QueuedEntry<Entry>): boolean {
     if (this.entries.length === 0) return true;
-    if (usesRunWriter !== this.#usesRunWriter) return false;
+    if (writerKind !== this.#writerKind) return false;
     const known = this.#keys.get(keyId);
     const clash = known !== undefined && !(known && allowsDuplicates);
     return (
@@ -160,9 +160,9 @@ class BatchBuilder<Entry> {
     );
   }
 
-  add({ entry, keyId, allowsDuplicates, usesRunWriter, bytes }: QueuedEntry<Entry>): void {
+  add({ entry, keyId, allowsDuplicates, writerKind, bytes }: QueuedEntry<Entry>): void {
     this.entries.push(entry);
-    this.#usesRunWriter = usesRunWriter;
+    this.#writerKind = writerKind;
     this.#keys.set(keyId, allowsDuplicates);
     this.#bytes += bytes;
   }

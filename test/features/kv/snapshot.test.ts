@@ -4,7 +4,7 @@ import { encodeValue } from "../../../src/core/value.ts";
 import { readSnapshot, SnapshotEvent } from "../../../src/features/kv/snapshot.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { mergeClasses } from "../../../src/state/format/entry.ts";
-import { encodeFields } from "../../../src/crdt/record.ts";
+import { encodeFields } from "../../../src/state/format/record-fields.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { makeBatch, somePeer, stampOf, testWriter } from "../../state/fixture.ts";
 import { createFeatureContext } from "../../support/feature-context.ts";

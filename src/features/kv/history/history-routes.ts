@@ -9,7 +9,7 @@ import type { PastEntry } from "../../../state/history/history-rows.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
 import { deadlineAfter } from "../../../state/lifetimes.ts";
 import type { FeatureContext } from "../../feature.ts";
-import { type OpenNamespace, openNamespace } from "../../namespace-resolver.ts";
+import { type OpenNamespace, openHistory } from "../../namespace-resolver.ts";
 import { planUndo, registersAfter, undatedDeletions, undoWrite, versionsOf } from "./history.ts";
 import { type CheckedUndo, Witnesses } from "./history-witnesses.ts";
 import { ExpiresAt } from "../key-schema.ts";
@@ -69,20 +69,13 @@ const UndoPrefixQuery = Type.Object(
 
 export function historyRoutes(context: FeatureContext) {
   const witnesses = new Witnesses(context);
-  const open = (params: { readonly ns: string }, writes: boolean): OpenNamespace => {
-    const place = openNamespace(context, params, writes ? "write" : "read");
-    if (place.state.history.isOn) return place;
-    throw new CoterieError("REFUSED", "this node keeps no history", {
-      hint: "use another member, or a backup; the setting state.historyDays turns it on",
-    });
-  };
   return [
     defineRoute("GET /v1/history/{ns}/{key}", {
       summary: "List the versions that this node has had of a key",
       response: { as: "json", schema: KeyHistory },
       handle: ({ params }) => {
         const key = keyParam(params);
-        const place = open(params, false);
+        const place = openHistory(context, params, "read");
         const all = versionsOf(place, key);
         const { items, isCut } = firstOf(all, (version) => version.body);
         if (items.length === 0) throw noSuchKey();
@@ -96,7 +89,7 @@ export function historyRoutes(context: FeatureContext) {
       query: UndoQuery,
       response: { as: "json", schema: KeyUndo },
       handle: async ({ params, query, signal }) => {
-        const place = open(params, !query.dryRun);
+        const place = openHistory(context, params, query.dryRun ? "read" : "write");
         const plan = planUndo(place, keyParam(params), query);
         const undo = (await witnesses.check(params.ns, [plan], signal))[0]!;
         if (undo.action === "unknown") {
@@ -111,7 +104,7 @@ export function historyRoutes(context: FeatureContext) {
       query: UndoPrefixQuery,
       response: { as: "json", schema: UndoPage },
       handle: async ({ params, query, signal }) => {
-        const place = open(params, !query.dryRun);
+        const place = openHistory(context, params, query.dryRun ? "read" : "write");
         const all = registersAfter(place, query.prefix ?? "", query.after);
         const plans = all.map(({ keyRef }) => planUndo(place, keyRef.key, query));
         const { items, isCut } = firstOf(plans, ({ version }) => version?.body);
@@ -175,7 +168,7 @@ const json = (text: string): Reply => ({ kind: "json", text });
 
 const noSuchKey = (): CoterieError =>
   new CoterieError("NOT_FOUND", "there is no such key", {
-    hint: "history covers the keys of kv put, without --multi",
+    hint: "other types have a history of their own, as in: coterie record history KEY",
   });
 
 const incomplete = ({ member = "another member" }: CheckedUndo): CoterieError =>

@@ -8,7 +8,7 @@ export const forwardPurpose = "/coterie/forward/1.0.0";
 
 /** By name, so that no route of a plugin is opened to other members. */
 const nouns =
-  "counter doc explain export history import kv log multi record set snapshot undo watch";
+  "counter doc erasures explain export history import kv log multi record set snapshot undo watch";
 const dataPath = new RegExp(`^/v1/(?:${nouns.replaceAll(" ", "|")})/\\{ns\\}`);
 
 export const isDataRoute = ({ path }: Route): boolean => dataPath.test(path);

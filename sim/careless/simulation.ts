@@ -1,0 +1,317 @@
+/**
+ * Careless users share keys of every type for some weeks. They delete, import old exports, undo, work offline and roll their laptops
+ * back. In the end all meet, and must get back what ledger.ts promises, by the commands that a user would try.
+ */
+import { limits } from "../../src/core/limits.ts";
+import { stateHash } from "../../src/state/storage/fingerprints.ts";
+import { SimNode } from "../machine/sim-node.ts";
+import type { Outcome, SimulationOptions } from "../simulation.ts";
+import { nodeIdentity } from "../trust.ts";
+import { World } from "../world.ts";
+import { Desk } from "./desk.ts";
+import { copyOf, Ledger, type Memory } from "./ledger.ts";
+import {
+  allKeys,
+  isShown,
+  type Key,
+  placeOf,
+  type Shown,
+  type Token,
+  tokenName,
+  tokensPerKeyMax,
+} from "./tokens.ts";
+
+const hourMs = 3_600_000;
+const historyLimits = { ageMs: 7 * 24 * hourMs, bytes: 2 ** 26 };
+const stepMsMax = 60_000;
+
+type Snapshot = { readonly rows: [string, Uint8Array][]; readonly memory: Memory };
+
+export function simulateCareless(
+  seed: number,
+  { print }: SimulationOptions = {},
+): Promise<Outcome> {
+  return new CarelessSimulation(seed, print).run();
+}
+
+class CarelessSimulation extends World<Outcome> {
+  readonly #user = this.prng.fork("user");
+  readonly #internet = { wires: this.wires, listening: new Map() };
+  /** Few keys make for many collisions. */
+  readonly #keys = this.#user.some(allKeys, 1 + this.#user.below(4));
+  readonly #nodes = Array.from({ length: 2 + this.#user.below(2) }, (_, index) =>
+    this.#newNode(index),
+  );
+  readonly #ledger = new Ledger(this.#nodes.length);
+  readonly #desks = new Map<SimNode, Desk>();
+  readonly #snapshots = new Map<SimNode, Snapshot>();
+  readonly #exports: string[] = [];
+  /** How often each key was erased, imported or restored. */
+  readonly #upsets = new Map<Key, number>();
+  #acknowledged = 0;
+
+  #newNode(index: number): SimNode {
+    const violation = (what: string): void => this.report(what);
+    return new SimNode({
+      index,
+      identity: nodeIdentity(index),
+      internet: this.#internet,
+      prng: this.prng.fork(`laptop ${index}`),
+      connectionsWanted: 20,
+      disk: { flushesEarly: false },
+      recorder: { nowMs: () => this.time.nowMs, wrote: () => {}, moved: () => {}, violation },
+      version: "0.9.0",
+      banned: () => violation(`n${index} banned a member`),
+      gracePeriodMs: () => limits.gracePeriodMs,
+      historyLimits,
+    });
+  }
+
+  protected async play(): Promise<Outcome> {
+    const user = this.#user;
+    for (const node of this.#nodes)
+      node.peers = this.#nodes.filter((other) => other !== node).map(({ peer }) => peer);
+    await this.#meetAll();
+    await this.pass(2 * limits.syncIntervalMs);
+    await this.#stop(this.#nodes);
+    const gapMsMax = user.pick([hourMs, 12 * hourMs, 48 * hourMs]);
+    for (let left = 3 + user.below(10); left > 0; left--) {
+      await this.pass(user.between(1_000, gapMsMax));
+      await this.#meet(user.some(this.#nodes, 1 + user.below(this.#nodes.length)));
+    }
+    await this.pass(user.pick([1, 100, 200, 9_000]) * hourMs);
+    await this.#meetAll();
+    await this.#recover();
+    await this.#stop(this.#nodes);
+    return {
+      ...this.finish(),
+      acknowledged: this.#acknowledged,
+      happened: this.happened,
+      agreedMs: undefined,
+    };
+  }
+
+  async #meet(present: readonly SimNode[]): Promise<void> {
+    const user = this.#user;
+    for (const node of present) {
+      this.#mishandle(node);
+      this.#start(node);
+      for (let left = user.below(3); left > 0; left--) await this.#act(node);
+    }
+    for (let left = user.below(5); left > 0; left--) {
+      await this.pass(user.pick([1, 20, 500, 5_000]));
+      await this.#act(user.pick(present));
+    }
+    if (user.chance(0.8)) await this.#untilEqual(present);
+    for (const node of present) await this.#look(node);
+    await this.#stop(present);
+  }
+
+  /** Copies the data directory of a stopped laptop, or copies that back. */
+  #mishandle(node: SimNode): void {
+    const snapshot = this.#snapshots.get(node);
+    const { memories } = this.#ledger;
+    if (snapshot !== undefined && this.#user.chance(0.3)) {
+      node.disk.replaceRows(snapshot.rows);
+      memories[node.index] = copyOf(snapshot.memory);
+      this.#note(node, "rolled back");
+    } else if (this.#user.chance(0.3)) {
+      this.#snapshots.set(node, {
+        rows: [...node.disk.rows()],
+        memory: copyOf(memories[node.index]!),
+      });
+      this.#note(node, "copied");
+    }
+  }
+
+  async #act(node: SimNode): Promise<void> {
+    const [user, desk, key] = [this.#user, this.#desks.get(node)!, this.#user.pick(this.#keys)];
+    const tokens = this.#ledger.tokensOf(key);
+    const draw = key.addOnly ? 0 : user.float();
+    if (draw < 0.55) {
+      if (tokens.length < tokensPerKeyMax) await this.#store(node, key, tokens.length);
+    } else if (draw < 0.75) {
+      const part =
+        tokens.length > 0 && (key.type === "set" || user.chance(0.3))
+          ? user.pick(tokens)
+          : undefined;
+      const name =
+        key.type === "set" ? part?.name : key.type === "record" ? part?.field : undefined;
+      const aimedAt = tokens.filter((each) =>
+        name === undefined ? key.type !== "set" : [each.name, each.field].includes(name),
+      );
+      await this.#upset(node, "deleted", key, () => desk.erase(key, name), aimedAt);
+    } else if (draw < 0.83) {
+      this.#exports.push(await this.#during(desk.exportAll()));
+    } else if (draw < 0.91 && this.#exports.length > 0) {
+      await this.#upset(node, "imported", key, () =>
+        desk.importAll(user.pick(this.#exports), key.name),
+      );
+    } else if (draw < 0.98) {
+      const stamps = await this.#during(desk.history(key));
+      if (stamps.length === 0) return;
+      const after = await this.#upset(node, "undone", key, () => desk.undo(key, user.pick(stamps)));
+      this.#ledger.decided(
+        node.index,
+        tokens.filter((token) => isShown(after, token)),
+      );
+    } else {
+      const shown = await this.#look(node);
+      await desk.dismiss(key);
+      this.#ledger.decided(
+        node.index,
+        tokens.filter((token) => !isShown(shown, token)),
+      );
+      this.#note(node, "dismissed", key.name);
+    }
+  }
+
+  async #store(node: SimNode, key: Key, number: number): Promise<void> {
+    const field = `f${key.addOnly ? number : this.#user.below(3)}`;
+    const token = { key, number, name: tokenName(key.name, number), field };
+    this.#ledger.stored(node.index, token);
+    await this.#write(node, key, () => this.#desks.get(node)!.store(token));
+    this.#acknowledged++;
+    this.#note(node, "stored", `${token.name} ${field}`);
+  }
+
+  async #upset(
+    node: SimNode,
+    what: string,
+    key: Key,
+    work: () => Promise<unknown>,
+    aimedAt?: readonly Token[],
+  ): Promise<Shown> {
+    const after = await this.#write(node, key, work, aimedAt);
+    this.#note(node, what, key.name);
+    this.#upsets.set(key, (this.#upsets.get(key) ?? 0) + 1);
+    return after;
+  }
+
+  /** Unless told otherwise, the user has aimed at the places that the write changes. */
+  async #write(
+    node: SimNode,
+    key: Key,
+    work: () => Promise<unknown>,
+    aimedAt?: readonly Token[],
+  ): Promise<Shown> {
+    // Nothing arrives meanwhile, so that the looks before and after differ only by the write.
+    const inbound = node.peers.map((peer) => this.wires.direction(peer, node.peer));
+    for (const direction of inbound) this.wires.block(direction);
+    const before = await this.#look(node);
+    await this.#during(work());
+    const after = await this.#look(node);
+    for (const direction of inbound) this.wires.unblock(direction);
+    const tokens = this.#ledger.tokensOf(key);
+    const changed = tokens
+      .filter((token) => isShown(before, token) !== isShown(after, token))
+      .map(placeOf);
+    const replaced = tokens.filter((token) => changed.includes(placeOf(token)));
+    this.#ledger.erased(node.index, aimedAt ?? replaced, [before, after], this.time.nowMs);
+    return after;
+  }
+
+  /** First the users follow the notices, and then they try everything that `history` lists. */
+  async #recover(): Promise<void> {
+    const owed = this.#ledger.promises(this.time.nowMs - historyLimits.ageMs + hourMs);
+    const shown = await this.#look(this.#nodes[0]!);
+    const require = (promised: string, what: string): void => {
+      for (const [token, each] of owed)
+        if (each === promised) this.report(`${what}: ${token.name}`);
+    };
+    const undo = async (node: SimNode, key: Key, to: string): Promise<number> => {
+      const before = await this.#look(node);
+      await this.#during(this.#desks.get(node)!.undo(key, to));
+      const after = await this.#look(node);
+      this.#note(node, "undone in the end", `${key.name} ${to}: ${[...after.keys()].join("")}`);
+      await this.#untilEqual(this.#nodes);
+      this.#checkNoDuplicate(key, after);
+      const back = this.#ledger
+        .tokensOf(key)
+        .filter(({ name }) => (after.get(name) ?? 0) > (before.get(name) ?? 0));
+      return back.filter((token) => owed.delete(token)).length;
+    };
+    for (const token of owed.keys()) if (isShown(shown, token)) owed.delete(token);
+    require("shown", "lost, although nobody erased anything");
+    for (const [node, hints] of this.#nodes.map(
+      (each) => [each, this.#desks.get(each)!.hints()] as const,
+    )) {
+      for (const { key, to } of hints)
+        this.count(
+          "brought back by a notice",
+          await undo(
+            node,
+            allKeys.find(({ name }) => name === key)!,
+            to,
+          ),
+        );
+    }
+    require("named", "erased unseen, and no notice brings it back");
+    for (const key of this.#keys) {
+      const listed = await this.#during(
+        Promise.all(this.#nodes.map((node) => this.#desks.get(node)!.history(key))),
+      );
+      for (const node of this.#nodes)
+        for (const to of listed[node.index]!)
+          this.count("brought back from history", await undo(node, key, to));
+    }
+    require("history", "erased lately, and in no history");
+  }
+
+  /** However many members undo one deletion, each count and item comes back once. */
+  #checkNoDuplicate(key: Key, shown: Shown): void {
+    if (this.#upsets.get(key) !== 1) return;
+    for (const { name } of this.#ledger.tokensOf(key))
+      if ((shown.get(name) ?? 0) > 1 && key.type !== "doc") this.report(`restored twice: ${name}`);
+  }
+
+  async #look(node: SimNode): Promise<Shown> {
+    const shown = await this.#during(this.#desks.get(node)!.look());
+    this.#ledger.saw(node.index, shown);
+    return shown;
+  }
+
+  #start(node: SimNode): void {
+    node.start();
+    this.#desks.set(node, new Desk(node, this.#user.fork(`desk ${this.time.nowMs}`)));
+  }
+
+  async #meetAll(): Promise<void> {
+    for (const node of this.#nodes) this.#start(node);
+    await this.#untilEqual(this.#nodes);
+  }
+
+  async #stop(nodes: readonly SimNode[]): Promise<void> {
+    for (const node of nodes) {
+      const { clock } = node.process!;
+      await this.#during(node.stop());
+      clock.end();
+    }
+  }
+
+  async #untilEqual(nodes: readonly SimNode[]): Promise<void> {
+    const areEqual = (): boolean =>
+      new Set(nodes.map(({ process }) => stateHash(process!.state).digest)).size === 1;
+    for (let waitedMs = 0; !areEqual(); waitedMs += 200) {
+      if (waitedMs > stepMsMax) return this.report("unequal: connected members differ");
+      await this.pass(200);
+    }
+  }
+
+  async #during<Result>(work: Promise<Result>): Promise<Result> {
+    await this.runUntilDone(
+      work.then(
+        () => {},
+        () => {},
+      ),
+      stepMsMax,
+      "stuck: a command did not end",
+    );
+    return work;
+  }
+
+  #note(node: SimNode, event: string, detail = ""): void {
+    node.note(`USER ${event} ${detail}`);
+    this.count(event);
+  }
+}

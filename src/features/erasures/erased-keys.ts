@@ -1,0 +1,74 @@
+/** Lists the erasures of keys as users name them. The history has those of a set under each of its elements. */
+import { equals } from "uint8arrays/equals";
+import { limits } from "../../core/limits.ts";
+import { setKey, setKeyParts } from "../../crdt/set.ts";
+import { type Erasure, historyName, typedKeyOf } from "../../state/history/erasure-rows.ts";
+import type { Hold } from "../../state/history/unseen-work.ts";
+import { timestampMs } from "../../state/hybrid-clock.ts";
+import type { OpenNamespace } from "../namespace-resolver.ts";
+import type { ErasableType } from "./schema.ts";
+
+export type TypePlace = OpenNamespace & { readonly type: ErasableType };
+
+/** `hold` is set while it has work of this node that the eraser may not have seen. */
+export type KeyErasure = Erasure & { readonly hold?: Hold | undefined };
+
+/** A long removal is written in several batches, which follow each other within this time. */
+const batchGapMsMax = 2_000;
+
+/** The keys after another that have the prefix, and something in the history. */
+export function* erasedKeys(place: TypePlace, prefix: string, after?: string): Generator<string> {
+  // A space sorts after all elements of a set, and before the next set.
+  const end = (key: string): string => (place.type === "set" ? `${key} ` : `${key}\u0001`);
+  for (let from = after === undefined ? prefix : end(after); ;) {
+    const [stored] = storedKeys(place, prefix, from);
+    if (stored === undefined) return;
+    const name = place.type === "set" ? setKeyParts(stored)?.name : stored;
+    if (name !== undefined) yield name;
+    from = name === undefined ? `${stored}\u0001` : end(name);
+  }
+}
+
+function storedKeys(place: TypePlace, prefix: string, from: string): IteratorObject<string> {
+  const nameOf = (key: string) => historyName({ ...place, key });
+  return place.state.history
+    .namesFrom(nameOf(prefix), nameOf(from).key)
+    .map((name) => typedKeyOf(name).key);
+}
+
+/** The latest first. */
+export function* erasuresOf(place: TypePlace, key: string): Generator<KeyErasure> {
+  const { state, type } = place;
+  if (type === "set") return yield* removalsFrom(place, key);
+  const holds = state.history.unseen.list(historyName({ ...place, key })).toArray();
+  for (const erasure of state.erasures.of({ ...place, key }))
+    yield { ...erasure, hold: holds.find(({ stamp }) => stamp === erasure.stamp) };
+}
+
+/** The elements that one command removed count as one erasure. */
+function removalsFrom(place: TypePlace, name: string): Erasure[] {
+  const prefix = setKey(name, "");
+  const all = storedKeys(place, prefix, prefix)
+    .flatMap((key) => place.state.erasures.of({ ...place, key }))
+    .toArray()
+    .toSorted((a, b) => Number(a.stamp - b.stamp));
+  const removals: Erasure[][] = [];
+  let previous: Erasure[] = [];
+  for (const batch of Map.groupBy(all, ({ stamp }) => stamp).values()) {
+    if (!continues(previous, batch[0]!)) removals.push([]);
+    for (const erasure of batch) removals.at(-1)!.push(erasure);
+    previous = batch;
+  }
+  return removals
+    .toReversed()
+    .map((parts) => ({ ...parts.at(-1)!, entries: parts.flatMap(({ entries }) => entries) }));
+}
+
+/** A batch is not quite full if some of its elements were absent. */
+function continues(batch: readonly Erasure[], next: Erasure): boolean {
+  if (batch.length < limits.batchEntriesMax / 2) return false;
+  const { author, stamp } = batch[0]!;
+  const isSameAuthor =
+    author !== undefined && next.author !== undefined && equals(author, next.author);
+  return isSameAuthor && timestampMs(next.stamp) - timestampMs(stamp) <= batchGapMsMax;
+}

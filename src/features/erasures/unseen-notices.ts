@@ -1,0 +1,103 @@
+/** Tells the user of work that another member has erased, perhaps without having seen it. */
+import { plural } from "../../cli/format.ts";
+import { defaultNamespace } from "../../core/ids.ts";
+import { setKeyParts } from "../../crdt/set.ts";
+import { quote } from "../../host/platform/shell.ts";
+import { nameWithId } from "../../scopes/genesis.ts";
+import { typedKeyOf } from "../../state/history/erasure-rows.ts";
+import type { Hold } from "../../state/history/unseen-work.ts";
+import { timestampText } from "../../state/hybrid-clock.ts";
+import type { State } from "../../state/state.ts";
+import type { ResolverContext } from "../namespace-resolver.ts";
+import type { ReportedNotice } from "../notices/notices.ts";
+import { type Problem, warning } from "../problem.ts";
+import { commandOf } from "./restore.ts";
+
+const shownMax = 5;
+/** `status` is polled, so it reads no more holds of a store. */
+const readMax = 1_000;
+
+const nouns: Readonly<Record<string, string>> = { register: "key", multi: "key", doc: "document" };
+
+/** `shownAs` is set for a private namespace. */
+type Place = { readonly state: State; readonly shownAs?: string };
+type Unseen = { readonly key: string; readonly message: string; readonly command: string };
+
+function* placesOf(context: ResolverContext): Generator<Place> {
+  const { scopes } = context.node;
+  yield { state: context.state };
+  for (const { id, current, access } of scopes.held()) {
+    const policy = scopes.policies.get(id);
+    // A copy that this node can no longer write to has a warning of its own.
+    if (policy === undefined || policy.removal !== undefined || access !== "write") continue;
+    const { name } = policy.genesis;
+    const hasNamesake = scopes.policies
+      .all()
+      .some((other) => other.id !== id && other.genesis.name === name);
+    yield { state: current.state, shownAs: hasNamesake ? nameWithId(name, id) : `@${name}` };
+  }
+}
+
+function describe({ shownAs }: Place, { name, stamp }: Hold): Unseen {
+  const { type, key: stored, namespace } = typedKeyOf(name);
+  const key = type === "set" ? (setKeyParts(stored)?.name ?? stored) : stored;
+  const ns = shownAs ?? namespace;
+  const what = `the ${nouns[type] ?? type} ${JSON.stringify(key)} in ${ns}`;
+  const options = `${ns === defaultNamespace ? "" : `-n ${quote(ns)} `}--to ${timestampText(stamp)}`;
+  return {
+    key,
+    message: `what this node wrote to ${what} was erased by a member that may not have seen it`,
+    command: `coterie ${commandOf(type, "undo")} ${options} ${operand(key)}`,
+  };
+}
+
+const operand = (key: string): string => `${key.startsWith("-") ? "-- " : ""}${quote(key)}`;
+
+const overflowText = (refused: number): string =>
+  `${plural(refused, "erasure")} of this node's unseen work found no room, so ${refused === 1 ? "it is" : "they are"} at most in the ordinary history`;
+
+export function unseenProblems(context: ResolverContext): Problem[] {
+  const nowMs = context.clock.wallMs();
+  const places = [...placesOf(context)];
+  const due = places.flatMap((place) =>
+    place.state.history.unseen
+      .list()
+      .take(readMax)
+      .filter(({ noticeMs }) => noticeMs <= nowMs)
+      .map((hold) => ({ place, hold }))
+      .toArray(),
+  );
+  const problems = due.slice(0, shownMax).map(({ place, hold }) => {
+    const { key, message, command } = describe(place, hold);
+    const fix = `bring it back with: ${command}; or give it up with: coterie dismiss ${operand(key)}`;
+    return warning("WORK_ERASED", message, fix);
+  });
+  const listAll = "list all with: coterie dismiss --dry-run; give all up with: coterie dismiss";
+  if (due.length > shownMax)
+    problems.push(warning("WORK_ERASED", "more of this node's work was erased", listAll));
+  const refused = places.reduce((sum, { state }) => sum + state.history.unseen.totals().refused, 0);
+  if (refused > 0) {
+    const fix =
+      "raise state.historySize for the future; clear this warning with: coterie dismiss history";
+    problems.push(warning("WORK_ERASED", overflowText(refused), fix));
+  }
+  return problems;
+}
+
+export function unseenNotices(context: ResolverContext): ReportedNotice[] {
+  return [...placesOf(context)].flatMap((place) => {
+    const { history } = place.state;
+    const notices = Array.from(history.unseen.list(), (hold): ReportedNotice => {
+      const { key, message, command } = describe(place, hold);
+      return {
+        name: key,
+        message: `${message}; the way back: ${command}`,
+        dismiss: async () => history.release(hold),
+      };
+    });
+    const { refused } = history.unseen.totals();
+    if (refused === 0) return notices;
+    const dismiss = async (): Promise<void> => history.unseen.forgetRefused();
+    return [...notices, { name: "history", message: overflowText(refused), dismiss }];
+  });
+}

@@ -1,0 +1,110 @@
+/**
+ * Works out what a new entry erases: a register's value, all entries of an earlier epoch, the values of a multi-value key or an element,
+ * or fields of a record. Counting and compacting also supersede entries, but erase nothing.
+ */
+import { equals } from "uint8arrays/equals";
+import { BinaryReader, bytesKey } from "../../core/codec.ts";
+import { authorBytes } from "../../core/ids.ts";
+import { decodeEntry, encodeEntry, type Entry, mergeClasses, recordType } from "../format/entry.ts";
+import {
+  encodeFields,
+  fieldsOf,
+  isLaterField,
+  type WrittenField,
+} from "../format/record-fields.ts";
+import type { LiveEntry, ReadEntry } from "../storage/live-entries.ts";
+import { epochOf, hasBody, type WriterStamp } from "../write.ts";
+import { subjectOf } from "./marks.ts";
+
+export type NewEntry = WriterStamp & { readonly entry: Entry };
+
+/** What one author loses. `subject` and `state` are its mark (marks.ts). */
+export type Work = {
+  readonly author: Uint8Array;
+  readonly subject: number;
+  readonly state: bigint;
+  /** The entries that hold it. */
+  readonly rows: readonly LiveEntry[];
+  /** The name of the field, if it is one. */
+  readonly field?: string;
+  /** True if the same value takes its place. */
+  readonly isRepeated?: boolean;
+};
+
+export type Erased = {
+  readonly kind: "value" | "epoch" | "fields";
+  /** When it was erased, and by whom. Any entry of a new epoch can be the first to arrive, so the author may be unknown. */
+  readonly stamp: bigint;
+  readonly author: Uint8Array | undefined;
+  readonly work: readonly Work[];
+  /** What the history keeps of it. */
+  readonly entries: readonly ReadEntry[];
+};
+
+const authorOf = ({ writer }: Pick<WriterStamp, "writer">): Uint8Array =>
+  writer.subarray(0, authorBytes);
+
+/** `superseded` are the entries that the new one replaces, and `live` all of the key before it. */
+export function erasedBy(
+  next: NewEntry,
+  superseded: readonly LiveEntry[],
+  live: () => Iterable<LiveEntry>,
+): Erased | undefined {
+  const { entry, stamp } = next;
+  const { epoch = 0n } = entry;
+  const rows = superseded.filter(hasBody);
+  const by = { stamp, author: authorOf(next) };
+  if (entry.class !== mergeClasses.lastWriterWins && epoch > 0n && rows.length > 0) {
+    const author = epoch === stamp ? by.author : undefined;
+    if (epochOf(rows) < epoch)
+      return { kind: "epoch", stamp: epoch, author, work: workIn(rows), entries: rows };
+  }
+  if (entry.type === recordType) return erasedFields(next, live());
+  if (entry.class > mergeClasses.multiValue || rows.length === 0) return undefined;
+  const differs = (row: LiveEntry): boolean =>
+    entry.body === undefined || !equals(entry.body, decodeEntry(row.encoded).body!);
+  const work = workIn(rows).map((each) => ({ ...each, isRepeated: !each.rows.some(differs) }));
+  return { kind: "value", ...by, work, entries: rows.filter(differs) };
+}
+
+/** The state of an author's work is a digest of its entries, so that a gap among them shows. */
+function workIn(entries: readonly LiveEntry[]): Work[] {
+  const byAuthor = Map.groupBy(entries, (row) => bytesKey(authorOf(row)));
+  return Array.from(byAuthor.values(), (rows) => {
+    const author = authorOf(rows[0]!);
+    const state = rows.reduce((digest, { hash }) => digest ^ new BinaryReader(hash).u64(), 0n);
+    return { author, subject: subjectOf(author), state, rows };
+  });
+}
+
+type ShownField = WrittenField & { readonly row: LiveEntry };
+
+/** An entry keeps the fields that others have overwritten, so only a comparison with all entries tells what disappears. */
+function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undefined {
+  const shown = new Map<string, ShownField>();
+  for (const row of live) {
+    for (const field of fieldsOf(row)) {
+      const known = shown.get(field.name);
+      if (known === undefined || isLaterField(field, known))
+        shown.set(field.name, { ...field, row });
+    }
+  }
+  if (shown.size === 0) return undefined;
+  const erased = fieldsOf({ ...next, encoded: encodeEntry(next.entry) }).flatMap((field) => {
+    const old = shown.get(field.name);
+    if (old === undefined || old.value.length === 0 || !isLaterField(field, old)) return [];
+    return { ...old, isRepeated: equals(old.value, field.value) };
+  });
+  if (erased.length === 0) return undefined;
+  const work = erased.map(({ name: field, row, stamp: state, isRepeated }): Work => {
+    const author = authorOf(row);
+    return { author, subject: subjectOf(author, field), state, rows: [row], field, isRepeated };
+  });
+  const changed = erased.filter(({ isRepeated }) => !isRepeated);
+  const entries = [...Map.groupBy(changed, ({ row }) => row)].map(([row, fields]) => {
+    const { class: entryClass, type, key } = next.entry;
+    const encoded = encodeEntry({ class: entryClass, type, key, body: encodeFields(fields) });
+    return { writer: row.writer, stamp: row.stamp, index: row.index, hash: row.hash, encoded };
+  });
+  return { kind: "fields", stamp: next.stamp, author: authorOf(next), work, entries };
+}

@@ -1,0 +1,198 @@
+/**
+ * Keeps what writes erase, for every type, and holds on to this node's share of it unless there is proof that the eraser had seen it.
+ * Design: docs/internals/state.md, "Erasures".
+ */
+import { equals } from "uint8arrays/equals";
+import { authorBytes, isBookkeeping, peerIdOf, systemNamespaces } from "../../core/ids.ts";
+import type { Store, StoreWriter } from "../../core/ports.ts";
+import { readConfirmation } from "../deletions/confirmations.ts";
+import { decodeEntry, encodeEntry, type Entry, mergeClasses, recordType } from "../format/entry.ts";
+import { fieldsOf } from "../format/record-fields.ts";
+import { timestampMs } from "../hybrid-clock.ts";
+import { lifetimeOf } from "../lifetimes.ts";
+import { stateLimits } from "../limits.ts";
+import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
+import type { Arrival } from "../storage/live-entries-writer.ts";
+import { type KeyRef, keyRefOf } from "../storage/tables.ts";
+import { type Erased, erasedBy, type NewEntry, type Work } from "./erased-work.ts";
+import {
+  decodeErasures,
+  encodeErasure,
+  erasedEntryOverheadBytes,
+  type Erasure,
+  historyName,
+  type TypedKey,
+} from "./erasure-rows.ts";
+import type { History } from "./history.ts";
+import type { RegisterName } from "./history-rows.ts";
+import { hasAllMarks, marksOf, noMarks, subjectOf, withMarks } from "./marks.ts";
+import { predecessorOf } from "./predecessors.ts";
+
+const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "log", "doc"]);
+
+const isCovered = ({ namespace, type }: KeyRef): boolean =>
+  coveredTypes.has(type) && !systemNamespaces.includes(namespace);
+
+export class Erasures {
+  readonly #store: Store;
+  readonly #history: History;
+  readonly #author: Uint8Array;
+
+  constructor(store: Store, history: History, author: Uint8Array) {
+    this.#store = store;
+    this.#history = history;
+    this.#author = author;
+  }
+
+  /** The latest first. */
+  of(key: TypedKey): Generator<Erasure> {
+    return decodeErasures(this.#history.versionsOf(historyName(key)));
+  }
+
+  /** Keeps what a write is about to replace although it looks like any other change, as an import does. Throws errors of the store. */
+  keep(key: TypedKey, erasure: Omit<Erasure, "author">): void {
+    this.#store.transaction((tx) => this.#add(tx, key, { ...erasure, author: this.#author }));
+  }
+
+  /** Adds the marks to a new local entry. */
+  mark(tx: StoreWriter, namespace: string, next: NewEntry): Entry {
+    const { entry, writer, stamp } = next;
+    const keyRef = keyRefOf(namespace, entry);
+    const opensEpoch = entry.epoch === stamp;
+    const isRegister = entry.class === mergeClasses.lastWriterWins;
+    // A register's deletion has an epoch if it is only signed again.
+    const canErase = isRegister
+      ? entry.epoch === undefined && lifetimeOf(entry) === undefined
+      : opensEpoch || entry.class === mergeClasses.perWriter;
+    if (!canErase || !isCovered(keyRef) || isBookkeeping(namespace)) return entry;
+    const live = (): Generator<LiveEntry> => liveEntries(tx, keyRef);
+    const own = { rows: "items", writer } as const;
+    const superseded = [...(isRegister || opensEpoch ? live() : liveEntries(tx, keyRef, own))];
+    const carried = superseded
+      .filter(({ isDeletion }) => isDeletion || entry.class !== mergeClasses.appendOnly)
+      .map(({ encoded }) => marksOf(decodeEntry(encoded)));
+    const isOwnRegister = isRegister && superseded.every((row) => this.#isOwn(row.writer));
+    const work = isOwnRegister ? [] : (erasedBy(next, superseded, live)?.work ?? []);
+    const others = work.filter(({ author }) => !this.#isOwn(author));
+    const added = new Map(others.map(({ subject, state }) => [subject, state]));
+    const all = [...carried, marksOf(entry), added];
+    // No marks at all also say something, except on an addition to a counter, or a key's first value, which has no predecessor.
+    const isTelling = opensEpoch || (isRegister ? superseded.length > 0 : entry.type === recordType);
+    return isTelling || all.some(({ size }) => size > 0) ? withMarks(entry, all) : entry;
+  }
+
+  /** Call it in the transaction that applies an entry, while those that it supersedes can still be read. */
+  record(tx: StoreWriter, arrival: Arrival): void {
+    const { keyRef, superseded, live } = arrival;
+    if (!this.#history.isOn || !isCovered(keyRef)) return;
+    this.#prove(tx, arrival);
+    const isRegister = keyRef.class === mergeClasses.lastWriterWins;
+    if (isRegister) {
+      for (const row of superseded) this.#history.record(tx, row, arrival.stamp);
+      if (this.#isOwn(arrival.writer) || !superseded.some((row) => this.#isOwn(row.writer))) return;
+    }
+    const erased = erasedBy(arrival, superseded, live);
+    if (erased === undefined || erased.entries.length === 0) return;
+    if (erased.kind !== "epoch" && isBookkeeping(keyRef.namespace)) return;
+    const unseen = erased.work.filter((work) => this.#isUnseen(work, erased, arrival));
+    const bytes = isRegister
+      ? superseded[0]!.encoded.length
+      : this.#addFitting(tx, keyRef, erased, unseen);
+    if (unseen.length === 0) return;
+    const name = historyName(keyRef);
+    const stamp = isRegister ? superseded[0]!.stamp : erased.stamp;
+    const unproven = new Map(unseen.map(({ subject, state }) => [subject, state]));
+    const noticeMs = this.#noticeMs(name, timestampMs(arrival.stamp));
+    this.#history.hold(tx, { name, stamp, bytes: bytes ?? Infinity, noticeMs, unproven });
+  }
+
+  #isOwn(writer: Uint8Array): boolean {
+    return equals(writer.subarray(0, authorBytes), this.#author);
+  }
+
+  #isUnseen(work: Work, erased: Erased, { entry, writer }: Arrival): boolean {
+    const { author, subject, state, rows, isRepeated } = work;
+    if (!this.#isOwn(author) || isRepeated) return false;
+    if (erased.kind === "value") {
+      // A causal context names what it replaces, and a value with a lifetime was not meant to stay.
+      if (entry.class !== mergeClasses.lastWriterWins) return false;
+      if (lifetimeOf(decodeEntry(rows[0]!.encoded)) !== undefined) return false;
+      if (predecessorOf(entry) === rows[0]!.stamp) return false;
+    }
+    // After a rollback, a deletion that this node has forgotten can erase what it wrote since.
+    if (this.#isOwn(writer))
+      return erased.kind === "epoch" && rows.some((row) => row.stamp > erased.stamp);
+    if (marksOf(entry).get(subject) === state) return false;
+    if (erased.author === undefined || hasAllMarks(entry)) return true;
+    if ((predecessorOf(entry) ?? Infinity) < rows[0]!.stamp) return true;
+    // A confirmation is the weaker proof, since the eraser may have been rolled back after it.
+    const confirmed = readConfirmation(this.#store, peerIdOf(erased.author));
+    return rows.some(
+      (row) => row.batchNumber > confirmed.batchNumber || row.stamp > confirmed.stamp,
+    );
+  }
+
+  /** Ends the holds for which an entry brings the proof, or that the user has made moot by writing the same register or fields. */
+  #prove(tx: StoreWriter, arrival: Arrival): void {
+    const holds = [...this.#history.unseen.list(historyName(arrival.keyRef))];
+    if (holds.length === 0) return;
+    const isOwn = this.#isOwn(arrival.writer);
+    const marks = isOwn ? noMarks : marksOf(arrival.entry);
+    const rewritten = isOwn ? this.#subjectsWritten(arrival) : [];
+    for (const hold of holds) {
+      const left = [...hold.unproven].filter(([subject, state]) => {
+        return (
+          marks.get(subject) !== state &&
+          !(rewritten.includes(subject) && arrival.stamp > hold.stamp)
+        );
+      });
+      if (left.length === 0) this.#history.release(hold, timestampMs(arrival.stamp));
+      else if (left.length < hold.unproven.size)
+        this.#history.unseen.update(tx, { ...hold, unproven: new Map(left) });
+    }
+  }
+
+  #subjectsWritten({ keyRef, entry, writer, stamp }: Arrival): number[] {
+    if (keyRef.class === mergeClasses.lastWriterWins) return [subjectOf(this.#author)];
+    if (keyRef.type !== recordType) return [];
+    return fieldsOf({ writer, stamp, encoded: encodeEntry(entry) })
+      .filter((field) => field.stamp === stamp)
+      .map(({ name }) => subjectOf(this.#author, name));
+  }
+
+  /** A program that overwrites a key all day loses races, and its next write makes them moot. So its notice waits. */
+  #noticeMs(name: RegisterName, nowMs: number): number {
+    const { withinMs, versionsRead, ownVersionsMin } = stateLimits.busyKey;
+    const own = this.#history
+      .versionsOf(name)
+      .take(versionsRead)
+      .filter(({ author, stamp }) => this.#isOwn(author) && timestampMs(stamp) > nowMs - withinMs);
+    return own.toArray().length >= ownVersionsMin ? nowMs + withinMs : 0;
+  }
+
+  /** Of a log that is too long for the history, the unseen items may still fit. */
+  #addFitting(
+    tx: StoreWriter,
+    key: TypedKey,
+    erased: Erased,
+    unseen: readonly Work[],
+  ): number | undefined {
+    const bytes = this.#add(tx, key, erased);
+    if (bytes !== undefined || key.type !== "log") return bytes;
+    return this.#add(tx, key, { ...erased, entries: unseen.flatMap(({ rows }) => rows) });
+  }
+
+  /** Returns its size, or undefined if the history cannot keep it whole. */
+  #add(tx: StoreWriter, key: TypedKey, erasure: Erasure): number | undefined {
+    const { stamp, entries } = erasure;
+    const bytes = entries.reduce(
+      (sum, { encoded }) => sum + encoded.length + erasedEntryOverheadBytes,
+      0,
+    );
+    if (entries.length === 0 || !this.#history.canKeep(bytes)) return undefined;
+    const [name, replacedMs] = [historyName(key), timestampMs(stamp)];
+    for (const version of encodeErasure(erasure))
+      this.#history.add(tx, { name, version, replacedMs });
+    return bytes;
+  }
+}
