@@ -223,7 +223,7 @@ class CarelessSimulation extends World<Outcome> {
       const before = await this.#look(node);
       await this.#during(this.#desks.get(node)!.undo(key, to));
       const after = await this.#look(node);
-      this.#note(node, "undone in the end", `${key.name} ${to}: ${[...after.keys()].join("")}`);
+      this.#note(node, "undone in the end", `${key.name} ${to}: ${[...after].join(" ")}`);
       await this.#untilEqual(this.#nodes);
       this.#checkNoDuplicate(key, after);
       const back = this.#ledger

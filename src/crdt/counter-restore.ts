@@ -13,13 +13,15 @@ import { counterAdd, decodeCounterSums } from "./counter.ts";
 const markedWritersMax = 100;
 
 /** Writes nothing if all of it is back already. */
-export function counterRestore(key: string, { stamp, entries }: Erasure): DeferredWrite {
+export function counterRestore(key: string, { entries }: Erasure): DeferredWrite {
   const latestFirst = entries.toSorted((a, b) => (isLater(a, b) ? -1 : 1));
+  // Members that were away date one erasure differently, so the marks name the epoch that it ended.
+  const { epoch = 0n } = decodeEntry(entries[0]!.encoded);
   const make: DeferredWrite["make"] = (live, at) => {
     const known = Array.from(live, ({ encoded }) => marksOf(decodeEntry(encoded)));
     const marked = (subject: number): bigint =>
       known.map((each) => each.get(subject) ?? 0n).reduce((a, b) => (a > b ? a : b), 0n);
-    const floor = subjectOf(new Uint8Array(0), `restored ${stamp}`);
+    const floor = subjectOf(new Uint8Array(0), `restored ${epoch}`);
     const marks = new Map<number, bigint>();
     let by = 0n;
     for (const [index, row] of latestFirst.entries()) {
@@ -29,7 +31,7 @@ export function counterRestore(key: string, { stamp, entries }: Erasure): Deferr
         ["added", 1n],
         ["taken", -1n],
       ] as const) {
-        const subject = subjectOf(row.writer, `${part} ${stamp}`);
+        const subject = subjectOf(row.writer, `${part} ${epoch}`);
         if (sums[part] <= marked(subject)) continue;
         by += sign * (sums[part] - marked(subject));
         if (index < markedWritersMax) marks.set(subject, sums[part]);

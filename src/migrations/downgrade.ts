@@ -118,7 +118,7 @@ async function renumberHistory(store: Store): Promise<void> {
     }
     last = { name, number: name === last.name ? last.number + 1 : 0 };
     const key = new BinaryWriter().bytes(prefix).u48(last.number).finish();
-    const queueKey = queueKeys.get(bytesKey(row.key)); // A held version can outlast its turn.
+    const queueKey = queueKeys.get(bytesKey(row.key)); // Held versions are not queued.
     tx.put(key, row.value);
     if (queueKey) tx.put(queueKey, concatBytes(tx.get(queueKey)!.subarray(0, queuedKeyAt), key));
     tx.remove(row.key);

@@ -62,7 +62,9 @@ function counterWrite(
     if (held === value) return undefined;
     const entry = counterAdd(key, value - (held ?? 0n)).make(live, at)!;
     if (held === undefined) return entry;
-    const encoded = encodeEntry({ ...entry, body: encodeCounterSums(sumsOf(held - value)) });
+    // The loss gets an epoch of its own, which keeps it apart from the sums that a deletion erases.
+    const body = encodeCounterSums(sumsOf(held - value));
+    const encoded = encodeEntry({ ...entry, body, epoch: at.stamp });
     const entries = [{ ...at, index: 0, hash: zeroHash, encoded }];
     keepLoss = () => state.erasures.keep({ namespace, type, key }, { stamp: at.stamp, entries });
     return entry;

@@ -25,8 +25,6 @@ export type Work = {
   readonly state: bigint;
   /** The entries that hold it. */
   readonly rows: readonly LiveEntry[];
-  /** The name of the field, if it is one. */
-  readonly field?: string;
   /** True if the same value takes its place. */
   readonly isRepeated?: boolean;
 };
@@ -56,8 +54,12 @@ export function erasedBy(
   const by = { stamp, author: authorOf(next) };
   if (entry.class !== mergeClasses.lastWriterWins && epoch > 0n && rows.length > 0) {
     const author = epoch === stamp ? by.author : undefined;
-    if (epochOf(rows) < epoch)
-      return { kind: "epoch", stamp: epoch, author, work: workIn(rows), entries: rows };
+    if (epochOf(rows) < epoch) {
+      // A field that another one hides was in the eraser's store, but not seen.
+      const work =
+        entry.type === recordType ? shownFields(rows).values().map(workOn).toArray() : workIn(rows);
+      return { kind: "epoch", stamp: epoch, author, work, entries: rows };
+    }
   }
   if (entry.type === recordType) return erasedFields(next, live());
   if (entry.class > mergeClasses.multiValue || rows.length === 0) return undefined;
@@ -79,8 +81,7 @@ function workIn(entries: readonly LiveEntry[]): Work[] {
 
 type ShownField = WrittenField & { readonly row: LiveEntry };
 
-/** An entry keeps the fields that others have overwritten, so only a comparison with all entries tells what disappears. */
-function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undefined {
+function shownFields(live: Iterable<LiveEntry>): Map<string, ShownField> {
   const shown = new Map<string, ShownField>();
   for (const row of live) {
     for (const field of fieldsOf(row)) {
@@ -89,17 +90,26 @@ function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undef
         shown.set(field.name, { ...field, row });
     }
   }
+  for (const { name, value } of shown.values()) if (value.length === 0) shown.delete(name);
+  return shown;
+}
+
+function workOn({ name, row, stamp }: ShownField): Work {
+  const author = authorOf(row);
+  return { author, subject: subjectOf(author, name), state: stamp, rows: [row] };
+}
+
+/** An entry keeps the fields that others have overwritten, so only a comparison with all entries tells what disappears. */
+function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undefined {
+  const shown = shownFields(live);
   if (shown.size === 0) return undefined;
   const erased = fieldsOf({ ...next, encoded: encodeEntry(next.entry) }).flatMap((field) => {
     const old = shown.get(field.name);
-    if (old === undefined || old.value.length === 0 || !isLaterField(field, old)) return [];
+    if (old === undefined || !isLaterField(field, old)) return [];
     return { ...old, isRepeated: equals(old.value, field.value) };
   });
   if (erased.length === 0) return undefined;
-  const work = erased.map(({ name: field, row, stamp: state, isRepeated }): Work => {
-    const author = authorOf(row);
-    return { author, subject: subjectOf(author, field), state, rows: [row], field, isRepeated };
-  });
+  const work = erased.map((field) => ({ ...workOn(field), isRepeated: field.isRepeated }));
   const changed = erased.filter(({ isRepeated }) => !isRepeated);
   const entries = [...Map.groupBy(changed, ({ row }) => row)].map(([row, fields]) => {
     const { class: entryClass, type, key } = next.entry;

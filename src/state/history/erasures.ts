@@ -24,7 +24,7 @@ import {
   type TypedKey,
 } from "./erasure-rows.ts";
 import type { History } from "./history.ts";
-import type { RegisterName } from "./history-rows.ts";
+import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
 import { hasAllMarks, marksOf, noMarks, subjectOf, withMarks } from "./marks.ts";
 import { predecessorOf } from "./predecessors.ts";
 
@@ -51,7 +51,11 @@ export class Erasures {
 
   /** Keeps what a write is about to replace although it looks like any other change, as an import does. Throws errors of the store. */
   keep(key: TypedKey, erasure: Omit<Erasure, "author">): void {
-    this.#store.transaction((tx) => this.#add(tx, key, { ...erasure, author: this.#author }));
+    const { stamp } = erasure;
+    const versions = this.#encode({ ...erasure, author: this.#author }) ?? [];
+    this.#store.transaction((tx) =>
+      this.#add(tx, key, { stamp, erasedMs: timestampMs(stamp) }, versions, []),
+    );
   }
 
   /** Adds the marks to a new local entry. */
@@ -77,7 +81,8 @@ export class Erasures {
     const added = new Map(others.map(({ subject, state }) => [subject, state]));
     const all = [...carried, marksOf(entry), added];
     // No marks at all also say something, except on an addition to a counter, or a key's first value, which has no predecessor.
-    const isTelling = opensEpoch || (isRegister ? superseded.length > 0 : entry.type === recordType);
+    const isTelling =
+      opensEpoch || (isRegister ? superseded.length > 0 : entry.type === recordType);
     return isTelling || all.some(({ size }) => size > 0) ? withMarks(entry, all) : entry;
   }
 
@@ -86,24 +91,68 @@ export class Erasures {
     const { keyRef, superseded, live } = arrival;
     if (!this.#history.isOn || !isCovered(keyRef)) return;
     this.#prove(tx, arrival);
-    const isRegister = keyRef.class === mergeClasses.lastWriterWins;
-    if (isRegister) {
-      for (const row of superseded) this.#history.record(tx, row, arrival.stamp);
-      if (this.#isOwn(arrival.writer) || !superseded.some((row) => this.#isOwn(row.writer))) return;
-    }
+    if (keyRef.class === mergeClasses.lastWriterWins) return this.#recordRegister(tx, arrival);
     const erased = erasedBy(arrival, superseded, live);
     if (erased === undefined || erased.entries.length === 0) return;
     if (erased.kind !== "epoch" && isBookkeeping(keyRef.namespace)) return;
-    const unseen = erased.work.filter((work) => this.#isUnseen(work, erased, arrival));
-    const bytes = isRegister
-      ? superseded[0]!.encoded.length
-      : this.#addFitting(tx, keyRef, erased, unseen);
-    if (unseen.length === 0) return;
-    const name = historyName(keyRef);
-    const stamp = isRegister ? superseded[0]!.stamp : erased.stamp;
-    const unproven = new Map(unseen.map(({ subject, state }) => [subject, state]));
-    const noticeMs = this.#noticeMs(name, timestampMs(arrival.stamp));
-    this.#history.hold(tx, { name, stamp, bytes: bytes ?? Infinity, noticeMs, unproven });
+    const unseen = this.#unseenIn(erased, arrival);
+    // Of a log that is too long for the history, the unseen items may still fit.
+    const own = keyRef.type === "log" ? unseen.flatMap(({ rows }) => rows) : [];
+    const versions = this.#encode(erased) ?? this.#encode({ ...erased, entries: own }) ?? [];
+    this.#add(
+      tx,
+      keyRef,
+      { stamp: erased.stamp, erasedMs: timestampMs(erased.stamp) },
+      versions,
+      unseen,
+    );
+  }
+
+  #recordRegister(tx: StoreWriter, arrival: Arrival): void {
+    const { keyRef, superseded, live, writer, stamp } = arrival;
+    const [row] = superseded;
+    if (row === undefined) return;
+    const mayBeUnseen =
+      this.#isOwn(row.writer) && !this.#isOwn(writer) && !isBookkeeping(keyRef.namespace);
+    const erased = mayBeUnseen ? erasedBy(arrival, superseded, live) : undefined;
+    const unseen = erased ? this.#unseenIn(erased, arrival) : [];
+    this.#add(
+      tx,
+      keyRef,
+      { stamp: row.stamp, erasedMs: timestampMs(stamp) },
+      [versionOf(row)],
+      unseen,
+    );
+  }
+
+  /** Returns undefined if the history cannot keep it whole. */
+  #encode(erasure: Erasure): PastEntry[] | undefined {
+    const { entries } = erasure;
+    const bytes = entries.reduce(
+      (sum, { encoded }) => sum + encoded.length + erasedEntryOverheadBytes,
+      0,
+    );
+    return entries.length > 0 && this.#history.canKeep(bytes) ? encodeErasure(erasure) : undefined;
+  }
+
+  #add(
+    tx: StoreWriter,
+    key: TypedKey,
+    { stamp, erasedMs }: { readonly stamp: bigint; readonly erasedMs: number },
+    versions: readonly PastEntry[],
+    unseen: readonly Work[],
+  ): void {
+    const name = historyName(key);
+    if (unseen.length > 0) {
+      const unproven = new Map(unseen.map(({ subject, state }) => [subject, state]));
+      const noticeMs = this.#noticeMs(name, erasedMs);
+      if (this.#history.hold(tx, { name, stamp, noticeMs, unproven }, versions)) return;
+    }
+    for (const version of versions) this.#history.add(tx, { name, version, replacedMs: erasedMs });
+  }
+
+  #unseenIn(erased: Erased, arrival: Arrival): Work[] {
+    return erased.work.filter((work) => this.#isUnseen(work, erased, arrival));
   }
 
   #isOwn(writer: Uint8Array): boolean {
@@ -168,31 +217,5 @@ export class Erasures {
       .take(versionsRead)
       .filter(({ author, stamp }) => this.#isOwn(author) && timestampMs(stamp) > nowMs - withinMs);
     return own.toArray().length >= ownVersionsMin ? nowMs + withinMs : 0;
-  }
-
-  /** Of a log that is too long for the history, the unseen items may still fit. */
-  #addFitting(
-    tx: StoreWriter,
-    key: TypedKey,
-    erased: Erased,
-    unseen: readonly Work[],
-  ): number | undefined {
-    const bytes = this.#add(tx, key, erased);
-    if (bytes !== undefined || key.type !== "log") return bytes;
-    return this.#add(tx, key, { ...erased, entries: unseen.flatMap(({ rows }) => rows) });
-  }
-
-  /** Returns its size, or undefined if the history cannot keep it whole. */
-  #add(tx: StoreWriter, key: TypedKey, erasure: Erasure): number | undefined {
-    const { stamp, entries } = erasure;
-    const bytes = entries.reduce(
-      (sum, { encoded }) => sum + encoded.length + erasedEntryOverheadBytes,
-      0,
-    );
-    if (entries.length === 0 || !this.#history.canKeep(bytes)) return undefined;
-    const [name, replacedMs] = [historyName(key), timestampMs(stamp)];
-    for (const version of encodeErasure(erasure))
-      this.#history.add(tx, { name, version, replacedMs });
-    return bytes;
   }
 }

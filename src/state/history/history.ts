@@ -24,7 +24,7 @@ import {
 import { timestampMax, timestampMs } from "../hybrid-clock.ts";
 import { lifetimeOf } from "../lifetimes.ts";
 import { stateLimits } from "../limits.ts";
-import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
+import { liveEntries } from "../storage/live-entries.ts";
 import type { ApplyResult } from "../storage/live-entries-writer.ts";
 import { historyName, isErasureName } from "./erasure-rows.ts";
 import { type Hold, UnseenWork } from "./unseen-work.ts";
@@ -97,7 +97,7 @@ export class History {
     for (const { key, value } of this.#store.range({ ...queue, reverse: true })) {
       this.#next = positionOf(key) + new BinaryReader(value).u32();
     }
-    // A repair, or an earlier release, may have removed held versions.
+    // A repair keeps the holds, but not their versions.
     for (const hold of this.unseen.list().toArray())
       if (!this.isOn || this.#heldBy(hold).length === 0) this.release(hold);
     if (this.isOn === this.completeSinceMs < Infinity) return;
@@ -127,16 +127,6 @@ export class History {
     if (timestampMs(stamp) < this.completeSinceMs) return stamp;
     const received = readReceived(this.#store, namespace, author);
     return received?.since ?? (equals(author, this.#author) ? 0n : stamp);
-  }
-
-  /** Call it in the transaction in which an entry with this timestamp supersedes another. */
-  record(tx: StoreWriter, replaced: LiveEntry, by: bigint): void {
-    if (!this.#covers(replaced.keyRef)) return;
-    this.add(tx, {
-      name: replaced.keyRef,
-      version: versionOf(replaced),
-      replacedMs: timestampMs(by),
-    });
   }
 
   /** Call it after applying a peer's bundle. Keeps the versions that were superseded before they arrived. */
@@ -245,12 +235,20 @@ export class History {
     return this.isOn && bytes <= 0.9 * this.#limits.bytes;
   }
 
-  /** @internal Keeps versions beyond the limits. All holds together may take as much again as the history. */
-  hold(tx: StoreWriter, hold: Hold): void {
-    this.unseen.add(tx, { ...hold, bytes: hold.bytes + 4 * overheadBytes }, this.#limits.bytes);
+  /**
+   * @internal Stores versions without queueing them, so that they do not expire. All holds together may take as much again as the
+   * history. Returns false if there is no room, as for an erasure that is too large to have versions.
+   */
+  hold(tx: StoreWriter, hold: Omit<Hold, "bytes">, versions: readonly PastEntry[]): boolean {
+    const rows = versions.map((version) => encodeRow(hold.name, version));
+    const bytes = rows.reduce((sum, { key }, at) => sum + sizeOf(key, versions[at]!), 0);
+    if (!this.unseen.add(tx, { ...hold, bytes: bytes || Infinity }, this.#limits.bytes))
+      return false;
+    for (const { key, value } of rows) tx.put(key, value);
+    return true;
   }
 
-  /** @internal Lets held versions expire. They are queued again, since their turn may have passed. Throws errors of the store. */
+  /** @internal Queues held versions, so that they expire. Throws errors of the store. */
   release(hold: Hold, replacedMs = timestampMs(hold.stamp)): void {
     const { name } = hold;
     this.#store.transaction((tx) => {
@@ -349,8 +347,7 @@ export class History {
       const [position, bytes, replacedMs] = [positionOf(key), row.u32(), row.u48()];
       const isWithin = this.#next - position <= bytesMax && replacedMs >= beforeMs;
       if (isWithin || dropped === prunedMax) break;
-      const versionKey = row.bytes(row.remaining);
-      if (!this.unseen.holds(versionKey)) removeVersion(tx, versionKey);
+      removeVersion(tx, row.bytes(row.remaining));
       tx.remove(key);
       this.#first = position + bytes;
       sinceMs = Math.max(sinceMs, replacedMs + 1);

@@ -50,24 +50,20 @@ export class UnseenWork {
     for (const row of this.#store.range({ from, to: prefixEnd(from) })) yield decodeHold(row);
   }
 
-  /** True if the version with this key in the store must stay. */
-  holds(versionKey: Uint8Array): boolean {
-    if (!this.#mayHaveAny) return false;
-    const stampEnd = versionKey.indexOf(0, versionKey.indexOf(0) + 1) + 2 + 8;
-    return this.#store.get(holdKey(versionKey.subarray(0, stampEnd))) !== undefined;
-  }
-
-  /** No hold makes room for another, since each may be the only copy of its work. */
-  add(tx: StoreWriter, hold: Hold, bytesMax: number): void {
+  /** Returns false if there is no room. No hold makes room for another, since each may be the only copy of its work. */
+  add(tx: StoreWriter, hold: Hold, bytesMax: number): boolean {
     const totals = this.totals();
-    if (totals.bytes + hold.bytes > bytesMax)
-      return putTotals(tx, { ...totals, refused: totals.refused + 1 });
+    if (totals.bytes + hold.bytes > bytesMax) {
+      putTotals(tx, { ...totals, refused: totals.refused + 1 });
+      return false;
+    }
     const same = this.list(hold.name).find(({ stamp }) => stamp === hold.stamp);
     const unproven = new Map([...(same?.unproven ?? []), ...hold.unproven]);
     this.update(tx, { ...hold, unproven, bytes: hold.bytes + (same?.bytes ?? 0) });
     this.#mayHaveAny = true;
     const holds = totals.holds + (same ? 0 : 1);
     putTotals(tx, { ...totals, holds, bytes: totals.bytes + hold.bytes });
+    return true;
   }
 
   update(tx: StoreWriter, hold: Hold): void {
