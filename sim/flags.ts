@@ -40,6 +40,7 @@ Options:
   --json           print the summary as JSON
   --seed SEED      run only this seed
   --story FILE     replay a story that --years printed
+  --offline-starts N  with --years, measure a counter that is raised on so many offline starts
   --trace          print each event of --seed or --story
 
 The exit code is 1 if a check failed, and 2 for a mistake in the command line.`;
@@ -53,6 +54,7 @@ export const { values } = parseFlags({
     jobs: { type: "string", default: "2" },
     twice: { type: "string", default: "0.01" },
     seed: { type: "string" },
+    "offline-starts": { type: "string" },
     story: { type: "string" },
     minutes: { type: "string" },
     trace: { type: "boolean", default: false },
@@ -88,7 +90,10 @@ export function readStory(file: string): Story {
   }
 }
 
-function checkWhole(name: "seed" | "from" | "seeds" | "nodes" | "jobs", min: number): void {
+function checkWhole(
+  name: "seed" | "from" | "seeds" | "nodes" | "jobs" | "offline-starts",
+  min: number,
+): void {
   const text = values[name];
   if (text === undefined) return;
   if (text === "" || !Number.isSafeInteger(Number(text)) || Number(text) < min)
@@ -100,6 +105,7 @@ checkWhole("from", 0);
 checkWhole("seeds", 1);
 checkWhole("nodes", 2);
 checkWhole("jobs", 1);
+checkWhole("offline-starts", 1);
 if (values.minutes !== undefined && !(Number(values.minutes) > 0))
   refuse(`--minutes takes a positive number, not "${values.minutes}"`);
 const chosen = chosenModes.map((mode) => `--${mode}`).join(" ");

@@ -20,7 +20,6 @@ type Report = {
   readonly broken: readonly Broken[];
 };
 
-const story = values.story === undefined ? undefined : readStory(values.story);
 const { plant } = values;
 if (plant !== undefined) {
   const known = [...plantNames, ...Object.keys(regressions)];
@@ -40,11 +39,15 @@ const { shrinkStory } = await import("./years/shrink.ts");
 const { playStory } = await import("./years/simulation.ts");
 const { drawStory } = await import("./years/story.ts");
 const { longSearchSeeds, missedCases } = await import("./years/verdict-cases.ts");
+const { offlineStartsStory } = await import("./years/offline-starts.ts");
 
+const starts = values["offline-starts"];
+const ownStory = starts === undefined ? undefined : offlineStartsStory(Number(starts));
+const story = values.story === undefined ? ownStory : readStory(values.story);
 const nodesMax = Number(values.nodes);
 const planOptions = { nodesMax, absence: values.absence };
 const flushesEarly = plant === "early-flush";
-const hasPlans = chosenModes.every((mode) => mode === "absence") && values.story === undefined;
+const hasPlans = chosenModes.every((mode) => mode === "absence") && story === undefined;
 const from = Number(values.from);
 const seeds = Number(values.seeds ?? (values.minutes === undefined ? 1_000 : Infinity));
 const searchMs = Number(values.minutes ?? Infinity) * 60_000;
@@ -191,7 +194,7 @@ async function runOne(): Promise<boolean> {
 
 if (values.worker !== undefined) {
   await work(Number(values.worker), Number(values.jobs));
-} else if (values.seed !== undefined || values.story !== undefined) {
+} else if (values.seed !== undefined || story !== undefined) {
   process.exitCode = (await runOne()) ? 0 : 1;
 } else {
   const { broken, agreedMs, ...sum } = await runAll();

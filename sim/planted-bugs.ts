@@ -3,6 +3,7 @@
  * for `early-flush` of the simulated disk. The files in `src` stay as they are.
  */
 import { registerHooks } from "node:module";
+import { carelessPlants } from "./careless/plants.ts";
 import { keeperPlants } from "./keepers/plants.ts";
 import type { Plant } from "./plant.ts";
 import { backupPlants } from "./rot/plants/backups.ts";
@@ -18,6 +19,7 @@ const lostContent = /^1: .* is lost$/;
 
 export const plants: Readonly<Record<string, Plant>> = {
   ...backupPlants,
+  ...carelessPlants,
   ...folderPlants,
   ...keeperPlants,
   ...sharePlants,

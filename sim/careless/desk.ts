@@ -134,7 +134,7 @@ export class Desk {
   /** The undo commands that the notices name. */
   hints(): { readonly key: string; readonly to: string }[] {
     return this.#notices().map(({ message }) => {
-      const [, to, key] = /coterie \w+ undo --to (\w+) (\S+)$/.exec(message)!;
+      const [, to, key] = /coterie \w+ undo (?:--multi )?--to (\w+) (\S+)$/.exec(message)!;
       return { key: key!, to: to! };
     });
   }

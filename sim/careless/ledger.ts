@@ -5,7 +5,12 @@
 import { isShown, type Key, type Shown, type Token } from "./tokens.ts";
 
 /** What the user of one disk has seen, and when they erased some of it. */
-export type Memory = { readonly seen: Set<Token>; readonly erasedAtMs: Map<Token, number> };
+export type Memory = {
+  readonly seen: Set<Token>;
+  readonly erasedAtMs: Map<Token, number>;
+  /** What their imports took away, although it was stored after the export. */
+  readonly reverted: Set<Token>;
+};
 
 /** `shown`: every member shows it. `named`: or else `status` names a command that brings it back. `history`: or else an undo does. */
 export type Promised = "shown" | "named" | "history";
@@ -20,6 +25,7 @@ export class Ledger {
     this.memories = Array.from({ length: laptops }, () => ({
       seen: new Set(),
       erasedAtMs: new Map(),
+      reverted: new Set(),
     }));
   }
 
@@ -44,12 +50,18 @@ export class Ledger {
     [before, after]: readonly [Shown, Shown],
     nowMs: number,
   ): void {
-    const { seen, erasedAtMs } = this.memories[laptop]!;
+    const { seen, erasedAtMs, reverted } = this.memories[laptop]!;
+    for (const token of aimedAt) reverted.delete(token);
     for (const token of aimedAt.filter((each) => seen.has(each) && !isShown(after, each))) {
       const wasOwed = this.#authors.get(token) === laptop && !this.#settled.has(token);
       if (isShown(before, token) || wasOwed) erasedAtMs.set(token, nowMs);
       this.#settled.add(token);
     }
+  }
+
+  /** The user has dealt with the notices of a key. */
+  answered(laptop: number, key: Key): void {
+    for (const token of this.tokensOf(key)) this.memories[laptop]!.reverted.delete(token);
   }
 
   /** The user has restored or dismissed these, which ends the promise for their own. */
@@ -66,13 +78,16 @@ export class Ledger {
         if (this.memories.some(({ seen }) => seen.has(token))) promises.set(token, "shown");
       } else if (!this.#settled.has(token) && this.memories[author]!.seen.has(token))
         promises.set(token, "named");
+      else if (this.memories.some(({ reverted }) => reverted.has(token)))
+        promises.set(token, "named");
       else if (this.memories.some(isRecent)) promises.set(token, "history");
     }
     return promises;
   }
 }
 
-export const copyOf = ({ seen, erasedAtMs }: Memory): Memory => ({
+export const copyOf = ({ seen, erasedAtMs, reverted }: Memory): Memory => ({
   seen: new Set(seen),
   erasedAtMs: new Map(erasedAtMs),
+  reverted: new Set(reverted),
 });

@@ -45,7 +45,7 @@ class CarelessSimulation extends World<Outcome> {
   readonly #ledger = new Ledger(this.#nodes.length);
   readonly #desks = new Map<SimNode, Desk>();
   readonly #snapshots = new Map<SimNode, Snapshot>();
-  readonly #exports: string[] = [];
+  readonly #exports: { readonly file: string; readonly olderTokens: ReadonlySet<Token> }[] = [];
   /** How often each key was erased, imported or restored. */
   readonly #upsets = new Map<Key, number>();
   #acknowledged = 0;
@@ -142,15 +142,28 @@ class CarelessSimulation extends World<Outcome> {
       );
       await this.#upset(node, "deleted", key, () => desk.erase(key, name), aimedAt);
     } else if (draw < 0.83) {
-      this.#exports.push(await this.#during(desk.exportAll()));
+      const file = await this.#during(desk.exportAll());
+      this.#exports.push({
+        file,
+        olderTokens: new Set(allKeys.flatMap((each) => this.#ledger.tokensOf(each))),
+      });
+      await this.pass(1); // An export's time has whole milliseconds.
     } else if (draw < 0.91 && this.#exports.length > 0) {
-      await this.#upset(node, "imported", key, () =>
-        desk.importAll(user.pick(this.#exports), key.name),
+      const { file, olderTokens } = user.pick(this.#exports);
+      const [before, after] = await this.#upset(node, "imported", key, () =>
+        desk.importAll(file, key.name),
       );
+      const reverted = tokens.filter(
+        (each) => !olderTokens.has(each) && isShown(before, each) && !isShown(after, each),
+      );
+      for (const token of reverted) this.#ledger.memories[node.index]!.reverted.add(token);
     } else if (draw < 0.98) {
       const stamps = await this.#during(desk.history(key));
       if (stamps.length === 0) return;
-      const after = await this.#upset(node, "undone", key, () => desk.undo(key, user.pick(stamps)));
+      const [, after] = await this.#upset(node, "undone", key, () =>
+        desk.undo(key, user.pick(stamps)),
+      );
+      this.#ledger.answered(node.index, key);
       this.#ledger.decided(
         node.index,
         tokens.filter((token) => isShown(after, token)),
@@ -158,6 +171,7 @@ class CarelessSimulation extends World<Outcome> {
     } else {
       const shown = await this.#look(node);
       await desk.dismiss(key);
+      this.#ledger.answered(node.index, key);
       this.#ledger.decided(
         node.index,
         tokens.filter((token) => !isShown(shown, token)),
@@ -181,11 +195,11 @@ class CarelessSimulation extends World<Outcome> {
     key: Key,
     work: () => Promise<unknown>,
     aimedAt?: readonly Token[],
-  ): Promise<Shown> {
-    const after = await this.#write(node, key, work, aimedAt);
+  ): Promise<[before: Shown, after: Shown]> {
+    const looks = await this.#write(node, key, work, aimedAt);
     this.#note(node, what, key.name);
     this.#upsets.set(key, (this.#upsets.get(key) ?? 0) + 1);
-    return after;
+    return looks;
   }
 
   /** Unless told otherwise, the user has aimed at the places that the write changes. */
@@ -194,7 +208,7 @@ class CarelessSimulation extends World<Outcome> {
     key: Key,
     work: () => Promise<unknown>,
     aimedAt?: readonly Token[],
-  ): Promise<Shown> {
+  ): Promise<[before: Shown, after: Shown]> {
     // Nothing arrives meanwhile, so that the looks before and after differ only by the write.
     const inbound = node.peers.map((peer) => this.wires.direction(peer, node.peer));
     for (const direction of inbound) this.wires.block(direction);
@@ -208,7 +222,7 @@ class CarelessSimulation extends World<Outcome> {
       .map(placeOf);
     const replaced = tokens.filter((token) => changed.includes(placeOf(token)));
     this.#ledger.erased(node.index, aimedAt ?? replaced, [before, after], this.time.nowMs);
-    return after;
+    return [before, after];
   }
 
   /** First the users follow the notices, and then they try everything that `history` lists. */

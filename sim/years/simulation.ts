@@ -27,6 +27,7 @@ import { namespaceOf, requestsOf } from "../workload.ts";
 import { World } from "../world.ts";
 import { holdersAmong, membersAmong, privateDifference, publicDifference } from "./differences.ts";
 import { Laptop } from "./laptop.ts";
+import { counterSizes } from "./offline-starts.ts";
 import { type AllWrites, DiskOracle } from "./oracle.ts";
 import { heldBy, PrivateNamespace } from "./private-namespace.ts";
 import { RunOracle } from "./run-oracle.ts";
@@ -268,6 +269,11 @@ class YearsSimulation extends World<Outcome> {
         await this.#perform(all[owner]!, readmissions);
       }
       await this.#untilEqual(all);
+      if (isLast && !this.#private) {
+        const { entries, bytes } = counterSizes(all[owner]!.node.process!.state);
+        this.count("entries of counters in the end", entries);
+        this.count("bytes of counters in the end", bytes);
+      }
       if (isLast) await this.#until("uncollected", 3 * equalMsMax, () => this.#uncollected());
       else await this.pass(2 * limits.syncIntervalMs);
       await this.#part(all, () => false);

@@ -613,7 +613,7 @@ export const problemRegistry = {
   WORK_ERASED: {
     severity: "warning",
     meaning:
-      "Another member deleted or overwrote what this node wrote, and may not have seen it. This node keeps that work until you decide.",
+      "Another member deleted or overwrote what this node wrote, and may not have seen it; or an import replaced values that were newer than its file. This node keeps that work until you decide.",
     fix: "Run the `undo` command that the message names, or give the work up with `coterie dismiss KEY`.",
   },
   WRITER_FORKED: {

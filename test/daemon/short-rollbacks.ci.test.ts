@@ -68,6 +68,44 @@ test.for(bySuite(["65b09879"], ["65b09879", "db03673", "2b4864b"]))(
   },
 );
 
+test("counts and fields from before and after a rollback merge, also for a member on 0.8.0", async (context) => {
+  const [ann, bob] = await foundGroup(context, ["ann", "bob"], {
+    ...ports,
+    build: buildRelease("fb7b96ea"),
+  });
+  await createNamespace("@p", "--write all", ann, bob);
+  await ann.stop();
+  ann.build = testedBuild();
+  await ann.start(0);
+  const change = async (by: number): Promise<void> => {
+    for (const ns of ["default", "@p"]) {
+      await ann.run(`counter add visits ${by} -n ${ns}`);
+      await ann.run(`record set task f${by}=x -n ${ns}`);
+    }
+  };
+  await ann.run("sync");
+  await change(10);
+  const rollBack = await snapshot(ann);
+  await ann.run("sync");
+  await change(500);
+  await ann.run("sync");
+  await switchOff(ann, bob);
+
+  rollBack();
+  await ann.start(0);
+  await change(1);
+  await bob.start(0);
+  await inSync(ann, bob);
+  await untilCopiesEqual("@p", ann, bob);
+  for (const each of [ann, bob]) {
+    for (const ns of ["default", "@p"]) {
+      expect(await each.run(`counter get visits -n ${ns}`)).toMatchObject({ value: "511" });
+      const { fields } = await each.run<{ fields: object }>(`record get task -n ${ns}`);
+      expect(Object.keys(fields)).toEqual(["f1", "f10", "f500"]);
+    }
+  }
+});
+
 slowTest(
   "a daemon whose clock jumps, as in a resumed snapshot, gives up its client ids",
   async (context) => {
@@ -104,11 +142,12 @@ slowTest(
     const change = async (text: string): Promise<void> => {
       await save(text);
       await ann.run("counter add visits 1");
-      await ann.run("counter add secret 1 -n @p");
+      await ann.run(`kv put --multi owner ${text}`);
+      await ann.run(`kv put --multi secret ${text} -n @p`);
       await ann.run(`kv put plain ${text}`);
       await type(ann, 0, "x");
     };
-    await ann.run("counter add untouched 1");
+    await ann.run("kv put --multi untouched 1");
     await change("first");
     const rollBack = await snapshot(ann);
     execFileSync("cp", ["-a", here, join(base, "copy")]);
@@ -127,8 +166,8 @@ slowTest(
     await untilCopiesEqual("@notes", ann, bob);
     // The window ends when ann retires the writer id, which may have to wait for bob's proof.
     await expect.poll(() => ann.keys("sys")).toContainEqual(expect.stringContaining("/closed/"));
-    await ann.run("counter add afterwards 1");
-    const keys = 'counter "secret" in @p, counter "visits" in default, file "plan.txt" in @notes';
+    await ann.run("kv put --multi afterwards 1");
+    const keys = 'file "plan.txt" in @notes, multi "owner" in default, multi "secret" in @p';
     const message = `ann was rolled back or cloned, and may have overwritten its own earlier changes to: ${keys}`;
     for (const each of [ann, bob]) await expect.poll(() => forkWarnings(each)).toEqual([message]);
     ann.setClock(31);

@@ -10,7 +10,7 @@ import type { ErasableType } from "./schema.ts";
 
 export type TypePlace = OpenNamespace & { readonly type: ErasableType };
 
-/** `hold` is set while it has work of this node that the eraser may not have seen. */
+/** `hold` is set while it has work that the eraser may not have seen. */
 export type KeyErasure = Erasure & { readonly hold?: Hold | undefined };
 
 /** A long removal is written in several batches, which follow each other within this time. */

@@ -51,7 +51,7 @@ export async function restoreKey(
   // Of values that replace each other, the earliest is wanted.
   const isWhole = place.type === "doc" || place.type === "multi";
   for (const erasure of isWhole ? erasures.slice(-1) : erasures.toReversed()) {
-    const isUnseenRecord = place.type === "record" && erasure.hold !== undefined;
+    const isUnseenRecord = place.type === "record" && erasure.hold?.eraser === "member";
     contents.push(
       isUnseenRecord
         ? unseenFields(deps, key, erasure)

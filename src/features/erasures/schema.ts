@@ -41,7 +41,7 @@ const ErasureView = Type.Object(
       description: "peer id of the member that erased it, if this node knows",
     }),
     unseen: Type.Boolean({
-      description: "true if it has work of this node that the eraser may not have seen",
+      description: "true if it is held, because the eraser may not have seen all of it",
     }),
     content,
   },

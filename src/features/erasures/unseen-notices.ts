@@ -1,4 +1,4 @@
-/** Tells the user of work that another member has erased, perhaps without having seen it. */
+/** Tells the user of work that another member or an import has erased, perhaps without having seen it. */
 import { plural } from "../../cli/format.ts";
 import { defaultNamespace } from "../../core/ids.ts";
 import { setKeyParts } from "../../crdt/set.ts";
@@ -13,7 +13,8 @@ import type { ReportedNotice } from "../notices/notices.ts";
 import { type Problem, warning } from "../problem.ts";
 import { commandOf } from "./restore.ts";
 
-const shownMax = 5;
+/** With the line for the rest, these fit in the overview of `status`. */
+const shownMax = 4;
 /** `status` is polled, so it reads no more holds of a store. */
 const readMax = 1_000;
 
@@ -21,7 +22,7 @@ const nouns: Readonly<Record<string, string>> = { register: "key", multi: "key",
 
 /** `shownAs` is set for a private namespace. */
 type Place = { readonly state: State; readonly shownAs?: string };
-type Unseen = { readonly key: string; readonly message: string; readonly command: string };
+type Unseen = { readonly key: string; readonly message: string };
 
 function* placesOf(context: ResolverContext): Generator<Place> {
   const { scopes } = context.node;
@@ -38,23 +39,25 @@ function* placesOf(context: ResolverContext): Generator<Place> {
   }
 }
 
-function describe({ shownAs }: Place, { name, stamp }: Hold): Unseen {
+function describe({ shownAs }: Place, { name, stamp, eraser }: Hold): Unseen {
   const { type, key: stored, namespace } = typedKeyOf(name);
   const key = type === "set" ? (setKeyParts(stored)?.name ?? stored) : stored;
   const ns = shownAs ?? namespace;
   const what = `the ${nouns[type] ?? type} ${JSON.stringify(key)} in ${ns}`;
   const options = `${ns === defaultNamespace ? "" : `-n ${quote(ns)} `}--to ${timestampText(stamp)}`;
-  return {
-    key,
-    message: `what this node wrote to ${what} was erased by a member that may not have seen it`,
-    command: `coterie ${commandOf(type, "undo")} ${options} ${operand(key)}`,
-  };
+  const command = `coterie ${commandOf(type, "undo")} ${options} ${operand(key)}`;
+  const event =
+    eraser === "import"
+      ? `an import reverted changes to ${what} that were newer than its file`
+      : `a member erased this node's changes to ${what}, perhaps without having seen them`;
+  // Piped output has no fixes, so the command is part of the message.
+  return { key, message: `${event}; restore them with: ${command}` };
 }
 
 const operand = (key: string): string => `${key.startsWith("-") ? "-- " : ""}${quote(key)}`;
 
 const overflowText = (refused: number): string =>
-  `${plural(refused, "erasure")} of this node's unseen work found no room, so ${refused === 1 ? "it is" : "they are"} at most in the ordinary history`;
+  `${plural(refused, "erasure")} of unseen work found no room, so ${refused === 1 ? "it is" : "they are"} at most in the ordinary history`;
 
 export function unseenProblems(context: ResolverContext): Problem[] {
   const nowMs = context.clock.wallMs();
@@ -68,13 +71,14 @@ export function unseenProblems(context: ResolverContext): Problem[] {
       .toArray(),
   );
   const problems = due.slice(0, shownMax).map(({ place, hold }) => {
-    const { key, message, command } = describe(place, hold);
-    const fix = `bring it back with: ${command}; or give it up with: coterie dismiss ${operand(key)}`;
+    const { key, message } = describe(place, hold);
+    const fix = `to give them up instead, run: coterie dismiss ${operand(key)}`;
     return warning("WORK_ERASED", message, fix);
   });
-  const listAll = "list all with: coterie dismiss --dry-run; give all up with: coterie dismiss";
-  if (due.length > shownMax)
-    problems.push(warning("WORK_ERASED", "more of this node's work was erased", listAll));
+  if (due.length > shownMax) {
+    const message = "more changes were erased; list all with: coterie dismiss --dry-run";
+    problems.push(warning("WORK_ERASED", message, "to give all up, run: coterie dismiss"));
+  }
   const refused = places.reduce((sum, { state }) => sum + state.history.unseen.totals().refused, 0);
   if (refused > 0) {
     const fix =
@@ -88,10 +92,10 @@ export function unseenNotices(context: ResolverContext): ReportedNotice[] {
   return [...placesOf(context)].flatMap((place) => {
     const { history } = place.state;
     const notices = Array.from(history.unseen.list(), (hold): ReportedNotice => {
-      const { key, message, command } = describe(place, hold);
+      const { key, message } = describe(place, hold);
       return {
         name: key,
-        message: `${message}; the way back: ${command}`,
+        message,
         dismiss: async () => history.release(hold),
       };
     });

@@ -6,6 +6,8 @@ import { nextTimestamp } from "../../state/hybrid-clock.ts";
 import { hasBody } from "../../state/write.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { type OpenNamespace, openNamespace } from "../namespace-resolver.ts";
+import type { Item } from "./format.ts";
+import type { IsNewer } from "./item-writes.ts";
 
 /** Whole texts of documents. All edits of a node must pass through one copy of a document, or they would use its Yjs clock twice. */
 export class DocumentTexts {
@@ -25,7 +27,11 @@ export class DocumentTexts {
   }
 
   /** Resolves with false if the document has this text already. */
-  async write(ns: string, key: string, text: string): Promise<boolean> {
+  async write(
+    ns: string,
+    { key, text }: Extract<Item, { type: "doc" }>,
+    isNewer: IsNewer,
+  ): Promise<boolean> {
     const base = await this.read(ns, key);
     if (base === text) return false;
     const splices = [
@@ -36,15 +42,18 @@ export class DocumentTexts {
     const change =
       text !== "" && text === withLineFeeds(text) ? { base: base ?? "", text } : { splices };
     const open = openNamespace(this.#context, { ns }, "write");
-    if (base) keepText(open, key);
+    if (base) keepText(open, key, isNewer);
     await apiOf(this.#context, documents).of(open).edit(open.namespace, key, change, this.#signal);
     return true;
   }
 }
 
 /** Nothing tells a replacement from ordinary edits, so the history is told of it. */
-function keepText({ state, namespace }: OpenNamespace, key: string): void {
+function keepText({ state, namespace }: OpenNamespace, key: string, isNewer: IsNewer): void {
   const keyRef = docKeyRef(namespace, key);
   const entries = state.live(keyRef).filter(hasBody).toArray();
-  state.erasures.keep(keyRef, { stamp: nextTimestamp(state.clock.last, state.nowMs()), entries });
+  const stamp = nextTimestamp(state.clock.last, state.nowMs());
+  if (entries.some((row) => isNewer(row.range?.to ?? row.stamp)))
+    state.erasures.expectRevert(keyRef, stamp);
+  state.erasures.keep(keyRef, { stamp, entries });
 }

@@ -101,8 +101,9 @@ function valueText(value: Value): string {
   }
 }
 
+/** `atMs` is NaN if a header has no valid time. */
 export type ParsedLine =
-  | { readonly kind: "header"; readonly version: unknown }
+  | { readonly kind: "header"; readonly version: unknown; readonly atMs: number }
   | { readonly kind: "end"; readonly entries: number | undefined }
   | { readonly kind: "item"; readonly namespace: string; readonly item: Item };
 
@@ -118,6 +119,7 @@ export function parseLine(text: string): ParsedLine {
     return {
       kind: "header",
       version: parseJson(line.get("version") ?? "null", { depthMax: 0, itemsMax: 0 }),
+      atMs: Date.parse(line.get("at")?.slice(1, -1) ?? ""),
     };
   }
   if (line.get("end") === "true") {

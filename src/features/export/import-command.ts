@@ -14,7 +14,7 @@ import { queryOf, type SelectionOptions, withSelectionOptions } from "./selectio
 export function importCommand(command: Command): void {
   withDecryptOptions(withSelectionOptions(command))
     .description(
-      "Writes each key in the file, and skips those that are unchanged. Logs and sets get the items that they lack. No key is deleted, and importing a file again creates no duplicates, so an interrupted import can be run again.\n\nA private namespace must exist here before its lines can be imported. Refused lines are counted, and the first errors are shown. The exit code is 5 if only a part of the file was imported.",
+      "Writes each key in the file, and skips those that are unchanged. Logs and sets get the items that they lack. No key is deleted, and importing a file again creates no duplicates, so an interrupted import can be run again. What it replaces stays in the history, and status names the values that were newer than the file.\n\nA private namespace must exist here before its lines can be imported. Refused lines are counted, and the first errors are shown. The exit code is 5 if only a part of the file was imported.",
     )
     .argument("<file>", "a file written by coterie export; - reads stdin")
     .examples(

@@ -48,7 +48,7 @@ export class Importer {
       const line = this.#parse(bytes);
       if (line === undefined) continue;
       this.#lines.markValid();
-      if (line.kind === "header") await this.#begin(line.version);
+      if (line.kind === "header") await this.#begin(line);
       else if (line.kind === "end") this.#end(line.entries);
       else if (this.#isSelected(line.namespace, line.item)) {
         if (!this.#writer.fits(line.namespace, line.item)) await this.#writer.flush();
@@ -87,11 +87,11 @@ export class Importer {
   }
 
   /** A file may hold several exports, one after the other. */
-  async #begin(version: unknown): Promise<void> {
+  async #begin({ version, atMs }: Extract<ParsedLine, { kind: "header" }>): Promise<void> {
     await this.#writer.flush();
     if (this.#at === "items") this.#truncatedAfter ??= this.#line - 1;
     checkVersion(version);
-    this.#writer.forgetLogs();
+    this.#writer.begin(atMs);
     this.#at = "items";
     this.#entries = 0;
   }

@@ -5,6 +5,7 @@ import { parsePrivateName } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import { logAppends } from "../../crdt/log.ts";
 import { quote } from "../../host/platform/shell.ts";
+import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { DeferredWrite, Write } from "../../state/write.ts";
 import type { LogCompactor } from "../logs/compactor.ts";
 import {
@@ -16,7 +17,7 @@ import {
 import type { DocumentTexts } from "./document-texts.ts";
 import type { Item } from "./format.ts";
 import { addFailure, type ImportReport } from "./import-report.ts";
-import { itemWrites } from "./item-writes.ts";
+import { type IsNewer, itemWrites } from "./item-writes.ts";
 import { KnownItems } from "./known-items.ts";
 import { exportLimits } from "./limits.ts";
 
@@ -44,6 +45,7 @@ export class ItemWriter {
   /** Namespaces that refused a write, as at the quota. They get no more, which would leave a gap in a log. */
   readonly #stopped = new Map<string, CoterieError>();
   readonly #documents = new Set<string>();
+  #isNewer: IsNewer = () => false;
   #namespace = "";
   #tasks: Task[] = [];
   #bytes = 0;
@@ -71,8 +73,9 @@ export class ItemWriter {
     if (item.type === "doc") this.#documents.add(item.key);
   }
 
-  /** Before another export, whose logs may have the same items. */
-  forgetLogs(): void {
+  /** Before each export, since its logs may have the same items as the last. */
+  begin(exportedMs: number): void {
+    this.#isNewer = (stamp) => timestampMs(stamp) > exportedMs;
     this.#logs.clear();
   }
 
@@ -112,7 +115,7 @@ export class ItemWriter {
       if (item.type === "log") {
         if (!logs.has(item.key)) logs.set(item.key, []);
         logs.get(item.key)!.push(task as LogTask);
-      } else if (item.type !== "doc") track(pending, task, itemWrites(open, item));
+      } else if (item.type !== "doc") track(pending, task, itemWrites(open, item, this.#isNewer));
     }
     const appended = new Map<string, number>();
     for (const [key, lines] of logs) {
@@ -157,7 +160,7 @@ export class ItemWriter {
   #writeDocument(task: Task): Promise<unknown> | undefined {
     const { item } = task;
     if (item.type !== "doc") return undefined;
-    return this.#deps.texts.write(this.#namespace, item.key, item.text).then(
+    return this.#deps.texts.write(this.#namespace, item, this.#isNewer).then(
       (isWritten) => (task.outcome = isWritten ? "written" : "unchanged"),
       (error: unknown) => (task.outcome = toCoterieError(error)),
     );

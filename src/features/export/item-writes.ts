@@ -8,16 +8,63 @@ import { registerEntry } from "../../crdt/register.ts";
 import { setAdd } from "../../crdt/set.ts";
 import { decodeEntry, encodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
 import { zeroHash } from "../../state/format/header.ts";
-import { deadlineOf, withLifetime } from "../../state/lifetimes.ts";
-import { anyBody, type DeferredWrite, type KeyEntries } from "../../state/write.ts";
+import { deadlineOf, lifetimeOf, withLifetime } from "../../state/lifetimes.ts";
+import type { LiveEntry } from "../../state/storage/live-entries.ts";
+import { anyBody, type DeferredWrite, hasBody, type KeyEntries } from "../../state/write.ts";
 import { entryLifetime } from "../put-lifetime.ts";
 import type { OpenNamespace } from "../namespace-resolver.ts";
 import type { Item } from "./format.ts";
 
-export function itemWrites(
-  open: OpenNamespace,
-  item: Exclude<Item, { type: "log" | "doc" }>,
-): DeferredWrite[] {
+/** True for a timestamp after the export was made. */
+export type IsNewer = (stamp: bigint) => boolean;
+
+type KeyItem = Exclude<Item, { type: "log" | "doc" }>;
+
+/** The history holds what they replace if the export cannot have had it. */
+export function itemWrites(open: OpenNamespace, item: KeyItem, isNewer: IsNewer): DeferredWrite[] {
+  const [first, ...others] = plainWrites(open, item);
+  let revertsAt: bigint | undefined;
+  const make: DeferredWrite["make"] = (live, at) => {
+    let found: readonly LiveEntry[] | undefined;
+    const once = { ...live, [Symbol.iterator]: () => (found ??= [...live]).values() };
+    const entry = first!.make(once, at);
+    if (entry && found?.length && replacedStamps(item, found).some(isNewer)) revertsAt = at.stamp;
+    return entry;
+  };
+  const onAccepted = (): void => {
+    if (revertsAt)
+      open.state.erasures.expectRevert({ ...item, namespace: open.namespace }, revertsAt);
+    first!.onAccepted?.();
+  };
+  return [{ ...first!, make, onAccepted }, ...others];
+}
+
+/** Returns the timestamps of the values that an item replaces, given that the key differs from it. */
+function replacedStamps(item: KeyItem, live: readonly LiveEntry[]): bigint[] {
+  const { key } = item;
+  switch (item.type) {
+    case "record": {
+      const wanted = new Map(item.fields.map(({ name, value }) => [name, value]));
+      const { fields = [] } = readRecord(key, live) ?? {};
+      return fields.flatMap(({ name, value, stamp }) =>
+        wanted.has(name) && !isSameValue(value, wanted.get(name)) ? stamp : [],
+      );
+    }
+    case "multi": {
+      const { values = [] } = readMultiValue(key, live) ?? {};
+      return values.flatMap(({ value, stamp }) =>
+        item.values.some((each) => isSameValue(value, each)) ? [] : stamp,
+      );
+    }
+    default:
+      // A value with a lifetime was not meant to stay.
+      return live.flatMap((row) =>
+        hasBody(row) && lifetimeOf(decodeEntry(row.encoded)) === undefined ? row.stamp : [],
+      );
+  }
+}
+
+function plainWrites(open: OpenNamespace, item: KeyItem): DeferredWrite[] {
   const { state, namespace } = open;
   const { key } = item;
   switch (item.type) {
@@ -28,14 +75,20 @@ export function itemWrites(
     case "set":
       return [unless(anyBody, setAdd(state, namespace, key, item.element))];
     case "record": {
-      const changed = (live: KeyEntries): typeof item.fields => {
-        const held = new Map(readRecord(key, live)?.fields.map(({ name, value }) => [name, value]));
-        return item.fields.filter(({ name, value }) => !isSameValue(value, held.get(name)));
-      };
+      const all = recordChange(state, namespace, key, item.fields);
       // A field that is written again would overwrite a concurrent change of it.
-      const make: DeferredWrite["make"] = (live, at) =>
-        recordChange(state, namespace, key, changed(live)).make(live, at);
-      return [{ ...recordChange(state, namespace, key, item.fields), make }];
+      const make: DeferredWrite["make"] = (live, at) => {
+        const held = new Map(readRecord(key, live)?.fields.map(({ name, value }) => [name, value]));
+        const changed = item.fields.filter(
+          ({ name, value }) => !isSameValue(value, held.get(name)),
+        );
+        if (changed.length === 0) return undefined;
+        return (held.size === 0 ? all : recordChange(state, namespace, key, changed)).make(
+          live,
+          at,
+        );
+      };
+      return [{ ...all, make }];
     }
     default: {
       const hasValues = (live: KeyEntries): boolean => {

@@ -92,7 +92,8 @@ function keysAtRisk(stores: readonly NamedStore[], sightings: readonly Sighting[
 
 function isAtRisk({ writer, entry }: WindowEntry, forked: Uint8Array): boolean {
   if (!equals(authorOfWriter(writer), authorOfWriter(forked))) return false;
-  if (entry.type === docType) return equals(writer, forked);
+  if (entry.type === docType || entry.class === mergeClasses.perWriter)
+    return equals(writer, forked);
   if (entry.class === mergeClasses.appendOnly) return entry.range !== undefined;
   return entry.class !== mergeClasses.lastWriterWins;
 }

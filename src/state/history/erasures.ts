@@ -33,10 +33,22 @@ const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "
 const isCovered = ({ namespace, type }: KeyRef): boolean =>
   coveredTypes.has(type) && !systemNamespaces.includes(namespace);
 
+const revertId = ({ type, key }: TypedKey, stamp: bigint): string => `${stamp} ${type} ${key}`;
+
+/** `stamp` is that of the versions, which for a register is when its value was written. */
+type Kept = {
+  readonly stamp: bigint;
+  readonly erasedAt: bigint;
+  readonly versions: readonly PastEntry[];
+  readonly unseen: readonly Work[];
+};
+
 export class Erasures {
   readonly #store: Store;
   readonly #history: History;
   readonly #author: Uint8Array;
+  /** See `expectRevert`. */
+  readonly #reverts = new Set<string>();
 
   constructor(store: Store, history: History, author: Uint8Array) {
     this.#store = store;
@@ -53,9 +65,13 @@ export class Erasures {
   keep(key: TypedKey, erasure: Omit<Erasure, "author">): void {
     const { stamp } = erasure;
     const versions = this.#encode({ ...erasure, author: this.#author }) ?? [];
-    this.#store.transaction((tx) =>
-      this.#add(tx, key, { stamp, erasedMs: timestampMs(stamp) }, versions, []),
-    );
+    const kept = { stamp, erasedAt: stamp, versions, unseen: [] };
+    this.#store.transaction((tx) => this.#add(tx, key, kept));
+  }
+
+  /** Announces that the write with this timestamp is an import's, and replaces work that is newer than the export. */
+  expectRevert(key: TypedKey, stamp: bigint): void {
+    if (this.#history.isOn) this.#reverts.add(revertId(key, stamp));
   }
 
   /** Adds the marks to a new local entry. */
@@ -83,7 +99,9 @@ export class Erasures {
     // No marks at all also say something, except on an addition to a counter, or a key's first value, which has no predecessor.
     const isTelling =
       opensEpoch || (isRegister ? superseded.length > 0 : entry.type === recordType);
-    return isTelling || all.some(({ size }) => size > 0) ? withMarks(entry, all) : entry;
+    return (isTelling && this.#history.isOn) || all.some(({ size }) => size > 0)
+      ? withMarks(entry, all)
+      : entry;
   }
 
   /** Call it in the transaction that applies an entry, while those that it supersedes can still be read. */
@@ -99,13 +117,7 @@ export class Erasures {
     // Of a log that is too long for the history, the unseen items may still fit.
     const own = keyRef.type === "log" ? unseen.flatMap(({ rows }) => rows) : [];
     const versions = this.#encode(erased) ?? this.#encode({ ...erased, entries: own }) ?? [];
-    this.#add(
-      tx,
-      keyRef,
-      { stamp: erased.stamp, erasedMs: timestampMs(erased.stamp) },
-      versions,
-      unseen,
-    );
+    this.#add(tx, keyRef, { stamp: erased.stamp, erasedAt: erased.stamp, versions, unseen });
   }
 
   #recordRegister(tx: StoreWriter, arrival: Arrival): void {
@@ -116,13 +128,12 @@ export class Erasures {
       this.#isOwn(row.writer) && !this.#isOwn(writer) && !isBookkeeping(keyRef.namespace);
     const erased = mayBeUnseen ? erasedBy(arrival, superseded, live) : undefined;
     const unseen = erased ? this.#unseenIn(erased, arrival) : [];
-    this.#add(
-      tx,
-      keyRef,
-      { stamp: row.stamp, erasedMs: timestampMs(stamp) },
-      [versionOf(row)],
+    this.#add(tx, keyRef, {
+      stamp: row.stamp,
+      erasedAt: stamp,
+      versions: [versionOf(row)],
       unseen,
-    );
+    });
   }
 
   /** Returns undefined if the history cannot keep it whole. */
@@ -135,20 +146,18 @@ export class Erasures {
     return entries.length > 0 && this.#history.canKeep(bytes) ? encodeErasure(erasure) : undefined;
   }
 
-  #add(
-    tx: StoreWriter,
-    key: TypedKey,
-    { stamp, erasedMs }: { readonly stamp: bigint; readonly erasedMs: number },
-    versions: readonly PastEntry[],
-    unseen: readonly Work[],
-  ): void {
-    const name = historyName(key);
-    if (unseen.length > 0) {
-      const unproven = new Map(unseen.map(({ subject, state }) => [subject, state]));
-      const noticeMs = this.#noticeMs(name, erasedMs);
-      if (this.#history.hold(tx, { name, stamp, noticeMs, unproven }, versions)) return;
+  #add(tx: StoreWriter, key: TypedKey, { stamp, erasedAt, versions, unseen }: Kept): void {
+    const [name, replacedMs] = [historyName(key), timestampMs(erasedAt)];
+    const isRevert = this.#reverts.size > 0 && this.#reverts.delete(revertId(key, erasedAt));
+    if (unseen.length > 0 || isRevert) {
+      // No mark ends the hold of a revert, but the next write of its register does.
+      const marks = isRevert ? [{ subject: subjectOf(this.#author), state: 0n }] : unseen;
+      const unproven = new Map(marks.map(({ subject, state }) => [subject, state]));
+      const noticeMs = this.#noticeMs(name, replacedMs);
+      const eraser = isRevert ? "import" : "member";
+      if (this.#history.hold(tx, { name, stamp, eraser, noticeMs, unproven }, versions)) return;
     }
-    for (const version of versions) this.#history.add(tx, { name, version, replacedMs: erasedMs });
+    for (const version of versions) this.#history.add(tx, { name, version, replacedMs });
   }
 
   #unseenIn(erased: Erased, arrival: Arrival): Work[] {
@@ -190,10 +199,10 @@ export class Erasures {
     const rewritten = isOwn ? this.#subjectsWritten(arrival) : [];
     for (const hold of holds) {
       const left = [...hold.unproven].filter(([subject, state]) => {
-        return (
-          marks.get(subject) !== state &&
-          !(rewritten.includes(subject) && arrival.stamp > hold.stamp)
-        );
+        // A write that this node had forgotten can be older than the work. The state of a field is its timestamp.
+        const writtenAt = arrival.keyRef.type === recordType ? state : hold.stamp;
+        const isMoot = rewritten.includes(subject) && arrival.stamp > writtenAt;
+        return marks.get(subject) !== state && !isMoot;
       });
       if (left.length === 0) this.#history.release(hold, timestampMs(arrival.stamp));
       else if (left.length < hold.unproven.size)

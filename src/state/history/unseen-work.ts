@@ -12,6 +12,8 @@ export type Hold = {
   readonly name: RegisterName;
   /** The timestamp of the versions. */
   readonly stamp: bigint;
+  /** An import on this node counts as not having seen what is newer than its export. */
+  readonly eraser: "member" | "import";
   readonly bytes: number;
   /** When to tell the user, in Unix ms. */
   readonly noticeMs: number;
@@ -67,7 +69,10 @@ export class UnseenWork {
   }
 
   update(tx: StoreWriter, hold: Hold): void {
-    const row = new BinaryWriter().u48(hold.bytes).u48(Math.floor(hold.noticeMs));
+    const row = new BinaryWriter()
+      .u48(hold.bytes)
+      .u48(Math.floor(hold.noticeMs))
+      .u8(Number(hold.eraser === "import"));
     tx.put(keyOf(hold), row.bytes(encodeMarks(hold.unproven)).finish());
   }
 
@@ -100,6 +105,7 @@ function decodeHold({ key, value }: Row): Hold {
     stamp: new BinaryReader(key.subarray(-8)).u64(),
     bytes: reader.u48(),
     noticeMs: reader.u48(),
+    eraser: reader.u8() === 1 ? "import" : "member",
     unproven: decodeMarks(reader.bytes(reader.remaining)),
   };
 }

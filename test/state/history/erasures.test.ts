@@ -1,0 +1,400 @@
+/** What the history keeps of erased values, and when it holds them. `npm run sim -- --careless` tries whole lives. */
+import { describe, expect, test } from "vitest";
+import { peerIdOf } from "../../../src/core/ids.ts";
+import { counterAdd, counterDelete } from "../../../src/crdt/counter.ts";
+import { counterRestore } from "../../../src/crdt/counter-restore.ts";
+import { itemsOf, logAppend, logAppends, logCompact, logDelete } from "../../../src/crdt/log.ts";
+import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
+import { readRecord, recordChange, recordDelete } from "../../../src/crdt/record.ts";
+import { noteConfirmation } from "../../../src/state/deletions/confirmations.ts";
+import { mergeClasses } from "../../../src/state/format/entry.ts";
+import { encodeFields } from "../../../src/state/format/record-fields.ts";
+import { typedKeyOf } from "../../../src/state/history/erasure-rows.ts";
+import { withLifetime } from "../../../src/state/lifetimes.ts";
+import { stateLimits } from "../../../src/state/limits.ts";
+import { lastBatchNumber } from "../../../src/state/storage/batch-log.ts";
+import { meet, Node, ns, text } from "../../crdt/writing-node.ts";
+import { makeBatch, register, somePeer, stampOf, testWriter, wallMs } from "../fixture.ts";
+
+const dayMs = 86_400_000;
+const limits = { ageMs: 7 * dayMs, bytes: 2 ** 20 };
+
+/** Later ones have later clocks, so that their concurrent writes win. */
+function members(bytes = limits.bytes): [Node, Node, Node] {
+  const nodes = ["ann", "bob", "cat"].map((name, at) => {
+    const node = new Node(name);
+    node.state.keepHistory({ ...limits, bytes }, wallMs - 1);
+    node.nowMs += at * 1_000;
+    return node;
+  });
+  return nodes as [Node, Node, Node];
+}
+
+const erasures = ({ state }: Node, type: string) => [
+  ...state.erasures.of({ namespace: ns, type, key: "k" }),
+];
+const holds = ({ state }: Node) => [...state.history.unseen.list()];
+const heldTypes = (node: Node): string[] => holds(node).map(({ name }) => typedKeyOf(name).type);
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+const set = (node: Node, name: string, value?: string): void =>
+  node.write(
+    recordChange(node.state, ns, "k", [{ name, value: value === undefined ? value : text(value) }]),
+  );
+const erasedItems = (node: Node): string[][] =>
+  erasures(node, "log").map(({ entries }) =>
+    entries
+      .flatMap(itemsOf)
+      .map(({ body }) => textOf(body.subarray(1)))
+      .toSorted(),
+  );
+const erasedFields = (node: Node): string[][] =>
+  erasures(node, "record").map(({ entries }) =>
+    readRecord("k", entries)!.fields.map(({ name, value }) => `${name}=${textOf(value.bytes)}`),
+  );
+
+/** As after an absence: only the last batch arrives, since it has replaced the others. */
+const takeLast = (node: Node, from: Node) =>
+  node.state.ingest(from.bundles.at(-1)!, somePeer, node.nowMs);
+
+function pruneAfter(node: Node, days: number): void {
+  while (node.state.history.prune(wallMs + days * dayMs));
+}
+
+/** What 0.8.0 writes has no marks. */
+function fromOldRelease(
+  node: Node,
+  entry: Parameters<typeof makeBatch>[0]["entries"][number],
+  stamp: bigint,
+): void {
+  const batch = makeBatch({
+    writer: testWriter("old"),
+    namespace: ns,
+    entries: [entry],
+    stamp,
+  });
+  expect(node.state.ingest(batch.bundle(), somePeer, wallMs + 5_000).applied).toBe(1);
+}
+
+function confirm({ state }: Node, name: string, stamp = stampOf(wallMs + 500)): void {
+  const compared = { batchNumber: lastBatchNumber(state.signed), stamp };
+  noteConfirmation(
+    state.signed as never,
+    peerIdOf(testWriter(name).identity.publicKey),
+    compared,
+    dayMs,
+  );
+}
+
+const kinds = {
+  register: [(node: Node, value: string) => node.write(register("k", value)), () => register("k")],
+  record: [(node: Node, value: string) => set(node, "f", value), () => recordDelete("k")],
+  counter: [(node: Node) => node.write(counterAdd("k", 1n)), () => counterDelete("k")],
+  log: [
+    (node: Node, value: string) => node.write(logAppend("k", text(value))),
+    () => logDelete("k"),
+  ],
+} as const;
+
+describe.each(Object.entries(kinds))("a %s", (type, [write, deletion]) => {
+  test("that its eraser had seen is not held, also if the eraser has written it again", () => {
+    const [ann, bob] = members();
+    write(ann, "seen");
+    bob.take(ann);
+    bob.write(deletion());
+    write(bob, "again");
+    if (type === "log") bob.write(deletion());
+    takeLast(ann, bob);
+    expect(ann.state.valueCount(ns)).toBe(type === "log" ? 0 : 1);
+    expect(holds(ann)).toEqual([]);
+  });
+
+  test("that its eraser had not seen is held by its author alone, beyond the days of history", () => {
+    const [ann, bob, cat] = members();
+    write(ann, "seen");
+    bob.take(ann);
+    confirm(ann, "bob");
+    write(ann, "unseen");
+    cat.take(ann);
+    bob.write(deletion());
+    meet(ann, bob, cat);
+    expect([ann, bob, cat].map(heldTypes)).toEqual([[type], [], []]);
+    const [hold] = holds(ann);
+    const kept = () => [...ann.state.history.versionsOf(hold!.name)].map(({ stamp }) => stamp);
+    pruneAfter(ann, 400);
+    expect(kept()).toEqual([hold!.stamp]);
+    ann.state.history.release(hold!);
+    ann.state.history.release(hold!);
+    expect(ann.state.history.unseen.totals()).toEqual({ holds: 0, bytes: 0, refused: 0 });
+    pruneAfter(ann, 400);
+    expect(kept()).toEqual([]);
+  });
+
+  test("is held if its eraser was rolled back after it had confirmed it", () => {
+    const [ann, bob] = members();
+    write(ann, "forgotten by bob");
+    confirm(ann, "bob");
+    write(bob, "other");
+    bob.write(deletion());
+    takeLast(ann, bob);
+    expect(heldTypes(ann)).toEqual([type]);
+  });
+});
+
+describe("an eraser on 0.8.0", () => {
+  const stamp = stampOf(wallMs + 1_000);
+  const deletion = { class: mergeClasses.appendOnly, type: "log", key: "k", epoch: stamp };
+
+  test.each([
+    ["has confirmed the work", "old", 500, 0, []],
+    ["has not, although another member has", "bob", 500, 0, ["log"]],
+    ["has confirmed only earlier timestamps", "old", -1, 0, ["log"]],
+    ["has confirmed only earlier batches", "old", 500, 1, ["log"]],
+  ])("%s", (_, name, confirmedMs, later, held) => {
+    const [ann] = members();
+    ann.write(logAppend("k", text("a")));
+    confirm(ann, name, stampOf(wallMs + confirmedMs));
+    if (later) ann.write(logAppend("k", text("b")));
+    fromOldRelease(ann, deletion, stamp);
+    expect(heldTypes(ann)).toEqual(held);
+  });
+
+  test("is unknown if another member's item brings the new epoch", () => {
+    const [ann] = members();
+    ann.write(logAppend("k", text("a")));
+    confirm(ann, "old");
+    fromOldRelease(ann, { ...deletion, body: Uint8Array.of(0) }, stamp + 1n);
+    expect(heldTypes(ann)).toEqual(["log"]);
+    expect(erasures(ann, "log")).toMatchObject([{ stamp, author: undefined }]);
+  });
+});
+
+test("a deletion that arrives after an item of its epoch ends the hold", () => {
+  const [ann, bob, cat] = members();
+  ann.write(logAppend("k", text("a")));
+  bob.take(ann);
+  bob.write(logDelete("k"));
+  cat.take(bob);
+  cat.write(logAppend("k", text("b")));
+  ann.take(cat);
+  expect(heldTypes(ann)).toEqual(["log"]);
+  ann.take(bob);
+  expect(heldTypes(ann)).toEqual([]);
+  expect(erasedItems(ann)).toEqual([["a"]]);
+});
+
+test("an item that the eraser missed between two others is held", () => {
+  const [ann, bob] = members();
+  ann.write(...["a", "b", "c"].map((item) => logAppend("k", text(item))));
+  for (const at of [0, 2]) bob.state.ingest(ann.bundles[at]!, somePeer, wallMs);
+  bob.write(logDelete("k"));
+  ann.take(bob);
+  expect(heldTypes(ann)).toEqual(["log"]);
+});
+
+test("counting and compacting erase nothing", () => {
+  const [ann] = members();
+  ann.write(counterAdd("k", 1n), counterDelete("k"), logAppend("k", text("x")), logDelete("k"));
+  const before = ann.state.history.bytes;
+  ann.write(counterAdd("k", 1n), counterAdd("k", 1n));
+  ann.write(
+    ...logAppends(
+      "k",
+      Array.from({ length: 20 }, () => text("x")),
+    ),
+    logCompact("k"),
+  );
+  expect(ann.state.valueCount(ns)).toBe(2);
+  expect(ann.state.history.bytes).toBe(before);
+});
+
+test("of a record, the history keeps the fields that a write changes or removes", () => {
+  const [ann, bob] = members();
+  set(ann, "a", "1");
+  set(ann, "b", "2");
+  bob.take(ann);
+  set(bob, "a", "1");
+  set(bob, "a", "3");
+  set(bob, "b");
+  set(bob, "b", "4");
+  ann.take(bob);
+  for (const node of [ann, bob]) expect(erasedFields(node)).toEqual([["b=2"], ["a=1"]]);
+  expect(holds(ann)).toEqual([]);
+});
+
+test("a field that lost to a concurrent write is held until its author writes that field", () => {
+  const [ann, bob] = members();
+  set(ann, "a", "mine");
+  set(bob, "a", "theirs");
+  meet(ann, bob);
+  expect([erasedFields(ann), erasedFields(bob)]).toEqual([[["a=mine"]], []]);
+  set(ann, "b", "other");
+  expect(heldTypes(ann)).toEqual(["record"]);
+  set(ann, "a", "again");
+  expect(holds(ann)).toEqual([]);
+});
+
+test("a field that was hidden on the eraser's disk counts as unseen", () => {
+  const [ann, bob] = members();
+  set(ann, "a", "mine");
+  set(bob, "a", "theirs");
+  bob.take(ann);
+  bob.write(recordDelete("k"));
+  takeLast(ann, bob);
+  expect(heldTypes(ann)).toEqual(["record"]);
+});
+
+test("a batch that writes one record twice is applied", () => {
+  const [ann] = members();
+  const entries = ["1", "2", "3"].map((value) => {
+    const body = encodeFields([{ name: "a", stamp: 1n, value: Buffer.from(`\0${value}`) }]);
+    return { class: mergeClasses.perWriter, type: "record", key: "k", body };
+  });
+  ann.state.ingest(
+    makeBatch({ writer: testWriter("old"), namespace: ns, entries }).bundle(),
+    somePeer,
+    wallMs,
+  );
+  expect(ann.state.valueCount(ns)).toBe(1);
+});
+
+test.each([
+  ["the winner has the same value", register("k", "theirs")],
+  ["it has a lifetime", withLifetime(register("k", "mine"), 60_000)],
+])("a put that lost is not held if %s", (_, put) => {
+  const [ann, bob] = members();
+  ann.write(put);
+  bob.write(register("k", "theirs"));
+  ann.take(bob);
+  expect(holds(ann)).toEqual([]);
+  expect([...ann.state.history.versionsOf({ namespace: ns, key: "k" })]).toHaveLength(1);
+});
+
+test("a replaced value of a multi-value key is kept, but never held", () => {
+  const [ann, bob] = members();
+  ann.write(multiValueWrite(ann.state, ns, "k", text("first")));
+  bob.take(ann);
+  bob.write(multiValueWrite(bob.state, ns, "k", text("second")));
+  ann.take(bob);
+  expect([erasures(ann, "multi").length, holds(ann).length]).toEqual([1, 0]);
+});
+
+test("programs that race for one key have one hold at most, and its notice waits", () => {
+  const [ann, bob] = members();
+  const noticeTimes = Array.from({ length: 100 }, (_, round) => {
+    ann.nowMs = bob.nowMs + 1_000;
+    bob.nowMs += 2_000;
+    ann.write(register("k", `ann ${round}`));
+    bob.write(register("k", `bob ${round}`));
+    meet(ann, bob);
+    expect(holds(ann)).toHaveLength(1);
+    return holds(ann)[0]!.noticeMs;
+  });
+  const { ownVersionsMin } = stateLimits.busyKey;
+  expect(noticeTimes.filter((ms) => ms === 0)).toHaveLength(ownVersionsMin);
+  expect(noticeTimes.at(-1)).toBe(bob.nowMs + dayMs);
+  ann.nowMs = bob.nowMs + 2 * dayMs;
+  bob.nowMs = ann.nowMs + 1_000;
+  ann.write(register("k", "by hand"));
+  bob.write(register("k", "by hand too"));
+  ann.nowMs = bob.nowMs;
+  ann.take(bob);
+  expect(holds(ann)).toMatchObject([{ noticeMs: 0 }]);
+});
+
+test("holds are bounded by bytes, and none makes room for another", () => {
+  const [ann, bob] = members(10_000);
+  for (const node of [ann, bob])
+    for (const key of "abcde") node.write(register(key, (node === ann ? key : "-").repeat(3_000)));
+  ann.take(bob);
+  expect(holds(ann).map(({ name }) => name.key)).toEqual(["a", "b", "c"]);
+  expect(ann.state.history.unseen.totals()).toMatchObject({ holds: 3, refused: 2 });
+  expect([...ann.state.history.versionsOf({ namespace: ns, key: "e" })]).toHaveLength(1);
+  ann.state.history.unseen.forgetRefused();
+  expect(ann.state.history.unseen.totals()).toMatchObject({ holds: 3, refused: 0 });
+});
+
+test("turning the history off erases what it holds", () => {
+  const [ann, bob] = members();
+  for (const node of [ann, bob]) node.write(register("k", `secret ${node.nowMs}`));
+  ann.take(bob);
+  ann.state.keepHistory(limits, wallMs);
+  expect(holds(ann)).toHaveLength(1);
+  ann.state.keepHistory({ ageMs: 0, bytes: 0 }, wallMs);
+  pruneAfter(ann, 0);
+  ann.state.keepHistory(limits, wallMs);
+  expect([holds(ann), [...ann.state.history.versionsOf({ namespace: ns, key: "k" })]]).toEqual([
+    [],
+    [],
+  ]);
+});
+
+describe("a long log", () => {
+  const append = (node: Node, count: number): void =>
+    node.write(
+      ...Array.from({ length: count }, (_, at) => logAppend("k", text(`${at}`.padEnd(100_000)))),
+    );
+
+  test("is kept whole or not at all, also in another copy of the history", () => {
+    const [ann, bob] = members();
+    append(ann, 8);
+    ann.write(logDelete("k"));
+    expect(erasedItems(ann)[0]).toHaveLength(8);
+    const page = ann.state.history.page(0, { versionsMax: 100, bytesMax: 2 ** 24 });
+    bob.state.history.absorb(page, true, bob.nowMs);
+    const { bytes } = bob.state.history;
+    bob.state.history.absorb(page, false, bob.nowMs);
+    expect(bob.state.history.bytes).toBe(bytes);
+    expect(erasedItems(bob)).toEqual(erasedItems(ann));
+    ann.write(...["a", "b", "c"].map((value) => register("other", value.repeat(200_000))));
+    expect(erasedItems(ann)).toEqual([]);
+  });
+
+  test("that exceeds the history pushes nothing out, and its unseen items are held", () => {
+    const [ann, bob] = members();
+    ann.write(register("other", "1"), register("other", "2"));
+    append(bob, 12);
+    ann.take(bob);
+    ann.write(logAppend("k", text("mine")));
+    bob.write(logDelete("k"));
+    ann.take(bob);
+    expect([erasedItems(ann), erasedItems(bob)]).toEqual([[["mine"]], []]);
+    expect([...ann.state.history.versionsOf({ namespace: ns, key: "other" })]).toHaveLength(1);
+  });
+});
+
+describe("a deleted counter", () => {
+  const restore = (node: Node): void =>
+    node.write(counterRestore("k", erasures(node, "counter")[0]!));
+
+  test.each(["012", "021", "102", "120", "201", "210"])(
+    "gets each addition back once, in the order %s",
+    (order) => {
+      const all = members();
+      const [ann, bob, cat] = all;
+      for (const node of all) node.write(counterAdd("k", 25n));
+      meet(...all);
+      ann.write(counterAdd("k", 5n));
+      bob.write(counterAdd("k", -2n));
+      cat.write(counterDelete("k"), counterAdd("k", 1_000n));
+      for (const node of [ann, bob]) node.take(cat);
+      for (const at of order + order) {
+        restore(all[Number(at)]!);
+        all[Number(at)]!.write(counterAdd("k", 10_000n));
+        meet(...all);
+      }
+      expect(all.map((node) => node.count())).toEqual([61_078n, 61_078n, 61_078n]);
+    },
+  );
+
+  test("with more writers than marks is restored once", () => {
+    const [ann] = members();
+    for (let left = 300; left > 0; left--) {
+      ann.state.renewWriter();
+      ann.write(counterAdd("k", 3n), counterAdd("k", -1n));
+    }
+    ann.write(counterDelete("k"));
+    restore(ann);
+    restore(ann);
+    expect(ann.count()).toBe(600n);
+  });
+});
