@@ -125,17 +125,20 @@ export class Desk {
     return items.map(({ stamp }: { stamp: string }) => stamp);
   }
 
+  /** A deletion that the history listed may have been collected since. */
   undo({ type, name: key }: Key, to: string): Promise<unknown> {
-    return type === "register"
-      ? this.#ask("POST /v1/undo/{ns}/{key}", { key, query: { to } })
-      : this.#ask("POST /v1/erasures/{ns}/undo", { query: { type, key, to } });
+    return ifFound(
+      type === "register"
+        ? this.#ask("POST /v1/undo/{ns}/{key}", { key, query: { to } })
+        : this.#ask("POST /v1/erasures/{ns}/undo", { query: { type, key, to } }),
+    );
   }
 
   /** The undo commands that the notices name. */
   hints(): { readonly key: string; readonly to: string }[] {
-    return this.#notices().map(({ message }) => {
-      const [, to, key] = /coterie \w+ undo (?:--multi )?--to (\w+) (\S+)$/.exec(message)!;
-      return { key: key!, to: to! };
+    return this.#notices().flatMap(({ message }) => {
+      const [, to, key] = /coterie \w+ undo (?:--multi )?--to (\w+) (\S+)$/.exec(message) ?? [];
+      return key && to ? { key, to } : [];
     });
   }
 

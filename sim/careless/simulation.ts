@@ -98,7 +98,9 @@ class CarelessSimulation extends World<Outcome> {
       this.#start(node);
       for (let left = user.below(3); left > 0; left--) await this.#act(node);
     }
-    for (let left = user.below(5); left > 0; left--) {
+    // Only a session that finds two states equal lets a laptop return to its lasting writer id.
+    if (user.chance(0.5)) await this.pass(limits.syncIntervalMs * 1.5);
+    for (let left = user.below(7); left > 0; left--) {
       await this.pass(user.pick([1, 20, 500, 5_000]));
       await this.#act(user.pick(present));
     }
@@ -212,6 +214,7 @@ class CarelessSimulation extends World<Outcome> {
     // Nothing arrives meanwhile, so that the looks before and after differ only by the write.
     const inbound = node.peers.map((peer) => this.wires.direction(peer, node.peer));
     for (const direction of inbound) this.wires.block(direction);
+    await this.pass(50); // What has arrived is applied by then.
     const before = await this.#look(node);
     await this.#during(work());
     const after = await this.#look(node);

@@ -48,7 +48,7 @@ export function counterCommands(counter: Command): void {
     .command("del")
     .summary("delete a counter")
     .description(
-      "Additions that other members make before they learn of the deletion are deleted too, even if they make them later, as while offline. Adding after that begins a new counter.",
+      "Additions that other members make before they learn of the deletion are deleted too, even if they make them later, as while offline. Their status then names the counter undo that brings them back. Adding after that begins a new counter.",
     )
     .argument("<key>", "key of the counter")
     .addOption(namespaceOption())

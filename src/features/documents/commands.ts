@@ -81,7 +81,7 @@ export function docCommands(doc: Command): void {
     .command("del")
     .summary("delete a document")
     .description(
-      "Edits that other members make before they learn of the deletion are deleted too, even if they make them later, as while offline.",
+      "Edits that other members make before they learn of the deletion are deleted too, even if they make them later, as while offline. Their status then names the doc undo that brings them back.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())

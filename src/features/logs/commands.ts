@@ -86,7 +86,7 @@ export function logCommands(log: Command): void {
     .command("del")
     .summary("delete a log")
     .description(
-      "Items that other members append before they learn of the deletion are deleted too, even if they append them later, as while offline.",
+      "Items that other members append before they learn of the deletion are deleted too, even if they append them later, as while offline. Their status then names the log undo that brings them back.",
     )
     .argument("<name>", "name of the log")
     .addOption(namespaceOption())

@@ -72,7 +72,7 @@ export function recordCommands(record: Command): void {
     .command("rm")
     .summary("delete a record with all of its fields")
     .description(
-      "Fields that other members set before they learn of the deletion are deleted too, even if they set them later, as while offline. Setting a field after that begins a new record.",
+      "Fields that other members set before they learn of the deletion are deleted too, even if they set them later, as while offline. Their status then names the record undo that brings them back. Setting a field after that begins a new record.",
     )
     .argument("<key>", "key of the record")
     .addOption(namespaceOption())

@@ -80,5 +80,6 @@ function decodeErasure(parts: readonly PastEntry[]): Erasure | undefined {
     if (error instanceof CoterieError && error.code === "BAD_FORMAT") return undefined;
     throw error;
   }
+  if (entries.length === 0) return undefined;
   return { stamp, author: author.some(Boolean) ? author : undefined, entries };
 }
