@@ -175,7 +175,8 @@ export class Erasures {
       // A causal context names what it replaces, and a value with a lifetime was not meant to stay.
       if (entry.class !== mergeClasses.lastWriterWins) return false;
       if (lifetimeOf(decodeEntry(rows[0]!.encoded)) !== undefined) return false;
-      if (predecessorOf(entry) === rows[0]!.stamp) return false;
+      // A deletion is signed again only for a value that it had replaced before.
+      if (predecessorOf(entry) === rows[0]!.stamp || entry.epoch !== undefined) return false;
     }
     // After a rollback, a deletion that this node has forgotten can erase what it wrote since.
     if (this.#isOwn(writer))
