@@ -423,19 +423,33 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "this.#beginMs = never;",
     found: { mode: ["--network"], seed: 5, seedsMax: 100, violation: /^(unnoticed|false failure)/ },
   },
-  /** With `--removals`: a copy is deleted without saving its unsent writes. */
+  /** With `--removals`: a copy goes after the days of history, although it has unsent writes. */
   "removal-saves-nothing": {
     file: "src/scopes/remover.ts",
-    from: "saveDropped(values)",
-    to: "clock.sleep(0)",
-    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* did not save/ },
+    from: "values.length > 0",
+    to: "false",
+    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* did not keep/ },
+  },
+  /** With `--removals`: the days of history count from the manager's timestamp, so a holder that was away has none. */
+  "removal-counts-from-manager": {
+    file: "src/scopes/remover.ts",
+    from: "markRetained(current, removal, clock.wallMs())",
+    to: "markRetained(current, removal, Number(removal.position >> 16n))",
+    found: { mode: ["--removals"], seed: 6, seedsMax: 40, violation: /^8: .* before the days/ },
+  },
+  /** With `--removals`: the holders that a manager without a copy has only pinged give up all that they have. */
+  "removal-unseen-by-ping": {
+    file: "src/scopes/removal.ts",
+    from: 'ownRole === "manager" ||',
+    to: '(policy.removal!.fields["digest"] === undefined) || ownRole === "manager" ||',
+    found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* did not keep/ },
   },
   /** With `--removals`: a holder assumes that the other authors still have their writes. */
   "removal-saves-only-own": {
     file: "src/scopes/removal.ts",
     from: 'roleOf(peerIdOf(writer.subarray(0, authorBytes))) === "manager"',
     to: "peerIdOf(writer.subarray(0, authorBytes)) !== self",
-    found: { mode: ["--removals"], seed: 21, seedsMax: 100, violation: /^8: .* did not save/ },
+    found: { mode: ["--removals"], seed: 21, seedsMax: 100, violation: /^8: .* did not keep/ },
   },
   /** With `--removals`: any member can remove a namespace. */
   "anybody-removes": {

@@ -186,7 +186,6 @@ export class Node implements Replication {
       stores: deps.scopeStores,
       collection: { members: this.members, gracePeriodMs, saveDropped },
       removal: {
-        saveDropped,
         flushed: () => deps.store.flushed(),
         fetchRoster: () => this.#reconcile(),
       },

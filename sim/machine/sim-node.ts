@@ -70,7 +70,6 @@ export class SimNode {
   readonly scopeStores: SimScopeStores;
   /** The hashes of the values that it saved before it dropped them. */
   readonly saved = new Set<string>();
-  readonly savedKeys = new Set<string>();
   /** What the wall clock is off by. */
   skewMs = 0;
   /** Where its store is; see `StateDeps.origin`. */
@@ -165,7 +164,6 @@ export class SimNode {
     const saveDropped: SaveDropped = async (values) => {
       await clock.sleep(random.between(1, 10));
       for (const { hash } of values) this.saved.add(toHex(hash));
-      for (const { entry } of values) this.savedKeys.add(entry.key);
     };
     const ports = {
       pubsub: net.gossip,

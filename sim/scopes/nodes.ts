@@ -10,13 +10,14 @@ type NodesOptions = {
   readonly nodes: number;
   readonly connectionsWanted: number;
   readonly flushesEarly: boolean;
+  readonly historyMs?: number;
 };
 
 export function createNodes(
   wires: Wires,
   model: Model,
   prng: Prng,
-  { nodes: length, connectionsWanted, flushesEarly }: NodesOptions,
+  { nodes: length, connectionsWanted, flushesEarly, historyMs = 0 }: NodesOptions,
 ): SimNode[] {
   const internet = { wires, listening: new Map() };
   const nodes = Array.from({ length }, (_, index) => {
@@ -28,6 +29,7 @@ export function createNodes(
       connectionsWanted,
       disk: { flushesEarly },
       recorder: model,
+      historyLimits: { ageMs: historyMs, bytes: 2 ** 20 },
       version: "0.1.0",
       banned: () => model.violation(`6: n${index} banned a node`),
       gracePeriodMs: () => limits.gracePeriodMs,

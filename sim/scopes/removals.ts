@@ -1,7 +1,8 @@
 /**
  * One run in which private and sharded namespaces of one name are created, written and removed under crashes, partitions, full disks,
  * restored stores and forged removals. Then a member misses two removals, a demotion and a year. It checks invariants 3, 5 and 8 of
- * docs/internals/private-namespaces.md, that each removal completes, and that the name works again.
+ * docs/internals/private-namespaces.md, that each removal completes, and that the name works again. A value may leave a disk only if its
+ * user has restored or purged the copy, or if a manager had it and the days of history have passed since that holder heard of the removal.
  */
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
@@ -29,6 +30,9 @@ import { has } from "./sharded.ts";
 
 const activeMs = 40_000;
 const settleMsMax = 180_000;
+const historyMs = 30_000;
+/** How often the oracle looks at who has heard of a removal. */
+const watchMs = 200;
 const yearMs = 365 * 86_400_000;
 const expectedErrors = new Set([...refusals, "STORE_FULL"]);
 const faults = ["kill", "power cut", "restore", "cut", "cut", "cut", "full disk"] as const;
@@ -37,20 +41,11 @@ type Write = {
   scope: ScopeId;
   key: string;
   isCounter: boolean;
-  atMs: number;
   isAcknowledged: boolean;
   /** The nodes that had it in a store which they have since deleted, or before a crash. */
   formerHolders: Set<SimNode>;
 };
-type Removal = {
-  scope: ScopeId;
-  manager: SimNode;
-  present: SimNode[];
-  /** False if the manager had no copy or ran 0.6.0, and so gave up whatever the present holders had. */
-  hasCounted: boolean;
-  atMs: number;
-  isAcknowledged: boolean;
-};
+type Removal = { scope: ScopeId; manager: SimNode; isAcknowledged: boolean };
 
 function holds(disk: SimDisk, { key, isCounter }: Write): boolean {
   if (!isCounter) return has(disk, key);
@@ -66,12 +61,7 @@ function hasHeld(node: SimNode, write: Write): boolean {
   );
 }
 
-function isGivenUp(write: Write, { manager, present, hasCounted, atMs }: Removal): boolean {
-  if (hasHeld(manager, write)) return true;
-  return (
-    !hasCounted && Math.floor(write.atMs) <= atMs && present.some((node) => hasHeld(node, write))
-  );
-}
+const copyName = (node: SimNode, scope: ScopeId): string => `${node.name} ${scope}`;
 
 const scopesOf = (node: SimNode): Scopes => node.process!.node.scopes;
 
@@ -90,12 +80,20 @@ class RemovalSimulation extends World<Outcome> {
   readonly #backups = new Map<SimNode, ScopeDisk>();
   /** The processes that are about to remove a namespace. */
   readonly #fetching = new Map<Policy, SimNode["process"]>();
+  /** By `copyName`, a time by the node's clock just before it heard of the removal. */
+  readonly #heardAtMs = new Map<string, number>();
+  /** By `copyName`, the copies whose users have restored or purged them. */
+  readonly #released = new Set<string>();
+  readonly #historyMs = this.#prng.chance(0.8) ? historyMs : 0;
   #isHealed = false;
 
   constructor(seed: number, { print, flushesEarly = false }: SimulationOptions) {
     super(seed, print);
     const options = { nodes: 4 + this.#prng.below(2), connectionsWanted: 3, flushesEarly };
-    this.#nodes = createNodes(this.wires, this.model, this.prng, options);
+    this.#nodes = createNodes(this.wires, this.model, this.prng, {
+      ...options,
+      historyMs: this.#historyMs,
+    });
     for (const node of this.#nodes) {
       node.scopeStores.onRemove = (gone) => gone.forEach((disk) => this.#onDeletion(node, disk));
     }
@@ -104,6 +102,7 @@ class RemovalSimulation extends World<Outcome> {
   protected async play(): Promise<Outcome> {
     const prng = this.#prng;
     for (const node of this.#nodes) node.start();
+    this.#watchRemovals();
     await this.pass(2_000);
     this.#sometime(120, (node) => this.#use(node, "m"));
     this.#sometime(2 + prng.below(6), (node) => this.#removeOrForge(node));
@@ -167,7 +166,6 @@ class RemovalSimulation extends World<Outcome> {
       scope,
       key,
       isCounter: this.#prng.chance(0.1),
-      atMs: this.time.nowMs,
       isAcknowledged: false,
       formerHolders: new Set<SimNode>(),
     };
@@ -192,11 +190,10 @@ class RemovalSimulation extends World<Outcome> {
     this.#request(scopesOf(node).policies.write([{ scope, name: removalName, fields: {} }]));
   }
 
-  async #remove(node: SimNode, policy: Policy): Promise<void> {
+  /** `isOlder`: a manager of 0.6.0 only pings the holders, and so has seen nothing of theirs. */
+  async #remove(node: SimNode, policy: Policy, isOlder = this.#prng.chance(0.25)): Promise<void> {
     const scopes = scopesOf(node);
     this.#fetching.set(policy, node.process);
-    // A manager of 0.6.0 only pings the holders.
-    const isOlder = this.#prng.chance(0.25);
     const fetchBeganAt = node.process!.clock.wallMs();
     const connected = [...node.process!.net.connected()];
     const others = isOlder
@@ -206,20 +203,11 @@ class RemovalSimulation extends World<Outcome> {
     if (node.process?.node.scopes !== scopes || scopes.policies.get(policy.id)?.removal) return;
     const counted = isOlder ? undefined : countedCopy(scopes.get(policy.id));
     const peers = [node.peer, ...others];
-    const present = this.#nodes.filter(({ peer }) => peers.includes(peer));
-    const removal = {
-      scope: policy.id,
-      manager: node,
-      present,
-      hasCounted: counted !== undefined,
-      atMs: Infinity,
-      isAcknowledged: false,
-    };
+    const removal = { scope: policy.id, manager: node, isAcknowledged: false };
     this.#removals.push(removal);
     node.note(`removes ${policy.id}`);
     this.#sometime(this.#prng.below(3), (each) => this.#injure(each, "power cut"), 150);
     await scopes.policies.write(removalWrites(policy, peers, counted, fetchBeganAt));
-    removal.atMs = this.time.nowMs;
     removal.isAcknowledged = true;
     this.count("removed");
   }
@@ -246,6 +234,7 @@ class RemovalSimulation extends World<Outcome> {
       return () => setFull(false);
     }
     this.#noteHoldings(node);
+    this.#noteRemovals(node);
     node.crash(kind === "kill" ? kind : "power cut");
     const backup = this.#backups.get(node);
     if (kind === "restore" && backup !== undefined && !disks.includes(backup)) {
@@ -260,14 +249,29 @@ class RemovalSimulation extends World<Outcome> {
     for (const write of this.#writes) if (hasHeld(node, write)) write.formerHolders.add(node);
   }
 
-  /** Does what `status` advises a user to do with a copy that has to stay. */
-  #exportKeptCopies(node: SimNode): void {
+  #watchRemovals(): void {
+    for (const node of this.#nodes) this.#noteRemovals(node);
+    this.time.after(watchMs, () => this.#watchRemovals());
+  }
+
+  #noteRemovals(node: SimNode): void {
+    for (const { id } of node.process ? scopesOf(node).policies.removed() : []) {
+      const name = copyName(node, id);
+      if (!this.#heardAtMs.has(name)) this.#heardAtMs.set(name, node.wallMs() - watchMs);
+    }
+  }
+
+  /** Follows one of the two commands that `status` advises for a copy that has to stay. */
+  #releaseKeptCopies(node: SimNode): void {
     const scopes = scopesOf(node);
-    for (const { scope, disk } of node.scopeStores.disks) {
+    for (const { scope } of node.scopeStores.disks) {
       if (!scopes.remover.obstacleOf(scope)?.startsWith("it has writes")) continue;
-      for (const write of this.#writes) if (holds(disk, write)) node.savedKeys.add(write.key);
-      this.count("kept");
-      this.#request(scopes.purge(scope));
+      const name = copyName(node, scope);
+      const isPurged = this.#released.has(name) || this.#prng.chance(0.5);
+      this.#released.add(name);
+      this.count(isPurged ? "kept and purged" : "kept and restored");
+      if (isPurged) this.#request(scopes.purge(scope));
+      else scopes.remover.onRestored(scope);
     }
   }
 
@@ -286,12 +290,16 @@ class RemovalSimulation extends World<Outcome> {
     this.#noteHoldings(node);
     if (policy?.removal === undefined) return;
     this.#backups.set(node, store);
+    const name = copyName(node, scope);
+    if (this.#released.has(name)) return;
+    const keptMs = node.wallMs() - (this.#heardAtMs.get(name) ?? node.wallMs());
     for (const write of this.#writes) {
       if (!write.isAcknowledged || !holds(disk, write)) continue;
-      const isSeen = removals.some((removal) => isGivenUp(write, removal));
-      if (node.savedKeys.has(write.key)) this.count(isSeen ? "saved although seen" : "saved");
-      else if (isSeen) this.count("freed");
-      else this.report(`8: ${node.name} did not save ${write.key}, which the manager has not seen`);
+      if (!removals.some(({ manager }) => hasHeld(manager, write)))
+        this.report(`8: ${node.name} did not keep ${write.key}, which the manager has not seen`);
+      else if (keptMs < this.#historyMs)
+        this.report(`8: ${node.name} deleted ${write.key} before the days of history had passed`);
+      else this.count("freed");
     }
   }
 
@@ -324,13 +332,13 @@ class RemovalSimulation extends World<Outcome> {
     await this.#removeInSync(owner, away);
   }
 
-  /** Nothing may be saved or kept when the manager has seen everything. */
+  /** No copy may wait for its user when the manager has seen everything. */
   async #removeInSync(manager: SimNode, holder: SimNode): Promise<void> {
-    const savedBefore = holder.savedKeys.size;
-    this.#request(this.#remove(manager, this.#find(manager, "kept")!));
+    const policy = this.#find(manager, "kept")!;
+    this.#request(this.#remove(manager, policy, false));
     await this.#settle();
-    if (holder.savedKeys.size > savedBefore)
-      this.report(`8: ${holder.name} saved what the manager has seen`);
+    if (this.#released.has(copyName(holder, policy.id)))
+      this.report(`8: ${holder.name} warned of what the manager has seen`);
   }
 
   /** The highest grant counts, so the admin loses its rank with the owner that has granted it. */
@@ -358,7 +366,7 @@ class RemovalSimulation extends World<Outcome> {
     let why: string | undefined;
     while (this.time.nowMs - fromMs < settleMsMax) {
       await this.pass(1_000);
-      for (const node of this.#nodes) if (node.process) this.#exportKeptCopies(node);
+      for (const node of this.#nodes) if (node.process) this.#releaseKeptCopies(node);
       why = this.#unsettled().next().value;
       if (why === undefined) return this.time.nowMs - fromMs;
     }

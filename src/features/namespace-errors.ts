@@ -23,9 +23,11 @@ export function noSuchNamespace(
     .filter(({ id, genesis }) => genesis.name === name && id.startsWith(idStart))
     .toSorted((a, b) => Number(b.removal!.position - a.removal!.position));
   const message = latest ? removedText(context, latest) : `there is no private namespace @${name}`;
-  return new CoterieError(code, message, {
-    hint: "list the namespaces with: coterie namespace ls",
-  });
+  const hint =
+    latest && context.node.scopes.get(latest.id)
+      ? `bring it back with: coterie namespace undo ${quote(nameWithId(name, latest.id))}; list the copies that are left with: coterie namespace ls --removed`
+      : "list the namespaces with: coterie namespace ls";
+  return new CoterieError(code, message, { hint });
 }
 
 export const removedText = (context: NodeContext, { genesis, removal }: Policy): string =>
@@ -207,7 +209,7 @@ export function refusal(
 ): CoterieError {
   const name = `@${policy.genesis.name}`;
   if (policy.removal !== undefined) {
-    const hint = "see what is left of it with: coterie status";
+    const hint = "see what is left of it with: coterie namespace ls --removed";
     return new CoterieError("REFUSED", removedText(context, policy), { hint });
   }
   if (!policy.members().includes(context.node.scopes.self)) {

@@ -365,7 +365,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning:
       "A manager removed a namespace, but this node still has its copy, usually because of writes that the manager may not have seen.",
-    fix: "Export what you need, then run `coterie namespace purge --force` with the name that the message gives.",
+    fix: "Restore the copy with `coterie namespace undo`, or delete it with `coterie namespace purge --force`. The message gives its name.",
   },
   NAMESPACE_SET_ASIDE: {
     severity: "warning",
@@ -607,7 +607,7 @@ export const problemRegistry = {
   VALUES_DROPPED: {
     severity: "warning",
     meaning:
-      "This node dropped old values because other members had deleted them or removed their namespace, and saved a copy in `dropped/` in its data directory.",
+      "This node dropped old values because other members had deleted them, and saved a copy in `dropped/` in its data directory.",
     fix: "Delete the copy to clear the warning. `coterie import FILE` brings its values back.",
   },
   WORK_ERASED: {

@@ -12,6 +12,7 @@ const refusedActions: Readonly<Record<RouteName, string>> = {
   "DELETE /v1/shares/{name}": "change shares",
   "PUT /v1/files/{what}/pin": "keep copies of shares",
   "POST /v1/namespaces/{ns}": "create a namespace",
+  "POST /v1/namespaces/{ns}/undo": "restore a namespace",
   "POST /v1/folders/{name}": "create a folder",
   "PUT /v1/schedules/{name}": "run schedules",
   "PUT /v1/services/{name}/exposure": "provide a service",

@@ -28,6 +28,8 @@ type PlacerDeps = {
   readonly downtimes: Downtimes;
   readonly stores: ScopeStores;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
+  /** @internal The copies that count against the limit. */
+  readonly heldCount: () => number;
   readonly take: (policy: Policy) => void;
   readonly drop: (id: ScopeId) => Promise<void>;
 };
@@ -111,9 +113,9 @@ export class Placer implements PlacementFacts {
   }
 
   get #hasRoom(): boolean {
-    const { held, stores } = this.#deps;
+    const { heldCount, stores } = this.#deps;
     const freeBytes = stores.freeBytes?.() ?? Infinity;
-    return held.size < scopeLimits.heldMax && freeBytes >= scopeLimits.roomBytesMin;
+    return heldCount() < scopeLimits.heldMax && freeBytes >= scopeLimits.roomBytesMin;
   }
 
   async #offer(): Promise<void> {

@@ -24,19 +24,19 @@ import type { ScopeCopy } from "./scope-copy.ts";
 const shortId = (peer: PeerId): string => peer.slice(-12);
 const digestOf = ({ state }: ScopeCopy): string => stateHash(state).digest.slice(0, 32);
 
-/** Returns the copy by which a manager counts what its removal deletes. Without one, it gives up all that the present holders have. */
+/** Returns the copy by which a manager counts what its removal deletes. Without one, it has seen nothing. */
 export function countedCopy(held: HeldScope | undefined): ScopeCopy | undefined {
   return held?.sync.copy.isReady && held.access !== "none" ? held.sync.copy : undefined;
 }
 
-/** Returns the reachable holders that count as present. A manager with a copy first fetches what they have, so that it can count that. */
+/** Returns the reachable holders that count as present: the manager has fetched what they have, so that it can count that. */
 export async function presentHolders(
   policy: Policy,
   held: HeldScope | undefined,
   reachable: readonly PeerId[],
 ): Promise<PeerId[]> {
+  if (held === undefined || countedCopy(held) === undefined) return [];
   const holders = policy.holders().filter((peer) => reachable.includes(peer));
-  if (held === undefined || countedCopy(held) === undefined) return holders;
   const fetched = await Promise.all(
     holders.map((peer) => held.sync.receipts.fetchAll(peer, scopeLimits.removal.fetchMs)),
   );
@@ -59,7 +59,9 @@ export function removalWrites(
   };
   const denials = [...rules]
     .filter(([, { access }]) => access !== "none")
-    .map(([who]) => ({ scope: id, name: rulePrefix + who, fields: { access: "none" } }));
+    .map(([who, { access: was }]) => {
+      return { scope: id, name: rulePrefix + who, fields: { access: "none", was } };
+    });
   return [{ scope: id, name: removalName, fields }, ...denials];
 }
 
@@ -78,10 +80,8 @@ type Role = "manager" | "present" | "away";
 /** What `removalWrites` has recorded. Times are Unix ms. */
 type Removal = {
   readonly roleOf: (peer: PeerId) => Role;
-  /** False if the manager had no copy, and so gave up all that the present holders had. */
-  readonly hasCounted: boolean;
   readonly removedMs: number;
-  /** The manager has fetched or given up what a present holder had at this time. */
+  /** The manager has fetched what a present holder had at this time. */
   readonly coveredMs: number;
 };
 
@@ -93,9 +93,9 @@ function parseRemoval({ fields, position }: PolicyRegister): Removal {
   return {
     roleOf: (peer) => {
       if (shortId(peer) === manager) return "manager";
-      return holders.includes(shortId(peer)) ? "present" : "away";
+      // Up to 0.8.0, a manager without a copy named holders of which it had seen nothing.
+      return digest !== undefined && holders.includes(shortId(peer)) ? "present" : "away";
     },
-    hasCounted: digest !== undefined,
     removedMs,
     coveredMs: typeof fetchedAt === "number" ? fetchedAt - scopeLimits.removal.marginMs : removedMs,
   };
@@ -108,16 +108,15 @@ function isWitness(peer: Role, self: Role, sessionMs: number, { coveredMs }: Rem
   return peer === "present" && self === "away" && sessionMs <= coveredMs;
 }
 
-/** Returns a test for the batches of this copy that the manager has seen, or has knowingly given up. */
+/** Returns a test for the batches of this copy that the manager has seen. */
 function seenBatches(
   { store }: ScopeCopy,
   policy: Policy,
   self: PeerId,
 ): (batchNumber: number, batch: BatchRecord) => boolean {
   const removal = parseRemoval(policy.removal!);
-  const { roleOf, hasCounted, removedMs } = removal;
+  const { roleOf, removedMs } = removal;
   const ownRole = roleOf(self);
-  const isCopyGivenUp = ownRole === "manager" || (ownRole === "present" && !hasCounted);
   const witnessed = policy.members().flatMap((peer) => {
     const confirmation = readConfirmation(store, peer);
     const sessionMs = timestampMs(confirmation.stamp) - limits.futureToleranceMs;
@@ -127,7 +126,7 @@ function seenBatches(
     if (witnessed.some((each) => batchNumber <= each.batchNumber && stamp <= each.stamp))
       return true;
     if (timestampMs(stamp) > removedMs) return false;
-    return isCopyGivenUp || roleOf(peerIdOf(writer.subarray(0, authorBytes))) === "manager";
+    return ownRole === "manager" || roleOf(peerIdOf(writer.subarray(0, authorBytes))) === "manager";
   };
 }
 

@@ -2,24 +2,24 @@
  * Deletes this node's copies of removed scopes. Each step follows from `sys` and the stores, so after a crash it starts over.
  *
  *  1. Another member's removal waits until a peer's roster was fetched after it, which may show that its author was demoted.
- *  2. The removal and the values that its manager may not have seen are on disk before a store goes.
- *  3. A copy stays for its user to export if it has what a file of dropped values cannot hold, or stores that were set aside.
+ *  2. The removal is on disk before a store goes.
+ *  3. A copy is kept until its user restores or purges it, if it has values that the manager may not have seen, or stores that were set
+ *     aside.
+ *  4. Any other copy with keys is retained for the days of history, which this node counts by its own clock.
  */
 import { BackgroundTask } from "../core/background-task.ts";
 import { backoffDelayMs } from "../core/backoff.ts";
 import { toCoterieError } from "../core/errors.ts";
 import { invariant } from "../core/invariant.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
-import { multiValueType } from "../crdt/multi-value.ts";
-import { registerType } from "../crdt/register.ts";
-import { setType } from "../crdt/set.ts";
-import type { SaveDropped } from "../reconciliation/obsolete-entries.ts";
+import type { HistoryLimits } from "../state/history/history.ts";
 import type { ScopeId } from "./genesis.ts";
 import type { HeldScope } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
 import type { Policies } from "./policies.ts";
 import type { Policy } from "./policy.ts";
 import { unseenValues } from "./removal.ts";
+import { hasKeys, markRetained, retainedSinceMs } from "./retention.ts";
 
 export type RemoverDeps = {
   readonly clock: Clock;
@@ -27,13 +27,14 @@ export type RemoverDeps = {
   readonly self: PeerId;
   readonly policies: Policies;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
-  readonly saveDropped: SaveDropped;
+  readonly historyLimits?: HistoryLimits;
   /** Of the public state. */
   readonly flushed: () => Promise<void>;
   /** Asks for a session that ends in `onRosterFetched`. */
   readonly fetchRoster: () => void;
   readonly purge: (id: ScopeId) => Promise<void>;
   readonly unjoin: (policy: Policy) => Promise<void>;
+  readonly onRetained: () => void;
 };
 
 type Progress =
@@ -42,12 +43,15 @@ type Progress =
   | { readonly step: "kept"; readonly reason: string }
   | { readonly step: "failed"; readonly reason: string; readonly retryAtMs: number };
 
-const savedTypes = new Set([registerType, multiValueType, setType]);
+/** Timers stand still while a machine sleeps, so the days are checked against the wall clock this often. */
+const retainedPollMs = 3_600_000;
 const writingPollMs = 20;
 /** The peers may be busy with other sessions. The wait doubles. */
 const fetchAgainMs = 500;
 
 export class Remover {
+  /** How long a copy is retained; 0 if the history is off. */
+  readonly retentionMs: number;
   readonly #deps: RemoverDeps;
   readonly #task: BackgroundTask;
   readonly #progress = new Map<ScopeId, Progress>();
@@ -55,6 +59,7 @@ export class Remover {
 
   constructor(deps: RemoverDeps) {
     this.#deps = deps;
+    this.retentionMs = deps.historyLimits?.bytes ? deps.historyLimits.ageMs : 0;
     this.#task = new BackgroundTask(deps, {
       failure: "could not delete removed namespaces",
       work: () => this.#work(),
@@ -65,11 +70,35 @@ export class Remover {
     void this.#task.stop();
   }
 
-  /** Why the copy of a removed scope is still here. Undefined while it is being deleted. */
+  /** Why the copy of a removed scope is still here. Undefined while it is retained or being deleted. */
   obstacleOf(id: ScopeId): string | undefined {
     const progress = this.#progress.get(id);
     if (progress?.step === "unchecked") return "no member has confirmed the removal yet";
     return progress && "reason" in progress ? progress.reason : undefined;
+  }
+
+  /** When a retained copy goes, in Unix ms. Undefined for any other copy. */
+  retainedUntilMs(id: ScopeId): number | undefined {
+    const held = this.#deps.held.get(id);
+    const removal = held && this.#deps.policies.get(id)?.removal;
+    if (held === undefined || removal === undefined || hasOtherStores(held)) return undefined;
+    const sinceMs = retainedSinceMs(held.current, removal);
+    return sinceMs === undefined ? undefined : sinceMs + this.retentionMs;
+  }
+
+  /** Lets a kept copy go after the days of history, since its user has restored the values that the manager had not seen. */
+  onRestored(id: ScopeId): void {
+    const held = this.#deps.held.get(id);
+    if (held === undefined || !this.#isRemoved(id)) return;
+    this.#retain(held);
+    this.#progress.set(id, { step: "due" });
+    this.update();
+  }
+
+  /** Call this when the reason for keeping a copy may have ended. */
+  reconsider(id: ScopeId): void {
+    if (this.#progress.get(id)?.step === "kept") this.#progress.set(id, { step: "due" });
+    this.update();
   }
 
   /** Call this when the policies have changed. */
@@ -117,8 +146,8 @@ export class Remover {
     const { id, removal } = policy;
     if (!this.#isRemoved(id)) return;
     const nowMs = clock.monotonicMs();
-    const first: Progress =
-      removal!.author === self ? { step: "due" } : { step: "unchecked", sinceMs: nowMs };
+    const isChecked = removal!.author === self || this.retainedUntilMs(id) !== undefined;
+    const first: Progress = isChecked ? { step: "due" } : { step: "unchecked", sinceMs: nowMs };
     const progress = this.#progress.get(id) ?? first;
     this.#progress.set(id, progress);
     if (progress.step === "kept") return;
@@ -148,36 +177,54 @@ export class Remover {
   }
 
   async #follow(policy: Policy): Promise<void> {
-    const { flushed, held, log, policies, purge, self, unjoin } = this.#deps;
-    const { id, genesis, removal } = policy;
+    const { flushed, held, self, unjoin } = this.#deps;
+    const { id } = policy;
     await flushed();
     const copy = held.get(id);
     if (copy?.isWriting) return this.#task.within(writingPollMs);
-    const reason = copy && (await this.#save(copy, policy));
+    const reason = copy && (await this.#reasonToKeep(copy, policy));
     if (!this.#isRemoved(id)) return;
-    if (reason === undefined && held.has(id)) {
-      const latest = policies.get(id)!;
-      invariant(latest.isManager(latest.removal!.author), "only a manager removes a namespace");
-      await purge(id);
-      log.info("deleted a removed namespace", { name: genesis.name, id, by: removal!.author });
-    }
+    if (reason === undefined && held.has(id)) await this.#expire(copy!);
     if (policy.joined.has(self)) await unjoin(policy);
-    if (reason !== undefined) this.#progress.set(id, { step: "kept", reason });
+    this.#progress.set(id, reason === undefined ? { step: "due" } : { step: "kept", reason });
   }
 
-  /** Returns the reason if the copy has to stay instead. */
-  async #save(held: HeldScope, policy: Policy): Promise<string | undefined> {
-    const { clock, saveDropped, self } = this.#deps;
+  async #reasonToKeep(held: HeldScope, policy: Policy): Promise<string | undefined> {
+    const { clock, self } = this.#deps;
+    if (hasOtherStores(held)) return "it has writes that the writers refused";
+    if (this.retainedUntilMs(held.id) !== undefined) return undefined;
     if (!policy.members().includes(self)) return "this node is no longer a member";
-    if (held.setAside.length > 0 || held.current !== held.sync.copy)
-      return "it has writes that the writers refused";
     for (const values of unseenValues(held.current, policy, self)) {
-      if (values.some(({ entry }) => !savedTypes.has(entry.type)))
-        return "it has writes that the manager may not have seen";
+      if (values.length > 0) return "it has writes that the manager may not have seen";
       await clock.sleep(0);
     }
-    for (const values of unseenValues(held.current, policy, self))
-      await (values.length > 0 ? saveDropped(values) : clock.sleep(0));
     return undefined;
   }
+
+  /** Begins the days of history, and deletes the copy once they have passed. */
+  async #expire(held: HeldScope): Promise<void> {
+    const { clock, log, policies, purge } = this.#deps;
+    const { id } = held;
+    if (this.retentionMs > 0 && hasKeys(held.current)) {
+      this.#retain(held);
+      const leftMs = this.retainedUntilMs(id)! - clock.wallMs();
+      if (leftMs > 0) return this.#task.within(Math.min(leftMs, retainedPollMs));
+    }
+    const policy = policies.get(id)!;
+    const { author } = policy.removal!;
+    invariant(policy.isManager(author), "only a manager removes a namespace");
+    await purge(id);
+    log.info("deleted a removed namespace", { name: policy.genesis.name, id, by: author });
+  }
+
+  #retain({ id, current }: HeldScope): void {
+    const { clock, onRetained, policies } = this.#deps;
+    const removal = policies.get(id)!.removal!;
+    if (retainedSinceMs(current, removal) !== undefined) return;
+    markRetained(current, removal, clock.wallMs());
+    onRetained();
+  }
 }
+
+const hasOtherStores = ({ setAside, current, sync }: HeldScope): boolean =>
+  setAside.length > 0 || current !== sync.copy;

@@ -36,7 +36,7 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
   readonly members: MemberList;
   readonly syncIntervalMs: () => number;
   /** @internal */
-  readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed" | "saveDropped">;
+  readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed">;
 };
 
 /** After an error of a store. */
@@ -91,6 +91,7 @@ export class Scopes {
       needs,
       downtimes: this.downtimes,
       held: this.#held,
+      heldCount: () => this.held().length,
       take: (policy) => this.#take(policy),
       drop: (id) => this.purge(id),
     });
@@ -102,6 +103,7 @@ export class Scopes {
       held: this.#held,
       purge: (id) => this.purge(id),
       unjoin: (policy) => this.unjoin(policy),
+      onRetained: onChange,
     });
     this.#streams = new ScopeStreams({ ...deps, endpointOf: (id) => this.#held.get(id)?.sync });
   }
@@ -137,14 +139,28 @@ export class Scopes {
 
   /** Closes the stores, after `stop`. */
   async close(): Promise<void> {
-    const held = this.held();
+    const held = [...this.#held.values()];
     this.#held.clear();
     const reason = new CoterieError("SHUTTING_DOWN", "the daemon is stopping");
     await Promise.all(held.map((scope) => scope.close(reason)));
   }
 
+  /** Without the copies of removed scopes that are only retained, which `get` still returns. */
   held(): HeldScope[] {
-    return [...this.#held.values()];
+    return [...this.#held.values()].filter(({ id }) => !this.isRetained(id));
+  }
+
+  /** @internal */
+  isRetained(id: ScopeId): boolean {
+    return this.remover.retainedUntilMs(id) !== undefined;
+  }
+
+  /** @internal The removed scopes of which this node has a copy. */
+  removedCopies(): { readonly held: HeldScope; readonly policy: Policy }[] {
+    return this.policies
+      .removed()
+      .filter(({ id }) => this.#held.has(id))
+      .map((policy) => ({ held: this.#held.get(policy.id)!, policy }));
   }
 
   get(id: ScopeId): HeldScope | undefined {
@@ -236,7 +252,8 @@ export class Scopes {
 
   /** @internal True until the copy of a removed scope is off the disk, or has to stay. */
   isDeleting(id: ScopeId): boolean {
-    return this.#purging.has(id) || (this.#held.has(id) && !this.remover.obstacleOf(id));
+    if (this.#purging.has(id)) return true;
+    return this.#held.has(id) && !this.remover.obstacleOf(id) && !this.isRetained(id);
   }
 
   async #remove(id: ScopeId): Promise<void> {
@@ -276,7 +293,7 @@ export class Scopes {
     if (this.#purging.has(id)) {
       throw new CoterieError("OVERLOADED", `@${name} is being purged`, { hint: "try again" });
     }
-    if (this.#held.size >= scopeLimits.heldMax) {
+    if (this.held().length >= scopeLimits.heldMax) {
       const message = `a node can hold at most ${scopeLimits.heldMax} private namespaces`;
       const hint = "delete this node's copy of one: coterie namespace purge NAME";
       throw new CoterieError("OVERLOADED", message, { hint });
@@ -291,7 +308,7 @@ export class Scopes {
       policy: () => this.policies.get(id),
       streams: this.#streams,
       // pushes and reconnections do the work, so all scopes together get few sessions besides
-      idleIntervalMs: () => 2 * Math.max(1, this.#held.size) * syncIntervalMs(),
+      idleIntervalMs: () => 2 * Math.max(1, this.held().length) * syncIntervalMs(),
       onProgress: () => this.#updateSoon(),
     };
     const held = new HeldScope({ ...this.#deps, ...own }, generations);
@@ -310,7 +327,7 @@ export class Scopes {
   }
 
   async #update(): Promise<void> {
-    const results = await Promise.allSettled(this.held().map((held) => held.update()));
+    const results = await Promise.allSettled(this.#held.values().map((held) => held.update()));
     this.remover.update();
     this.#keepRing();
     void this.#announcer.update();

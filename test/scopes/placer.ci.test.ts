@@ -62,6 +62,7 @@ async function actsOf(situation: Situation): Promise<string[]> {
     downtimes: { save: () => undefined, peers: () => [] },
     stores: { freeBytes: () => situation.freeBytes ?? Infinity },
     held,
+    heldCount: () => held.size,
     take: () => (acts.push("take"), held.set(policies[0]!.id, copyOf(id))),
     drop: async (scope: string) => (acts.push("drop"), held.delete(scope)),
   } as never);

@@ -1,4 +1,4 @@
-/** What a holder saves when its namespace is removed. The oracle is the table of evidence in docs/internals/private-namespaces.md. */
+/** What a holder keeps when its namespace is removed. The oracle is the table of evidence in docs/internals/private-namespaces.md. */
 import { expect, test } from "vitest";
 import { fromHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
@@ -60,13 +60,13 @@ function isCovered(write: (typeof writes)[number], removal: Removal): boolean {
   const [manager] = present;
   const isOlder = write.atMs <= removedMs;
   const isAway = !present.includes(self);
-  const isSessionEarly = managersCopy === "none" ? removedMs >= 0 : fetchedMs >= 2_000;
+  const isSessionEarly = managersCopy !== "none" && fetchedMs >= 2_000;
   return [
     managersCopy === "same",
     peerOf(write.node) === manager && isOlder,
     partner === manager && write.wasCompared,
     isAway && present.includes(partner) && isSessionEarly && write.wasCompared,
-    (self === manager || (!isAway && managersCopy === "none")) && isOlder,
+    self === manager && isOlder,
   ].includes(true);
 }
 
@@ -100,7 +100,7 @@ const removedWith = (fields: Readonly<Record<string, unknown>>, removedMs: numbe
 const unseenKeys = (copy: ScopeCopy, policy: Policy): string[] =>
   [...unseenValues(copy, policy, self)].flat().map(({ entry }) => entry.key);
 
-test("a holder saves exactly the values for which it has no evidence", () => {
+test("a holder keeps exactly the values for which it has no evidence", () => {
   const copy = copyAfterSession();
   const copies = { none: undefined, same: copy, other: newCopy() };
   const policy = policyOf();
@@ -123,12 +123,12 @@ test.each([undefined, 7, `${self}${partner}`])(
 );
 
 test("a time of the fetch that is no number counts as none", () => {
-  const [write] = removalWrites(policyOf(), [admin, partner], undefined, 0);
+  const [write] = removalWrites(policyOf(), [admin, partner], newCopy(), 0);
   const fields = { ...write!.fields, fetchedAt: String(wallMs + 10_000) };
   expect(unseenKeys(copyAfterSession(), removedWith(fields, -1))).toContain("compared");
 });
 
-test("a put that is not signed yet is saved, but no deletion, path or overwritten value", () => {
+test("a put that is not signed yet counts, but no deletion, path or overwritten value", () => {
   const copy = newCopy();
   const path = { ...register("path", "file"), type: "path" };
   receive(copy, 6, 0, [register("deleted", "v"), register("kept", "v"), path]);
@@ -146,6 +146,15 @@ test("a removal denies all that have access, for releases that know no removals"
   ).toEqual(["all", creator, self].map((who) => `rules/${who} none`).toSorted());
 });
 
+test("a removal notes the access that it ends, but not that of a member that was denied before", () => {
+  const rules = [rule(self, "read"), rule(partner, "none")];
+  const denials = removalWrites(policyOf(...rules), [owner], undefined, 0);
+  const removed = policyOf(...rules, ...denials);
+  const peers = [self, partner, third];
+  expect(peers.map((peer) => removed.formerAccessOf(peer))).toEqual(["read", "none", "write"]);
+  expect(peers.map((peer) => removed.accessOf(peer))).toEqual(["none", "none", "none"]);
+});
+
 test("a manager with a copy counts as present only the holders whose entries it has fetched", async () => {
   const group = new Group(copyOn(third));
   const [manager, fetched, unreachable] = [group.add(3), group.add(4), group.add(5)];
@@ -157,12 +166,12 @@ test("a manager with a copy counts as present only the holders whose entries it 
 });
 
 test.each(["none", "filling", "denied"])(
-  "a manager whose copy is %s counts all reachable holders as present",
+  "a manager whose copy is %s counts no holder as present, so that those of 0.8.0 save their values too",
   async (copy) => {
     const group = new Group(copyOn(partner), copyOn(third));
     if (copy === "denied") group.set(rule(creator, "none"));
     const { held } = group.add(3, copy === "filling" ? copy : "ready");
     const present = presentHolders(group.policy, copy === "none" ? undefined : held, [third, self]);
-    expect(await group.finish(present)).toEqual([third]);
+    expect(await group.finish(present)).toEqual([]);
   },
 );

@@ -1,18 +1,23 @@
-/** When the copy of a removed namespace goes. removal.test.ts has what is saved before. */
+/** When the copy of a removed namespace goes. removal.test.ts has what counts as unseen. */
 import { expect, test } from "vitest";
 import type { PeerId } from "../../src/core/ports.ts";
-import { counterAdd } from "../../src/crdt/counter.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { scopeLimits } from "../../src/scopes/limits.ts";
 import type { Policies } from "../../src/scopes/policies.ts";
+import { removalWrites } from "../../src/scopes/removal.ts";
 import { Remover } from "../../src/scopes/remover.ts";
 import { register } from "../state/fixture.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { takeViolations } from "../support/violations.ts";
 import { admin, Group, type Holder, id, policyOf, refillingReader } from "./fixture.ts";
 
+type Removal = { author?: PeerId; hasSeen?: boolean; atMs?: number };
+
+const dayMs = 86_400_000;
+
 /** `steps` lists what the remover has done, and `during` makes something happen inside a step. */
-function removerOf(group: Group, holder: Holder, self = holder.peer) {
+function removerOf(group: Group, holder: Holder, ageMs = 0) {
+  const self = holder.peer;
   const steps: string[] = [];
   const during: Record<string, (() => unknown) | undefined> = {};
   const step = async (name: string): Promise<void> => {
@@ -34,12 +39,15 @@ function removerOf(group: Group, holder: Holder, self = holder.peer) {
     policies: policies as unknown as Policies,
     flushed: () => step("flush"),
     fetchRoster: () => undefined,
-    saveDropped: (values) => step(`save ${values.map(({ entry }) => entry.key).join()}`),
+    historyLimits: { ageMs, bytes: 1 },
+    onRetained: () => void steps.push("retain"),
     purge: () => step("purge").then(() => held.clear()),
     unjoin: () => step("unjoin"),
   });
-  const announce = async (author: PeerId = admin): Promise<void> => {
-    group.set({ author, name: "removed", fields: {} });
+  /** By default, the manager has seen all that the holder has. */
+  const announce = async ({ author = admin, hasSeen = true, atMs }: Removal = {}) => {
+    const [write] = removalWrites(group.policy, [author], holder.held.current, 0);
+    group.set({ ...write!, author, ...(!hasSeen && { fields: {} }), ...(atMs && { atMs }) });
     remover.update();
     await group.pass(100);
   };
@@ -47,21 +55,21 @@ function removerOf(group: Group, holder: Holder, self = holder.peer) {
     remover.onRosterFetched();
     return group.pass(1_000);
   };
-  const remove = (): Promise<void> => announce().then(confirm);
+  const remove = (removal?: Removal): Promise<void> => announce(removal).then(confirm);
   return { remover, held, steps, during, announce, confirm, remove };
 }
 
-async function withValue() {
+async function withValue(ageMs = 0) {
   const group = new Group();
   const holder = group.add(3);
   await holder.put("key");
-  return { group, holder, ...removerOf(group, holder) };
+  return { group, holder, ...removerOf(group, holder, ageMs) };
 }
 
-const allSteps = ["flush", "save key", "purge"];
+const allSteps = ["flush", "purge"];
 const fail = (): never => expect.fail("the disk is full");
 
-test("another member's removal waits for a peer's roster, and the values are saved first", async () => {
+test("another member's removal waits for a peer's roster", async () => {
   const { steps, remover, announce, confirm } = await withValue();
   await announce();
   expect(steps).toEqual([]);
@@ -72,76 +80,138 @@ test("another member's removal waits for a peer's roster, and the values are sav
 
 test("a manager follows its own removal at once", async () => {
   const { holder, steps, announce } = await withValue();
-  await announce(holder.peer);
+  await announce({ author: holder.peer });
   expect(steps).toEqual(allSteps);
 });
 
-test("a holder that has nothing to save leaves no file", async () => {
-  const group = new Group();
-  const holder = group.add(3);
-  await holder.put("key");
-  const { remover, steps } = removerOf(group, holder);
-  const fields = { present: [holder.peer.slice(-12)] };
-  group.set({ author: holder.peer, name: "removed", fields, atMs: holder.clock.wallMs() });
-  remover.update();
-  await group.pass(100);
-  expect(steps).toEqual(["flush", "purge"]);
+test("a copy goes after the days of history, however far behind the manager's clock is", async () => {
+  const { group, holder, remover, steps, remove } = await withValue(7 * dayMs);
+  await remove({ atMs: holder.clock.wallMs() - 365 * dayMs });
+  expect(remover.obstacleOf(id)).toBeUndefined();
+  await group.pass(7 * dayMs - 10_000);
+  expect(steps).not.toContain("purge");
+  await group.pass(20_000);
+  expect(steps.filter((each) => each !== "flush")).toEqual(["retain", "purge"]);
 });
 
+test("the days go on across a restart and a sleep, and need no peer", async () => {
+  const { group, holder, remover, remove } = await withValue(7 * dayMs);
+  await remove();
+  const untilMs = remover.retainedUntilMs(id);
+  remover.stop();
+  const next = removerOf(group, holder, 7 * dayMs);
+  next.remover.update();
+  await group.pass(1_000);
+  expect([next.remover.retainedUntilMs(id), next.remover.obstacleOf(id)]).toEqual([
+    untilMs,
+    undefined,
+  ]);
+  holder.skewMs = 7 * dayMs;
+  await group.pass(3_600_000);
+  expect(next.steps).toContain("purge");
+});
+
+test("a later removal does not inherit the days of one that has lapsed", async () => {
+  const { group, holder, remover, steps, remove } = await withValue(7 * dayMs);
+  await remove();
+  group.policy = policyOf();
+  remover.update();
+  await group.pass(8 * dayMs);
+  expect(remover.retainedUntilMs(id)).toBeUndefined();
+  await remove({ atMs: holder.clock.wallMs() });
+  expect(steps).not.toContain("purge");
+  expect(remover.retainedUntilMs(id)).toBeGreaterThan(holder.clock.wallMs() + 6 * dayMs);
+});
+
+test.each([[[]], [[{ ...register("file", "v"), type: "path" }]]])(
+  "a copy without keys goes at once: %#",
+  async (entries) => {
+    const group = new Group();
+    const holder = group.add(3);
+    for (const entry of entries)
+      await group.finish(holder.held.serve().node.write(scopeNamespace, [entry]));
+    const { steps, remove } = removerOf(group, holder, 7 * dayMs);
+    await remove();
+    expect(steps).toEqual(allSteps);
+  },
+);
+
+test.each([0, dayMs])(
+  "unseen writes stay until they are restored, and then for a history of %d ms",
+  async (ageMs) => {
+    const { group, remover, steps, remove } = await withValue(ageMs);
+    await remove({ hasSeen: false });
+    remover.update();
+    await group.pass(2 * dayMs);
+    expect(steps).toEqual(["flush"]);
+    expect(remover.obstacleOf(id)).toBe("it has writes that the manager may not have seen");
+    remover.onRestored(id);
+    await group.pass(1_000);
+    expect([remover.obstacleOf(id), steps.includes("purge")]).toEqual([undefined, ageMs === 0]);
+    await group.pass(ageMs);
+    expect(steps).toContain("purge");
+  },
+);
+
 test.each(["succeeds", "fails"])(
-  "a removal that lapses during a save that %s leaves no trace",
+  "a removal that lapses during a flush that %s leaves no trace",
   async (outcome) => {
     const { group, remover, steps, during, remove } = await withValue();
-    during["save key"] = () => {
+    during["flush"] = () => {
       group.policy = policyOf();
       if (outcome === "fails") fail();
     };
     await remove();
-    expect(steps).toEqual(outcome === "fails" ? ["flush"] : ["flush", "save key"]);
+    expect(steps).toEqual(outcome === "fails" ? [] : ["flush"]);
     expect(remover.obstacleOf(id)).toBeUndefined();
   },
 );
 
-test("a node that stops while the values are saved deletes nothing", async () => {
+test("a node that stops during the flush deletes nothing", async () => {
   const { remover, steps, during, remove } = await withValue();
-  during["save key"] = () => remover.stop();
+  during["flush"] = () => remover.stop();
   await remove();
-  expect(steps).toEqual(["flush", "save key"]);
+  expect(steps).toEqual(["flush"]);
 });
 
-test("a copy stays while its values cannot be saved, and is tried again after a pause", async () => {
+test("a copy stays while the removal cannot be flushed, and is tried again after a pause", async () => {
   const { group, remover, steps, during, remove } = await withValue();
-  during["save key"] = fail;
+  during["flush"] = fail;
   await remove();
-  during["save key"] = undefined;
+  during["flush"] = undefined;
   remover.update();
   await group.pass(1_000);
-  expect(steps).toEqual(["flush"]);
+  expect(steps).toEqual([]);
   expect(remover.obstacleOf(id)).toContain("the disk is full");
   await group.pass(scopeLimits.removal.retryMs);
-  expect(steps).toEqual(["flush", ...allSteps]);
+  expect(steps).toEqual(allSteps);
 });
 
 test("a write that was let in before the removal ends first", async () => {
-  const { group, holder, steps, remove } = await withValue();
+  const { group, holder, remover, steps, remove } = await withValue();
   const { disk } = holder.stores.disks[0]!;
   disk.isStalled = true;
   void holder.held.serve().node.write(scopeNamespace, [register("late", "v")]);
-  await remove();
-  expect(new Set(steps)).toEqual(new Set(["flush"]));
+  await remove({ hasSeen: false });
+  expect([new Set(steps), remover.obstacleOf(id)]).toEqual([new Set(["flush"]), undefined]);
   disk.isStalled = false;
   await group.pass(1_000);
-  expect(steps.slice(-2)).toEqual(["save key,late", "purge"]);
+  expect(remover.obstacleOf(id)).toContain("may not have seen");
 });
 
-test("a copy stays if one of its unseen values does not fit in a file", async () => {
-  const { group, holder, remover, steps, remove } = await withValue();
-  await group.finish(holder.held.serve().node.write(scopeNamespace, [counterAdd("visits", 1n)]));
-  await remove();
-  remover.update();
+test("a restored copy goes only once the store that was set aside is purged", async () => {
+  const group = new Group();
+  const reader = await refillingReader(group, group.add(3));
   await group.pass(1_000);
-  expect(steps).toEqual(["flush"]);
-  expect(remover.obstacleOf(id)).toBe("it has writes that the manager may not have seen");
+  const { remover, steps, remove } = removerOf(group, reader);
+  await remove();
+  remover.onRestored(id);
+  await group.pass(1_000);
+  expect(steps).not.toContain("purge");
+  await reader.held.purgeSetAside(1);
+  remover.reconsider(id);
+  await group.pass(1_000);
+  expect(steps).toContain("purge");
 });
 
 test.each(["is refilling", "has refilled"])("the stores of a reader that %s stay", async (when) => {
@@ -174,7 +244,7 @@ test("a member without a copy only unbinds the name", async () => {
 test("a policy that wrongly counts a plain member's removal deletes nothing", async () => {
   const { group, steps, during, remove } = await withValue();
   const forged = policyOf({ author: group.add(4).peer, name: "removed", fields: {} });
-  during["save key"] = () =>
+  during["flush"] = () =>
     (group.policy = Object.assign(forged, { removal: forged.lapsedRemovals[0] }));
   await remove();
   expect(takeViolations()).toEqual(["only a manager removes a namespace"]);

@@ -19,7 +19,8 @@ import { withLosses } from "../losses/losses.ts";
 import { drain } from "./drain-command.ts";
 import { ls } from "./list-command.ts";
 import { remove } from "./remove-command.ts";
-import type { Placement, PolicyChange, PrivateNamespace } from "./schema.ts";
+import type { Placement, PolicyChange, PrivateNamespace, UndoRequest } from "./schema.ts";
+import { undo } from "./undo-command.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all";
 
@@ -31,6 +32,7 @@ export function namespaceCommands(namespace: Command): void {
     revoke: "deny",
     leave: "purge",
     drop: "rm",
+    restore: "undo",
   });
   const about = (verb: string, summary: string): Command =>
     namespace.command(verb).summary(summary).argument("<name>", "such as @pay");
@@ -62,6 +64,9 @@ export function namespaceCommands(namespace: Command): void {
       "A terminal shows public and private namespaces. In a pipe or with --json, only the private ones are listed, unless --public is given. A public namespace exists as long as it has keys.",
     )
     .option("--public", "list only the public namespaces")
+    .addOption(
+      new Option("--removed", "list this node's copies of removed namespaces").conflicts("public"),
+    )
     .examples("coterie namespace ls", "coterie namespace ls --public")
     .run(ls);
   about("show", "show who has access, and who holds a copy")
@@ -114,11 +119,19 @@ export function namespaceCommands(namespace: Command): void {
     .run(purge);
   about("rm", "delete a private namespace on all members")
     .description(
-      "For the creator and the admins. Says what will be lost, and asks. Members that are away follow when they return, and first save the writes that this node has not seen. The files of a folder stay. The name can be used again.",
+      "For the creator and the admins. Says what goes, and asks. Each holder keeps its copy for `coterie namespace undo`: for 7 days (state.historyDays), or until it is restored or purged if it has writes that this node has not seen. The files of a folder stay. The name can be used again.",
     )
     .option("-y, --yes", "do not ask")
     .examples("coterie namespace rm @metrics")
     .run((call, name: string, { yes }: YesOption) => remove(call, withAt(name), yes));
+  about("undo", "bring back a removed namespace from this node's copy")
+    .description(
+      "Restores the copy into the namespace of that name. If there is none, it creates one that only this node can read. Keys that the namespace has changed or deleted stay as they are, so it is safe to run again, and on each holder in turn. Exits with 5 if that leaves out writes that the manager had not seen.",
+    )
+    .option("--replace <key...>", "give these keys the copy's value even so")
+    .option("--new-readers", "restore even if members can read who could not before")
+    .examples("coterie namespace undo @pay", "coterie namespace undo @pay --replace salary/ann")
+    .run((call, name: string, options: UndoRequest) => undo(call, withAt(name), options));
 }
 
 /** These commands are only about private namespaces, so the `@` may be left out. PowerShell takes it for its own. */

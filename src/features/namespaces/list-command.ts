@@ -1,9 +1,10 @@
 import type { PrivateNamespaceSummary } from "../../api/schema.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText, humanCount } from "../../cli/format.ts";
+import { escapeText, humanCount, humanDuration } from "../../cli/format.ts";
 import type { Column } from "../../cli/table.ts";
 import { systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
+import type { RemovedCopy } from "./schema.ts";
 
 const columns: readonly Column<PrivateNamespaceSummary>[] = [
   { title: "NAME", plain: ({ name }) => name },
@@ -19,15 +20,35 @@ const columns: readonly Column<PrivateNamespaceSummary>[] = [
   },
 ];
 
+const removedColumns: readonly Column<RemovedCopy>[] = [
+  { title: "COPY", plain: ({ name }) => name },
+  { title: "REMOVED BY", plain: ({ removedBy }) => removedBy },
+  { title: "VALUES", plain: ({ values }) => String(values) },
+  {
+    title: "KEPT",
+    plain: ({ keptUntil }) => (keptUntil === null ? "-" : new Date(keptUntil).toISOString()),
+    human: ({ keptUntil }) =>
+      keptUntil === null
+        ? "until restored or purged"
+        : `for ${humanDuration(Math.max(0, keptUntil - Date.now()))}`,
+  },
+];
+
 /** A terminal shows both kinds. Scripts get one, since they pass the names on to commands for that kind. */
 export async function ls(
   call: CommandContext,
-  options: { readonly public?: boolean },
+  options: { readonly public?: boolean; readonly removed?: boolean },
 ): Promise<void> {
   if (options.public) return printPublic(call);
   const { client, out } = call;
   const answer = await client.request("GET /v1/namespaces");
+  const { removed = [] } = answer;
+  if (options.removed) return printRemoved(call, removed);
   if (out.json) return out.printJson(answer);
+  if (removed.length > 0) {
+    const command = call.commandLine("namespace ls --removed");
+    out.noteOnTerminal(`This node has copies of removed namespaces; list them with: ${command}`);
+  }
   if (out.tty) {
     const { namespaces, truncated } = await requestPublic(call);
     const names = namespaces.map(({ name }) => name).join(", ") || "none";
@@ -36,6 +57,15 @@ export async function ls(
     await out.printLine("\nPrivate:");
   }
   return out.printTable(columns, answer.namespaces);
+}
+
+async function printRemoved(call: CommandContext, removed: readonly RemovedCopy[]): Promise<void> {
+  const { out } = call;
+  if (out.json) return out.printJson({ removed });
+  if (removed.length === 0) return out.noteOnTerminal("this node has no such copy");
+  await out.printTable(removedColumns, removed);
+  out.noteOnTerminal(`Restore one with: ${call.commandLine("namespace undo COPY")}`);
+  out.noteOnTerminal(`Delete one with: ${call.commandLine("namespace purge COPY --force")}`);
 }
 
 async function printPublic(call: CommandContext): Promise<void> {

@@ -74,7 +74,7 @@ function* problemsOfCopy(
     yield warning(
       "NAMESPACE_REMOVED",
       `${removedText(context, policy)}, but this node keeps its copy as ${frozen[0]}: ${reason}`,
-      `save it with: coterie export ${policy.genesis.name}.jsonl --namespace ${copy}; delete it with: coterie namespace purge ${copy} --force`,
+      `restore it with: coterie namespace undo ${copy}; or delete it with: coterie namespace purge ${copy} --force`,
     );
     return;
   }

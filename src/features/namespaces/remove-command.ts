@@ -21,7 +21,8 @@ export async function remove(call: CommandContext, name: string, yes = false): P
     // While the question is open, the name may get a successor, and a holder may return with more values.
     const exact = `${removal.name}.${removal.id}`;
     for (;;) {
-      await confirm(io, `Remove ${removal.name} from every member? This cannot be undone.`);
+      const finality = isUndoable(removal) ? "" : " This cannot be undone.";
+      await confirm(io, `Remove ${removal.name} from every member?${finality}`);
       const away = uncounted(removal).map(({ peerId }) => peerId);
       if (away.length === 0) break;
       removal = await request(exact, true);
@@ -46,8 +47,25 @@ function uncounted({ holders }: NamespaceRemoval): NamespaceRemoval["holders"] {
   return holders.filter(({ isCounted, online }) => !(isCounted ?? online));
 }
 
-function printConsequences({ out }: CommandContext, removal: NamespaceRemoval): void {
-  for (const line of consequences(removal)) out.noteUnlessJson(escapeText(line));
+function isUndoable({ isFolder, values, retentionMs, holders }: NamespaceRemoval): boolean {
+  if (isFolder || values === 0 || !retentionMs) return false;
+  return holders.some(({ retainsNothing }) => !retainsNothing);
+}
+
+function printConsequences(call: CommandContext, removal: NamespaceRemoval): void {
+  for (const line of [...consequences(removal), ...wayBack(call, removal)])
+    call.out.noteUnlessJson(escapeText(line));
+}
+
+function* wayBack(call: CommandContext, removal: NamespaceRemoval): Generator<string> {
+  if (!isUndoable(removal)) return;
+  const { name, holders, retentionMs = 0 } = removal;
+  const older = holders.filter((each) => each.retainsNothing && !each.needsUpgrade);
+  const days = plural(Math.round(retentionMs / 86_400_000), "day");
+  if (older.length > 0)
+    yield `  versions before 0.9.0 delete at once what this node has seen: ${older.map((each) => each.name).join(", ")}`;
+  yield `  each holder keeps its copy for ${days}, or as its state.historyDays says`;
+  yield `  to bring it back, run on a holder: ${call.commandLine(`namespace undo ${quote(name)}`)}`;
 }
 
 function* consequences(removal: NamespaceRemoval): Generator<string> {
@@ -64,9 +82,11 @@ function* consequences(removal: NamespaceRemoval): Generator<string> {
   if (keepers)
     yield `  the sealed copy on ${keepers.join(", ")} is deleted, with any changes that no holder has read`;
   if (isFolder) yield "  the folder stops syncing; each member keeps the files that it has now";
-  if (away.length > 0) {
-    yield `  ${values === null ? "that" : "the count"} leaves out what is only on members that are away or not in sync: ${names(away)}`;
-    yield "  they save or keep those writes when they hear of the removal";
+  if (away.length > 0 && values === null) {
+    yield "  this node has no copy to count, so the holders keep what it has not seen until they restore or purge it";
+  } else if (away.length > 0) {
+    yield `  the count leaves out what is only on members that are away or not in sync: ${names(away)}`;
+    yield "  they keep those writes until they restore or purge them";
   }
   if (savingLess.length > 0)
     yield `  versions before 0.7.0 save only their own writes: ${names(savingLess)}`;

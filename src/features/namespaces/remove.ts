@@ -19,6 +19,7 @@ export type RemoveContext = ResolverContext & Pick<FeatureContext, "net">;
 
 const followsRemovalsSince = "0.6.0";
 const savesAllUnseenSince = "0.7.0";
+const retainsSince = "0.9.0";
 /** For this node's own copy to go. */
 const waitLimits = { timeoutMs: 10_000, everyMs: 20 };
 
@@ -106,7 +107,9 @@ function describe(
         peerId !== scopes.self && runsVersionBefore(members, peerId, savesAllUnseenSince),
       needsUpgrade:
         peerId !== scopes.self && runsVersionBefore(members, peerId, followsRemovalsSince),
+      retainsNothing: peerId !== scopes.self && runsVersionBefore(members, peerId, retainsSince),
     })),
+    retentionMs: scopes.remover.retentionMs,
     ...(keepers.length > 0 && { keepers }),
   };
 }

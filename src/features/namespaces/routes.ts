@@ -2,10 +2,11 @@ import { Type } from "typebox";
 import { jsonReply } from "../../api/reply.ts";
 import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import type { Policy } from "../../scopes/policy.ts";
+import type { FeatureContext } from "../feature.ts";
 import { privateName } from "../namespace-resolver.ts";
 import { accessLosses } from "../losses/access-losses.ts";
-import type { LossContext } from "../losses/holder-losses.ts";
 import { Losses, NotedLosses } from "../losses/loss-schema.ts";
 import {
   changePolicy,
@@ -18,15 +19,18 @@ import {
 } from "./manage.ts";
 import { drainingOf } from "./placement-views.ts";
 import { purgeLosses } from "./purge-losses.ts";
-import { type RemoveContext, removeNamespace } from "./remove.ts";
+import { removeNamespace } from "./remove.ts";
 import {
   Draining,
   NamespaceRemoval,
+  NamespaceUndo,
   PolicyChange,
   PrivateNamespace,
   PrivateNamespaceList,
+  UndoRequest,
 } from "./schema.ts";
-import { detailsOf, listNamespaces } from "./views.ts";
+import { undoRemoval } from "./undo.ts";
+import { detailsOf, listNamespaces, listRemoved } from "./views.ts";
 
 const Recovery = Type.Object(
   { member: Type.String({ description: "name or peer id of a holder" }) },
@@ -57,8 +61,10 @@ const RemoveQuery = Type.Object(
   { additionalProperties: false },
 );
 
-export function namespaceRoutes(context: LossContext & RemoveContext) {
+export function namespaceRoutes(context: FeatureContext) {
   const { scopes } = context.node;
+  /** Two restores at once would both append the items that a log lacks. */
+  const undos = new Semaphore(1);
   const response = { as: "json", schema: PrivateNamespace } as const;
   /** Does something with a namespace, and answers with what it is then. */
   const after = async (
@@ -84,7 +90,10 @@ export function namespaceRoutes(context: LossContext & RemoveContext) {
     defineRoute("GET /v1/namespaces", {
       summary: "List the private namespaces of the network",
       response: { as: "json", schema: PrivateNamespaceList },
-      handle: () => jsonReply({ namespaces: listNamespaces(context) }),
+      handle: () => {
+        const [namespaces, removed] = [listNamespaces(context), listRemoved(context)];
+        return jsonReply({ namespaces, ...(removed.length > 0 && { removed }) });
+      },
     }),
     defineRoute("GET /v1/namespaces/{ns}", {
       summary: "Get a private namespace: who has access, and who holds a copy",
@@ -118,6 +127,15 @@ export function namespaceRoutes(context: LossContext & RemoveContext) {
       response: { as: "json", schema: NamespaceRemoval },
       handle: async ({ params, query: { dryRun = false }, signal }) =>
         jsonReply(await removeNamespace(context, privateName(params.ns), { dryRun, signal })),
+    }),
+    defineRoute("POST /v1/namespaces/{ns}/undo", {
+      summary: "Restore this node's copy of a removed namespace into the namespace of that name",
+      body: { as: "json", schema: UndoRequest },
+      response: { as: "json", schema: NamespaceUndo },
+      handle: async ({ params, body, signal }) => {
+        const undo = () => undoRemoval(context, privateName(params.ns), body.value, signal);
+        return jsonReply(await undos.run(undo, signal));
+      },
     }),
     defineRoute("POST /v1/namespaces/{ns}/losses", {
       summary: "List what would be lost by changing who may read and write a private namespace",

@@ -71,8 +71,26 @@ export const PrivateNamespace = Type.Object(
 );
 export type PrivateNamespace = Static<typeof PrivateNamespace>;
 
+export const RemovedCopy = Type.Object(
+  {
+    name: Type.String({ description: "reads, restores or purges this copy" }),
+    removedBy: Type.String(),
+    values: Count,
+    keptUntil: Type.Union([Type.Number(), Type.Null()], {
+      description: "Unix ms; null if it stays until it is restored or purged",
+    }),
+  },
+  { title: "RemovedCopy" },
+);
+export type RemovedCopy = Static<typeof RemovedCopy>;
+
 export const PrivateNamespaceList = Type.Object(
-  { namespaces: Type.Array(PrivateNamespaceSummary, { description: "those held here first" }) },
+  {
+    namespaces: Type.Array(PrivateNamespaceSummary, { description: "those held here first" }),
+    removed: Type.Optional(
+      Type.Array(RemovedCopy, { description: "this node's copies of removed namespaces" }),
+    ),
+  },
   { title: "PrivateNamespaces" },
 );
 
@@ -95,16 +113,61 @@ export const NamespaceRemoval = Type.Object(
           Type.Boolean({ description: "its version saves no writes of other members" }),
         ),
         needsUpgrade: Type.Boolean({ description: "it keeps its copy until it is upgraded" }),
+        retainsNothing: Type.Optional(
+          Type.Boolean({ description: "its version keeps no copy for the days of history" }),
+        ),
       }),
     ),
     keepers: Type.Optional(
       Type.Array(Type.String(), { description: "names of members whose sealed copies go too" }),
+    ),
+    retentionMs: Type.Optional(
+      Type.Number({ description: "how long a holder with this node's settings keeps its copy" }),
     ),
     keptHere: Type.Optional(Type.String({ description: "why this node still has its copy" })),
   },
   { title: "NamespaceRemoval" },
 );
 export type NamespaceRemoval = Static<typeof NamespaceRemoval>;
+
+export const UndoRequest = Type.Object(
+  {
+    replace: Type.Optional(
+      Type.Array(Type.String(), {
+        description: "keys that get the copy's value even if the namespace has changed them",
+      }),
+    ),
+    newReaders: Type.Optional(
+      Type.Boolean({ description: "restore even if members can read who could not before" }),
+    ),
+  },
+  { title: "NamespaceUndoRequest", additionalProperties: false },
+);
+export type UndoRequest = Static<typeof UndoRequest>;
+
+const Difference = Type.Object({
+  type: Type.String(),
+  key: Type.String(),
+  isUnseen: Type.Boolean({ description: "the manager may not have seen the copy's value" }),
+});
+export type Difference = Static<typeof Difference>;
+
+export const NamespaceUndo = Type.Object(
+  {
+    name: Type.String(),
+    from: Type.String({ description: "the name of the copy" }),
+    isCreated: Type.Boolean(),
+    needsJoin: Type.Boolean(),
+    written: Count,
+    unchanged: Count,
+    differing: Type.Integer({ description: "keys that the namespace has changed, and keeps" }),
+    differences: Type.Array(Difference, { description: "the first of them, the unseen first" }),
+    formerWriters: Type.Array(Type.String(), { description: "members that have no access now" }),
+    formerReaders: Type.Array(Type.String(), { description: "likewise" }),
+  },
+  { title: "NamespaceUndo" },
+);
+export type NamespaceUndo = Static<typeof NamespaceUndo>;
 
 const Who = Type.Array(Type.String({ minLength: 1, maxLength: 400 }), {
   maxItems: 40,

@@ -2,12 +2,13 @@
 import type { PrivateNamespaceSummary } from "../../api/schema.ts";
 import { limits } from "../../core/limits.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { scopeNamespace } from "../../scopes/genesis.ts";
 import type { Access, Policy } from "../../scopes/policy.ts";
 import { stateHash } from "../../state/storage/fingerprints.ts";
 import { memberName } from "../namespace-errors.ts";
-import { frozenNames, type ResolverContext } from "../namespace-resolver.ts";
+import { frozenName, frozenNames, type ResolverContext } from "../namespace-resolver.ts";
 import { placementOf } from "./placement-views.ts";
-import type { PrivateNamespace } from "./schema.ts";
+import type { PrivateNamespace, RemovedCopy } from "./schema.ts";
 
 export function summaryOf(context: ResolverContext, policy: Policy): PrivateNamespaceSummary {
   const { scopes } = context.node;
@@ -60,6 +61,18 @@ export function listNamespaces(context: ResolverContext): PrivateNamespaceSummar
     .slice(0, limits.listItemsMax)
     .map((policy) => summaryOf(context, policy));
   return [...heldSummaries(context), ...others];
+}
+
+export function listRemoved(context: ResolverContext): RemovedCopy[] {
+  const { scopes } = context.node;
+  return scopes.removedCopies().flatMap(({ held, policy }) =>
+    [...held.setAside, held.current.generation].map((generation) => ({
+      name: frozenName(policy, generation),
+      removedBy: memberName(context, policy.removal!.author),
+      values: held.serve(generation).state.valueCount(scopeNamespace),
+      keptUntil: scopes.remover.retainedUntilMs(held.id) ?? null,
+    })),
+  );
 }
 
 const byName = (policies: readonly Policy[]): Policy[] =>

@@ -31,7 +31,7 @@ export const advice = {
   neededShard: (users: string, removals: readonly string[]) =>
     `remove what needs this copy (${users}) with: ${removals.join("; then run: ")}`,
   wholeNamespace: (namespace: string) =>
-    `remove it from all members with: coterie namespace rm ${quote(namespace)}`,
+    `remove it from all members with: coterie namespace rm ${quote(namespace)}; a copy stays for the days of history, unless you purge it`,
   deletions: (graceDays: number) =>
     `collected after ${plural(graceDays, "day")}, once all holders have seen them`,
   markers: "deleted counters, records, logs and documents leave these for good",

@@ -42,7 +42,8 @@ async function scopeGroups(survey: Survey): Promise<Group[]> {
   const directories = apiOf(survey, folders).directories();
   const stores = new Map<string, Pick<Group, "parts" | "quotas">>();
   const groups: Group[] = [];
-  for (const held of scopes.held()) {
+  const removed = scopes.removedCopies().map(({ held }) => held);
+  for (const held of new Set([...scopes.held(), ...removed])) {
     const policy = scopes.policies.get(held.id);
     if (policy === undefined || scopes.get(held.id) !== held) continue;
     for (const copy of await setAsideGroups(survey, held, policy)) groups.push(copy);

@@ -213,9 +213,13 @@ describe("rm", () => {
     const { group, ann, bob, facts, written, remove } = await connected();
     const [down, silent] = [peerOf(5), peerOf(6)];
     group.set(copyOn(down), copyOn(silent));
-    Object.assign(facts, { hasCopy: false, down: [down], silent: [silent] });
-    expect(await remove()).not.toHaveProperty("keptHere");
-    expect(written[0]!.fields).toEqual({ present: [ann, bob].map(({ peer }) => peer.slice(-12)) });
+    Object.assign(facts, { down: [down], silent: [silent] });
+    const removal = await remove();
+    expect(removal).not.toHaveProperty("keptHere");
+    const peers = [ann.peer, bob.peer];
+    const online = removal.holders.flatMap((each) => (each.online ? each.peerId : []));
+    expect(online).toEqual(peers.toSorted());
+    expect(written[0]!.fields["present"]).toEqual(peers.map((peer) => peer.slice(-12)));
   });
 
   test("says why this node's copy stays", async () => {

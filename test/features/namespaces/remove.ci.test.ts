@@ -7,16 +7,12 @@ import { runOnTerminal } from "../../support/cli-terminal.ts";
 import { joining } from "../../support/daemon-pair.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { bySuite } from "../../support/suite.ts";
+import { advice } from "./advice.ts";
+
+const bothKept = /(?=.*@keys[^"]*may not have seen)(?=.*@counts[^"]*may not have seen)/s;
 
 const storesOf = (folder: string, name: string): string[] =>
   readdirSync(join(folder, name, "scopes")).filter((each) => each !== "purged");
-
-/** Returns the advised command that begins with these words, from text or JSON. */
-function advice(text: string, words: string): string {
-  const pattern = new RegExp(`coterie (?:--data-dir \\S+ )?(${words} [^;"\\n]*)`);
-  expect(text).toMatch(pattern);
-  return pattern.exec(text)![1]!.replaceAll("'", "");
-}
 
 test("the advice about a namespace without holders clears the problem and frees the name", async () => {
   const { folder, stop, run, output, untilPrints } = await namedDaemons(["ann", "bob"], {
@@ -51,7 +47,7 @@ test("the advice about a namespace without holders clears the problem and frees 
   expect(await run("ann", "kv get -n @m k")).toBe("new\n");
 });
 
-test("a member that was away saves its unsent writes, and can bring them into a successor", async () => {
+test("a member that was away keeps its unsent writes, and can bring them into a successor", async () => {
   const { folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons([
     "ann",
     "bob",
@@ -74,30 +70,28 @@ test("a member that was away saves its unsent writes, and can bring them into a 
     await run("ann", `namespace create ${name} --write all`);
   }
   await start("bob", await joining(daemons.get("ann")!));
-  await untilPrints("bob", "--json status", "may not have seen");
-  await expect.poll(() => storesOf(folder, "bob"), soon).toHaveLength(1);
+  await untilPrints("bob", "--json status", bothKept);
   const status = await output("bob", "--json status");
   for (const name of ["@keys", "@counts"])
     await untilPrints("bob", `namespace join ${name}`, /here +ready/);
 
-  await run("bob", advice(status, "import"));
+  await run("bob", "namespace undo @keys");
   await untilPrints("ann", "kv get -n @keys unsent", /^mine/);
-  expect(await run("ann", "kv ls -n @keys")).not.toContain("old");
   await run("bob", "namespace ls");
   const [kept] = /@counts\.\w+\.old-1/.exec(status)!;
   for (const line of ["--json usage", "export"]) expect(await run("bob", line)).toContain(kept);
   const file = join(folder, "counts.jsonl");
-  await run("bob", advice(status, "export").replace(" counts.jsonl", ""), file);
-  await run("bob", advice(status, "namespace purge"));
+  await run("bob", `export --namespace ${kept}`, file);
+  await run("bob", advice(await output("bob", "--json status"), "namespace purge"));
   expect(await output("bob", "--json status")).not.toContain("NAMESPACE_");
   await run("bob", "import", file);
   await untilPrints("ann", "counter get -n @counts visits", /^7/);
 });
 
 test.for(bySuite(["this version"], ["this version", "0.6.0"]))(
-  "a holder saves or keeps another member's writes that a manager of %s has not seen",
+  "a holder keeps another member's writes that a manager of %s has not seen",
   async (version) => {
-    const { folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons(
+    const { daemons, start, stop, run, output, untilPrints } = await namedDaemons(
       ["ann", "bob", "nas"],
       { ann: version === "0.6.0" ? buildRelease("65b09879") : testedBuild(), nas: testedBuild() },
     );
@@ -116,19 +110,16 @@ test.for(bySuite(["this version"], ["this version", "0.6.0"]))(
     await start("ann");
     await Promise.all(names.map((name) => run("ann", `namespace rm ${name} --yes`)));
     await start("nas", await joining(daemons.get("ann")!));
-    await expect.poll(() => storesOf(folder, "nas").length, soon).toBeLessThan(2);
-    expect(await output("nas", "--json status")).toContain("VALUES_DROPPED");
-    await untilPrints("nas", "--json status", "may not have seen");
+    await untilPrints("nas", "--json status", bothKept);
     const status = await output("nas", "--json status");
-    expect(readFileSync(advice(status, "import").replace("import ", ""), "utf8")).toContain(
-      "precious",
-    );
+    await run("nas", "namespace undo @keys");
+    expect(await run("nas", "kv get -n @keys unseen")).toBe("precious\n");
     const [kept] = /@counts\.\w+\.old-1/.exec(status)!;
     expect(await run("nas", `counter get -n ${kept} visits`)).toBe("7\n");
   },
 );
 
-test("a denied holder saves what it could not send, and one that was in sync saves nothing", async () => {
+test("a denied holder keeps what it could not send, and one that was in sync does not warn", async () => {
   const { folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons(
     ["ann", "bob"],
     { ann: testedBuild(), bob: testedBuild() },
@@ -148,8 +139,10 @@ test("a denied holder saves what it could not send, and one that was in sync sav
   await start("bob", await joining(daemons.get("ann")!));
   await untilPrints("bob", "--json status", "NAMESPACE_ACCESS_LOST");
   await run("ann", "namespace rm @denied --yes");
-  await expect.poll(() => storesOf(folder, "bob"), soon).toEqual([]);
-  expect(await output("bob", "--json status")).toContain("VALUES_DROPPED");
+  await untilPrints("bob", "--json status", /@denied[^"]*may not have seen/);
+  await untilPrints("bob", "namespace ls --removed", /@seen.*\t20/);
+  expect(await output("bob", "--json status")).not.toMatch(/@seen\.\w+\.old/);
+  expect(await output("bob", "kv get -n @denied unsent")).toContain("was removed");
 
   await run("bob", "namespace drain");
   await run("ann", "namespace create @far --write all --copies 1");
@@ -176,9 +169,21 @@ test("a removed folder leaves its files, and its directories can be shared again
     await expect.poll(() => storesOf(folder, name), soon).toEqual([]);
     expect(readFileSync(at(name, "first"), "utf8")).toBe("first");
   }
+  expect(await output("ann", "namespace undo docs")).toContain("folder add --name docs");
   await share("second");
   for (const name of ["ann", "bob"])
     expect(readdirSync(at(name)).toSorted()).toEqual([".coterie", "first", "second"]);
+});
+
+test("a removed folder ends although its namespace is retained for its keys", async () => {
+  const { folder, run, output } = await namedDaemons(["ann"]);
+  mkdirSync(join(folder, "docs"));
+  await run("ann", "folder add --name docs", join(folder, "docs"));
+  await run("ann", "kv put -n @docs note v");
+  await run("ann", "namespace rm docs --yes");
+  await expect.poll(() => output("ann", "--json folder ls"), soon).not.toContain("docs");
+  await run("ann", "namespace undo docs");
+  expect(await run("ann", "kv get -n @docs note")).toBe("v\n");
 });
 
 test("a hook says that its namespace was removed, and continues with the successor", async () => {

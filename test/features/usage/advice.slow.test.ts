@@ -91,6 +91,7 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     await follow("@read/live data", { only: "purge" });
     await follow("@own/live data", { only: "kv del", values: { KEY: "k" } });
     await follow("@gone/live data", { only: "namespace rm", flags: "--yes" });
+    await follow(`${(await shell("coterie namespace ls --removed")).split("\t")[0]}/store`);
     await follow(`${shard}/live data`, { only: "on rm|join|drain" });
     expect(await shell(`coterie kv get -n ${shard} k`)).toBe("v\n");
     return followed;
