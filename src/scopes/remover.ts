@@ -80,8 +80,9 @@ export class Remover {
   /** When a retained copy goes, in Unix ms. Undefined for any other copy. */
   retainedUntilMs(id: ScopeId): number | undefined {
     const held = this.#deps.held.get(id);
-    const removal = held && this.#deps.policies.get(id)?.removal;
-    if (held === undefined || removal === undefined || hasOtherStores(held)) return undefined;
+    if (held === undefined) return undefined;
+    const removal = this.#deps.policies.get(id)?.removal;
+    if (removal === undefined || hasOtherStores(held)) return undefined;
     const sinceMs = retainedSinceMs(held.current, removal);
     return sinceMs === undefined ? undefined : sinceMs + this.retentionMs;
   }
@@ -91,7 +92,6 @@ export class Remover {
     const held = this.#deps.held.get(id);
     if (held === undefined || !this.#isRemoved(id)) return;
     this.#retain(held);
-    this.#progress.set(id, { step: "due" });
     this.update();
   }
 
@@ -150,7 +150,7 @@ export class Remover {
     const first: Progress = isChecked ? { step: "due" } : { step: "unchecked", sinceMs: nowMs };
     const progress = this.#progress.get(id) ?? first;
     this.#progress.set(id, progress);
-    if (progress.step === "kept") return;
+    if (progress.step === "kept" && this.retainedUntilMs(id) === undefined) return;
     if (progress.step === "unchecked") {
       fetchRoster();
       return this.#task.within(

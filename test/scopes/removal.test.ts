@@ -1,5 +1,5 @@
 /** What a holder keeps when its namespace is removed. The oracle is the table of evidence in docs/internals/private-namespaces.md. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { fromHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { PeerId } from "../../src/core/ports.ts";
@@ -171,6 +171,7 @@ test.each(["none", "filling", "denied"])(
     const group = new Group(copyOn(partner), copyOn(third));
     if (copy === "denied") group.set(rule(creator, "none"));
     const { held } = group.add(3, copy === "filling" ? copy : "ready");
+    vi.spyOn(held.sync.receipts, "fetchAll").mockResolvedValue(true);
     const present = presentHolders(group.policy, copy === "none" ? undefined : held, [third, self]);
     expect(await group.finish(present)).toEqual([]);
   },

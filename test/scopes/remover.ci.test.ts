@@ -9,14 +9,22 @@ import { Remover } from "../../src/scopes/remover.ts";
 import { register } from "../state/fixture.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { takeViolations } from "../support/violations.ts";
-import { admin, Group, type Holder, id, policyOf, refillingReader } from "./fixture.ts";
+import {
+  admin,
+  Group,
+  type Holder,
+  id,
+  policyOf,
+  refillingReader,
+  type Setting,
+} from "./fixture.ts";
 
-type Removal = { author?: PeerId; hasSeen?: boolean; atMs?: number };
+type Removal = { author?: PeerId; fields?: Setting["fields"]; atMs?: number };
 
 const dayMs = 86_400_000;
 
 /** `steps` lists what the remover has done, and `during` makes something happen inside a step. */
-function removerOf(group: Group, holder: Holder, ageMs = 0) {
+function removerOf(group: Group, holder: Holder, ageMs = 0, bytes = 1) {
   const self = holder.peer;
   const steps: string[] = [];
   const during: Record<string, (() => unknown) | undefined> = {};
@@ -39,15 +47,15 @@ function removerOf(group: Group, holder: Holder, ageMs = 0) {
     policies: policies as unknown as Policies,
     flushed: () => step("flush"),
     fetchRoster: () => undefined,
-    historyLimits: { ageMs, bytes: 1 },
+    historyLimits: { ageMs, bytes },
     onRetained: () => void steps.push("retain"),
     purge: () => step("purge").then(() => held.clear()),
     unjoin: () => step("unjoin"),
   });
   /** By default, the manager has seen all that the holder has. */
-  const announce = async ({ author = admin, hasSeen = true, atMs }: Removal = {}) => {
+  const announce = async ({ author = admin, fields, atMs }: Removal = {}) => {
     const [write] = removalWrites(group.policy, [author], holder.held.current, 0);
-    group.set({ ...write!, author, ...(!hasSeen && { fields: {} }), ...(atMs && { atMs }) });
+    group.set({ ...write!, author, ...(fields && { fields }), ...(atMs && { atMs }) });
     remover.update();
     await group.pass(100);
   };
@@ -92,6 +100,31 @@ test("a copy goes after the days of history, however far behind the manager's cl
   expect(steps).not.toContain("purge");
   await group.pass(20_000);
   expect(steps.filter((each) => each !== "flush")).toEqual(["retain", "purge"]);
+});
+
+test("a history without room retains nothing", async () => {
+  const { group, holder } = await withValue();
+  const { steps, remove } = removerOf(group, holder, 7 * dayMs, 0);
+  await remove();
+  expect(steps).toEqual(allSteps);
+});
+
+test("a copy that differs from the manager's only by the manager's own writes goes", async () => {
+  const { holder, steps, announce } = await withValue();
+  const fields = { present: [holder.peer.slice(-12)] };
+  await announce({ author: holder.peer, fields, atMs: holder.clock.wallMs() });
+  expect(steps).toEqual(allSteps);
+});
+
+test("a restore or a purge skips no check, and marks no copy that is gone or in use", async () => {
+  const { group, held, remover, steps, announce } = await withValue();
+  remover.onRestored(id);
+  await announce();
+  remover.reconsider(id);
+  await group.pass(1_000);
+  held.clear();
+  remover.onRestored(id);
+  expect([steps, remover.retainedUntilMs(id)]).toEqual([[], undefined]);
 });
 
 test("the days go on across a restart and a sleep, and need no peer", async () => {
@@ -140,7 +173,7 @@ test.each([0, dayMs])(
   "unseen writes stay until they are restored, and then for a history of %d ms",
   async (ageMs) => {
     const { group, remover, steps, remove } = await withValue(ageMs);
-    await remove({ hasSeen: false });
+    await remove({ fields: {} });
     remover.update();
     await group.pass(2 * dayMs);
     expect(steps).toEqual(["flush"]);
@@ -192,7 +225,7 @@ test("a write that was let in before the removal ends first", async () => {
   const { disk } = holder.stores.disks[0]!;
   disk.isStalled = true;
   void holder.held.serve().node.write(scopeNamespace, [register("late", "v")]);
-  await remove({ hasSeen: false });
+  await remove({ fields: {} });
   expect([new Set(steps), remover.obstacleOf(id)]).toEqual([new Set(["flush"]), undefined]);
   disk.isStalled = false;
   await group.pass(1_000);
@@ -207,7 +240,7 @@ test("a restored copy goes only once the store that was set aside is purged", as
   await remove();
   remover.onRestored(id);
   await group.pass(1_000);
-  expect(steps).not.toContain("purge");
+  expect([steps.includes("purge"), remover.retainedUntilMs(id)]).toEqual([false, undefined]);
   await reader.held.purgeSetAside(1);
   remover.reconsider(id);
   await group.pass(1_000);

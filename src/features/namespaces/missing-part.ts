@@ -30,7 +30,7 @@ export async function missingPart(target: Source, item: Item): Promise<Compariso
   // The import skips the items that a log has.
   if (item.type === "log" && !wasDeleted) return { missing: item, differs: false };
   const differs = !(await isEqual(target, item));
-  if (item.type !== "record" || wasDeleted || !differs) return { missing: undefined, differs };
+  if (item.type !== "record" || wasDeleted) return { missing: undefined, differs };
   const names = new Set([...state.live(keyRef)].flatMap(fieldsOf).map(({ name }) => name));
   const fields = item.fields.filter(({ name }) => !names.has(name));
   const others = item.fields.filter(({ name }) => names.has(name));

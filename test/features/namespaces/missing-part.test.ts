@@ -8,6 +8,7 @@ import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
 import { recordChange, recordDelete } from "../../../src/crdt/record.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { setAdd, setRemove } from "../../../src/crdt/set.ts";
+import { docKeyRef } from "../../../src/crdt/text.ts";
 import type { Item } from "../../../src/features/export/format.ts";
 import { missingPart } from "../../../src/features/namespaces/missing-part.ts";
 import { scopeNamespace as ns } from "../../../src/scopes/genesis.ts";
@@ -98,3 +99,12 @@ test.each<[string, Item, Step[], Item | undefined, boolean]>([
     expect(await missingPart(target, item)).toEqual({ missing, differs });
   },
 );
+
+test.each(["old", "new"])("a document with the text %s stays as it is", async (held) => {
+  const group = new Group();
+  const { state, node } = group.add(3).held.serve();
+  await group.finish(node.write(ns, [{ ...docKeyRef(ns, key), body: Uint8Array.of(0) }]));
+  const target = { shownAs: "@pay", state, namespace: ns, readDocument: async () => held };
+  const compared = await missingPart(target, { type: "doc", key, text: "old" });
+  expect(compared).toEqual({ missing: undefined, differs: held === "new" });
+});
