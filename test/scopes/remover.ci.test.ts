@@ -232,20 +232,23 @@ test("a write that was let in before the removal ends first", async () => {
   expect(remover.obstacleOf(id)).toContain("may not have seen");
 });
 
-test("a restored copy goes only once the store that was set aside is purged", async () => {
-  const group = new Group();
-  const reader = await refillingReader(group, group.add(3));
-  await group.pass(1_000);
-  const { remover, steps, remove } = removerOf(group, reader);
-  await remove();
-  remover.onRestored(id);
-  await group.pass(1_000);
-  expect([steps.includes("purge"), remover.retainedUntilMs(id)]).toEqual([false, undefined]);
-  await reader.held.purgeSetAside(1);
-  remover.reconsider(id);
-  await group.pass(1_000);
-  expect(steps).toContain("purge");
-});
+test.each([true, false])(
+  "a copy goes only once the store that was set aside is purged; restored: %s",
+  async (isRestored) => {
+    const group = new Group();
+    const reader = await refillingReader(group, group.add(3));
+    await group.pass(1_000);
+    const { remover, steps, remove } = removerOf(group, reader);
+    await remove();
+    if (isRestored) remover.onRestored(id);
+    await group.pass(1_000);
+    expect([steps.includes("purge"), remover.retainedUntilMs(id)]).toEqual([false, undefined]);
+    await reader.held.purgeSetAside(1);
+    remover.reconsider(id);
+    await group.pass(1_000);
+    expect(steps).toContain("purge");
+  },
+);
 
 test.each(["is refilling", "has refilled"])("the stores of a reader that %s stay", async (when) => {
   const group = new Group();
