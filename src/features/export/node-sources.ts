@@ -58,7 +58,7 @@ export function nodeSources(
     }
   });
   const removed = scopes.policies.removed().flatMap((policy): LeftOut[] => {
-    const held = scopes.get(policy.id);
+    const held = scopes.isRetained(policy.id) ? undefined : scopes.get(policy.id);
     const reason = "its namespace was removed; export this copy with --namespace";
     return held ? frozenNames(held, policy).map((namespace) => ({ namespace, reason })) : [];
   });

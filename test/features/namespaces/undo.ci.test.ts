@@ -65,9 +65,8 @@ test.for(["", " --copies 2"])("a removed namespace%s comes back with all types",
   await start("ann");
   const copy = `@pay.${id.slice(0, 8)}.old-1`;
   expect(await run("ann", "--json usage")).toContain(copy);
-  for (const line of ["--json status", "--json sync --timeout 1s"])
+  for (const line of ["--json status", "export", "--json sync --timeout 1s"])
     expect(await output("ann", line)).not.toMatch(/@pay|NAMESPACE_/);
-  expect(await run("ann", "export")).not.toContain("salary");
   const backup = join(folder, "backup");
   await run("ann", "backup", backup);
   expect(await output("ann", "export --from-backup", backup)).not.toContain("salary");
