@@ -171,6 +171,13 @@ export async function confirm(io: Pick<Io, "stdin" | "stderr">, question: string
   if (!/^y(?:es)?$/i.test(answer.trim())) throw new CoterieError("ABORTED", "nothing was changed");
 }
 
+/** For a command that has found, after its question, that the answer was about something else. */
+export function changedMeanwhile(what: string): CoterieError {
+  return new CoterieError("CONFLICT", `nothing was done, since ${what} has changed meanwhile`, {
+    hint: "run the command again",
+  });
+}
+
 /** As `readSecret`, but a terminal does not show what is typed. */
 export async function readPassphrase(
   io: Pick<Io, "stdin" | "stderr">,

@@ -66,6 +66,8 @@ export type RunningFeature<Api = unknown> = {
   answerers?(): readonly Answerer[];
   /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */
   holdings?(): Iterable<Holding>;
+  /** @internal What no data set covers, and would be lost with this machine, for a `coterie sync` of all data. */
+  wipeRisks?(): readonly WipeRisk[];
   /** Files and folders by their CIDs, for plugins. */
   readonly content?: ContentStore;
   /** Names of its files in the data directory that a backup holds, such as `services.json`. They must be text. */
@@ -103,6 +105,9 @@ export type Holding = {
   /** False or absent if one holder is enough. */
   readonly needsMajority?: boolean;
 };
+
+/** @internal With a fix, `sync` fails until that is done. Without one, it lists the message as not covered. */
+export type WipeRisk = { readonly message: string; readonly fix?: string };
 
 /** A value that goes up and down. */
 export type Gauge = {

@@ -16,6 +16,7 @@ import { MarkFolder } from "./voting/mark-folder.ts";
 import { councilPurpose } from "./protocol.ts";
 import { councilRoutes } from "./routes.ts";
 import { VoteWitness } from "./voting/vote-witness.ts";
+import { councilWipeRisks } from "./wipe-risks.ts";
 
 export type CouncilApi = { readonly councils: Councils; readonly leases: Leases };
 
@@ -70,6 +71,7 @@ export const feature: Feature<CouncilApi> = {
           holders: voters.voters.map(({ peer }) => peer),
           needsMajority: true,
         })),
+      wipeRisks: () => councilWipeRisks(context, councils),
       stop() {
         stopWatching();
         stopFollowing();

@@ -31,6 +31,7 @@ import { LocalWorker } from "./worker/local-worker.ts";
 import { OwnerUse } from "./worker/owner-use.ts";
 import { deliveredBy, evictionError } from "./submitter/results.ts";
 import { jobRoutes } from "./submitter/routes.ts";
+import { jobWipeRisks } from "./submitter/wipe-risks.ts";
 import { WorkerLease } from "./worker/worker-lease.ts";
 import { serveSubmitters } from "./worker/worker-server.ts";
 import { Workplace } from "./worker/workplace.ts";
@@ -109,6 +110,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> 
     gauges: () => gaugesOf(jobs, localWorker),
     problems: () => problemsOf(lending, localWorker),
     checks: async () => [await check(lending, localWorker)],
+    wipeRisks: () => jobWipeRisks(jobs.list()),
     backupFiles: ["lending.json"],
     drain: () => underWay(localWorker.drain(), "job"),
     stop: async () => {

@@ -1,6 +1,6 @@
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { readSecret } from "../../cli/input.ts";
+import { changedMeanwhile, readSecret } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
 
 export function networkCommands(command: Command): void {
@@ -34,9 +34,10 @@ async function showRootKey(
       hint: "it was shown once, on the machine that created the network",
     });
   }
-  if (out.json) return out.printJson({ rootKey });
-  await out.printLine(rootKey);
-  if (keep || !out.tty || io.stdin.isTTY !== true) return;
+  await (out.json ? out.printJson({ rootKey }) : out.printLine(rootKey));
+  // The key is of use even if an older daemon or a full disk cannot note this. `sync` then asks for it again.
+  await client.request("POST /v1/network/root-key/shown").catch(() => undefined);
+  if (keep || out.json || !out.tty || io.stdin.isTTY !== true) return;
   const answer = await readSecret(
     io,
     "Written down? Then type yes to delete it from this machine: ",
@@ -45,6 +46,9 @@ async function showRootKey(
     out.note("The root key stays on this machine.");
     return;
   }
+  // The node may have moved to a new network while the question was open.
+  if (((await client.request("GET /v1/network/root-key")).rootKey ?? rootKey) !== rootKey)
+    throw changedMeanwhile("the root key");
   await client.request("DELETE /v1/network/root-key");
   out.note("Deleted. Keep the paper in a safe place.");
 }

@@ -18,7 +18,7 @@ const timerMsMax = 2 ** 31 - 1;
 export function syncCommand(command: Command): void {
   command
     .description(
-      "Scans the folders, then waits until all of this node's current data is on another member's disk, and this node has theirs: public state, private namespaces, folders and shares. Later writes do not prolong it. After --timeout, or else after 30 s without progress, it says who lacks what and exits with 4. It does so at once, and names each fix, if waiting cannot help. Git repositories and ignored files are not covered.",
+      "Scans the folders, then waits until all of this node's current data is on another member's disk, and this node has theirs: public state, private namespaces, folders and shares. Later writes do not prolong it. After --timeout, or else after 30 s without progress, it says who lacks what and exits with 4. It does so at once, and names each fix, if waiting cannot help. It also fails if wiping this machine would lose a council, undelivered results of jobs, or the only key to a sealed copy. Git repositories and ignored files are not covered.",
     )
     .option("--copies <count>", "wait for this many other members (1)", countTo(10_000))
     .option("--with <member>", "wait for this member; repeatable", collectOption)
@@ -52,7 +52,8 @@ async function sync(call: CommandContext, options: Omit<SyncRequest, "timeoutMs"
   for (const line of out.json ? [] : lines.map(escapeText))
     await out.printWrapped(line.startsWith(fixLead + onThisMachine) ? call.runnable(line) : line);
   if (isSynced) return;
-  const hasFixes = result.data.some(({ fixes }) => fixes !== undefined);
+  const hasFixes =
+    result.obstacles !== undefined || result.data.some(({ fixes }) => fixes !== undefined);
   const hint =
     result.isBlocked || hasFixes
       ? "fix what the output names, then try again"

@@ -84,11 +84,12 @@ export function uncoveredLines({ data, notices = [] }: SyncProgress): string[] {
 }
 
 /** Who lacks what, and what to do. Members in the same situation share a line. */
-export function waitingLines({ data }: SyncProgress): string[] {
-  return data.flatMap((each) => [
+export function waitingLines({ data, obstacles = [] }: SyncProgress): string[] {
+  const ofData = data.flatMap((each) => [
     ...obstaclesOf(each).map((text) => `${dataTitle(each)}: ${text}`),
     ...(each.fixes ?? []).map((fix) => fixLead + fix),
   ]);
+  return [...ofData, ...obstacles.flatMap(({ message, fix }) => [message, fixLead + fix])];
 }
 
 function obstaclesOf(data: Data): string[] {

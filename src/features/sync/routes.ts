@@ -9,7 +9,8 @@ import { scopeDataId } from "../../durability/scope-data.ts";
 import type { FeatureContext } from "../feature.ts";
 import { findBound, findHeld, privateName } from "../namespace-resolver.ts";
 import { Copies, CopiesQuery, SyncProgress, SyncRequest } from "./schema.ts";
-import { copiesView, notesView, noticesView, progressView } from "./views.ts";
+import { copiesView, notesView, progressView } from "./views.ts";
+import { withWipeRisks } from "./wipe-check.ts";
 
 export function syncRoutes(context: FeatureContext) {
   const { durability } = context.node;
@@ -38,10 +39,7 @@ export function syncRoutes(context: FeatureContext) {
         retryMembers(context, goal);
         const events = durability.sync({ ...goal, select, timeoutMs: value.timeoutMs, signal });
         return eventStream(events, (event) => ({
-          data: JSON.stringify({
-            ...progressView(context, event),
-            ...(event.outcome !== "waiting" && noticesView(context, select)),
-          }),
+          data: JSON.stringify(withWipeRisks(context, select, progressView(context, event))),
         }));
       },
     }),

@@ -168,7 +168,13 @@ export const SyncProgress = Type.Object(
     notices: Type.Optional(
       Type.Array(Type.String(), {
         description:
-          "in the last event: a root key that alone opens sealed copies; for a sync of all data, what other members have stopped from syncing",
+          "in the last event: a root key that alone opens sealed copies; for a sync of all data, what other members have stopped from syncing, unfinished jobs, and a vote in a council of two",
+      }),
+    ),
+    obstacles: Type.Optional(
+      Type.Array(Type.Object({ message: Type.String(), fix: Type.String() }), {
+        description:
+          "with timeout: what else would be lost with this machine: a root key that was never shown; for a sync of all data, a council or undelivered results of jobs",
       }),
     ),
     data: Type.Array(

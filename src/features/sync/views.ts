@@ -1,15 +1,13 @@
 /** Reports of audits as the API shows them. */
 import type { Lack } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
-import type { DataSet } from "../../durability/data-set.ts";
 import type { DataProgress } from "../../durability/data-sync.ts";
 import type { SyncProgress } from "../../durability/sync-run.ts";
 import type { FeatureContext } from "../feature.ts";
 import { distinctName, memberName } from "../namespace-errors.ts";
-import type { WarningCode } from "../problem.ts";
 import { fixesOf } from "./fixes.ts";
 import type * as schema from "./schema.ts";
-import { dataTitle, namesText } from "./text.ts";
+import { dataTitle } from "./text.ts";
 
 type ViewContext = Pick<FeatureContext, "node">;
 type PathLists = Pick<schema.SyncProgress["data"][number], "withheldPaths" | "uncoveredPaths">;
@@ -41,34 +39,6 @@ export function notesView(reports: readonly DataReport[]): { notes?: string[] } 
     report.note === undefined ? [] : `${dataTitle(report)}: ${report.note}`,
   );
   return notes.length === 0 ? {} : { notes };
-}
-
-const noticeCodes: ReadonlySet<string> = new Set<WarningCode>([
-  "PROTECTION_ENDED",
-  "NAMESPACE_ACCESS_LOST",
-  "NAMESPACE_REMOVED",
-]);
-
-/** Repeats the warnings of `status` about data that another member has stopped from syncing. */
-function stopNotices({ daemon }: Pick<FeatureContext, "daemon">): string[] {
-  return [...daemon.features().values()]
-    .flatMap((feature) => feature.problems?.() ?? [])
-    .flatMap(({ code, message }) => (noticeCodes.has(code) ? message : []));
-}
-
-/** Without `select`, the sync is of all data. */
-export function noticesView(
-  context: Pick<FeatureContext, "daemon" | "node">,
-  select: ((data: DataSet) => boolean) | undefined,
-): { notices?: string[] } {
-  const notices = select === undefined ? stopNotices(context) : [];
-  const sealed = context.node.durability.dataSets(select).filter((data) => data.needsRootKey?.());
-  if (sealed.length > 0) {
-    notices.push(
-      `the root key on this disk, which alone can recover ${namesText(sealed.map(dataTitle))} if this machine is lost; write it down with: coterie network root-key`,
-    );
-  }
-  return notices.length === 0 ? {} : { notices };
 }
 
 export function progressView(context: ViewContext, progress: SyncProgress): schema.SyncProgress {
