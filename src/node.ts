@@ -45,9 +45,11 @@ import {
 } from "./state/writes/local-writes.ts";
 import { renewWriterAfterPause } from "./state/storage/pauses.ts";
 import { RecentBatches } from "./state/recent-batches.ts";
+import { timestampMs } from "./state/hybrid-clock.ts";
 import type { LocalBatch, State } from "./state/state.ts";
 import type { KeyRef } from "./state/storage/tables.ts";
 import { type Write, writeIfAbsent } from "./state/write.ts";
+import { lastSettledStamp } from "./state/writes/unshared-writes.ts";
 import { ClockCorrection } from "./reconciliation/clock-correction.ts";
 import type { LastSync } from "./reconciliation/last-sync.ts";
 import { LocalReplica } from "./reconciliation/local-replica.ts";
@@ -154,6 +156,10 @@ export class Node implements Replication {
       ...shared,
       unshared: state.unshared,
       reconcile: () => this.#reconcile(),
+      settledMs: () => {
+        if (this.members.all().length <= 2) return undefined;
+        return timestampMs(state.unshared.exist ? lastSettledStamp(deps.store) : state.clock.last);
+      },
     });
     state.nowMs = () => this.clocks.medianMs();
     if (deps.historyLimits) state.keepHistory(deps.historyLimits, clock.wallMs());
@@ -193,7 +199,7 @@ export class Node implements Replication {
       members: this.members,
       replication: this,
       onEntriesChanged: () => this.durability.onChange(),
-      clockOffsets: () => this.clocks.offsets(),
+      clockOffsets: () => this.clocks.believedOffsets(),
       penalize: shared.penalize,
       onCommitResult: shared.onCommitResult,
     });
@@ -206,7 +212,7 @@ export class Node implements Replication {
       isReady: () => this.clocks.isReady,
       onClockOffset: (peer, offsetMs, mayBeLate) => {
         const isTaken = this.clocks.record(peer, offsetMs, mayBeLate);
-        if (isTaken) this.scopes.onClockOffset(peer, offsetMs);
+        if (isTaken) this.scopes.onClockOffset(peer, this.clocks.believedOffsets().get(peer)!);
         // another session compares again
         else clock.after(0, () => this.#sync.feed({ kind: "missedBatch", peer }));
       },

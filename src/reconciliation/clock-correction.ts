@@ -10,6 +10,8 @@
  *     is behind shows a warning.
  *  4. A message that a stalled link has held back looks like a wrong clock. So a surprising reading counts only after a
  *     short round trip, or if the next one agrees.
+ *  5. Time does not go back. A single neighbour is not believed if its clock shows an earlier time than two clocks have agreed on
+ *     before, or this node's writes would lose to older ones of an absent member.
  */
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
@@ -27,6 +29,21 @@ type ClockCorrectionDeps = {
   /** Reconcile with all neighbours: their clocks must be compared, or writes can be sent now. */
   readonly reconcile: () => void;
   readonly publish: (batch: LocalBatch) => void;
+  /**
+   * Returns the time of the latest timestamp that can no longer be moved. Undefined turns rule 5 off, as for two members: no third one's
+   * write can win there, and the neighbour would refuse the writes as coming from the future.
+   * @internal
+   */
+  readonly settledMs?: () => number | undefined;
+};
+
+/** What the clocks said when they were last believed. */
+type Verdict = {
+  readonly aheadMs: number;
+  /** Their time minus the monotonic clock, which may stand still but never jumps. */
+  readonly epochMs: number;
+  /** True if several neighbours found this clock ahead, so that its earlier timestamps prove nothing. */
+  readonly isOutvoted: boolean;
 };
 
 /** If the first neighbour's clock differs, those of others are awaited for this long before timestamps are moved. */
@@ -37,6 +54,8 @@ const agreementMs = 2_000;
 const noiseMs = 1_000;
 /** No connection survives a longer stall, so a larger offset needs no second reading. */
 const stallMsMax = 60_000;
+/** Timestamps of others may be ahead by the tolerance, and a reading may be late, so less proves nothing against a clock. */
+const behindMsMax = limits.futureToleranceMs + limits.clockOffMs;
 /** Reconciliation sends the others, and large ones. */
 const heldBatchesMax = 32;
 
@@ -50,6 +69,7 @@ export class ClockCorrection {
   #epochMs: number;
   /** By how much the clock was set back since timestamps were last moved. */
   #setBackMs = 0;
+  #verdict: Verdict = { aheadMs: 0, epochMs: Number.NEGATIVE_INFINITY, isOutvoted: false };
   #isWrong = false;
   #cancelSharing: (() => void) | undefined;
   /** The first small writes without contact, unless they were moved. */
@@ -71,6 +91,16 @@ export class ClockCorrection {
   offsets(): ReadonlyMap<PeerId, number> {
     this.#checkWallClock();
     return this.#offsets;
+  }
+
+  /**
+   * As `offsets`, with the offset that writes go by in the place of one that is not believed.
+   * @internal
+   */
+  believedOffsets(): ReadonlyMap<PeerId, number> {
+    const offsets = this.offsets();
+    if (!this.#isNeighbourBehind()) return offsets;
+    return new Map(offsets.keys().map((peer) => [peer, 0 - this.#verdict.aheadMs]));
   }
 
   /** Number of neighbours whose clocks are known. */
@@ -133,6 +163,7 @@ export class ClockCorrection {
     }
     this.#unconfirmed.delete(peer);
     this.#offsets.set(peer, offsetMs);
+    this.#noteVerdict();
     this.#report();
     if (this.isReady || this.#isSharing) return true;
     if (this.#aheadMs() === 0) void this.#shareWrites();
@@ -146,8 +177,28 @@ export class ClockCorrection {
   }
 
   #aheadMs(): number {
-    const offsetMs = this.offsetMs() ?? 0;
+    const offsetMs = this.#isNeighbourBehind() ? this.#verdict.aheadMs : (this.offsetMs() ?? 0);
     return offsetMs > limits.clockOffMs ? offsetMs : 0;
+  }
+
+  /** Rule 5. A time that this node's own clock has not reached either is no evidence for that clock. */
+  #isNeighbourBehind(): boolean {
+    const { clock, settledMs } = this.#deps;
+    const offsetMs = this.offsetMs() ?? 0;
+    if (this.#offsets.size !== 1 || offsetMs <= behindMsMax) return false;
+    const writtenMs = settledMs?.();
+    if (writtenMs === undefined) return false;
+    const { epochMs, isOutvoted } = this.#verdict;
+    const passed = [epochMs + clock.monotonicMs(), ...(isOutvoted ? [] : [writtenMs])];
+    const wallMs = clock.wallMs();
+    return passed.some((ms) => ms > wallMs - offsetMs + behindMsMax && ms <= wallMs + behindMsMax);
+  }
+
+  #noteVerdict(): void {
+    if (this.#isNeighbourBehind()) return;
+    const aheadMs = this.#aheadMs();
+    const isOutvoted = aheadMs > 0 && (this.#offsets.size > 1 || this.#verdict.isOutvoted);
+    this.#verdict = { aheadMs, epochMs: this.#currentEpochMs() - aheadMs, isOutvoted };
   }
 
   async #shareWrites(): Promise<void> {
@@ -208,6 +259,7 @@ export class ClockCorrection {
     this.#epochMs += byMs;
     if (byMs < 0) {
       this.#setBackMs -= byMs;
+      this.#verdict = { ...this.#verdict, aheadMs: Math.max(0, this.#verdict.aheadMs + byMs) };
       for (const [peer, offsetMs] of this.#offsets) this.#offsets.set(peer, offsetMs - byMs);
       return;
     }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { timestampMs } from "../../src/state/hybrid-clock.ts";
+import { timestampAt, timestampMs } from "../../src/state/hybrid-clock.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { register, testWriter } from "../state/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
@@ -146,5 +146,112 @@ describe("the median of the clocks", () => {
       return clocks.offsetMs();
     });
     expect(offsets).toEqual([0, 0, 0, 20_100]);
+  });
+});
+
+describe("a single neighbour whose clock has gone back", () => {
+  const day = 24 * hour;
+
+  /** `a` has only `slow` as a neighbour, and `far` is out of reach. */
+  async function chain(aheadMs = 0) {
+    const nodes = [startNode("a", { wrongByMs: aheadMs }), startNode("slow"), startNode("far")];
+    const [a, slow, far] = nodes as [TestNode, TestNode, TestNode];
+    for (const [at, { node }] of nodes.entries()) await node.membership.join(`n${at}`, "1.0.0", {});
+    await meet(slow, far);
+    await meet(a, slow);
+    await until(() => a.members.all().length === 3);
+    await untilAgreed(a, slow, far);
+    slow.net.disconnect(far.net);
+    return { a, slow, far };
+  }
+
+  async function restartBehind(a: TestNode, slow: TestNode, byMs: number): Promise<void> {
+    a.net.disconnect(slow.net);
+    await until(() => a.node.clocks.neighbours === 0);
+    slow.clock.wrongByMs -= byMs;
+    await meet(a, slow);
+  }
+
+  const errorMs = async (writer: TestNode, right: TestNode): Promise<number> =>
+    Math.abs((await put(writer, "k", "new")) - right.clock.wallMs());
+
+  test.each([0, hour])("does not backdate the writes of a node that is %i ms ahead", async (ms) => {
+    const { a, slow, far } = await chain(ms);
+    // No timestamp is later than the slow clock, so only the earlier comparison speaks against it.
+    await a.clock.sleep(hour / 6);
+    await put(far, "k", "old");
+    await restartBehind(a, slow, hour / 10);
+    await a.clock.sleep(hour / 6);
+    expect(await errorMs(a, far)).toBeLessThan(1_000);
+    await meet(a, far);
+    await untilAgreed(a, far);
+    expect(valueAt(far, "k")).toBe("new");
+  });
+
+  test("does not move back what was written before the contact", async () => {
+    const { a, slow, far } = await chain();
+    a.net.disconnect(slow.net);
+    await a.clock.sleep(30_000);
+    await put(far, "k", "old");
+    await a.clock.sleep(30_000);
+    await put(a, "k", "new");
+    await restartBehind(a, slow, day);
+    await until(() => a.node.clocks.isReady);
+    await meet(a, far);
+    await untilAgreed(a, far);
+    expect(valueAt(far, "k")).toBe("new");
+  });
+
+  test("is known by a later timestamp if the clocks have not been compared since", async () => {
+    const { a, slow, far } = await chain();
+    a.net.disconnect(slow.net);
+    for (const { clock } of [a, slow, far]) clock.wrongByMs += 3 * day;
+    a.state.clock.observe(timestampAt(far.clock.wallMs() - hour));
+    await restartBehind(a, slow, day);
+    expect(await errorMs(a, far)).toBeLessThan(1_000);
+  });
+
+  test("is believed if this clock has gone back too", async () => {
+    const { a, slow } = await chain();
+    a.clock.wrongByMs = -hour;
+    await restartBehind(a, slow, 2 * hour);
+    expect(Math.abs(a.node.clocks.writeTime().nowMs - slow.clock.wallMs())).toBeLessThan(1_000);
+  });
+
+  test("leaves no correction behind once this clock has been set right", async () => {
+    const { a, slow, far } = await chain(hour);
+    await restartBehind(a, slow, day);
+    a.clock.wrongByMs = 0;
+    await a.clock.sleep(60_000);
+    expect(await errorMs(a, far)).toBeLessThan(1_000);
+  });
+
+  test("is told apart from an own clock that jumps ahead", async () => {
+    const { a, slow } = await chain();
+    a.clock.wrongByMs = day;
+    await restartBehind(a, slow, 0);
+    expect(await errorMs(a, slow)).toBeLessThan(1_000);
+  });
+
+  test("is believed once a second neighbour has agreed with it", async () => {
+    const { a, slow, far } = await chain();
+    far.clock.wrongByMs = -hour;
+    await restartBehind(a, slow, hour);
+    a.net.connect(far.net);
+    await until(() => a.node.clocks.neighbours === 2);
+    a.net.disconnect(far.net);
+    await until(() => a.node.clocks.neighbours === 1);
+    expect(Math.abs(a.node.clocks.writeTime().nowMs - slow.clock.wallMs())).toBeLessThan(1_000);
+  });
+
+  test("still gets the writes of the only other member", async () => {
+    const [a, slow] = [startNode("a"), startNode("slow")];
+    for (const { node } of [a, slow]) await node.membership.join("n", "1.0.0", {});
+    await meet(a, slow);
+    await untilAgreed(a, slow);
+    await restartBehind(a, slow, day);
+    await a.clock.sleep(hour / 6);
+    await put(a, "k", "new");
+    await until(() => valueAt(slow, "k") === "new");
   });
 });

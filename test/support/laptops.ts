@@ -52,7 +52,7 @@ export class Laptop {
   }
 
   setClock(day: number): void {
-    writeFileSync(`${this.dataDir}.clock.new`, `+${day * 86_400}\n`);
+    writeFileSync(`${this.dataDir}.clock.new`, `${day < 0 ? "" : "+"}${day * 86_400}\n`);
     renameSync(`${this.dataDir}.clock.new`, `${this.dataDir}.clock`);
   }
 
