@@ -12,6 +12,7 @@ import { errnoOf, fileError } from "../../host/files.ts";
 import { fromSchema2 } from "../../migrations/schema-2/step.ts";
 import type { MigrationStep } from "../../migrations/step.ts";
 import type { StateHash } from "../../state/storage/fingerprints.ts";
+import { isVoterFile } from "../council/voting/voter-backup.ts";
 import {
   type BackupInfo,
   BackupReader,
@@ -129,7 +130,7 @@ export class BackupFile {
   }
 }
 
-/** Everything in a backup except its bundles. Its keys may be encrypted. */
+/** Everything in a backup except its bundles and the registers of councils. Its keys may be encrypted. */
 export type StoredContent = VerifiedFile & {
   readonly info: BackupInfo;
   readonly sum: StateHash;
@@ -158,7 +159,8 @@ export async function readBackupContent(backup: BackupFile): Promise<StoredConte
   const sound = await backup.read((record) => {
     namespaces ??= namespacesIn(record);
     if (record.kind === "info") found.info = record.info;
-    else if (record.kind === "file") stored.set(record.name, record.text);
+    else if (record.kind === "file" && !isVoterFile(record.name))
+      stored.set(record.name, record.text);
     else if (record.kind === "end") found.end = record;
   });
   try {

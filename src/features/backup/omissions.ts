@@ -32,7 +32,8 @@ export async function omissionsOf(context: LossContext, signal: AbortSignal): Pr
   const named = new Set(omitted.map(dataTitle));
   for await (const holding of holdingsOf(context, signal)) {
     if (named.has(dataTitle(holding))) continue;
-    const { holders } = holding;
+    const { holders, kind } = holding;
+    if (kind === "council" && holders.includes(scopes.self)) continue; // A backup has its voters' registers.
     const isOnlyHere = holders.length === 1 && holders[0] === scopes.self;
     const where = isOnlyHere
       ? "only on this machine"

@@ -25,6 +25,7 @@ import type { Scopes } from "../../scopes/scopes.ts";
 import type { State } from "../../state/state.ts";
 import { stateHash, type StateHash } from "../../state/storage/fingerprints.ts";
 import { decodeGrant, ranks } from "../../trust/statement.ts";
+import { voterFiles } from "../council/voting/voter-backup.ts";
 import type { DaemonControl, FeatureContext } from "../feature.ts";
 import { type BackupInfo, type BackupRecord, namespacesFile, secretFiles } from "./format.ts";
 import { checkIdentityFiles, malformedIn } from "./small-files.ts";
@@ -72,6 +73,7 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
     const text = isSecret ? await secretFileContent(join(paths.root, name), plain) : plain;
     yield { kind: "file", name, text };
   }
+  for (const file of voterFiles(state.signed)) yield { kind: "file", ...file };
   const scopeSums: Record<string, StateHash> = {};
   // before the public state, which then has their policies
   for (const { id: scope, current } of scopes) {

@@ -36,6 +36,7 @@ import { State } from "../../state/state.ts";
 import { rosterNamespace } from "../../state/format/statements.ts";
 import { saveRecency } from "../../reconciliation/last-sync.ts";
 import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
+import { isVoterFile, restoreVoterFile } from "../council/voting/voter-backup.ts";
 import {
   type BackupContent,
   BackupFile,
@@ -330,7 +331,7 @@ async function restoreStore(
     const state = new State({ ...target, random: systemRandom, origin });
     const filled = await (step
       ? migrateBundles(backup, content, store, step.begin({ ...target, state }))
-      : applyBundles(backup, content, new StateRestorer(store, state, info)));
+      : applyRecords(backup, content, store, new StateRestorer(store, state, info)));
     if (step) saveRecency(store, { lastSync: info.createdAt }); // so that nothing comes back that was deleted long ago
     await store.flushed();
     return { ...filled, leadMs: state.clock.leadMs(systemClock.wallMs()) };
@@ -338,16 +339,6 @@ async function restoreStore(
     await store.close();
     await syncFolder(paths.store);
   }
-}
-
-function readBundles(
-  backup: BackupFile,
-  content: BackupContent,
-  visit: (bundles: readonly Uint8Array[]) => void,
-): Promise<void> {
-  return readRecords(backup, content, (record) => {
-    if (record.kind === "bundles") visit(record.bundles);
-  });
 }
 
 async function readRecords(
@@ -360,12 +351,16 @@ async function readRecords(
     throw backup.badBackup("it changed while it was being read");
 }
 
-async function applyBundles(
+async function applyRecords(
   backup: BackupFile,
   content: BackupContent,
+  store: Store,
   restorer: StateRestorer,
 ): Promise<Filled> {
-  await readBundles(backup, content, (bundles) => restorer.add(bundles));
+  await readRecords(backup, content, (record) => {
+    if (record.kind === "bundles") restorer.add(record.bundles);
+    if (record.kind === "file" && isVoterFile(record.name)) restoreVoterFile(store, record.text);
+  });
   const { problem, notes } = restorer.finish(content.sum);
   if (problem !== undefined) throw backup.badBackup(problem);
   return { files: content.files, notes };
@@ -377,9 +372,9 @@ async function migrateBundles(
   store: Store,
   migration: StoreMigration,
 ): Promise<Filled> {
-  await readBundles(backup, content, (bundles) =>
-    bundles.forEach((each) => migration.addBundle(each)),
-  );
+  await readRecords(backup, content, (record) => {
+    if (record.kind === "bundles") for (const each of record.bundles) migration.addBundle(each);
+  });
   const refusal = migration.flush();
   if (refusal !== undefined) throw backup.badBackup(`it is invalid: ${refusal}`);
   for (const { name, digest } of content.namespaces ?? []) {

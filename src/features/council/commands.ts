@@ -44,7 +44,7 @@ export function councilCommands(council: Command): void {
     .option("--voters <members>", "all new voters, comma-separated")
     .option("--prefer <council>", "of two councils, the one whose values win: a voter or its id")
     .option("--dry-run", "only say what would be kept")
-    .option("-y, --yes", "do not ask, even if changes may be lost")
+    .option("-y, --yes", "do not ask, even if changes may be lost; a script needs this")
     .examples("coterie council recover main --voters falcon,robin,wren")
     .run(async (call, name: string, { voters, ...options }: RecoverOptions) => {
       const recovered = await recover(

@@ -1,7 +1,8 @@
 /** `coterie council recover`: says what may be lost, asks a person, and rebuilds the council. */
+import { isDeepStrictEqual } from "node:util";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeJson, escapeText, humanCount, plural } from "../../cli/format.ts";
-import { confirm } from "../../cli/input.ts";
+import { changedMeanwhile, confirm } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { wouldAsk } from "../losses/farewell.ts";
 import { councilLimits } from "./limits.ts";
@@ -38,9 +39,7 @@ export async function recover(
       hint: "run: coterie restart",
     });
   }
-  const preview = !dryRun && wouldAsk(call, yes) ? describe(await request(true), prefer) : [];
-  for (const line of preview) call.out.note(line);
-  if (preview.length > 0) await confirm(call.io, "Recover the council?");
+  const preview = dryRun || yes ? [] : await ask(call, council, prefer, () => request(true));
   const recovery = await request(dryRun);
   if (call.out.json) await call.out.printJson(recovery);
   for (const line of describe(recovery, prefer))
@@ -50,6 +49,26 @@ export async function recover(
   );
   if (dryRun) call.out.noteUnlessJson("nothing was changed");
   return recovery.council;
+}
+
+/** Resolves with the lines that it has shown, once a person has agreed to them. */
+async function ask(
+  call: CommandContext,
+  council: string,
+  prefer: string | undefined,
+  preview: () => Promise<RecoveryView>,
+): Promise<string[]> {
+  const lines = describe(await preview(), prefer);
+  for (const line of lines) call.out.noteUnlessJson(line);
+  if (!wouldAsk(call, false)) {
+    const message = `this would replace the council ${council}, and changes may be lost`;
+    throw new CoterieError("USAGE", message, { hint: "add --yes to do so" });
+  }
+  await confirm(call.io, "Recover the council?");
+  // A survivor may have stopped or returned while the question was open.
+  if (!isDeepStrictEqual(describe(await preview(), prefer), lines))
+    throw changedMeanwhile("what the survivors have");
+  return lines;
 }
 
 function describe(recovery: RecoveryView, prefer: string | undefined): string[] {

@@ -70,7 +70,7 @@ test("status and doctor know of moved voters, and a recovery keeps their registe
   await ann.stop();
   await ann.start(0);
   await inSync(ann, bob, cy);
-  const recover = "council recover main --voters ann,bob,cy";
+  const recover = "council recover main --voters ann,bob,cy --yes";
   expect(await bob.attempt(recover)).toMatchObject({ code: 6 });
   expect(await ann.run(`${recover} --dry-run`)).toMatchObject({ registers: 2, council: null });
   expect(await ann.attempt("cas get deployed")).toMatchObject({ code: 7 });
@@ -88,7 +88,7 @@ test("status and doctor know of moved voters, and a recovery keeps their registe
 test("voters that return after a recovery learn that they were replaced", async (context) => {
   const [ann, bob, cy] = await foundCouncil(context, ["ann", "bob", "cy"]);
   await switchOff(bob, cy);
-  expect(await ann.run("council recover main --voters ann")).toMatchObject({
+  expect(await ann.run("council recover main --voters ann --yes")).toMatchObject({
     missing: ["bob", "cy"],
   });
   await ann.run("cas put deployed v2");
@@ -178,7 +178,7 @@ test("a voter of 0.4.0 votes, is chosen again, and survives a recovery", async (
   await inSync(ann, old, cy);
   for (const voters of ["ann,cy", "old,cy"]) await ann.run(`council voters main ${voters}`);
   await cy.stop();
-  expect(await ann.run("council recover main --voters ann,old")).toMatchObject({
+  expect(await ann.run("council recover main --voters ann,old --yes")).toMatchObject({
     survivors: ["old"],
     mayBeStale: false,
   });

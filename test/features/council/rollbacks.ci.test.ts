@@ -51,19 +51,19 @@ test("fencing tokens rise across independent recoveries, and their merge shows w
   await ann.run("members promote bob");
   await inSync(ann, bob);
   await bob.stop();
-  await ann.run("council recover main --voters ann");
+  await ann.run("council recover main --voters ann --yes");
   for (const value of ["a1", "a2", "a3"]) await ann.run(`cas put deployed ${value}`);
   const first = await fence(ann, "job");
   await ann.stop();
   await bob.start(1);
-  await bob.run("council recover main --voters bob");
+  await bob.run("council recover main --voters bob --yes");
   await bob.run("cas put deployed b1");
   const second = await fence(bob, "job");
   expect.soft(second).toBeGreaterThan(first);
 
   await ann.start(1);
   await inSync(ann, bob);
-  const merge = "council recover main --voters ann,bob";
+  const merge = "council recover main --voters ann,bob --yes";
   const { err: preview } = await ann.attempt(`${merge} --dry-run`);
   expect.soft(preview).not.toMatch(/key\/|lease\/|"token/);
   expect(preview).toMatch(/^deployed: discarding "a3" from ann in \w+; keeping "b1"$/m);
@@ -101,7 +101,7 @@ test("a recovery does not bring back a register that an intact survivor has coll
   renameSync(copy, bob.dataDir);
   await bob.start(0);
   await inSync(ann, bob);
-  const { err } = await ann.attempt("council recover main --voters ann,bob");
+  const { err } = await ann.attempt("council recover main --voters ann,bob --yes");
   expect(await ann.run("cas ls")).toMatchObject({ registers: [{ key: "deployed" }] });
   expect(err).toMatch(/^a: discarding "long.*…" from bob; it was deleted$/m);
   expect(savedValues(err)).toMatchObject([{ key: "key/a", value, kept: null }]);

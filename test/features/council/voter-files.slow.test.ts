@@ -40,7 +40,7 @@ test.for(["with", "without"])(
       shell(ann, `${script}; rm -r ../copy`);
       await ann.start(0);
       expect(await ann.attempt("cas get deployed"), script).toMatchObject({ code: 7 });
-      await ann.run("council recover main --voters ann");
+      await ann.run("council recover main --voters ann --yes");
     };
     for (const script of [
       "cp -r ../copy/. .",
@@ -98,13 +98,13 @@ test("a voter keeps its vote through 0.5.0 and back, and notices a copy from bef
 test("0.5.0 accepts the versions of a recovery, and can recover again", async (context) => {
   const [ann, bob] = await foundCouncil(context, ["ann", "bob"]);
   await bob.stop();
-  await ann.run("council recover main --voters ann");
+  await ann.run("council recover main --voters ann --yes");
   ann.build = buildRelease("db03673");
   await expectVoteAfter(ann);
   await ann.stop();
   shell(ann, "cp -a store copy; rm -r store; mv copy store");
   await ann.start(0);
-  await ann.run("council recover main --voters ann");
+  await ann.run("council recover main --voters ann --yes");
   await ann.run("cas swap deployed v1 v2");
 });
 

@@ -133,11 +133,7 @@ test("backup names what it lacks, and which of that is only here", async () => {
   await ok(ann, "council create main --voters ann,nas");
   await ok(nas, "sync -n default");
   const file = join(root, "node.backup");
-  expect(await risksOf(nas, "backup", file)).toEqual([
-    "film lastCopy",
-    "main omitted",
-    "photos lastCopy",
-  ]);
+  expect(await risksOf(nas, "backup", file)).toEqual(["film lastCopy", "photos lastCopy"]);
   const { err } = await ok(ann, "backup --to", root);
   expect(err).toContain("@metrics: all of it, kept on nas");
   expect(err).toContain("share film: its contents, kept on nas");

@@ -43,7 +43,7 @@ type Handlers = {
 
 const forAdmins: ReadonlySet<QuestionKind> = new Set(["join", "install"]);
 /** These stand in the place of the writer, so that earlier releases do not vote either. */
-const retired = "retired";
+export const retired = "retired";
 const rolledBack = "rolled-back";
 type End = typeof retired | typeof rolledBack;
 
