@@ -65,6 +65,21 @@ test.each(["cfg/", "cfg/*"])("kv del %s points to --prefix", async (key) => {
   expect(await said(`kv del ${key}`)).toMatch(/no such key.*kv del -n default --prefix cfg\//);
 });
 
+test.each([[[]], [["--multi"]]])("kv del --prefix %s deletes no value unseen", async (flags) => {
+  const kv = (line: string): Promise<string> => said(["kv", line, ...flags].join(" "));
+  const deleteDuring = (line: string) =>
+    runOnTerminal(["kv", "del", "--prefix", "race/", ...flags], fixture.folder, async () => {
+      await kv(line);
+      return "y\n";
+    });
+  for (const key of ["race/a", "race/b"]) await kv(`put ${key} old`);
+  const { code, err } = await deleteDuring("put race/b new");
+  expect([code, err]).toEqual([1, expect.stringMatching(/"race\/b" has changed\s+meanwhile/)]);
+  expect(await kv("ls --prefix race/")).toMatch(/race\/a.*race\/b/);
+  expect(await deleteDuring("put race/c new")).toMatchObject({ code: 0 });
+  expect((await kv("ls --prefix race/")).match(/race\/./g)).toEqual(["race/c"]);
+});
+
 test("a missing key still gets its tombstone, and scripts see no difference", async () => {
   await said("kv del never");
   const explained = await fixture.client.request("GET /v1/explain/{ns}/{key}", {

@@ -36,11 +36,18 @@ function saveSignalListeners(): () => void {
   };
 }
 
+/** A function is called once the command waits for input, so it can act while a question is open. */
+type Typed = string | (() => Promise<string>);
+
+async function* chunksOf(typed: Typed): AsyncGenerator<Buffer> {
+  yield Buffer.from(typeof typed === "string" ? typed : await typed());
+}
+
 async function runHere(
   words: readonly string[],
   folder: string,
   isTTY: boolean,
-  typed?: string,
+  typed?: Typed,
 ): Promise<Outcome> {
   const stdout = new Screen(isTTY);
   const stderr = new Screen(isTTY);
@@ -48,7 +55,7 @@ async function runHere(
   const stdin =
     typed === undefined
       ? Readable.from([])
-      : Object.assign(Readable.from([Buffer.from(typed)]), { isTTY });
+      : Object.assign(Readable.from(chunksOf(typed)), { isTTY });
   const io = { stdin, stdout, stderr, env, script: "" } as unknown as Io;
   const restore = saveSignalListeners();
   const code = await main(words, commands, io).finally(restore);
@@ -58,7 +65,7 @@ async function runHere(
 export function runOnTerminal(
   words: readonly string[],
   folder: string,
-  typed?: string,
+  typed?: Typed,
 ): Promise<Outcome> {
   return runHere(words, folder, true, typed);
 }

@@ -8,7 +8,7 @@ import { runnableCommands } from "../../cli/next-steps.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import type { Joined } from "../switch-network.ts";
 import { isLocked } from "../../host/data-dir/lock.ts";
-import { warnOrAsk, yesHelp } from "../../features/losses/farewell.ts";
+import { refuseNewLosses, warnOrAsk, yesHelp } from "../../features/losses/farewell.ts";
 import type { Loss } from "../../features/losses/loss-schema.ts";
 import { withLosses } from "../../features/losses/losses.ts";
 import { dhtAdmissionMs } from "../../features/public-dht/section.ts";
@@ -102,10 +102,11 @@ async function join(
   };
   const attempt = isRunning ? joinRunning : joinStopped;
   const farewell = { ...leavingWords(isRunning), question: "Switch networks anyway?" };
+  const recheck = (): Promise<readonly Loss[]> => networkLosses(call, isRunning);
   if (bringKeys || setAside) {
     const isLeaving = await isOtherNetwork(call, request.ticket, isRunning);
     const losses = isLeaving ? await networkLosses(call, isRunning) : [];
-    await warnOrAsk(call, { ...farewell, losses, yes });
+    await warnOrAsk(call, { ...farewell, losses, yes, recheck });
     return attempt(call, { ...request, keys: bringKeys ? "bring" : "set-aside" }, losses);
   }
   try {
@@ -116,7 +117,9 @@ async function join(
     call.out.note(`${message}.`);
     const losses = await networkLosses(call, isRunning);
     await warnOrAsk(call, { ...farewell, losses, yes: true }); // the next question can cancel
-    return attempt(call, { ...request, keys: await askAboutKeys(call) }, losses);
+    const keys = await askAboutKeys(call);
+    refuseNewLosses(call, losses, await recheck());
+    return attempt(call, { ...request, keys }, losses);
   }
 }
 

@@ -2,7 +2,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { confirm } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { printLosses, wouldAsk } from "../losses/farewell.ts";
+import { printLosses, refuseNewLosses, wouldAsk } from "../losses/farewell.ts";
 import type { KeeperRemoval } from "./schema.ts";
 
 export async function remove(
@@ -25,6 +25,7 @@ export async function remove(
     if (!wouldAsk(call, yes))
       throw new CoterieError("USAGE", `this would delete ${copy}`, { hint: "add --yes to do so" });
     await confirm(io, escapeText(`Delete ${copy}?`));
+    refuseNewLosses(call, removal.losses, (await request(true)).losses);
     removal = await request(false);
   }
   if (out.json) return out.printJson(removal);

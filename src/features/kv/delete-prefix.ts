@@ -1,13 +1,15 @@
-/** `kv del --prefix`. It deletes the very keys that it asked about, and none that were created meanwhile. */
+/** `kv del --prefix`. It deletes the very values that it asked about, and none that were written meanwhile. */
 import { sendWrite, type WriteInput } from "../../api/client/write-options.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount, plural } from "../../cli/format.ts";
-import { confirm } from "../../cli/input.ts";
+import { changedMeanwhile, confirm } from "../../cli/input.ts";
 import { listPages } from "../../cli/listing.ts";
 import { quote } from "../../cli/next-steps.ts";
 import type { NamespaceOptions } from "../../cli/options.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import type { MultiItem } from "./multi-values.ts";
+import type { KvItem } from "./routes.ts";
 import { type WriteFlags, writeOptionsOf } from "./write-flags.ts";
 
 export type DeleteOptions = NamespaceOptions &
@@ -21,23 +23,44 @@ export async function deletePrefix(
   prefix: string,
   options: DeleteOptions,
 ): Promise<void> {
-  const { client, out } = call;
+  const { out } = call;
   const { namespace: ns, multi = false, yes = false } = options;
   if (prefix === "" && yes) {
     throw new CoterieError("USAGE", "the prefix is empty, as from an unset variable", {
       hint: "to delete every key, run this on a terminal without --yes",
     });
   }
-  const keys: string[] = [];
-  const pages = listPages<{ key: string }>({ prefix }, (query) =>
-    client.request(multi ? "GET /v1/multi/{ns}" : "GET /v1/kv/{ns}", { ns, query }),
-  );
-  for await (const { items } of pages) for (const { key } of items) keys.push(key);
-  if (keys.length > 0 && !yes)
+  const versions = await listVersions(call, prefix, options);
+  const keys = [...versions.keys()];
+  if (keys.length > 0 && !yes) {
     await ask(call, keys, `-n ${quote(ns)} --prefix ${quote(prefix)}${multi ? " --multi" : ""}`);
+    for (const [key, version] of await listVersions(call, prefix, options)) {
+      if (versions.has(key) && versions.get(key) !== version)
+        throw changedMeanwhile(`the key ${JSON.stringify(key)}`);
+    }
+  }
   await deleteKeys(call, keys, options);
   if (out.json) await out.printJson({ deleted: keys.length });
   else out.note(`deleted ${plural(keys.length, "key")}`);
+}
+
+/** Resolves with the keys, each with a text that changes whenever it is written. */
+async function listVersions(
+  { client }: CommandContext,
+  prefix: string,
+  { namespace: ns, multi }: DeleteOptions,
+): Promise<Map<string, string>> {
+  const versions = new Map<string, string>();
+  const pages = listPages<KvItem | MultiItem>({ prefix }, (query) =>
+    client.request(multi ? "GET /v1/multi/{ns}" : "GET /v1/kv/{ns}", { ns, query }),
+  );
+  for await (const { items } of pages) {
+    for (const item of items) {
+      const values = "values" in item ? item.values : [item];
+      versions.set(item.key, values.map(({ stamp }) => stamp).join());
+    }
+  }
+  return versions;
 }
 
 /** If copies time out, the remaining keys are still deleted, as the error says that they are. */

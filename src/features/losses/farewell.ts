@@ -1,7 +1,7 @@
 /** The command line's side of a farewell: find what it would lose, then ask a person or warn a script. */
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount } from "../../cli/format.ts";
-import { confirm } from "../../cli/input.ts";
+import { changedMeanwhile, confirm } from "../../cli/input.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { farewellLimits } from "./limits.ts";
@@ -19,6 +19,8 @@ export type Farewell = {
   /** What the check cannot see; shown below the losses if a folder is among them. */
   readonly folderCaveat?: string;
   readonly yes: boolean | undefined;
+  /** Finds the losses again, after a person has agreed to them. */
+  readonly recheck?: () => Promise<readonly Loss[]>;
 };
 
 export const yesHelp = "do not ask, even if data would lose its last copy";
@@ -67,7 +69,7 @@ export function wouldAsk({ io, out }: CommandContext, yes: boolean | undefined):
 
 /** Names the losses, if any. On a terminal it then asks, and throws `ABORTED` unless the answer is yes. */
 export async function warnOrAsk(call: CommandContext, farewell: Farewell): Promise<void> {
-  const { losses, doing, question, advice, folderCaveat, yes } = farewell;
+  const { losses, doing, question, advice, folderCaveat, yes, recheck } = farewell;
   if (losses.length === 0) return;
   printLosses(
     call,
@@ -79,6 +81,21 @@ export async function warnOrAsk(call: CommandContext, farewell: Farewell): Promi
   if (!wouldAsk(call, yes)) return;
   if (advice !== undefined) call.out.note(call.runnable(advice));
   await confirm(call.io, escapeText(question));
+  if (recheck !== undefined) refuseNewLosses(call, losses, await recheck());
+}
+
+/** Throws `CONFLICT` if other data is at risk than a person has agreed to. Amounts may differ, or a busy member could never be removed. */
+export function refuseNewLosses(
+  call: CommandContext,
+  shown: readonly Loss[],
+  current: readonly Loss[],
+): void {
+  const idOf = ({ kind, name, risk }: Loss): string => JSON.stringify([kind, name, risk]);
+  const seen = new Set(shown.map(idOf));
+  const added = current.filter((loss) => isKnown(loss) && !seen.has(idOf(loss)));
+  if (added.length === 0) return;
+  printLosses(call, "warning: this is now at risk too:", added);
+  throw changedMeanwhile("what is at risk");
 }
 
 type Revocation<T> = Omit<Farewell, "losses"> & {
@@ -91,12 +108,12 @@ export async function revoke<T extends Partial<Losses>>(
   call: CommandContext,
   revocation: Revocation<T>,
 ): Promise<Omit<T, "losses"> & Partial<Losses>> {
-  const found = wouldAsk(call, revocation.yes)
-    ? await findLosses(call, revocation.preview(farewellLimits.previewMs))
-    : [];
+  const find = (): Promise<Loss[]> =>
+    findLosses(call, revocation.preview(farewellLimits.previewMs));
+  const found = wouldAsk(call, revocation.yes) ? await find() : [];
   const folderCaveat = "not covered: .git and ignored files in folders, which are never copied";
   const shown = found.some(isKnown) ? found : [];
-  await warnOrAsk(call, { ...revocation, folderCaveat, losses: shown });
+  await warnOrAsk(call, { ...revocation, folderCaveat, losses: shown, recheck: find });
   const { losses = [tooOld], ...result } = await revocation.apply();
   const seen = new Set(shown.map(({ message }) => message));
   const added = losses.filter(({ message }) => !seen.has(message));
