@@ -1,4 +1,5 @@
 /** The councils that this node knows, and what admins do with them. */
+import { plural } from "../../cli/format.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
 import type { Clock, Log, Net, PeerId, Random } from "../../core/ports.ts";
@@ -78,6 +79,7 @@ export class Councils {
       });
     }
     await checkLost(former);
+    if (known !== undefined) await this.#checkNothingLeft(name, former);
     return this.#replace(former, await this.#found(name, peers));
   }
 
@@ -221,6 +223,18 @@ export class Councils {
         this.#deps.log.warn("cannot restore a deleted council", { council: name, reason });
       });
     }
+  }
+
+  /** Starting over must not discard what a recovery would keep. Throws `CONFLICT`. */
+  async #checkNothingLeft(name: string, former: readonly Council[]): Promise<void> {
+    const found = await salvage(former, this.#deps.clock.wallMs()).catch((error: unknown) => {
+      if (toCoterieError(error).code !== "NO_QUORUM") throw error;
+    });
+    if (found === undefined || found.keys.length === 0) return;
+    const left = plural(found.keys.length, "register or lease", "registers and leases");
+    throw new CoterieError("CONFLICT", `voters of the council ${name} still have ${left}`, {
+      hint: `keep them with: coterie council recover ${name} --voters A,B,C`,
+    });
   }
 
   #checkRank(needed: "admin" | "owner"): void {

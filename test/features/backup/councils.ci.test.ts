@@ -42,6 +42,10 @@ test("a council whose only voter was lost is recovered from its backup", async (
   const attempt = (line: string) => runPiped(line.split(" "), ann);
   expect(await attempt("cas put deployed v2")).toMatchObject({ code: 7 });
   const recover = "council recover main --voters ann";
+  expect(await attempt("council create main --voters ann --replace")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining(`26 registers and leases`),
+  });
   expect(await output("ann", "sync")).toContain(recover);
   expect(await attempt(recover)).toMatchObject({
     code: 2,
@@ -69,3 +73,13 @@ test.each(["[", '{"version":2,"rows":[]}', `{"version":1,"rows":[["${council}/ot
   "the registers %s are refused",
   (text) => expect(() => restoreVoterFile(memoryStore(), text)).toThrow("cannot be read"),
 );
+
+test("a council of which no register is left can start over", async () => {
+  const { run, stop, untilPrints } = await namedDaemons(["ann", "bob"]);
+  await run("ann", "council create main --voters bob");
+  await run("ann", "cas put deployed v1");
+  await stop("bob");
+  await untilPrints("ann", "members", /bob.*offline/);
+  await run("ann", "council create main --voters ann --replace");
+  expect(await run("ann", "cas ls")).toBe("");
+});
