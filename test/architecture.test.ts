@@ -116,7 +116,7 @@ const belowFeatures = [
 /** The features that a feature may import besides. */
 const featureLinks: Readonly<Record<string, readonly string[]>> = {
   admin: ["health", "losses"],
-  backup: ["losses", "sync"],
+  backup: ["council", "losses", "sync"],
   counters: ["erasures"],
   documents: ["erasures"],
   erasures: ["documents", "export", "notices"],
@@ -126,8 +126,8 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   health: ["folders", "keepers", "sync"],
   keepers: ["files", "folders", "losses", "members", "namespaces", "sync"],
   hooks: ["events", "folders", "health", "members", "notices"],
-  council: ["losses"],
-  jobs: ["council", "files"],
+  council: ["losses", "sync"],
+  jobs: ["council", "files", "sync"],
   kv: ["erasures", "sync"],
   logs: ["erasures"],
   losses: ["sync"],

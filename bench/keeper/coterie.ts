@@ -42,6 +42,7 @@ export async function coterieMachines(
     return daemon;
   };
   await run(join(folder, "server"), "config", "set", "keeper.quota", "200GiB");
+  await onLaptop("network", "root-key"); // `sync` counts a sealed copy only afterwards.
   const server = await admit("server", "--untrusted");
   // Only a writer can seal to a new member, so the new laptop joins the network while the first one runs.
   for (const member of ["new-laptop", "guest"]) {

@@ -358,7 +358,7 @@ export class NodeClient {
       if (progress.outcome === "synced") return progress;
       if (progress.outcome === "waiting") continue;
       const open = progress.data.filter(({ phase }) => phase !== "done").map(({ name }) => name);
-      open.push(...(progress.obstacles ?? []).map(({ message, fix }) => `${message} (${fix})`));
+      for (const { message, fix } of progress.obstacles ?? []) open.push(`${message} (${fix})`);
       const verdict = progress.isBlocked
         ? "not synced, and waiting will not help"
         : "not synced in time";

@@ -74,3 +74,18 @@ test("network root-key, when the node has a new network", async () => {
   expect(said).toMatch(refused);
   expect(await agreeAfter(ann, "network root-key")).toMatch(/^0 .*Deleted/);
 });
+
+test("join, when the node gets another last copy", async () => {
+  const [{ folder, run }, other] = await Promise.all([
+    namedDaemons(["ann"]),
+    namedDaemons(["bob"]),
+  ]);
+  const ticket = (await other.run("bob", "invite")).trim();
+  await run("ann", "kv put key 1");
+  const said = await agreeAfter(join(folder, "ann"), `join ${ticket} --set-aside`, async () => {
+    await run("ann", "namespace create @pay");
+    await run("ann", "kv put -n @pay key 1");
+  });
+  expect(said).toMatch(refused);
+  expect(await run("ann", "kv get -n @pay key")).toBe("1\n");
+});

@@ -3,7 +3,7 @@ import type { PeerId } from "../../core/ports.ts";
 import type { DataSet } from "../../durability/data-set.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
-import { isRootKeyHere } from "../members/recovery.ts";
+import { isRootKeyHere, wasRootKeyShown } from "../members/recovery.ts";
 import { distinctName, keptName } from "../namespace-errors.ts";
 import type { SealedCopy } from "../sync/schema.ts";
 import { obstacleOf } from "./status-text.ts";
@@ -83,9 +83,9 @@ export function gaugesOf({ copies, kept, quotaBytes }: KeepersSummary): Gauge[] 
   ];
 }
 
-/** Lets `sync` warn if the sealed copies would be useless without this machine's disk. */
+/** Tells `sync` if the sealed copies would be useless without this machine's disk. */
 export function withRootKeyCheck(
-  context: Pick<FeatureContext, "node" | "paths">,
+  context: Pick<FeatureContext, "node" | "paths" | "store">,
   data: DataSet,
 ): DataSet {
   if (data.keepers === undefined) return data;
@@ -98,5 +98,5 @@ export function withRootKeyCheck(
       isRootKeyHere(context)
     );
   };
-  return { ...data, needsRootKey };
+  return { ...data, needsRootKey, wasRootKeyShown: () => wasRootKeyShown(context.store) };
 }

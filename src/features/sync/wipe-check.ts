@@ -1,12 +1,11 @@
 /** "Synced." promises that this machine can be wiped. This checks what that would lose besides the data sets. */
 import type { DataSet } from "../../durability/data-set.ts";
 import type { FeatureContext, WipeRisk } from "../feature.ts";
-import { wasRootKeyShown } from "../members/recovery.ts";
 import type { WarningCode } from "../problem.ts";
 import type { SyncProgress } from "./schema.ts";
 import { dataTitle, namesText, onThisMachine } from "./text.ts";
 
-type Context = Pick<FeatureContext, "daemon" | "node" | "store">;
+type Context = Pick<FeatureContext, "daemon" | "node">;
 /** Undefined for a sync of all data. */
 type Selection = ((data: DataSet) => boolean) | undefined;
 
@@ -43,12 +42,12 @@ function nodeRisks({ daemon }: Context): WipeRisk[] {
   return [...stops, ...features.flatMap((feature) => feature.wipeRisks?.() ?? [])];
 }
 
-function rootKeyRisks({ node, store }: Context, select: Selection): WipeRisk[] {
+function rootKeyRisks({ node }: Context, select: Selection): WipeRisk[] {
   const sealed = node.durability.dataSets(select).filter((data) => data.needsRootKey?.());
   if (sealed.length === 0) return [];
   const key = `the root key on this disk, which alone can recover ${namesText(sealed.map(dataTitle))} if this machine is lost`;
   const fix = "write it down with: coterie network root-key";
-  return wasRootKeyShown(store)
+  return sealed[0]!.wasRootKeyShown?.()
     ? [{ message: `${key}; ${fix}` }]
     : [{ message: `${key}, has never been shown`, fix: onThisMachine + fix }];
 }

@@ -15,6 +15,7 @@ export async function keeperGroup(
 ) {
   const group = await namedDaemons(laptops, builds);
   const { daemons, folder, run, start, untilPrints } = group;
+  await run(laptops[0]!, "network root-key"); // `sync` counts a sealed copy only afterwards.
   const { ticket } = await daemons
     .get(laptops[0]!)!
     .client.request("POST /v1/invite", { query: { untrusted: true, allowOlder: true } });

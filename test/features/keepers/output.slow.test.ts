@@ -85,7 +85,6 @@ test(
     await set("ann", "files.uploadRate 1MiB");
     await set("vps", "keeper.quota 1GiB");
     await untilWarns("vps");
-    await run("ann", "network root-key");
     const synced = await onTerminal("ann", "sync");
     expect(synced).toMatch(/uploading, [\d.]+ MiB so far/);
     expect(synced).toContain("folder notes: sealed on vps");

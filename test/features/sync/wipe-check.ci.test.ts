@@ -7,7 +7,6 @@ import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { keeperGroup } from "../keepers/group.ts";
 
 /** Resolves with the output of a `sync` that must be refused. */
 async function refusal(dataDir: string, ...words: string[]): Promise<string> {
@@ -23,8 +22,11 @@ function hinted(output: string, verb: string): string {
 }
 
 test("a sealed copy that only the root key opens counts once that key was shown", async () => {
-  const { folder, run, start, stop } = await keeperGroup(["ann"]);
+  const { folder, run, start, stop, untilPrints } = await namedDaemons(["ann"]);
   const ann = join(folder, "ann");
+  await run("vps", "config set keeper.quota 1GiB");
+  await start("vps", ["--name", "vps", "--join", (await run("ann", "invite --untrusted")).trim()]);
+  await untilPrints("ann", "--json members", '"name":"vps"');
   await run("ann", "namespace create @pay");
   await run("ann", "kv put -n @pay salary 1");
   await run("ann", "keeper add @pay vps");
