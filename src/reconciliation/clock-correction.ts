@@ -42,8 +42,6 @@ type Verdict = {
   readonly aheadMs: number;
   /** Their time minus the monotonic clock, which may stand still but never jumps. */
   readonly epochMs: number;
-  /** True if several neighbours found this clock ahead, so that its earlier timestamps prove nothing. */
-  readonly isOutvoted: boolean;
 };
 
 /** If the first neighbour's clock differs, those of others are awaited for this long before timestamps are moved. */
@@ -69,7 +67,7 @@ export class ClockCorrection {
   #epochMs: number;
   /** By how much the clock was set back since timestamps were last moved. */
   #setBackMs = 0;
-  #verdict: Verdict = { aheadMs: 0, epochMs: Number.NEGATIVE_INFINITY, isOutvoted: false };
+  #verdict: Verdict = { aheadMs: 0, epochMs: Number.NEGATIVE_INFINITY };
   #isWrong = false;
   #cancelSharing: (() => void) | undefined;
   /** The first small writes without contact, unless they were moved. */
@@ -188,8 +186,7 @@ export class ClockCorrection {
     if (this.#offsets.size !== 1 || offsetMs <= behindMsMax) return false;
     const writtenMs = settledMs?.();
     if (writtenMs === undefined) return false;
-    const { epochMs, isOutvoted } = this.#verdict;
-    const passed = [epochMs + clock.monotonicMs(), ...(isOutvoted ? [] : [writtenMs])];
+    const passed = [this.#verdict.epochMs + clock.monotonicMs(), writtenMs];
     const wallMs = clock.wallMs();
     return passed.some((ms) => ms > wallMs - offsetMs + behindMsMax && ms <= wallMs + behindMsMax);
   }
@@ -197,8 +194,7 @@ export class ClockCorrection {
   #noteVerdict(): void {
     if (this.#isNeighbourBehind()) return;
     const aheadMs = this.#aheadMs();
-    const isOutvoted = aheadMs > 0 && (this.#offsets.size > 1 || this.#verdict.isOutvoted);
-    this.#verdict = { aheadMs, epochMs: this.#currentEpochMs() - aheadMs, isOutvoted };
+    this.#verdict = { aheadMs, epochMs: this.#currentEpochMs() - aheadMs };
   }
 
   async #shareWrites(): Promise<void> {

@@ -228,9 +228,23 @@ describe("a single neighbour whose clock has gone back", () => {
 
   test("is told apart from an own clock that jumps ahead", async () => {
     const { a, slow } = await chain();
+    a.net.disconnect(slow.net);
+    a.clock.wrongByMs = day;
+    await put(a, "early", "1");
+    await restartBehind(a, slow, 0);
+    await until(() => valueAt(slow, "early") === "1");
+    expect(await errorMs(a, slow)).toBeLessThan(1_000);
+  });
+
+  test("is believed again once it is right, whatever this clock has done meanwhile", async () => {
+    const { a, slow } = await chain();
+    const believed = (): number => a.node.clocks.believedOffsets().get(slow.identity.peer)!;
+    await restartBehind(a, slow, hour);
+    expect(believed()).toBe(0);
     a.clock.wrongByMs = day;
     await restartBehind(a, slow, 0);
-    expect(await errorMs(a, slow)).toBeLessThan(1_000);
+    await restartBehind(a, slow, -hour);
+    expect(Math.abs(believed() + day)).toBeLessThan(1_000);
   });
 
   test("is believed once a second neighbour has agreed with it", async () => {
