@@ -152,14 +152,18 @@ export class Node implements Replication {
       roster: deps.admission?.roster,
       replication: this,
     });
-    this.clocks = new ClockCorrection({
-      ...shared,
-      unshared: state.unshared,
-      reconcile: () => this.#reconcile(),
-      settledMs: () => {
+    // Each private namespace corrects its own writes, and judges the clocks by the same evidence.
+    const clockEvidence = {
+      settledMs: (): number | undefined => {
         if (this.members.all().length <= 2) return undefined;
         return timestampMs(state.unshared.exist ? lastSettledStamp(deps.store) : state.clock.last);
       },
+    };
+    this.clocks = new ClockCorrection({
+      ...shared,
+      ...clockEvidence,
+      unshared: state.unshared,
+      reconcile: () => this.#reconcile(),
     });
     state.nowMs = () => this.clocks.medianMs();
     if (deps.historyLimits) state.keepHistory(deps.historyLimits, clock.wallMs());
@@ -188,6 +192,7 @@ export class Node implements Replication {
     const syncIntervalMs = deps.syncIntervalMs ?? (() => limits.syncIntervalMs);
     this.scopes = new Scopes({
       ...deps,
+      ...clockEvidence,
       syncIntervalMs,
       stores: deps.scopeStores,
       collection: { members: this.members, gracePeriodMs, saveDropped },

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { timestampMs } from "../../src/state/hybrid-clock.ts";
 import { until } from "../support/daemon-process.ts";
 import { foundGroup, inSync, switchOff } from "../support/laptops.ts";
 
@@ -20,9 +21,16 @@ test("a laptop that starts beside a neighbour with a slow clock still writes the
     (await ann.attempt("--json status")).out.includes("CLOCK_WRONG"),
   );
   for (const ns of namespaces) await ann.run(`kv put k new -n ${ns}`);
+  // The public state and the namespace compare the clocks in turns, every second or two.
+  for (const endMs = Date.now() + 5_000; Date.now() < endMs;) {
+    const beforeMs = Date.now();
+    const { stamp } = await ann.run<{ stamp: string }>("kv put other 1 -n @pay");
+    expect(timestampMs(BigInt(`0x${stamp}`))).toBeGreaterThanOrEqual(beforeMs);
+  }
   await slow.stop();
   await far.start(0);
   await inSync(ann, far);
   await ann.run("sync --with far");
-  for (const ns of namespaces) expect((await far.attempt(`kv get k -n ${ns}`)).out).toBe("new\n");
+  for (const ns of namespaces)
+    expect((await far.attempt(`kv get k -n ${ns}`)).out, ns).toBe("new\n");
 });
