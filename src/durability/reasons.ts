@@ -54,7 +54,13 @@ const texts = {
 type WordedCode = keyof typeof texts;
 
 /** The further codes are of single paths, whose texts vary and stay on this node. */
-export type ReasonCode = WordedCode | "denied" | "lateWrite" | "readersEdit" | "unsupported";
+export type ReasonCode =
+  | WordedCode
+  | "database"
+  | "denied"
+  | "lateWrite"
+  | "readersEdit"
+  | "unsupported";
 
 /** @internal */
 export type KeeperReasonCode = keyof typeof keeperTexts;

@@ -121,8 +121,8 @@ export const problemRegistry = {
   FOLDER_DATABASE: {
     severity: "warning",
     meaning:
-      "A folder has a database with a write-ahead log. Opening it on two members can lose commits.",
-    fix: "Ignore the database and its `-wal` and `-shm` files, and synchronize an export instead. `coterie dismiss NAME` clears the notice.",
+      "An SQLite database in a folder is open, or a crash has left its log. It is neither sent nor replaced meanwhile.",
+    fix: "Close its program. After a crash, open and close the database once. If it is always open, ignore it and synchronize an export.",
   },
   FOLDER_DELETIONS_HELD: {
     severity: "warning",

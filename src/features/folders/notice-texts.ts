@@ -9,7 +9,7 @@ import type { NoticeKind, PathNotice } from "./store/path-notices.ts";
 
 type Named = { readonly name: string; readonly directory: string };
 type Wording = {
-  readonly code: "FOLDER_SUSPECT_CHANGE" | "FOLDER_DATABASE" | "FOLDER_LEFT_BEHIND";
+  readonly code: "FOLDER_SUSPECT_CHANGE" | "FOLDER_LEFT_BEHIND";
   /** What follows the paths. */
   readonly text: string;
   fix(notice: PathNotice, directory: string): string;
@@ -21,12 +21,6 @@ const wordings: Record<NoticeKind, Wording> = {
     text: "the bytes changed but the size and time did not, which may be damage",
     fix: ({ path, kept }, directory) =>
       `restore the earlier version with: coterie folder restore ${quote(join(directory, path))} --id ${shortId(kept!.content)}`,
-  },
-  database: {
-    code: "FOLDER_DATABASE",
-    text: "a program has this database open, and using it on two members can lose commits",
-    fix: () =>
-      "add it and its -wal and -shm files to .coterieignore, and synchronize an export instead",
   },
   leftBehind: {
     code: "FOLDER_LEFT_BEHIND",

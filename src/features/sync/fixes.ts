@@ -86,6 +86,7 @@ function fixesByCode({ kind, name }: DataProgress): Fixes {
     restless: "stop the program that keeps writing, or add its files to .coterieignore",
     notWritten: status,
     damaged: `start a member that has an intact copy, and run: ${folder("verify")} --repair`,
+    database: `close the program that has the database open; if none has, ${status}`,
     lateWrite: "stop the program that has the file open, or move the file out of .coterie/history",
     denied: "make the unreadable paths readable, or add them to .coterieignore",
     readersEdit:

@@ -164,17 +164,6 @@ test("a directory is no longer left behind once a member has made it again", () 
   expect(index.notices.list()).toEqual([]);
 });
 
-test("a database with a write-ahead log is reported until it leaves the folder", async () => {
-  const { ann, bob, settle } = await rotGroup({ "app.db": "1", "app.db-wal": "2", "sea-wal": "3" });
-  remove(bob, "app.db-wal");
-  save(ann, "app.db", "4");
-  await settle();
-  expect([ann, bob].map(noticesOn)).toEqual([["database app.db"], ["database app.db"]]);
-  save(ann, ".coterieignore", "app.db*\n");
-  await settle();
-  expect([ann, bob].flatMap(noticesOn)).toEqual([]);
-});
-
 test("a repository that a rename leaves behind is reported until it is gone", async () => {
   const { ann, bob, settle, sync } = await rotGroup({ "old/x": "1", "other/y": "2" });
   makeDirectories(bob, "old/.git");

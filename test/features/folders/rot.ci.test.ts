@@ -372,6 +372,7 @@ test("the rows of damage and of notices in format 1 are read", () => {
     "rot1\0replaced by an earlier release": { id, stat, action: "repair" },
     "notice1\0suspect\0x": { kind: "suspect", path: "x", kept: { id: 7, content } },
     "notice1\0database\0y": { kind: "database", path: "y", isDismissed: true },
+    "notice1\0database\0z": { kind: "database", path: "z" },
   };
   for (const [key, row] of Object.entries(rows)) new JsonTable(index.store, 32).set(key, row);
   const { notices, rot: damage } = new FolderIndex(index.store, clock, 64);

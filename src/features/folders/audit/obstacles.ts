@@ -21,7 +21,8 @@ export function whyStopped(failure: unknown): Reason {
 }
 
 export function reasonOf({ kind, reason, cause }: Problem): Reason {
-  const isCode = cause === "denied" || cause === "unsupported" || cause === "lateWrite";
+  const isCode =
+    cause === "database" || cause === "denied" || cause === "unsupported" || cause === "lateWrite";
   return { reason, code: isCode ? cause : codesOfKinds[kind] };
 }
 

@@ -1,10 +1,13 @@
 /** Compares the directory with the index. Unlike the engine's scans it has an end, and works in a paused folder. */
 import { createYielder } from "../../../core/concurrency.ts";
 import type { ReasonCode } from "../../../durability/reasons.ts";
+import { isSameStat } from "../disk/file-system.ts";
 import type { ScanRequest } from "../disk/folder-disk.ts";
 import { Rules } from "../engine/rules.ts";
 import { directoriesPerRequest, scanDirectories } from "../engine/scan-directories.ts";
 import { equalsBase, twinReason } from "../engine/scanner.ts";
+import { databaseOf, databaseReasons, hasSideName } from "../model/databases.ts";
+import type { IgnoreRules } from "../model/ignore-rules.ts";
 import { childOf, pathProblem } from "../model/paths.ts";
 import type { LeftOut } from "./left-out.ts";
 import { reasonOf } from "./obstacles.ts";
@@ -30,6 +33,7 @@ export async function survey(
   const rules = deps.engine()?.rules ?? new Rules(deps).current;
   const breathe = createYielder(clock);
   const differences = new Map<string, Difference>();
+  const sideFiles = new Map<string, string>();
   const skips = (await rereading.readsSettled()) ? undefined : "settled";
   for (const queue: ScanRequest[] = [{ path: "" }]; queue.length > 0;) {
     const directories = queue.splice(-directoriesPerRequest);
@@ -62,6 +66,7 @@ export async function survey(
           queue.push({ path, seen: { at: found.at, ino: found.stat.ino } });
         else if (base?.content.kind === "directory") queue.push({ path });
         if (isEqual) continue;
+        if (found.kind === "file" && hasSideName(path)) sideFiles.set(path, found.at);
         const stat = found.kind === "file" || found.kind === "link" ? found.stat : undefined;
         const reason = pathProblem(path, disk.isWindows);
         const code = reason === undefined ? undefined : "unsupported";
@@ -78,5 +83,31 @@ export async function survey(
   for (const { path, file, stat } of rereading.suspects)
     if (file === undefined && !rules.ignores(path, false))
       differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino });
+  if (sideFiles.size > 0) await replaceSideFiles(deps, rules, sideFiles, differences);
   return differences;
+}
+
+/** Side files are never sent, so their database is the difference. It may have been closed, and thereby changed, since it was listed. */
+async function replaceSideFiles(
+  { disk, index }: AuditDeps,
+  rules: IgnoreRules,
+  spellings: ReadonlyMap<string, string>,
+  differences: Map<string, Difference>,
+): Promise<void> {
+  const databases = await disk.databases(Array.from(spellings.values(), databaseOf));
+  for (const [at, side] of [...spellings.keys()].entries()) {
+    const [database, path] = [databases[at], databaseOf(side)];
+    if (database === undefined) continue;
+    differences.delete(side);
+    if (rules.ignores(path, false)) continue;
+    const { "": stat, "-wal": log } = database.files;
+    if (database.state === "busy")
+      differences.set(path, {
+        bytes: log?.size ?? 0,
+        reason: databaseReasons.open,
+        code: "database",
+      });
+    else if (stat !== undefined && !isSameStat(index.base(path)?.stat, stat))
+      differences.set(path, { bytes: stat.size, ino: stat.ino });
+  }
 }

@@ -8,6 +8,7 @@ export type Cause =
   | "caseTwin"
   | "changing"
   | "damaged"
+  | "database"
   | "denied"
   | "diskFull"
   | "ioError"

@@ -1,8 +1,10 @@
 /** The only code that changes the user's files. Each change first checks that the path is as the planner saw it. */
 import { errnoOf, fileProblem } from "../../../host/files.ts";
+import { databaseReasons } from "../model/databases.ts";
 import { childOf, nameOf, parentOf } from "../model/paths.ts";
 import { hasOneSpelling } from "../model/spellings.ts";
 import { type Cause, causeOf } from "./causes.ts";
+import { isInUse, isSidePath } from "./databases.ts";
 import {
   attempt,
   type FileStat,
@@ -66,6 +68,7 @@ export const isCaseTwin = (a: string, b: string): boolean =>
   a !== b && a.toLowerCase().toUpperCase() === b.toLowerCase().toUpperCase();
 
 const stale: Outcome = { kind: "stale" };
+const inUse: Outcome = { kind: "failed", reason: databaseReasons.open, cause: "database" };
 const noStat: FileStat = { ino: 0, size: 0, mtimeMs: 0, ctimeMs: 0 };
 
 export class Changes {
@@ -137,6 +140,7 @@ export class Changes {
         return this.#move(change, at, current);
       case "remove":
         if (!isSameStat(current, change.displaced.stat)) return stale;
+        if (isInUse(fs, at, [current!.size])) return inUse;
         fs.rename(at, change.displaced.to);
         if (current!.nlink > 1) this.#links.detach(change.displaced.to);
         this.touched.add(parentOf(change.displaced.to));
@@ -177,6 +181,7 @@ export class Changes {
     }
     attempt(() => fs.setMtime(temp, change.mtimeMs)); // some file systems lack the years before 1980
     const placed = fs.stat(temp)!;
+    if (isInUse(fs, at, [current?.size, built.size]) || isSidePath(fs, at)) return inUse;
     if (!(replaces ? this.#replace(temp, at, replaces) : this.#create(temp, at))) return stale;
     if (replaces && current!.nlink > 1) this.#links.detach(replaces.to);
     this.touched.add(parentOf(temp));
@@ -283,6 +288,7 @@ export class Changes {
     if (from === undefined || !source || !isSameStat(source, change.stat)) return stale;
     const onlyCaseChanges = current?.nlink === 1 && this.#isOtherSpelling(change.from, change.path);
     if (current !== undefined && !onlyCaseChanges) return this.#occupied(change.path);
+    if ([from, at].some((each) => isInUse(fs, each, [source.size]))) return inUse;
     const mode = this.#narrowed(change, source.mode);
     if (mode !== source.mode) fs.chmod(from, mode);
     if (!onlyCaseChanges && fs.stat(at) !== undefined) return stale;

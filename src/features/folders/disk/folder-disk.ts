@@ -8,6 +8,7 @@ import { childOf, ownDirectory } from "../model/paths.ts";
 import { capture } from "./capture.ts";
 import { type Cause, causeOf } from "./causes.ts";
 import { type Change, Changes, type Outcome } from "./changes.ts";
+import { type Database, databaseAt } from "./databases.ts";
 import { attempt, type FileStat, type FileSystem, isSameStat } from "./file-system.ts";
 import { HardLinks, tempDirectory } from "./hard-links.ts";
 import { type Found, Listings, type Sighted } from "./listings.ts";
@@ -174,6 +175,11 @@ export class FolderDisk {
     const found = paths.map((path) => this.#listings.find(path));
     const hidden = this.#listings.hidden();
     return { found, hidden, markers: this.markers().filter((marker) => before.includes(marker)) };
+  }
+
+  /** Takes paths as the disk spells them. */
+  databases(paths: readonly string[]): (Database | undefined)[] {
+    return paths.map((at) => databaseAt(this.#fs, at));
   }
 
   /** See `Listings.findAgain`. */

@@ -2,6 +2,7 @@
 import { Applier } from "./applier.ts";
 import { Awaited } from "./awaited.ts";
 import { Backlog } from "./backlog.ts";
+import { delaysDatabase } from "./databases.ts";
 import { Deletions } from "./deletions.ts";
 import { Downloads } from "./downloads.ts";
 import { Examiner } from "./examiner.ts";
@@ -55,7 +56,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
   const observer = new Observer({ ...deps, awaited }, backlog, stopped);
   const deletions = new Deletions(deps, backlog, wake);
   const isInDoubt = (path: string): boolean =>
-    deletions.paths.has(path) || backlog.problems.has(path);
+    deletions.paths.has(path) || backlog.problems.has(path) || delaysDatabase(backlog, path);
   const shared = {
     ...deps,
     awaited,

@@ -11,6 +11,7 @@ import type { Base } from "../store/folder-index.ts";
 import { liveVersions, withCollectedDeletion } from "../store/versions.ts";
 import type { Applier } from "./applier.ts";
 import type { Awaited } from "./awaited.ts";
+import { heldByDatabases } from "./databases.ts";
 import { isDeletion } from "./deletions.ts";
 import type { LiveCache } from "./live-cache.ts";
 import type { Marker } from "./marker.ts";
@@ -135,15 +136,23 @@ export class Examiner {
     this.#retryHeldIn(new Set(missing));
     await shelf.begin(missing);
     const breathe = createYielder(clock);
-    const sightings: (Sighting & { readonly base: Base | undefined })[] = [];
+    const wanted: (Sighting & { readonly base: Base | undefined })[] = [];
     for (const [at, path] of possible.entries()) {
       const sighting = { path, found: found[at]!, base: index.base(path) };
       if (sighting.found.kind === "absent" && sighting.found.wasListed) shelf.onListed(path);
       const isIgnored = await this.#isIgnored(sighting, breathe);
-      if (this.#isWanted(sighting, isIgnored)) sightings.push(sighting);
+      if (this.#isWanted(sighting, isIgnored)) wanted.push(sighting);
       else observer.forget(path);
       await breathe();
     }
+    const held = await heldByDatabases(this.#deps, wanted);
+    for (const { path, found: each } of wanted.filter((sighting) => held.has(sighting.path))) {
+      observer.forget(path);
+      this.#deps.downloads.keepOnly(path);
+      this.#deps.deletions.forget(path);
+      shelf.onWaiting(path, each);
+    }
+    const sightings = wanted.filter(({ path }) => !held.has(path));
     const observed = await observer.observe(
       sightings.map((each) => ({ ...each, base: each.base ?? shelf.versionAt(each.path) })),
     );

@@ -7,10 +7,10 @@ import type { Base, BaseChange, FolderIndex, NewBase } from "./folder-index.ts";
 import { folderTables, JsonTable } from "./json-table.ts";
 
 /**
- * `suspect`: a file's bytes changed, but not its size or time. `database`: it has a write-ahead log, so a program has it open.
- * `leftBehind`: a directory that another member has removed or renamed stays for its `.git`.
+ * `suspect`: a file's bytes changed, but not its size or time. `leftBehind`: a directory that another member has removed or renamed
+ * stays for its `.git`.
  */
-export type NoticeKind = "suspect" | "database" | "leftBehind";
+export type NoticeKind = "suspect" | "leftBehind";
 
 export type PathNotice = {
   readonly kind: NoticeKind;
@@ -22,7 +22,8 @@ export type PathNotice = {
 
 const prefix = "notice1\0";
 const keyOf = (kind: NoticeKind, path: string): string => `${prefix}${kind}\0${path}`;
-const logSuffix = "-wal";
+/** Earlier releases also wrote notices of the kind `database`. */
+const kinds: readonly NoticeKind[] = ["suspect", "leftBehind"];
 
 export class PathNotices {
   readonly #index: FolderIndex;
@@ -39,7 +40,7 @@ export class PathNotices {
   /** Those that are not dismissed. */
   list(): PathNotice[] {
     const all = this.#hasRows ? Array.from(this.#rows.entries(prefix), ([, each]) => each) : [];
-    return all.filter(({ isDismissed }) => !isDismissed);
+    return all.filter(({ kind, isDismissed }) => !isDismissed && kinds.includes(kind));
   }
 
   get(kind: NoticeKind, path: string): PathNotice | undefined {
@@ -70,14 +71,11 @@ export class PathNotices {
   /** Call it in the transaction that changes a base, before the change. */
   onBase(change: BaseChange): void {
     const { path, before, next } = change;
-    for (const kind of ["suspect", "database", "leftBehind"] as const) {
+    for (const kind of kinds) {
       const notice = this.get(kind, path);
       if (notice && this.#isOver(notice, change)) this.#rows.set(keyOf(kind, path), undefined);
     }
     if (next?.isSuspect) this.#keepEarlier(path, before, next);
-    const database = path.endsWith(logSuffix) ? path.slice(0, -logSuffix.length) : undefined;
-    if (next && database && this.#index.base(database)?.content.kind === "file")
-      this.add({ kind: "database", path: database });
   }
 
   #isOver({ kind, kept }: PathNotice, { before, next }: BaseChange): boolean {
