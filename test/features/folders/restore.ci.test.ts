@@ -2,7 +2,10 @@
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { readLocalBlocks } from "../../../src/features/folders/engine/local-blocks.ts";
 import { folderLimits } from "../../../src/features/folders/limits.ts";
+import { hashOf } from "../../../src/features/folders/model/content.ts";
+import type { Machine } from "../../../sim/folders/machine.ts";
 import { restoreOn, simulateRestores } from "../../../sim/folders/restores.ts";
 import { move, remove, save, treeOf as simTreeOf } from "../../../sim/folders/user.ts";
 import { testedBuild } from "../../releases/build.ts";
@@ -114,4 +117,24 @@ test("a reader gets a file whose later copies are all in history", async () => {
   world.silent.add(bob);
   await meet();
   expect(simTreeOf(carl)).toEqual({ first: "same" });
+});
+
+test.each([
+  ["deleted", (machine: Machine) => remove(machine, "x")],
+  ["replaced", (machine: Machine) => save(machine, "x", "new")],
+  ["renamed", (machine: Machine) => move(machine, "x", "y")],
+])("a member serves a file that is being %s at that moment", async (_, change) => {
+  const { ann, bob, settle } = await group({ x: "old" });
+  const reads: Promise<(Uint8Array | undefined)[]>[] = [];
+  const read = (): unknown => reads.push(readLocalBlocks(bob.running!, [hashOf("old")], "writer"));
+  // The engine has yet to record this change when the read is queued behind it.
+  bob.beforeCall = (call, paths) => void (call === "rename" && paths.includes("x") && read());
+  change(ann);
+  await settle();
+  const blocks = (await Promise.all(reads)).flat();
+  expect(blocks.map((bytes) => bytes && Buffer.from(bytes).toString())).toEqual(["old"]);
+});
+
+test("a restore succeeds while the other member is still applying the deletion", async () => {
+  expect((await simulateRestores(33000120)).violations).toEqual([]);
 });

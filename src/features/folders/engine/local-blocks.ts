@@ -1,4 +1,5 @@
 /** The blocks that this node has: in the user's files, in history, and in the index. */
+import { isDeepStrictEqual } from "node:util";
 import type { BlockRequest } from "../disk/folder-disk.ts";
 import { holdersMax } from "../store/block-rows.ts";
 import type { EngineDeps } from "./parts.ts";
@@ -55,16 +56,46 @@ export async function readLocalBlocks(
 ): Promise<(Uint8Array | undefined)[]> {
   const located = hashes.map((hash) => locateBlock(deps, hash, recipient));
   const onDisk = located.flatMap((block) => (block && block.bytes === undefined ? block : []));
-  const read = (await readOrDoubt(deps, onDisk)).values();
+  const relocate = (missed: BlockRequest): BlockRequest["places"] =>
+    newPlaces(deps, missed, recipient);
+  const read = (await readOrDoubt(deps, onDisk, relocate)).values();
   return located.map((block) => block && (block.bytes ?? read.next().value));
 }
 
+/** The engine can move a file between the look at the index and the read. So a block that is missed is looked for once more. */
 async function readOrDoubt(
   deps: Pick<EngineDeps, "index" | "disk">,
   requests: readonly BlockRequest[],
+  relocate?: (request: BlockRequest) => BlockRequest["places"],
 ): Promise<(Uint8Array | undefined)[]> {
   const results = requests.length === 0 ? [] : await deps.disk.readBlocks(requests);
-  for (const [at, bytes] of results.entries())
-    if (bytes === undefined) doubtPlaces(deps, requests[at]!);
+  const missed = requests.flatMap((request, at) =>
+    results[at] === undefined ? { at, request, places: relocate?.(request) ?? [] } : [],
+  );
+  const moved = missed.filter(({ places }) => places.length > 0);
+  const retries = moved.map(({ request, places }) => ({ ...request, places }));
+  const again = retries.length === 0 ? [] : await deps.disk.readBlocks(retries);
+  for (const [position, { at }] of moved.entries()) results[at] = again[position];
+  for (const { at, request } of missed) if (results[at] === undefined) doubtPlaces(deps, request);
   return results;
+}
+
+/** The places that a block has got since it was located, including those to which an unfinished change takes its files. */
+function newPlaces(
+  deps: Pick<EngineDeps, "index">,
+  { hash, places }: BlockRequest,
+  recipient: Recipient,
+): BlockRequest["places"] {
+  return (locateBlock(deps, hash, recipient)?.places ?? [])
+    .map(({ path, offset }) => ({ path: destinationOf(deps, path) ?? path, offset }))
+    .filter(({ path }) => !places.some((tried) => tried.path === path));
+}
+
+/** The two paths of a rename have intents with one id. */
+function destinationOf({ index }: Pick<EngineDeps, "index">, path: string): string | undefined {
+  const { history, id } = index.intents.get(path) ?? {};
+  if (history !== undefined || id === undefined) return history;
+  return index.intents
+    .entries()
+    .find(([other, each]) => other !== path && isDeepStrictEqual(each.id, id))?.[0];
 }
