@@ -48,6 +48,8 @@ export class SimFiles implements FileSystem {
   flushesOfAll = 0;
   /** What a name adds to the size of its directory. The engine avoids listing large ones. */
   bytesPerName = 32;
+  /** What the disk reports as free, in bytes. */
+  free = 2 ** 40;
   onChange: (path: string, isNew: boolean) => void = () => undefined;
   readonly #wallMs: () => number;
   #unflushed: { readonly directories: readonly SimInode[]; undo(): void }[] = [];
@@ -258,7 +260,7 @@ export class SimFiles implements FileSystem {
   }
 
   freeBytes(): number {
-    return 2 ** 40;
+    return this.free;
   }
 
   flush(path: string, isFile: boolean): void {

@@ -140,6 +140,12 @@ export const problemRegistry = {
     meaning: "This node has not yet received the folder's complete list of files.",
     fix: "Keep a writer of the folder online until the list has arrived.",
   },
+  FOLDER_HISTORY_EVICTED: {
+    severity: "warning",
+    meaning:
+      "A deleted file has left this machine's history before its 30 days were over, because the disk was nearly full.",
+    fix: "If you need it, free some space and run `coterie folder restore PATH` while another member has it. `coterie dismiss NAME` clears the notice.",
+  },
   FOLDER_LEFT_BEHIND: {
     severity: "warning",
     meaning:

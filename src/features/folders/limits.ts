@@ -124,8 +124,8 @@ export const folderLimits = {
   headroomBytes: 16 * MiB,
   /** With less free space, the last versions of deleted files leave the history early. */
   nearlyFullBytes: 1024 * MiB,
-  /** For replaced versions, unless the user has set a cap. */
-  historyBytes: 1024 * MiB,
+  /** The budget for replaced versions, unless the user has set a cap. */
+  historyChunks: 1024,
   historyMs: 30 * dayMs,
   /** Over its budget, history still keeps the first and last version of each file from this period. */
   historyRecentMs: dayMs,

@@ -9,7 +9,7 @@ import type { NoticeKind, PathNotice } from "./store/path-notices.ts";
 
 type Named = { readonly name: string; readonly directory: string };
 type Wording = {
-  readonly code: "FOLDER_SUSPECT_CHANGE" | "FOLDER_LEFT_BEHIND";
+  readonly code: "FOLDER_SUSPECT_CHANGE" | "FOLDER_LEFT_BEHIND" | "FOLDER_HISTORY_EVICTED";
   /** What follows the paths. */
   readonly text: string;
   fix(notice: PathNotice, directory: string): string;
@@ -26,6 +26,12 @@ const wordings: Record<NoticeKind, Wording> = {
     code: "FOLDER_LEFT_BEHIND",
     text: "another member has renamed or deleted this directory, but its .git stays here",
     fix: () => "move its .git to the new name, or delete it",
+  },
+  evicted: {
+    code: "FOLDER_HISTORY_EVICTED",
+    text: "deleted, and dropped from this machine's history early because the disk was nearly full",
+    fix: ({ path }, directory) =>
+      `if it is still needed, free some space and fetch another member's copy with: coterie folder restore ${quote(join(directory, path))}`,
   },
 };
 

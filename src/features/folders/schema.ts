@@ -136,7 +136,7 @@ const PathProblem = Type.Object({
 
 const PathNoticeView = Type.Object({
   path: Type.String(),
-  kind: Type.String({ description: "suspect, database or leftBehind" }),
+  kind: Type.String({ description: "suspect, leftBehind or evicted" }),
   message: Type.String(),
   fix: Type.String(),
 });

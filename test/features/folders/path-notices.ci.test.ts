@@ -1,13 +1,17 @@
 /** What members are told about paths that are in sync, in virtual time. */
 import { describe, expect, test } from "vitest";
-import type { Machine } from "../../../sim/folders/machine.ts";
+import { chunkBytes, type Machine } from "../../../sim/folders/machine.ts";
 import { restoreOn } from "../../../sim/folders/restores.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
 import { makeDirectories, move, remove, save, treeOf } from "../../../sim/folders/user.ts";
+import { World } from "../../../sim/folders/world.ts";
+import { folderLimits } from "../../../src/features/folders/limits.ts";
 import { hashOf } from "../../../src/features/folders/model/content.ts";
+import { noticeProblems } from "../../../src/features/folders/notice-texts.ts";
+import { JsonTable } from "../../../src/features/folders/store/json-table.ts";
 import { indexOfTest } from "./index-of-test.ts";
-import { historyOn, noticesOn, rot, rotGroup } from "./rot-of-test.ts";
-import { notifyInOrder, problemsOf } from "./sim-of-test.ts";
+import { historyOn, hourMs, noticesOn, rot, rotGroup } from "./rot-of-test.ts";
+import { groupIn, notifyInOrder, problemsOf } from "./sim-of-test.ts";
 
 const dismiss = ({ running }: Machine) =>
   running!.index.notices.dismiss(running!.index.notices.list());
@@ -191,4 +195,47 @@ test("a name that the disk refuses is reported, and sync does not wait for it", 
   expect(problemsOf(bob)).toEqual({ "what?.txt": reason, "why?": reason, "why?/x": reason });
   expect(treeOf(bob)).toEqual({ "a:b": "a:b" });
   expect(await world.during(ann.sync())).toMatchObject({ isBlocked: true });
+});
+
+describe("a deleted file that exceeds the history's budget", () => {
+  async function deleted(days: number, change: (machine: Machine) => unknown) {
+    const large = "x".repeat(folderLimits.historyChunks * chunkBytes + 1);
+    const all = await groupIn(new World(1), { large, replaced: large }, {}, {}, {});
+    const { ann, bob, settle, world } = all;
+    remove(ann, "large");
+    save(ann, "replaced", "new");
+    await settle();
+    change(bob);
+    for (const machine of world.machines) machine.clockOffsetMs += days * 86_400_000;
+    await world.run(hourMs);
+    return all;
+  }
+  const fill = ({ files }: Machine) => (files.free = folderLimits.nearlyFullBytes / 2);
+
+  test("is named if a full disk evicts it, until another member's copy is restored", async () => {
+    const { ann, bob, carl, world } = await deleted(3, fill);
+    expect([ann, bob, carl].map(noticesOn)).toEqual([[], ["evicted large"], []]);
+    const { index } = bob.running!;
+    const [problem] = noticeProblems({ name: "notes", directory: "/n" }, index.notices.list());
+    expect(problem!.message).toMatch(/^large: .*nearly full.*coterie folder restore .n.large$/);
+    // 0.8.0 would fail at this kind.
+    expect([...new JsonTable(index.store, 32).entries("notice1")]).toEqual([]);
+    expect(await restoreOn(world, bob, { path: "large" })).toContain('"restored":1');
+    expect(noticesOn(bob)).toEqual([]);
+  });
+
+  test("is not named again once dismissed", async () => {
+    const { bob, world } = await deleted(3, fill);
+    dismiss(bob);
+    await world.run(hourMs);
+    expect(noticesOn(bob)).toEqual([]);
+  });
+
+  test.each([
+    ["its days are over", 31, fill],
+    ["the user has set a cap", 3, (machine: Machine) => (machine.historyCap = 0)],
+  ])("goes without a notice if %s", async (_, days, change) => {
+    const { bob } = await deleted(days, change);
+    expect([historyOn(bob), noticesOn(bob)]).toEqual([[], []]);
+  });
 });

@@ -78,9 +78,9 @@ test("a file that history had no room for is named", async () => {
 });
 
 test("a deleted directory that exceeds the budget of history is restored after 29 days", async () => {
-  const { historyBytes } = folderLimits;
-  onTestFinished(() => void Object.assign(folderLimits, { historyBytes }));
-  Object.assign(folderLimits, { historyBytes: 100 });
+  const { historyChunks } = folderLimits;
+  onTestFinished(() => void Object.assign(folderLimits, { historyChunks }));
+  Object.assign(folderLimits, { historyChunks: 2 });
   const { world, ann, bob } = await group(filesIn("d", 3, (at) => `${at}`.repeat(200)));
   const before = simTreeOf(bob);
   remove(ann, "d");

@@ -3,7 +3,7 @@ import { createYielder } from "../../../core/concurrency.ts";
 import { historyDirectory } from "../disk/folder-disk.ts";
 import { folderLimits } from "../limits.ts";
 import { childOf } from "../model/paths.ts";
-import { type Kept, toPrune } from "../model/retention.ts";
+import { type Kept, lastCopiesIn, toPrune } from "../model/retention.ts";
 import type { Base } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
 import { thorough, verify } from "./hidden-edits.ts";
@@ -72,7 +72,7 @@ export class History {
   }
 
   get #budget(): number {
-    return this.#deps.historyCap() ?? folderLimits.historyBytes;
+    return this.#deps.historyCap() ?? folderLimits.historyChunks * this.#deps.chunkBytes;
   }
 
   /** Does what is due. No intent may be open. */
@@ -132,15 +132,18 @@ export class History {
     const room = { budget: this.#budget, isCap: historyCap() !== undefined, spare };
     const expired = toPrune(kept, nowMs, room).map(({ entry }) => entry);
     const pruned = await this.#withoutHiddenEdits(await this.#withoutViolations(expired, nowMs));
+    const lastCopies = new Set(room.isCap ? [] : lastCopiesIn(kept).map(({ entry }) => entry));
     const strays = await this.#checkStrays();
     const files = [...strays, ...pruned.flatMap(([, { file }]) => file ?? [])];
     const stuck = new Set<string | undefined>(await disk.discard(files));
-    for (const [path, past] of pruned.filter(([, { file }]) => !stuck.has(file))) {
+    for (const entry of pruned.filter(([, { file }]) => !stuck.has(file))) {
+      const [path, past] = entry;
       index.store.transaction(() => {
         index.forgetPast(path, past);
+        if (clock.wallMs() - past.untilMs > folderLimits.historyMs) return;
         // The row outlasts its bytes, so that a restore asks other members for them, or names the file.
-        if (clock.wallMs() - past.untilMs <= folderLimits.historyMs)
-          index.setPast(path, { ...past, file: undefined });
+        index.setPast(path, { ...past, file: undefined });
+        if (lastCopies.has(entry)) index.notices.add({ kind: "evicted", path });
       });
       await breathe();
     }

@@ -36,8 +36,7 @@ export function toPrune<T extends Kept>(all: readonly T[], nowMs: number, room: 
     !isAncestor && nowMs - untilMs > folderLimits.historyMs;
   const rest = sorted.filter((each) => !hasExpired(each));
   const stored = rest.filter(({ bytes }) => bytes > 0);
-  const deleted = stored.filter(({ isDeleted }) => isDeleted);
-  const lastCopies = new Set(new Map(deleted.map((each) => [each.path, each])).values());
+  const lastCopies = new Set(lastCopiesIn(stored));
   /** Returns the first versions that must go for the others to fit. */
   const overflow = (versions: readonly T[], bytes: number): T[] => {
     let excess = bytesOf(versions) - bytes;
@@ -57,6 +56,14 @@ export function toPrune<T extends Kept>(all: readonly T[], nowMs: number, room: 
     ...overflow([...replaced, ...last], limit),
   ]);
   return [...sorted.filter(hasExpired), ...unfit];
+}
+
+/** The last stored version of each deleted file. */
+export function lastCopiesIn<T extends Kept>(all: readonly T[]): T[] {
+  const deleted = all
+    .filter(({ isDeleted, bytes }) => isDeleted && bytes > 0)
+    .toSorted((a, b) => a.untilMs - b.untilMs);
+  return [...new Map(deleted.map((each) => [each.path, each])).values()];
 }
 
 function bytesOf(versions: readonly Kept[]): number {

@@ -8,9 +8,9 @@ import { folderTables, JsonTable } from "./json-table.ts";
 
 /**
  * `suspect`: a file's bytes changed, but not its size or time. `leftBehind`: a directory that another member has removed or renamed
- * stays for its `.git`.
+ * stays for its `.git`. `evicted`: the last version of a deleted file has left the history early, since the disk was nearly full.
  */
-export type NoticeKind = "suspect" | "leftBehind";
+export type NoticeKind = "suspect" | "leftBehind" | "evicted";
 
 export type PathNotice = {
   readonly kind: NoticeKind;
@@ -20,10 +20,12 @@ export type PathNotice = {
   readonly isDismissed?: true;
 };
 
-const prefix = "notice1\0";
-const keyOf = (kind: NoticeKind, path: string): string => `${prefix}${kind}\0${path}`;
+const prefix = "notice";
+/** Releases up to 0.8.0 read all rows of `notice1`, and fail at a kind that they do not know. */
+const keyOf = (kind: NoticeKind, path: string): string =>
+  `${prefix}${kind === "evicted" ? 2 : 1}\0${kind}\0${path}`;
 /** Earlier releases also wrote notices of the kind `database`. */
-const kinds: readonly NoticeKind[] = ["suspect", "leftBehind"];
+const kinds: readonly NoticeKind[] = ["suspect", "leftBehind", "evicted"];
 
 export class PathNotices {
   readonly #index: FolderIndex;
@@ -62,7 +64,7 @@ export class PathNotices {
   dismiss(notices: readonly PathNotice[]): void {
     this.#index.store.transaction(() => {
       for (const { kind, path } of notices) {
-        const isGone = this.#index.base(path) === undefined;
+        const isGone = kind === "evicted" || this.#index.base(path) === undefined;
         this.#rows.set(keyOf(kind, path), isGone ? undefined : { kind, path, isDismissed: true });
       }
     });
@@ -82,6 +84,7 @@ export class PathNotices {
     const isKept = (base: NewBase | undefined): boolean =>
       base !== undefined && hasSameBytes(base.content, kept!.content);
     if (kept !== undefined) return isKept(next) && !isKept(before);
+    if (kind === "evicted") return next !== undefined;
     // A folder that joins again forgets all bases for a moment.
     if (next === undefined) return this.#index.meta !== undefined;
     return kind === "leftBehind" && next.atMs !== before?.atMs;
