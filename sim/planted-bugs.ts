@@ -4,6 +4,7 @@
  */
 import { registerHooks } from "node:module";
 import { carelessPlants } from "./careless/plants.ts";
+import { lastCopyPlants } from "./folders/plants.ts";
 import { keeperPlants } from "./keepers/plants.ts";
 import type { Plant } from "./plant.ts";
 import { backupPlants } from "./rot/plants/backups.ts";
@@ -22,6 +23,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   ...carelessPlants,
   ...folderPlants,
   ...keeperPlants,
+  ...lastCopyPlants,
   ...sharePlants,
   ...storePlants,
   ...textPlants,

@@ -10,6 +10,7 @@ import { Prng } from "../engine/prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../engine/trace.ts";
 import { planAbsence } from "./absences.ts";
+import { simulateCarelessUser } from "./careless-user.ts";
 import { compactDuringAbsence } from "./compaction.ts";
 import { copiesOfWinner } from "./copies.ts";
 import { Findings } from "./findings.ts";
@@ -60,7 +61,7 @@ export async function simulateFolder(
 async function simulateStories(seed: number, options: SimulationOptions): Promise<Outcome> {
   const outcome = await new FolderSimulation(seed, options).run();
   if (options.sync) return outcome;
-  const stories = [simulateRestores, simulateInterruptions];
+  const stories = [simulateRestores, simulateInterruptions, simulateCarelessUser];
   const violations = [...outcome.violations];
   const happened = { ...outcome.happened };
   for (const story of [...stories, shortcutStories[seed % shortcutStories.length]!]) {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { simulateCarelessUser } from "../../../sim/folders/careless-user.ts";
 import { simulatePackSeals } from "../../../sim/folders/pack-seals.ts";
 import { simulateFolder } from "../../../sim/folders/simulation.ts";
 import { simulateStoreSeals } from "../../../sim/folders/store-seals.ts";
@@ -61,4 +62,12 @@ test("the stories of the seals let starts skip their checks", async () => {
 
 test("a pack seal does not fit again once a later pack is lost and collected", async () => {
   expect((await simulatePackSeals(91229089)).violations).toEqual([]);
+});
+
+test("a careless user gets deleted files back, and joins with files that were deleted", async () => {
+  const results = [await simulateCarelessUser(4), await simulateCarelessUser(8)];
+  expect(results).toMatchObject([
+    { violations: [], happened: { "files demanded back": expect.any(Number) } },
+    { violations: [], happened: { "deleted files in a joining directory": expect.any(Number) } },
+  ]);
 });
