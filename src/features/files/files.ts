@@ -89,7 +89,7 @@ type GetOptions = {
   readonly partial?: boolean;
 };
 
-type AddedNode = BuiltNode & Pick<Share, "name" | "kind">;
+type AddedNode = BuiltNode & Pick<Share, "name" | "kind" | "hasPrivateFiles">;
 
 const defaultCopies: CopyRange = { copiesMin: 2, copiesMax: 3 };
 const missingNamesMax = 5;
@@ -113,14 +113,17 @@ export class Files {
       const size = fileBytesUnder(path, inner).then((bytes) => (progress.total = bytes));
       size.catch(() => undefined); // addPath reports the problem
       const leftOut: string[] = [];
-      const share = await this.#addShare(options, inner, (writer) =>
-        addPath(writer, path, {
+      const share = await this.#addShare(options, inner, async (writer) => {
+        let hasPrivateFiles = false;
+        const added = await addPath(writer, path, {
           outsideLinks: options.links,
           signal: inner,
           onRead: (bytes) => void (progress.bytes += bytes),
           onLeftOut: (each) => void leftOut.push(each),
-        }),
-      );
+          onPrivate: () => void (hasPrivateFiles = true),
+        });
+        return { ...added, hasPrivateFiles };
+      });
       return { ...share, ...(leftOut.length > 0 && { leftOut }) };
     });
   }
@@ -150,10 +153,14 @@ export class Files {
         });
       }
       const { protection } = this.#deps;
-      const checkReplaced = () => protection.checkUnchanged(nameOrCid, path, inner);
+      // A mode in the blocks would change the CID, so one private file closes the whole copy.
+      let isPrivate = false;
+      const checkReplaced = () =>
+        protection.checkUnchanged(nameOrCid, path, inner, () => void (isPrivate = true));
       await (replace ? checkReplaced() : checkPathFree(path)); // before a long download
       const failed = new AbortController();
       const root = this.resolve(nameOrCid);
+      isPrivate ||= await this.#hasPrivateFiles(nameOrCid, root.toString());
       const { read, whole } = this.#online.openEarly(root, {
         signal: AbortSignal.any([inner, failed.signal]),
         bytes: this.#sizeOf(nameOrCid),
@@ -168,6 +175,7 @@ export class Files {
           signal: inner,
           random: this.#deps.random,
           outsideLinks: links,
+          isPrivate,
           checkReplaced: replace ? checkReplaced : undefined,
           checkMissing,
           whole,
@@ -461,7 +469,8 @@ export class Files {
       check(existing);
       await this.#checkCanReplace(cid, existing, signal);
       const { copiesMin, copiesMax } = options.copies ?? existing[0] ?? defaultCopies;
-      const record: ShareRecord = { root, kind, bytes, copiesMin, copiesMax };
+      const privacy = built.hasPrivateFiles && { hasPrivateFiles: true };
+      const record: ShareRecord = { root, kind, bytes, copiesMin, copiesMax, ...privacy };
       await blocks.retain(cid, "shared", { whole: true, bytes });
       // A member that saw the share without its copy would fetch one that nobody needs.
       await shares.setHeld(root, true);
@@ -471,6 +480,17 @@ export class Files {
       this.#deps.announcer.onShared(cid);
       return { ...record, name, owner: candidates.self };
     });
+  }
+
+  /** Concurrent shares of a name are fetched by their CIDs, so those are looked up too. */
+  async #hasPrivateFiles(nameOrCid: string, root: string): Promise<boolean> {
+    const { clock, shares } = this.#deps;
+    const breathe = createYielder(clock);
+    for (const page of isCid(nameOrCid) ? shares.pages() : [shares.get(nameOrCid)]) {
+      if (page.some((share) => share.root === root && share.hasPrivateFiles)) return true;
+      await breathe();
+    }
+    return false;
   }
 
   async #open(

@@ -18,6 +18,9 @@ export const Share = Type.Object(
     copiesMin: Count,
     copiesMax: Count,
     owner: Type.String({ description: "peer id of the member that shares it" }),
+    hasPrivateFiles: Type.Optional(
+      Type.Boolean({ description: "it has files or folders that only their owner could use" }),
+    ),
   },
   { title: "Share" },
 );

@@ -70,10 +70,15 @@ export class ShareProtection {
   }
 
   /** Rejects with `BAD_FILE` if there is anything at the path but a version that the user got or shared. */
-  async checkUnchanged(name: string, path: string, signal: AbortSignal): Promise<void> {
+  async checkUnchanged(
+    name: string,
+    path: string,
+    signal: AbortSignal,
+    onPrivate: () => void,
+  ): Promise<void> {
     const facts = await lstat(path).catch(() => undefined); // checkPathFree reports the problem
     if (facts === undefined || facts.isSymbolicLink()) return checkPathFree(path);
-    const root = await rootOfPath(path, this.#deps.hasher, signal);
+    const root = await rootOfPath(path, this.#deps.hasher, signal, onPrivate);
     if (this.#known(name).includes(root)) return;
     throw new CoterieError("BAD_FILE", `${quotePath(path)} has changes that are not shared`, {
       hint: "write the share to another path with -o, and merge the two",

@@ -229,8 +229,10 @@ function nameOrRoot(key: string): string {
 const recordVersion = 1;
 
 function encodeShareRecord(record: ShareRecord): Uint8Array {
-  const { root, kind, bytes, copiesMin: min, copiesMax: max } = record;
-  return encodeUtf8(JSON.stringify({ v: recordVersion, root, kind, bytes, min, max }));
+  const { root, kind, bytes, copiesMin: min, copiesMax: max, hasPrivateFiles } = record;
+  return encodeUtf8(
+    JSON.stringify({ v: recordVersion, root, kind, bytes, min, max, hasPrivateFiles }),
+  );
 }
 
 /** Undefined for an unknown version and for invalid records, since any member can write one. Ignores unknown fields. */
@@ -243,7 +245,15 @@ function decodeShareRecord(value: Uint8Array): ShareRecord | undefined {
     if (!isCount(min) || !isCount(max) || min < 1 || max < min || max > fileLimits.copiesMax) {
       return undefined;
     }
-    return { root: parseRootCid(root).toString(), kind, bytes, copiesMin: min, copiesMax: max };
+    const privacy = fields["hasPrivateFiles"] === true && { hasPrivateFiles: true };
+    return {
+      root: parseRootCid(root).toString(),
+      kind,
+      bytes,
+      copiesMin: min,
+      copiesMax: max,
+      ...privacy,
+    };
   } catch {
     return undefined;
   }

@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
 import { expect, test } from "vitest";
 import { codedError } from "../../support/coded-error.ts";
+import { setMode } from "../../support/file-mode.ts";
 import { bytesOf, MiB } from "./fixture.ts";
 import { done, member, options, plant, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";
@@ -76,4 +77,29 @@ test("an update does not replace changes that are made while it is fetched", asy
   writeFileSync(copy, "one");
   await done(b.files.get("n", copy, signal, { replace: true }));
   expect(readFileSync(copy, "utf8")).toBe("two");
+});
+
+test.each([
+  ["a private file", "dir/inner/key", "dir/inner/key", 0o600],
+  ["a folder with a private file", "dir", "dir/inner/key", 0o700],
+  ["a folder with a private folder", "dir", "dir/inner", 0o700],
+])("a copy of %s is private", async (_, shared, closed, mode) => {
+  const network = new Network();
+  const [a, b] = [await member(network, "a"), await member(network, "b")];
+  mkdirSync(join(a.folder, "dir/inner"), { recursive: true });
+  writeFileSync(join(a.folder, "dir/inner/key"), "secret");
+  const add = () =>
+    done(a.files.add(join(a.folder, shared), { ...options, name: "n", replace: true }, signal));
+  const modeOf = async (nameOrCid: string, to: string, replace = false) => {
+    await done(b.files.get(nameOrCid, join(b.folder, to), signal, { replace }));
+    return statSync(join(b.folder, to)).mode & 0o777;
+  };
+  const { root } = await add();
+  expect(await modeOf("n", "open")).toBe(statSync(join(a.folder, shared)).mode & 0o777);
+  setMode(join(b.folder, "open", relative(shared, closed)), 0o700);
+  expect(await modeOf("n", "open", true)).toBe(mode);
+
+  setMode(join(a.folder, closed), 0o700);
+  expect(await add()).toMatchObject({ root });
+  expect([await modeOf("n", "by name"), await modeOf(root, "by CID")]).toEqual([mode, mode]);
 });

@@ -41,6 +41,8 @@ export type AddPathOptions = {
   readonly isWorkplace?: boolean;
   /** Called for each data directory, or link into one, that is left out. Without it, they are refused. */
   readonly onLeftOut?: (path: string) => void;
+  /** Called for each file or folder that only its owner may use. */
+  readonly onPrivate?: () => void;
   readonly signal: AbortSignal;
   /** Called with the number of bytes read since the last call. */
   onRead(bytes: number): void;
@@ -71,8 +73,9 @@ export async function rootOfPath(
   path: string,
   hasher: Hasher,
   signal: AbortSignal,
+  onPrivate: () => void,
 ): Promise<string> {
-  const options = { outsideLinks: "keep", signal, onRead: () => undefined } as const;
+  const options = { outsideLinks: "keep", signal, onPrivate, onRead: () => undefined } as const;
   return (await addPath(new BlockWriter(discardingBlocks, hasher), path, options)).cid.toString();
 }
 
@@ -108,6 +111,8 @@ class PathImporter {
   /** `base` is the depth of the last link that was followed. */
   async folder(path: string, depth: number, base = 0): Promise<BuiltNode> {
     if (depth >= fileLimits.dagDepthMax / 2) throw badFile(path, "folders are nested too deep");
+    const facts = await stat(path, { bigint: true }).catch(() => undefined); // listFolder reports the problem
+    if (facts !== undefined) this.#notePrivacy(facts);
     const files: Promise<BuiltEntry>[] = [];
     const entries: BuiltEntry[] = [];
     try {
@@ -155,6 +160,7 @@ class PathImporter {
   async #content(path: string, file: FileHandle): Promise<BuiltNode> {
     const before = await file.stat({ bigint: true });
     if (!before.isFile()) throw badFile(path, "it is not a regular file");
+    this.#notePrivacy(before);
     const size = Number(before.size);
     let read = 0;
     const onRead = (bytes: number): void => {
@@ -173,6 +179,10 @@ class PathImporter {
     throw new CoterieError("FILE_CHANGED", `${quotePath(path)} changed while it was read`, {
       hint: "add it again when nothing is writing to it",
     });
+  }
+
+  #notePrivacy({ mode }: BigIntStats): void {
+    if ((mode & 0o077n) === 0n) this.#options.onPrivate?.();
   }
 
   #metadataOf({ mode, mtimeNs }: BigIntStats): FileMetadata | undefined {

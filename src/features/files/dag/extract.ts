@@ -54,6 +54,8 @@ export type ExtractOptions = {
   readonly restoresMetadata?: true;
   /** The user and group that get the files with restored modes. */
   readonly owner?: number | undefined;
+  /** Closes the file, or the top folder, to other users. */
+  readonly isPrivate?: boolean;
   /** The path is created once this has resolved. */
   readonly whole?: Promise<unknown>;
   /** Called just before what is at the path is replaced; throws to keep it. Without it, the path must not exist. */
@@ -80,10 +82,11 @@ export async function extract(read: ReadBlock, root: CID, path: string, options:
     const writer = new Extractor(read, options, freeBytesOn(await statfs(parent)));
     const node = await readNode(read, root, options.signal);
     if (node.kind === "symlink") throw badDag(root, "it is only a symbolic link");
+    const modeMax = options.isPrivate ? 0o700 : 0o777;
     if (node.kind === "file") {
-      await writer.file(node, temporary);
+      await writer.file(node, temporary, modeMax);
     } else {
-      await writer.folder(node, temporary, 0);
+      await writer.folder(node, temporary, 0, modeMax);
       await writer.links();
     }
     writer.checkMissing(temporary);
@@ -121,10 +124,10 @@ class Extractor {
     this.#bytesLeft = bytesMax;
   }
 
-  async folder(node: UnixfsNode, path: string, depth: number): Promise<void> {
+  async folder(node: UnixfsNode, path: string, depth: number, mode = 0o777): Promise<void> {
     if (depth >= fileLimits.dagDepthMax / 2) throw tooDeep(fileLimits.dagDepthMax / 2);
     const { signal } = this.#options;
-    await mkdir(path);
+    await mkdir(path, mode);
     const files: Promise<void>[] = [];
     try {
       for await (const { cid, name } of readFolder(
@@ -162,7 +165,7 @@ class Extractor {
     await this.#flushLater(() => syncFolder(path));
   }
 
-  async file(node: FileNode, path: string): Promise<void> {
+  async file(node: FileNode, path: string, modeMax = 0o777): Promise<void> {
     const { owner, restoresMetadata } = this.#options;
     this.#bytesLeft -= node.size;
     if (this.#bytesLeft < 0) {
@@ -174,7 +177,7 @@ class Extractor {
     const file = await open(
       path,
       O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW,
-      restoresMetadata || (node.mode ?? 0) & constants.S_IXUSR ? 0o777 : 0o666,
+      (restoresMetadata || (node.mode ?? 0) & constants.S_IXUSR ? 0o777 : 0o666) & modeMax,
     );
     try {
       await this.#writeContent(node, file);
