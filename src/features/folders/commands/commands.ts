@@ -4,9 +4,10 @@ import type { Command } from "../../../cli/command.ts";
 import { collectList, collectOption, parsePastTime } from "../../../cli/options.ts";
 import { spellingsOf } from "../../../cli/verbs.ts";
 import { CoterieError } from "../../../core/errors.ts";
+import { confirm } from "./confirm-command.ts";
 import { conflicts, explain, history, keep, restore } from "./file-commands.ts";
 import { yesHelp } from "../../losses/farewell.ts";
-import { add, compact, confirm, join, leave, setPaused } from "./membership-commands.ts";
+import { add, compact, join, leave, setPaused } from "./membership-commands.ts";
 import { ls, status } from "./status-commands.ts";
 import { verify } from "./verify-command.ts";
 
@@ -125,10 +126,13 @@ export function folderCommands(folder: Command): void {
     .examples("coterie folder keep ~/notes/plan.md")
     .run(keep);
   ofFolder("confirm", "approve what a folder is waiting for, such as a mass deletion")
-    .description("Without options, it approves everything.")
+    .description(
+      "Without options, it approves everything. On a terminal, it first lists the paths and asks.",
+    )
     .option("--deletions", "approve a mass deletion or truncation")
     .option("--unignored", "send the files that are no longer ignored")
     .option("--rejoin", "join again with what the directory has now")
+    .option("-y, --yes", "do not ask")
     .examples("coterie folder confirm notes", "coterie folder confirm notes --deletions")
     .run(confirm);
   ofFolder("compact", "free the quota that deleted paths take")

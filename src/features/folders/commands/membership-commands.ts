@@ -10,7 +10,7 @@ import { expandHome } from "../../../host/data-dir/data-dir.ts";
 import { printNotes, warnOrAsk, wouldAsk } from "../../losses/farewell.ts";
 import type { Loss } from "../../losses/loss-schema.ts";
 import { unchecked } from "../../losses/losses.ts";
-import type { ConfirmQuery, FolderDetails } from "../schema.ts";
+import type { FolderDetails } from "../schema.ts";
 import { nextStepText } from "../summary-text.ts";
 import { findFolder } from "./find-folder.ts";
 import { printFolder, untilSettled } from "./status-commands.ts";
@@ -64,7 +64,7 @@ function nameFor(path: string): string {
 }
 
 /** On a terminal it shows the progress of the first sync. */
-async function follow(call: CommandContext, folder: FolderDetails): Promise<void> {
+export async function follow(call: CommandContext, folder: FolderDetails): Promise<void> {
   if (!call.out.tty || call.out.json) return printFolder(call, folder);
   call.out.note("It keeps synchronizing in the background, even after Ctrl-C.");
   return printFolder(call, await untilSettled(call, folder));
@@ -103,20 +103,6 @@ export async function join(
   await follow(call, folder);
 }
 
-export async function confirm(
-  call: CommandContext,
-  given: string | undefined,
-  { deletions, unignored, rejoin }: ConfirmQuery,
-): Promise<void> {
-  const query = {
-    ...(deletions && { deletions }),
-    ...(unignored && { unignored }),
-    ...(rejoin && { rejoin }),
-  };
-  const { name } = await findFolder(call, given);
-  await follow(call, await call.client.request("POST /v1/folders/{name}/confirm", { name, query }));
-}
-
 export async function setPaused(
   call: CommandContext,
   given: string | undefined,
@@ -149,6 +135,19 @@ async function previewLeave({ client }: CommandContext, name: string): Promise<L
   }
 }
 
+/** A message can name an age, which changes by itself. */
+const gistOf = ({ risk, amount, withheldPaths, uncoveredPaths }: Loss): string =>
+  JSON.stringify([risk, amount?.items, amount?.bytes, withheldPaths, uncoveredPaths]);
+
+/** Throws `CONFLICT` if leaving would now put anything else at risk than the user has agreed to. */
+async function checkUnchanged(call: CommandContext, name: string, shown: Loss[]): Promise<void> {
+  const agreed = new Set(shown.map(gistOf));
+  if ((await previewLeave(call, name)).every((loss) => agreed.has(gistOf(loss)))) return;
+  throw new CoterieError("CONFLICT", `${name} has changed meanwhile, so this node stays in it`, {
+    hint: "run this again to see what is at risk now",
+  });
+}
+
 export async function leave(
   call: CommandContext,
   given: string | undefined,
@@ -160,6 +159,7 @@ export async function leave(
   const advice = `The files stay on this disk. To copy them first, ${resume}run: coterie sync --folder ${quote(name)}`;
   const named = wouldAsk(call, yes) ? await previewLeave(call, name) : [];
   await warnOrAsk(call, { ...farewell, advice, losses: named });
+  if (named.length > 0) await checkUnchanged(call, name, named);
   const answer = await call.client.request("DELETE /v1/folders/{name}", { name, query: { force } });
   if (call.out.json) return call.out.printJson(answer);
   if (named.length === 0)
