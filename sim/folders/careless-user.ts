@@ -42,7 +42,7 @@ class CarelessUser {
   async run(): Promise<StoryResult> {
     const prng = this.#prng;
     const opening = [() => this.#store(), () => this.#erase()];
-    const steps = [
+    const steps: (() => void | Promise<void>)[] = [
       ...opening,
       () => this.#joinWithArchive(),
       () => this.#joinWithArchive(),

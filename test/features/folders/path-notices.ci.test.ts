@@ -224,6 +224,12 @@ describe("a deleted file that exceeds the history's budget", () => {
     expect(noticesOn(bob)).toEqual([]);
   });
 
+  test("is no longer named once another member has restored it", async () => {
+    const { bob, carl, world } = await deleted(3, fill);
+    await restoreOn(world, carl, { path: "large" });
+    expect(noticesOn(bob)).toEqual([]);
+  });
+
   test("is not named again once dismissed", async () => {
     const { bob, world } = await deleted(3, fill);
     dismiss(bob);

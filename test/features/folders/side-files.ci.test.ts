@@ -1,5 +1,5 @@
 /** Files with the names and first bytes of SQLite's, in virtual time. databases.ci.test.ts has real ones. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Machine } from "../../../sim/folders/machine.ts";
 import { move, remove, save, treeOf } from "../../../sim/folders/user.ts";
 import { databaseReasons } from "../../../src/features/folders/model/databases.ts";
@@ -61,37 +61,73 @@ test.each([
   expect([treeOf(ann), "db" in treeOf(bob)]).toEqual([{ db: pages("1") }, isPut]);
 });
 
-/** The side files are sent while nothing shows what they are, as an earlier release would send them. */
-async function withSentSideFiles() {
-  const all = await rotGroup({ db: "?".repeat(512), "db-wal": "1", "db-shm": "2" });
-  expect(treeOf(all.bob)).toEqual(treeOf(all.ann));
+const opened = { db: pages("1"), "db-wal": log, "db-shm": index };
+
+/** Makes the machine send side files, as an earlier release does, until its next start. */
+function asEarlierRelease({ running }: Machine): void {
+  vi.spyOn(running!.disk, "databases").mockResolvedValue([]);
+}
+
+/** ann has sent an open database, and bob has all its files from before his upgrade. */
+async function upgraded() {
+  const all = await rotGroup({});
+  const { ann, bob, restart, settle } = all;
+  asEarlierRelease(ann);
+  saveAll(ann, opened);
+  await settle();
+  asEarlierRelease(bob);
+  saveAll(bob, opened);
+  await settle();
+  await restart(bob);
   return all;
 }
 
 test.each([false, true])("a received log is deleted unless opened here: %s", async (isOpened) => {
-  const { ann, bob, settle } = await withSentSideFiles();
-  if (isOpened) save(bob, "db-shm", index);
+  const { ann, bob, settle } = await upgraded();
+  if (isOpened) save(bob, "db-shm", `${index}2`);
   for (const path of ["db-wal", "db-shm"]) remove(ann, path);
   await settle();
-  expect("db-wal" in treeOf(bob)).toBe(isOpened);
+  expect(["db-wal" in treeOf(bob), problemsOf(bob)]).toEqual([
+    isOpened,
+    isOpened ? { "db-wal": open } : {},
+  ]);
+});
+
+test("a received log is not updated", async () => {
+  const { ann, bob, settle } = await upgraded();
+  save(ann, "db-wal", `${log}2`);
+  await settle();
+  expect([treeOf(bob), problemsOf(bob)]).toEqual([opened, { "db-wal": openElsewhere }]);
+});
+
+test("a log that was sent from here stays when another member deletes it", async () => {
+  const { ann, bob, restart, settle } = await upgraded();
+  await restart(ann);
+  for (const path of ["db-wal", "db-shm"]) remove(bob, path);
+  await settle();
+  expect([treeOf(ann), problemsOf(ann)]).toEqual([opened, { "db-wal": open }]);
+});
+
+test("a log that arrives before its database is refused, unless it is a conflict copy", async () => {
+  const { ann, bob, settle } = await rotGroup({});
+  const copy = { "a.conflict-0123abcd.db-wal": log };
+  asEarlierRelease(ann);
+  saveAll(ann, { "db-wal": log, ...copy });
+  await settle();
+  expect([treeOf(bob), problemsOf(bob)]).toEqual([copy, { "db-wal": openElsewhere }]);
 });
 
 test("a database waits while the folder has its log, which keep can drop", async () => {
-  const { ann, bob, settle, world } = await withSentSideFiles();
-  for (const path of ["db-wal", "db-shm"]) remove(bob, path);
+  const { ann, bob, settle, world } = await rotGroup({});
+  asEarlierRelease(ann);
+  saveAll(ann, opened);
   await settle();
-  bob.side = 1;
+  expect(treeOf(bob)).toEqual({ db: pages("1") });
   save(bob, "db", pages("2"));
-  await world.during(bob.stop());
-  save(ann, "db-wal", "3");
   await settle();
-  bob.side = 0;
-  world.start(bob);
-  await world.run(1_000);
-  save(bob, "db", pages("4"));
+  expect([treeOf(ann), problemsOf(bob)["db"]]).toEqual([opened, openElsewhere]);
+  await world.during(ann.stop());
+  for (const path of ["db-wal", "db-shm"]) await world.during(bob.running!.engine.keep(path));
   await settle();
-  expect(problemsOf(bob)).toEqual({ db: openElsewhere, "db-wal": openElsewhere });
-  await world.during(bob.running!.engine.keep("db-wal"));
-  await settle();
-  expect([treeOf(bob), problemsOf(bob)]).toEqual([{ db: pages("4") }, {}]);
+  expect(problemsOf(bob)).toEqual({});
 });

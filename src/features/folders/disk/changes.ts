@@ -4,7 +4,7 @@ import { databaseReasons } from "../model/databases.ts";
 import { childOf, nameOf, parentOf } from "../model/paths.ts";
 import { hasOneSpelling } from "../model/spellings.ts";
 import { type Cause, causeOf } from "./causes.ts";
-import { isInUse, isSidePath } from "./databases.ts";
+import { isInUse, isSideFile } from "./databases.ts";
 import {
   attempt,
   type FileStat,
@@ -68,7 +68,7 @@ export const isCaseTwin = (a: string, b: string): boolean =>
   a !== b && a.toLowerCase().toUpperCase() === b.toLowerCase().toUpperCase();
 
 const stale: Outcome = { kind: "stale" };
-const inUse: Outcome = { kind: "failed", reason: databaseReasons.open, cause: "database" };
+const inUse = { kind: "failed", reason: databaseReasons.open, cause: "database" } as const;
 const noStat: FileStat = { ino: 0, size: 0, mtimeMs: 0, ctimeMs: 0 };
 
 export class Changes {
@@ -181,7 +181,8 @@ export class Changes {
     }
     attempt(() => fs.setMtime(temp, change.mtimeMs)); // some file systems lack the years before 1980
     const placed = fs.stat(temp)!;
-    if (isInUse(fs, at, [current?.size, built.size]) || isSidePath(fs, at)) return inUse;
+    if (isInUse(fs, at, [current?.size, built.size])) return inUse;
+    if (isSideFile(fs, path, temp)) return { ...inUse, reason: databaseReasons.openElsewhere };
     if (!(replaces ? this.#replace(temp, at, replaces) : this.#create(temp, at))) return stale;
     if (replaces && current!.nlink > 1) this.#links.detach(replaces.to);
     this.touched.add(parentOf(temp));

@@ -1,6 +1,7 @@
 /** Recognizes SQLite's databases by their bytes, so that other files may have names such as `sea-wal`. See sqlite.org/fileformat.html. */
 import { unlessFailing } from "../../../host/files.ts";
 import { databaseOf, hasSideName, hasWholePages, sideSuffixes } from "../model/databases.ts";
+import { isConflictCopy } from "../model/paths.ts";
 import { type FileStat, type FileSystem, statOf } from "./file-system.ts";
 
 export type Database = {
@@ -21,9 +22,9 @@ const signatures: Readonly<Record<string, RegExp>> = {
   "-journal": /^d9d505f920a163d7/,
 };
 
-function hasSignature(fs: FileSystem, at: string, suffix: string): boolean {
+function hasSignature(fs: FileSystem, file: string, suffix: string): boolean {
   const start = Buffer.alloc(16);
-  unlessFailing(() => fs.read(at + suffix, 0, start));
+  unlessFailing(() => fs.read(file, 0, start));
   return signatures[suffix]!.test(start.toString("hex"));
 }
 
@@ -34,10 +35,10 @@ export function databaseAt(fs: FileSystem, at: string): Database | undefined {
     const inode = unlessFailing(() => fs.stat(at + suffix));
     if (inode?.kind === "file") files[suffix] = statOf(inode);
   }
-  if (!Object.keys(files).some((suffix) => hasSignature(fs, at, suffix))) return undefined;
+  if (!Object.keys(files).some((suffix) => hasSignature(fs, at + suffix, suffix))) return undefined;
   const log = files["-wal"];
   // A journal gets its signature before the database is changed, and loses it at the commit.
-  if (log?.size || (files["-journal"] && hasSignature(fs, at, "-journal")))
+  if (log?.size || (files["-journal"] && hasSignature(fs, `${at}-journal`, "-journal")))
     return { state: "busy", files };
   return { state: log === undefined ? "closed" : "idle", files };
 }
@@ -49,7 +50,8 @@ export function isInUse(fs: FileSystem, at: string, sizes: (number | undefined)[
   return state === "busy" || (state === "idle" && files?.[""] !== undefined);
 }
 
-/** True if SQLite would take a file at this path for a part of a database. */
-export function isSidePath(fs: FileSystem, at: string): boolean {
-  return hasSideName(at) && databaseAt(fs, databaseOf(at))?.files[""] !== undefined;
+/** True if the download is a side file. It can arrive before its database, which would then look open. */
+export function isSideFile(fs: FileSystem, path: string, temp: string): boolean {
+  const suffix = path.slice(databaseOf(path).length);
+  return suffix !== "" && !isConflictCopy(path) && hasSignature(fs, temp, suffix);
 }

@@ -73,20 +73,18 @@ function holdsSideFile(
 ): boolean {
   const { backlog, index, rules } = deps;
   const [base, winner, main] = [index.base(path), winnerAt(deps, path), databaseOf(path)];
-  const isIgnored = rules.current.ignores(main, false);
   const isHere = found.kind === "file";
   if (!isHere && (base !== undefined || winner.kind !== "file")) return false;
-  if (database?.files[""] === undefined && equalsBase(found, base)) {
-    // Only the bytes of the other file tell whether this is a side file.
-    if (isHere || isIgnored || index.base(main) || !hasWholePages(sizeOf(winnerAt(deps, main))))
-      return false;
-    backlog.reportIncoming(path, "error", `it waits for ${main}`);
-    return true;
-  }
   if (database === undefined) return false;
+  // A log without a database is an ordinary file if the folder has it already.
+  if (isHere && !database.files[""] && isSameStat(base?.stat, found.stat)) return false;
   const isReceived = areReceived(deps, main, database);
   if (isHere && isReceived && winner.kind === "deleted") return false;
-  const hasCommits = isHere && database.state === "busy" && !path.endsWith("-shm") && !isIgnored;
+  const hasCommits =
+    isHere &&
+    database.state === "busy" &&
+    !path.endsWith("-shm") &&
+    !rules.current.ignores(main, false);
   if (hasCommits && !isReceived) backlog.report(path, "error", databaseReasons.open, "database");
   else if (winner.kind === "file" && (hasCommits || !hasSameBytes(winner, base?.content ?? absent)))
     backlog.reportIncoming(path, "impossible", databaseReasons.openElsewhere, "database");

@@ -64,7 +64,7 @@ export class PathNotices {
   dismiss(notices: readonly PathNotice[]): void {
     this.#index.store.transaction(() => {
       for (const { kind, path } of notices) {
-        const isGone = kind === "evicted" || this.#index.base(path) === undefined;
+        const isGone = this.#index.base(path) === undefined;
         this.#rows.set(keyOf(kind, path), isGone ? undefined : { kind, path, isDismissed: true });
       }
     });
@@ -84,7 +84,7 @@ export class PathNotices {
     const isKept = (base: NewBase | undefined): boolean =>
       base !== undefined && hasSameBytes(base.content, kept!.content);
     if (kept !== undefined) return isKept(next) && !isKept(before);
-    if (kind === "evicted") return next !== undefined;
+    if (kind === "evicted") return true;
     // A folder that joins again forgets all bases for a moment.
     if (next === undefined) return this.#index.meta !== undefined;
     return kind === "leftBehind" && next.atMs !== before?.atMs;
