@@ -218,7 +218,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/folders/model/planner.ts",
     from: "hasLost && mayWrite ?",
     to: "false ?",
-    found: { mode: ["--folders"], seed: 8, seedsMax: 20, violation: lostContent },
+    found: { mode: ["--folders"], seed: 9, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {

@@ -22,6 +22,8 @@ const machinesMax = 4;
 /** `erasedMs` is absent while nobody has erased the file since it was last stored. */
 type Stored = { readonly path: string; readonly data: string; erasedMs?: number | undefined };
 
+type Step = () => void | Promise<void>;
+
 export function simulateCarelessUser(seed: number): Promise<StoryResult> {
   return new CarelessUser(seed).run();
 }
@@ -41,8 +43,8 @@ class CarelessUser {
 
   async run(): Promise<StoryResult> {
     const prng = this.#prng;
-    const opening = [() => this.#store(), () => this.#erase()];
-    const steps: (() => void | Promise<void>)[] = [
+    const opening: Step[] = [() => this.#store(), () => this.#erase()];
+    const steps: Step[] = [
       ...opening,
       () => this.#joinWithArchive(),
       () => this.#joinWithArchive(),
