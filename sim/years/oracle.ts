@@ -101,14 +101,14 @@ export class DiskOracle {
   }
 
   onChange(state: State, keys: readonly KeyRef[]): void {
-    for (const subject of keys) {
-      const name = subjectName(subject);
+    for (const [name, subject] of new Map(keys.map((key) => [subjectName(key), key]))) {
       const before = this.#held.get(name) ?? [];
       const now = Array.from(state.live(subject), ({ encoded, writer, stamp, hash }): Written => {
         return { subject, entry: decodeEntry(encoded), writer, stamp, hash: toHex(hash) };
       });
       this.#held.set(name, now);
-      const added = now.filter(({ hash }) => !before.some((old) => old.hash === hash));
+      const [had, has] = [before, now].map((all) => new Set(all.map(({ hash }) => hash)));
+      const added = now.filter(({ hash }) => !had!.has(hash));
       for (const entry of added.filter((each) => this.#isUsers(each))) {
         this.#heard.set(entry.hash, entry);
         this.#all.ofUsers.set(entry.hash, entry);
@@ -120,7 +120,7 @@ export class DiskOracle {
       this.checkDeleted(added, this);
       this.#noteDeletions(added);
       for (const old of before.filter(isValue)) {
-        if (now.some(({ hash }) => hash === old.hash)) continue;
+        if (has!.has(old.hash)) continue;
         this.#vanished.push(old);
         if (!now.some((entry) => beats(entry, old))) this.onDropped(old);
       }

@@ -37,12 +37,13 @@ function storedKeys(place: TypePlace, prefix: string, from: string): IteratorObj
 }
 
 /** The latest first. */
-export function* erasuresOf(place: TypePlace, key: string): Generator<KeyErasure> {
+export function erasuresOf(place: TypePlace, key: string): IteratorObject<KeyErasure> {
   const { state, type } = place;
-  if (type === "set") return yield* removalsFrom(place, key);
+  if (type === "set") return removalsFrom(place, key).values();
   const holds = state.history.unseen.list(historyName({ ...place, key })).toArray();
-  for (const erasure of state.erasures.of({ ...place, key }))
-    yield { ...erasure, hold: holds.find(({ stamp }) => stamp === erasure.stamp) };
+  return state.erasures.of({ ...place, key }).map((erasure) => {
+    return { ...erasure, hold: holds.find(({ stamp }) => stamp === erasure.stamp) };
+  });
 }
 
 /** The elements that one command removed count as one erasure. */

@@ -26,7 +26,10 @@ export function itemWrites(open: OpenNamespace, item: KeyItem, isNewer: IsNewer)
   let revertsAt: bigint | undefined;
   const make: DeferredWrite["make"] = (live, at) => {
     let found: readonly LiveEntry[] | undefined;
-    const once = { ...live, [Symbol.iterator]: () => (found ??= [...live]).values() };
+    const once: KeyEntries = {
+      select: (filter) => live.select(filter),
+      [Symbol.iterator]: () => (found ??= [...live]).values(),
+    };
     const entry = first!.make(once, at);
     if (entry && found?.length && replacedStamps(item, found).some(isNewer)) revertsAt = at.stamp;
     return entry;

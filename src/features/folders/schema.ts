@@ -69,6 +69,12 @@ export const FolderOverview = Type.Object(
     ...FolderSummary.properties,
     otherMembers: Type.Optional(OtherMembers),
     keepers: Type.Optional(Type.Array(SealedCopy)),
+    deletedDirectory: Type.Optional(
+      Type.Object(
+        { path: Type.String(), at: Type.Integer({ description: "Unix ms" }) },
+        { description: "the directory that was deleted last, if that is among the latest changes" },
+      ),
+    ),
   },
   { title: "FolderSummary" },
 );

@@ -1,4 +1,5 @@
 /** The state of folders as the API shows it. */
+import { join } from "node:path";
 import { durabilityLimits } from "../../durability/limits.ts";
 import { nameWithId } from "../../scopes/genesis.ts";
 import type { Policy } from "../../scopes/policy.ts";
@@ -12,6 +13,7 @@ import { folderLimits } from "./limits.ts";
 import { noticeView } from "./notice-texts.ts";
 import { isJoinable, otherParticipants } from "./participants.ts";
 import { count, countConflicts, problemsOf } from "./problems.ts";
+import { lastDeletedDirectory } from "./recent-changes.ts";
 import type {
   FolderDetails,
   FolderList,
@@ -31,6 +33,8 @@ export function summaryOf(folder: Folder): FolderOverview {
   const { phase, heldDeletions: _held, ...progress } = engine?.progress ?? noProgress;
   const conflicts = countConflicts(folder);
   const isStopped = engine === undefined || engine.failure !== undefined;
+  const isResting = phase === "idle" && !isStopped && folder.mayWrite;
+  const deleted = isResting && held ? lastDeletedDirectory(held.current.state) : undefined;
   return {
     name,
     path: settings.path,
@@ -43,6 +47,7 @@ export function summaryOf(folder: Folder): FolderOverview {
     connected: held?.sync.neighbours.filter((peer) => !policy?.listOnly.has(peer)).length ?? 0,
     ...(otherMembers && { otherMembers }),
     ...(sealedCopies.length > 0 && { keepers: sealedCopies }),
+    ...(deleted && { deletedDirectory: { ...deleted, path: join(settings.path, deleted.path) } }),
     problems: count(engine?.problems() ?? []),
     conflicts,
     revision: index?.meta?.counter ?? 0,

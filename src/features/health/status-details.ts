@@ -10,6 +10,7 @@ import {
 } from "../../cli/format.ts";
 import { padEnd, type Paint, truncate } from "../../cli/table.ts";
 import { wrap } from "../../cli/wrap.ts";
+import { deletedDirectoryText } from "../folders/deletion-text.ts";
 import { joinableText, nextStepText, summaryText } from "../folders/summary-text.ts";
 import { quotaText } from "../keepers/text.ts";
 import { sealedStateText } from "../sync/keeper-text.ts";
@@ -214,6 +215,7 @@ export function statusPage(
     (folder) => nextStepText(folder, runnable) ?? [],
   );
   const joinable = joinableText(status.folders?.joinable);
+  const deleted = deletedDirectoryText(status.folders?.list ?? [], look.now);
   const lines = [
     ...problemsOf(health, status).map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),
@@ -221,6 +223,7 @@ export function statusPage(
       truncate(line(title, text), look.columns),
     ),
     ...(step === undefined ? [] : [line("next", step)]),
+    ...(deleted === undefined ? [] : [line("undo", runnable(deleted))]),
     ...(joinable === undefined ? [] : [line("next", runnable(joinable))]),
   ];
   return [

@@ -5,6 +5,7 @@ import { type Column, displayWidth, type Style, tableLines } from "../../cli/tab
 import { wrap } from "../../cli/wrap.ts";
 import type { Member, Peer } from "../../client/client.ts";
 import { statusText } from "../../core/status-text.ts";
+import { deletedDirectoryText } from "../folders/deletion-text.ts";
 import { joinableText, nextStepText, summaryText } from "../folders/summary-text.ts";
 import { quotaText } from "../keepers/text.ts";
 import { runnableFix } from "../sync/text.ts";
@@ -175,7 +176,7 @@ function noteBelow(hidden: readonly MemberRow[], all: readonly Member[]): string
   return `and ${humanCount(hidden.length)} more (${counts.join(", ")}): coterie members`;
 }
 
-function folderLines({ folders }: Status, { columns, paint, runnable }: Layout): string[] {
+function folderLines({ folders }: Status, { columns, now, paint, runnable }: Layout): string[] {
   const all = folders?.list ?? [];
   if (all.length === 0) return [];
   const nameColumns = 20;
@@ -190,8 +191,10 @@ function folderLines({ folders }: Status, { columns, paint, runnable }: Layout):
   const rest = all.length - foldersMax;
   if (rest > 0) lines.push(runnable(`and ${rest} more: coterie folder ls`));
   const [step] = all.flatMap((folder) => nextStepText(folder, runnable) ?? []);
-  if (step === undefined) return lines;
-  return [...lines, ...wrap(escapeText(step), columns - 2).map((line) => `  ${line}`)];
+  const deleted = deletedDirectoryText(all, now);
+  const hints = [step, deleted && runnable(deleted)].flatMap((hint) => hint ?? []);
+  const wrapped = hints.flatMap((hint) => wrap(escapeText(hint), columns - 2));
+  return [...lines, ...wrapped.map((line) => `  ${line}`)];
 }
 
 function keptLines({ keepers }: Status, { paint, runnable }: Layout): string[] {

@@ -126,6 +126,7 @@ export class Erasures {
     if (row === undefined) return;
     const mayBeUnseen =
       this.#isOwn(row.writer) && !this.#isOwn(writer) && !isBookkeeping(keyRef.namespace);
+    if (!mayBeUnseen && this.#reverts.size === 0) return this.#history.record(tx, row, stamp);
     const erased = mayBeUnseen ? erasedBy(arrival, superseded, live) : undefined;
     const unseen = erased ? this.#unseenIn(erased, arrival) : [];
     this.#add(tx, keyRef, {

@@ -24,7 +24,7 @@ import {
 import { timestampMax, timestampMs } from "../hybrid-clock.ts";
 import { lifetimeOf } from "../lifetimes.ts";
 import { stateLimits } from "../limits.ts";
-import { liveEntries } from "../storage/live-entries.ts";
+import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
 import type { ApplyResult } from "../storage/live-entries-writer.ts";
 import { historyName, isErasureName } from "./erasure-rows.ts";
 import { type Hold, UnseenWork } from "./unseen-work.ts";
@@ -127,6 +127,16 @@ export class History {
     if (timestampMs(stamp) < this.completeSinceMs) return stamp;
     const received = readReceived(this.#store, namespace, author);
     return received?.since ?? (equals(author, this.#author) ? 0n : stamp);
+  }
+
+  /** Call it in the transaction in which an entry with this timestamp supersedes another. */
+  record(tx: StoreWriter, replaced: LiveEntry, by: bigint): void {
+    if (!this.#covers(replaced.keyRef)) return;
+    this.add(tx, {
+      name: replaced.keyRef,
+      version: versionOf(replaced),
+      replacedMs: timestampMs(by),
+    });
   }
 
   /** Call it after applying a peer's bundle. Keeps the versions that were superseded before they arrived. */

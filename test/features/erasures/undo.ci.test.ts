@@ -1,9 +1,10 @@
 /** Real daemons, and a user who follows what `status` prints. */
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { buildRelease } from "../../releases/build.ts";
-import { namedDaemons } from "../../support/named-daemons.ts";
+import { namedDaemons, soon } from "../../support/named-daemons.ts";
+import { sharedFolder, treeOf } from "../folders/folder-of-test.ts";
 
 type Network = Awaited<ReturnType<typeof namedDaemons>>;
 
@@ -189,4 +190,21 @@ test("dismiss clears the notice, which survives a restart", async () => {
   await run("ann", "dismiss");
   expect(await hintsOf(network, "ann")).toEqual([]);
   expect(await run("ann", "kv history g")).toContain("ann");
+});
+
+test("status names the command that restores a deleted directory, also where it was deleted", async () => {
+  const { daemons, run, output, untilPrints } = await namedDaemons(["ann", "bob"]);
+  const files = { "照片/2026/a.jpg": "a", "照片/b.jpg": "b", c: "c", d: "d", e: "e" };
+  const { a, b } = await sharedFolder(
+    { one: daemons.get("ann")!, other: daemons.get("bob")! },
+    files,
+  );
+  await run("ann", "sync --with bob");
+  rmSync(join(a, "照片"), { recursive: true });
+  await untilPrints("bob", "status", "folder restore");
+  await untilPrints("ann", "status", "folder restore");
+  const [, path] = /folder restore '?([^'\n]*)/.exec(await output("ann", "status"))!;
+  await run("ann", "folder restore", path!);
+  await expect.poll(() => [treeOf(a), treeOf(b)], soon).toMatchObject([files, files]);
+  await expect.poll(() => output("ann", "status"), soon).not.toContain("folder restore");
 });

@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import type { Machine } from "../../../sim/folders/machine.ts";
 import { move, remove, save } from "../../../sim/folders/user.ts";
-import { recentChanges } from "../../../src/features/folders/recent-changes.ts";
+import {
+  lastDeletedDirectory,
+  recentChanges,
+} from "../../../src/features/folders/recent-changes.ts";
 import { group } from "./sim-of-test.ts";
 import { countWork } from "./work-counts.ts";
 
@@ -50,4 +53,21 @@ test("listing reads only the latest entries, and nothing from the directory", as
   expect(work).toMatchObject({ calls: 0, names: 0 });
   expect(work!.rows).toBeGreaterThan(0);
   expect(work!.rows).toBeLessThan(25);
+});
+
+test("the last deleted directory is found, but no renamed or restored one, and no single file", async () => {
+  const files = { "a/b/c/1": "1", "a/b/2": "2", "a/3": "3", "a/4": "4", "old/5": "5" };
+  const { ann, bob, settle } = await group(files);
+  const found = () => [ann, bob].map(({ running }) => lastDeletedDirectory(running!.state)?.path);
+  for (const [step, path] of [
+    [() => remove(ann, "a/3"), undefined],
+    [() => move(ann, "old", "new"), undefined],
+    [() => remove(ann, "a/b"), "a/b"],
+    [() => save(bob, "later", "6"), "a/b"],
+    [() => ["c/1", "2"].map((each) => save(bob, `a/b/${each}`, "again")), undefined],
+  ] as const) {
+    step();
+    await settle();
+    expect(found()).toEqual([path, path]);
+  }
 });
