@@ -135,6 +135,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   namespaces: [
     "counters",
     "documents",
+    "erasures",
     "export",
     "kv",
     "logs",

@@ -83,6 +83,7 @@ const speed: Readonly<Record<string, Step>> = {
   "git-merges": bench("git-merges"),
   "old-documents": bench("old-documents"),
   "put-rate": bench("put-rate"),
+  "import-rate": bench("import-rate"),
   keystrokes: bench("keystrokes"),
   carets: bench("carets"),
   "council-speed": bench("council-speed"),

@@ -4,17 +4,16 @@
  */
 import { join } from "node:path";
 import { parseFlags } from "../../scripts/flags.ts";
-import { median } from "../../src/core/percentile.ts";
 import { buildRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
 import { type Cluster, randomKey, threeDaemons } from "../compare/writes.ts";
-import { printLoad, wholeNumber, withTemporaryFolder } from "../measurement.ts";
+import { printReleaseRatios } from "../release-ratios.ts";
 import { timed, times } from "../speed/runs.ts";
 import { takeTurns } from "../taking-turns.ts";
 
 const { values } = parseFlags({
   options: {
-    release: { type: "string", default: "8e77fefe" },
+    release: { type: "string", default: "fb7b96ea" },
     groups: { type: "string", default: "6" },
   },
 });
@@ -58,14 +57,8 @@ async function compareOnce(folder: string): Promise<number[]> {
   return ratios;
 }
 
-printLoad("before");
-const groups: number[][] = [];
-while (groups.length < wholeNumber("--groups", values.groups, 1))
-  groups.push(await withTemporaryFolder(compareOnce));
-for (const [at, { name }] of works.entries()) {
-  const ratios = groups.map((group) => group[at]!);
-  const each = ratios.map((ratio) => ratio.toFixed(2)).join(" ");
-  console.log(
-    `${name}: ${median(ratios).toFixed(2)} of the rate of ${values.release} (by group: ${each})`,
-  );
-}
+await printReleaseRatios(
+  works.map(({ name }) => name),
+  values,
+  compareOnce,
+);

@@ -45,6 +45,12 @@ const testedElsewhere = {
 };
 
 const uses: Record<string, () => Promise<void>> = {
+  async erasures() {
+    await one("log append erased first");
+    await one("log del erased");
+    await one("log undo erased");
+    await expectOnOther("log tail erased", "first");
+  },
   async admin() {
     await one("config set files.uploadRate 7MiB");
     await one("config reload");

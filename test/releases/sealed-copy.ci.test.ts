@@ -38,6 +38,7 @@ describe.each(releases)("a sealed copy of %s", (release) => {
     // Unpacking has moved the folder's directory.
     await coterieJson(["folder", "join", "notes", parts.notes], info);
     write(parts.notes, { "plan.md": "third" });
+    await coterieJson(["network", "root-key"], info); // The upgrade guide asks for this.
     await coterieJson(["sync", "--with", "vps"], info);
     for (const name of ["notes", "@pay"]) {
       const { code, out } = await coterie(["keeper", "verify", name], info);

@@ -139,6 +139,7 @@ export const promisedOptions: Readonly<
   "DELETE /v1/record/{ns}/{key}": ["copies"],
   "POST /v1/undo/{ns}/{key}": ["dryRun"],
   "POST /v1/undo/{ns}": ["dryRun"],
+  "POST /v1/erasures/{ns}/undo": ["dryRun"],
   "DELETE /v1/namespaces/{ns}": ["dryRun"],
   "DELETE /v1/folders/{name}": ["dryRun"],
   "DELETE /v1/keepers/{name}/members/{member}": ["dryRun"],

@@ -3,6 +3,7 @@ import { plural } from "../../cli/format.ts";
 import { scopeDataSets } from "../../durability/scope-data.ts";
 import { feature as counters } from "../counters/index.ts";
 import { feature as documents } from "../documents/index.ts";
+import { feature as erasures } from "../erasures/index.ts";
 import { feature as exportAndImport } from "../export/index.ts";
 import { apiOf, type DoctorCheckResult, type Feature, type Gauge } from "../feature.ts";
 import { feature as kv } from "../kv/index.ts";
@@ -24,7 +25,7 @@ import { heldSummaries } from "./views.ts";
 export const feature: Feature = {
   name: "namespaces",
   // other members can forward requests for their routes as soon as this feature starts
-  needs: [counters, documents, exportAndImport, kv, logs, notices, records, sets],
+  needs: [counters, documents, erasures, exportAndImport, kv, logs, notices, records, sets],
   start: (context) => {
     const [forwarder, server] = [new Forwarder(context), new HolderServer(context)];
     const stopServing = context.net.bulk.on(forwardPurpose, server);

@@ -61,7 +61,7 @@ test("each namespace has its live data, deletions and history, and its quota", a
       "live data": 81,
       deletions: 1,
       "deletion markers": 1,
-      history: 160,
+      history: 161,
     });
   }
   const { groups } = await usage("ann");

@@ -134,7 +134,13 @@ export function deleteKey(target: Target, type: keyof typeof deleteRoutes): Prom
     };
     return {
       title: `Delete ${target.key}?`,
-      body: <p>It is deleted on all members. {type !== "value" && "This cannot be undone."}</p>,
+      body: (
+        <p>
+          It is deleted on all members.{" "}
+          {type !== "value" &&
+            `The command ${type === "concurrent values" ? "kv undo --multi" : `${type} undo`} brings it back.`}
+        </p>
+      ),
       action: { text: "Delete", isDestructive: true, run },
     };
   });
