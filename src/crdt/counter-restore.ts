@@ -38,7 +38,9 @@ export function counterRestore(key: string, { entries }: Erasure): DeferredWrite
         else marks.set(floor, latestFirst[markedWritersMax]!.stamp);
       }
     }
-    return marks.size === 0 ? undefined : withMarks(counterAdd(key, by).make(live, at)!, [marks]);
+    if (marks.size === 0) return undefined;
+    const entry = counterAdd(key, by).make(live, at)!;
+    return withMarks(entry, [marksOf(entry), marks]);
   };
   return { ...counterAdd(key, 0n), make };
 }

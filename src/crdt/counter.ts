@@ -8,6 +8,7 @@ import { CoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { mergeClasses, decodeEntry } from "../state/format/entry.ts";
+import { marksOf, noMarks, withMarks } from "../state/history/marks.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { ReadEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
@@ -63,17 +64,16 @@ export function sumsOf(amount: bigint): CounterSums {
 function counterAddSums(key: string, by: CounterSums): DeferredWrite {
   const make: DeferredWrite["make"] = (live, { writer }) => {
     let sums: CounterSums = { added: 0n, taken: 0n };
+    let marks = noMarks;
     for (const { encoded } of live.select({ rows: "items", writer })) {
-      sums = decodeCounterSums(decodeEntry(encoded).body) ?? sums;
+      const own = decodeEntry(encoded);
+      sums = decodeCounterSums(own.body) ?? sums;
+      marks = marksOf(own);
     }
     const body = encodeCounterSums(addSums(sums, by));
-    return {
-      class: mergeClasses.perWriter,
-      type: counterType,
-      key,
-      body,
-      epoch: epochField(epochOf(live)),
-    };
+    const epoch = epochField(epochOf(live));
+    const entry = { class: mergeClasses.perWriter, type: counterType, key, body, epoch };
+    return marks.size === 0 ? entry : withMarks(entry, [marks]);
   };
   return counterWrite(key, make);
 }

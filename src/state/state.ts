@@ -492,11 +492,11 @@ export class State {
   ): { batch: LocalBatch; made?: { signed: VerifiedBundle; applied: ApplyResult } } {
     const { namespace } = batchToWrite;
     const { stamp } = at;
-    const { entries, refused } = resolveWrites(tx, batchToWrite, at);
+    const { entries, refused, read } = resolveWrites(tx, batchToWrite, at);
     const batch = { namespace, bundle: emptyBundle, stamp, entries: entries.length, refused };
     if (entries.length === 0) return { batch };
     const linked = entries.map((entry) =>
-      this.erasures.mark(tx, namespace, { ...at, entry: this.history.link(tx, namespace, entry) }),
+      this.erasures.link(tx, namespace, entry, at, read.get(entry)),
     );
     const signer = { ...this.#signer(), nonce: at.writer.subarray(authorBytes) };
     const made = signAndApply(tx, live, signer, { namespace, entries: linked, stamp });

@@ -13,6 +13,7 @@ import {
   type Entry,
   entryBytesUpperBound,
   mergeClasses,
+  recordType,
 } from "./format/entry.ts";
 import { type EntryFilter, liveEntries, type LiveEntry } from "./storage/live-entries.ts";
 import type { Budget } from "./quota.ts";
@@ -78,6 +79,8 @@ export type ResolvedWrites = {
   readonly entries: readonly Entry[];
   /** Errors of refused writes, by index in the batch. */
   readonly refused: ReadonlyMap<number, CoterieError>;
+  /** @internal The live entries of the registers and records whose writes have read them. */
+  readonly read: ReadonlyMap<Entry, readonly LiveEntry[]>;
 };
 
 /** Creates the entries of a batch. A `CoterieError` refuses only that write; other errors are rethrown. */
@@ -90,10 +93,11 @@ export function resolveWrites(
   const entries: Entry[] = [];
   const accepted: DeferredWrite[] = [];
   const refused = new Map<number, CoterieError>();
+  const read = new Map<Entry, readonly LiveEntry[]>();
   let bytes = 0;
   for (const [index, write] of writes.entries()) {
     try {
-      const entry = isDeferred(write) ? makeEntry(store, namespace, write, at) : write;
+      const entry = isDeferred(write) ? makeEntry(store, namespace, write, at, read) : write;
       if (entry === undefined) continue;
       budget?.(entry, () => removesContent(store, namespace, write, entry));
       if (isDeferred(write)) bytes += encodeEntry(entry).length;
@@ -105,9 +109,9 @@ export function resolveWrites(
       refused.set(index, toCoterieError(error));
     }
   }
-  if (atomic && refused.size > 0) return { entries: [], refused };
+  if (atomic && refused.size > 0) return { entries: [], refused, read };
   for (const write of accepted) write.onAccepted?.();
-  return { entries, refused };
+  return { entries, refused, read };
 }
 
 /** The budget of a full disk. Like a quota, it does not apply to the system namespaces. */
@@ -137,14 +141,21 @@ function makeEntry(
   namespace: string,
   write: DeferredWrite,
   at: WriterStamp,
+  read: Map<Entry, readonly LiveEntry[]>,
 ): Entry | undefined {
   const keyRef = keyRefOf(namespace, write);
+  // Writes of the other types need only the first of what may be very many entries.
+  const readsAll = write.class === mergeClasses.lastWriterWins || write.type === recordType;
+  let all: readonly LiveEntry[] | undefined;
   const live: KeyEntries = {
-    [Symbol.iterator]: () => liveEntries(store, keyRef),
-    select: (filter) => liveEntries(store, keyRef, filter),
+    [Symbol.iterator]: () =>
+      readsAll ? (all ??= [...liveEntries(store, keyRef)]).values() : liveEntries(store, keyRef),
+    select: (filter) => (all?.length === 0 ? [] : liveEntries(store, keyRef, filter)),
     restarts: () => readRestarts(store),
   };
-  return write.make(live, at);
+  const entry = write.make(live, at);
+  if (entry !== undefined && all !== undefined) read.set(entry, all);
+  return entry;
 }
 
 /** Size of class, type, epoch, and the numbers and lengths of all fields, for `DeferredWrite.bytes`. */

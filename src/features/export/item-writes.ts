@@ -27,11 +27,12 @@ export function itemWrites(open: OpenNamespace, item: KeyItem, isNewer: IsNewer)
   const make: DeferredWrite["make"] = (live, at) => {
     let found: readonly LiveEntry[] | undefined;
     const once: KeyEntries = {
-      select: (filter) => live.select(filter),
+      select: (filter) => (found?.length === 0 ? [] : live.select(filter)),
       [Symbol.iterator]: () => (found ??= [...live]).values(),
     };
     const entry = first!.make(once, at);
-    if (entry && found?.length && replacedStamps(item, found).some(isNewer)) revertsAt = at.stamp;
+    if (entry === undefined || !found?.some(({ stamp }) => isNewer(stamp))) return entry;
+    if (replacedStamps(item, found).some(isNewer)) revertsAt = at.stamp;
     return entry;
   };
   const onAccepted = (): void => {
@@ -86,10 +87,9 @@ function plainWrites(open: OpenNamespace, item: KeyItem): DeferredWrite[] {
           ({ name, value }) => !isSameValue(value, held.get(name)),
         );
         if (changed.length === 0) return undefined;
-        return (held.size === 0 ? all : recordChange(state, namespace, key, changed)).make(
-          live,
-          at,
-        );
+        return (
+          changed.length === item.fields.length ? all : recordChange(state, namespace, key, changed)
+        ).make(live, at);
       };
       return [{ ...all, make }];
     }

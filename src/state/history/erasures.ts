@@ -14,6 +14,7 @@ import { stateLimits } from "../limits.ts";
 import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
 import type { Arrival } from "../storage/live-entries-writer.ts";
 import { type KeyRef, keyRefOf } from "../storage/tables.ts";
+import type { WriterStamp } from "../write.ts";
 import { type Erased, erasedBy, type NewEntry, type Work } from "./erased-work.ts";
 import {
   decodeErasures,
@@ -25,7 +26,7 @@ import {
 } from "./erasure-rows.ts";
 import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
-import { hasAllMarks, marksOf, noMarks, subjectOf, withMarks } from "./marks.ts";
+import { hasAllMarks, type Marks, marksOf, noMarks, subjectOf, withMarks } from "./marks.ts";
 import { predecessorOf } from "./predecessors.ts";
 
 const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "log", "doc"]);
@@ -74,34 +75,43 @@ export class Erasures {
     if (this.#history.isOn) this.#reverts.add(revertId(key, stamp));
   }
 
-  /** Adds the marks to a new local entry. */
-  mark(tx: StoreWriter, namespace: string, next: NewEntry): Entry {
-    const { entry, writer, stamp } = next;
+  /** Adds its predecessor and its marks to a new local entry. A counter's own writes carry its marks on. */
+  link(
+    tx: StoreWriter,
+    namespace: string,
+    entry: Entry,
+    at: WriterStamp,
+    known?: readonly LiveEntry[],
+  ): Entry {
     const keyRef = keyRefOf(namespace, entry);
-    const opensEpoch = entry.epoch === stamp;
     const isRegister = entry.class === mergeClasses.lastWriterWins;
     // A register's deletion has an epoch if it is only signed again.
     const canErase = isRegister
       ? entry.epoch === undefined && lifetimeOf(entry) === undefined
-      : opensEpoch || entry.class === mergeClasses.perWriter;
-    if (!canErase || !isCovered(keyRef) || isBookkeeping(namespace)) return entry;
-    const live = (): Generator<LiveEntry> => liveEntries(tx, keyRef);
-    const own = { rows: "items", writer } as const;
-    const superseded = [...(isRegister || opensEpoch ? live() : liveEntries(tx, keyRef, own))];
+      : entry.epoch === at.stamp || entry.type === recordType;
+    if (!canErase || !isCovered(keyRef) || isBookkeeping(namespace))
+      return this.#history.link(tx, namespace, entry, known);
+    const live = known ?? [...liveEntries(tx, keyRef)];
+    const linked = this.#history.link(tx, namespace, entry, live);
+    // The predecessor of a key's first value says that it replaces nothing.
+    if (isRegister && live.length === 0) return linked;
+    const marks = this.#marksFor({ entry: linked, writer: at.writer, stamp: at.stamp }, live);
+    const isNeeded = this.#history.isOn || marks.some(({ size }) => size > 0);
+    return isNeeded ? withMarks(linked, marks) : linked;
+  }
+
+  /** Returns the marks of the entries that a write supersedes, and then its own. */
+  #marksFor(next: NewEntry, live: readonly LiveEntry[]): Marks[] {
+    const { entry, writer, stamp } = next;
+    const isFieldWrite = entry.type === recordType && entry.epoch !== stamp;
+    const superseded = isFieldWrite ? live.filter((row) => equals(row.writer, writer)) : live;
     const carried = superseded
       .filter(({ isDeletion }) => isDeletion || entry.class !== mergeClasses.appendOnly)
       .map(({ encoded }) => marksOf(decodeEntry(encoded)));
-    const isOwnRegister = isRegister && superseded.every((row) => this.#isOwn(row.writer));
-    const work = isOwnRegister ? [] : (erasedBy(next, superseded, live)?.work ?? []);
+    if (live.every((row) => this.#isOwn(row.writer))) return carried;
+    const work = erasedBy(next, superseded, () => live)?.work ?? [];
     const others = work.filter(({ author }) => !this.#isOwn(author));
-    const added = new Map(others.map(({ subject, state }) => [subject, state]));
-    const all = [...carried, marksOf(entry), added];
-    // No marks at all also say something, except on an addition to a counter, or a key's first value, which has no predecessor.
-    const isTelling =
-      opensEpoch || (isRegister ? superseded.length > 0 : entry.type === recordType);
-    return (isTelling && this.#history.isOn) || all.some(({ size }) => size > 0)
-      ? withMarks(entry, all)
-      : entry;
+    return [...carried, new Map(others.map(({ subject, state }) => [subject, state]))];
   }
 
   /** Call it in the transaction that applies an entry, while those that it supersedes can still be read. */
@@ -194,6 +204,7 @@ export class Erasures {
 
   /** Ends the holds for which an entry brings the proof, or that the user has made moot by writing the same register or fields. */
   #prove(tx: StoreWriter, arrival: Arrival): void {
+    if (!this.#history.unseen.mayHaveAny) return;
     const holds = [...this.#history.unseen.list(historyName(arrival.keyRef))];
     if (holds.length === 0) return;
     const isOwn = this.#isOwn(arrival.writer);

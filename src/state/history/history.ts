@@ -112,12 +112,12 @@ export class History {
     if (this.completeSinceMs < Infinity) this.start({ ageMs: Infinity, bytes: Infinity }, 0);
   }
 
-  /** Adds the predecessor to a new local entry. */
-  link(tx: StoreWriter, namespace: string, entry: Entry): Entry {
+  /** Adds the predecessor to a new local entry. `known` are the live entries, if the caller has read them. */
+  link(tx: StoreWriter, namespace: string, entry: Entry, known?: readonly LiveEntry[]): Entry {
     const keyRef = keyRefOf(namespace, entry);
     if (!this.#covers(keyRef) || entry.epoch !== undefined) return entry;
     if (entry.unknownFields && lifetimeOf(entry) === undefined) return entry;
-    const [live] = liveEntries(tx, keyRef);
+    const [live] = known ?? liveEntries(tx, keyRef);
     return withPredecessor(entry, live?.isDeletion ? versionOf(live).stamp : (live?.stamp ?? 0n));
   }
 

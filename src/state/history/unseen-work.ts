@@ -31,11 +31,11 @@ const holdKey = (versions: Uint8Array): Uint8Array => concatBytes(holdPrefix, ve
 export class UnseenWork {
   readonly #store: Store;
   /** False only if there is certainly no hold, which spares ordinary writes a lookup. */
-  #mayHaveAny: boolean;
+  mayHaveAny: boolean;
 
   constructor(store: Store) {
     this.#store = store;
-    this.#mayHaveAny = this.totals().holds > 0;
+    this.mayHaveAny = this.totals().holds > 0;
   }
 
   totals(): Totals {
@@ -47,7 +47,6 @@ export class UnseenWork {
 
   /** The holds of one name, or all. */
   *list(name?: RegisterName): Generator<Hold> {
-    if (!this.#mayHaveAny) return;
     const from = name === undefined ? holdPrefix : holdKey(versionsPrefix(name).finish());
     for (const row of this.#store.range({ from, to: prefixEnd(from) })) yield decodeHold(row);
   }
@@ -62,7 +61,7 @@ export class UnseenWork {
     const same = this.list(hold.name).find(({ stamp }) => stamp === hold.stamp);
     const unproven = new Map([...(same?.unproven ?? []), ...hold.unproven]);
     this.update(tx, { ...hold, unproven, bytes: hold.bytes + (same?.bytes ?? 0) });
-    this.#mayHaveAny = true;
+    this.mayHaveAny = true;
     const holds = totals.holds + (same ? 0 : 1);
     putTotals(tx, { ...totals, holds, bytes: totals.bytes + hold.bytes });
     return true;
