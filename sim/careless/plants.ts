@@ -12,8 +12,8 @@ export const carelessPlants: Readonly<Record<string, Plant>> = {
   /** The history keeps nothing of a deleted counter, record, log or document. */
   "deletion-erases-for-good": {
     file: "src/state/history/erasures.ts",
-    from: "if (erased === undefined ||",
-    to: 'if (erased === undefined || erased.kind === "epoch" ||',
+    from: "if (erased === undefined)",
+    to: 'if (erased === undefined || erased.kind === "epoch")',
     found: found(/^erased (unseen|lately)/),
   },
   /** Work that its eraser had never seen expires like any other, and nothing says so. */

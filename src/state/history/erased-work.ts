@@ -62,7 +62,7 @@ export function erasedBy(
     }
   }
   if (entry.type === recordType) return erasedFields(next, live());
-  if (entry.class > mergeClasses.multiValue || rows.length === 0) return undefined;
+  if (entry.class > mergeClasses.multiValue) return undefined;
   const differs = (row: LiveEntry): boolean =>
     entry.body === undefined || !equals(entry.body, decodeEntry(row.encoded).body!);
   const work = workIn(rows).map((each) => ({ ...each, isRepeated: !each.rows.some(differs) }));
@@ -108,7 +108,6 @@ function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undef
     if (old === undefined || !isLaterField(field, old)) return [];
     return { ...old, isRepeated: equals(old.value, field.value) };
   });
-  if (erased.length === 0) return undefined;
   const work = erased.map((field) => ({ ...workOn(field), isRepeated: field.isRepeated }));
   const changed = erased.filter(({ isRepeated }) => !isRepeated);
   const entries = [...Map.groupBy(changed, ({ row }) => row)].map(([row, fields]) => {

@@ -26,7 +26,7 @@ import {
 } from "./erasure-rows.ts";
 import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
-import { hasAllMarks, type Marks, marksOf, noMarks, subjectOf, withMarks } from "./marks.ts";
+import { hasAllMarks, type Marks, marksOf, subjectOf, withMarks } from "./marks.ts";
 import { predecessorOf } from "./predecessors.ts";
 
 const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "log", "doc"]);
@@ -121,7 +121,7 @@ export class Erasures {
     this.#prove(tx, arrival);
     if (keyRef.class === mergeClasses.lastWriterWins) return this.#recordRegister(tx, arrival);
     const erased = erasedBy(arrival, superseded, live);
-    if (erased === undefined || erased.entries.length === 0) return;
+    if (erased === undefined) return;
     if (erased.kind !== "epoch" && isBookkeeping(keyRef.namespace)) return;
     const unseen = this.#unseenIn(erased, arrival);
     // Of a log that is too long for the history, the unseen items may still fit.
@@ -206,10 +206,8 @@ export class Erasures {
   #prove(tx: StoreWriter, arrival: Arrival): void {
     if (!this.#history.unseen.mayHaveAny) return;
     const holds = [...this.#history.unseen.list(historyName(arrival.keyRef))];
-    if (holds.length === 0) return;
-    const isOwn = this.#isOwn(arrival.writer);
-    const marks = isOwn ? noMarks : marksOf(arrival.entry);
-    const rewritten = isOwn ? this.#subjectsWritten(arrival) : [];
+    const marks = marksOf(arrival.entry);
+    const rewritten = this.#isOwn(arrival.writer) ? this.#subjectsWritten(arrival) : [];
     for (const hold of holds) {
       const left = [...hold.unproven].filter(([subject, state]) => {
         // A write that this node had forgotten can be older than the work. The state of a field is its timestamp.
@@ -218,8 +216,7 @@ export class Erasures {
         return marks.get(subject) !== state && !isMoot;
       });
       if (left.length === 0) this.#history.release(hold, timestampMs(arrival.stamp));
-      else if (left.length < hold.unproven.size)
-        this.#history.unseen.update(tx, { ...hold, unproven: new Map(left) });
+      else this.#history.unseen.update(tx, { ...hold, unproven: new Map(left) });
     }
   }
 

@@ -7,9 +7,12 @@ import { itemsOf, logAppend, logAppends, logCompact, logDelete } from "../../../
 import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
 import { readRecord, recordChange, recordDelete } from "../../../src/crdt/record.ts";
 import { noteConfirmation } from "../../../src/state/deletions/confirmations.ts";
-import { mergeClasses } from "../../../src/state/format/entry.ts";
+import { decodeBundle } from "../../../src/state/format/bundle.ts";
+import { decodeEntry, encodeEntry, mergeClasses } from "../../../src/state/format/entry.ts";
 import { encodeFields } from "../../../src/state/format/record-fields.ts";
 import { typedKeyOf } from "../../../src/state/history/erasure-rows.ts";
+import { marksOf } from "../../../src/state/history/marks.ts";
+import { withPredecessor } from "../../../src/state/history/predecessors.ts";
 import { withLifetime } from "../../../src/state/lifetimes.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { lastBatchNumber } from "../../../src/state/storage/batch-log.ts";
@@ -386,6 +389,20 @@ describe("a deleted counter", () => {
     },
   );
 
+  test("is written only if something is missing, and without malformed sums", () => {
+    const [ann] = members();
+    fromOldRelease(
+      ann,
+      { class: mergeClasses.perWriter, type: "counter", key: "k", body: Uint8Array.of(1) },
+      stampOf(wallMs),
+    );
+    ann.write(counterAdd("k", 3n), counterDelete("k"));
+    restore(ann);
+    const written = ann.bundles.length;
+    restore(ann);
+    expect([ann.count(), ann.bundles.length]).toEqual([3n, written]);
+  });
+
   test("with more writers than marks is restored once", () => {
     const [ann] = members();
     for (let left = 300; left > 0; left--) {
@@ -396,5 +413,285 @@ describe("a deleted counter", () => {
     restore(ann);
     restore(ann);
     expect(ann.count()).toBe(600n);
+  });
+});
+
+const lastEntry = ({ bundles }: Node) =>
+  decodeEntry([...decodeBundle(bundles.at(-1)!).entries.values()][0]!);
+
+describe("marks", () => {
+  test("are carried on through the writes of third members, and of the eraser", () => {
+    const [ann, bob, cat] = members();
+    ann.write(register("k", "ann"));
+    bob.take(ann);
+    bob.write(register("k", "bob"));
+    cat.take(bob);
+    cat.write(register("k", "cat"), register("k", "cat again"));
+    takeLast(ann, cat);
+    expect(holds(ann)).toEqual([]);
+  });
+
+  test("of a record's entry name only what its writer has replaced", () => {
+    const [ann, bob, cat] = members();
+    set(ann, "a", "ann");
+    bob.take(ann);
+    set(bob, "a", "bob");
+    meet(ann, bob, cat);
+    set(cat, "b", "1");
+    set(cat, "b", "2");
+    expect([bob, cat].map((node) => marksOf(lastEntry(node)).size)).toEqual([1, 0]);
+  });
+
+  test("are left out where they would say nothing, or earlier releases expect other fields", () => {
+    const [ann, bob] = members();
+    const fieldsOfLast = (): number[] => [...(lastEntry(ann).unknownFields ?? [])];
+    ann.write(register("k", "first"));
+    expect(fieldsOfLast()).toEqual([8, 0]);
+    for (const write of [
+      withLifetime(register("k", "brief"), 1_000),
+      { ...register("k"), epoch: stampOf(wallMs + 1_000, 9) },
+    ]) {
+      bob.take(ann);
+      bob.write(register("k", "bob"));
+      ann.take(bob);
+      ann.write(write);
+      expect(marksOf(lastEntry(ann)).size).toBe(0);
+    }
+  });
+
+  test("are written without a history too, unless there are none", () => {
+    const [ann] = members();
+    const bob = new Node("bob");
+    bob.write(
+      logAppend("own", text("x")),
+      logDelete("own"),
+      logAppend("own", text("y")),
+      logDelete("own"),
+    );
+    expect(lastEntry(bob).unknownFields).toBeUndefined();
+    ann.write(logAppend("k", text("seen")));
+    bob.take(ann);
+    bob.write(logDelete("k"));
+    ann.take(bob);
+    expect([holds(ann), bob.state.history.bytes]).toEqual([[], 0]);
+  });
+});
+
+test.each([
+  ["shares", "log", 0, 0],
+  ["schedules", "register", 1, 0],
+  ["schedules", "record", 0, 0],
+  ["schedules", "log", 1, 1],
+  ["default", "path", 0, 0],
+])(
+  "in namespace %s, a concurrently erased %s leaves %i versions and %i holds",
+  (namespace, type, kept, held) => {
+    const [ann, bob] = members();
+    const path = { class: mergeClasses.appendOnly, type, key: "k" };
+    const write = (node: Node, isEraser: boolean): void => {
+      const stamp = stampOf(node.nowMs);
+      const field = [{ name: "a", value: text(`${isEraser}`) }];
+      const appendOnly = isEraser ? { ...path, epoch: stamp } : { ...path, body: Uint8Array.of(0) };
+      const entry =
+        {
+          register: register("k", `${isEraser}`),
+          record: recordChange(node.state, namespace, "k", field),
+        }[type] ?? appendOnly;
+      node.bundles.push(node.state.write([{ namespace, entries: [entry] }], node.nowMs)[0]!.bundle);
+    };
+    write(ann, false);
+    write(bob, true);
+    ann.take(bob);
+    expect([[...ann.state.history.sizesIn(namespace)].length, holds(ann).length]).toEqual([
+      kept,
+      held,
+    ]);
+    expect(lastEntry(bob).unknownFields?.includes(10) ?? false).toBe(false);
+  },
+);
+
+test.each([
+  [
+    "names it as its predecessor",
+    false,
+    (stamp: bigint) => withPredecessor(register("k", "new"), stamp),
+    [],
+  ],
+  [
+    "is a deletion that was signed again",
+    false,
+    (stamp: bigint) => ({ ...register("k"), epoch: stamp + 1n }),
+    [],
+  ],
+  [
+    "names an earlier one, despite a confirmation",
+    true,
+    () => withPredecessor(register("k", "new"), 0n),
+    ["register"],
+  ],
+])("a put that loses to a write of 0.8.0 which %s", (_, isConfirmed, winner, held) => {
+  const [ann] = members();
+  ann.write(register("k", "mine"));
+  if (isConfirmed) confirm(ann, "old");
+  fromOldRelease(ann, winner(ann.state.clock.last), stampOf(wallMs + 1_000));
+  expect(heldTypes(ann)).toEqual(held);
+});
+
+describe("after a rollback, which a second store of the member stands for,", () => {
+  const copyOf = (name: string, laterMs: number): Node => {
+    const copy = new Node(name);
+    copy.state.renewWriter();
+    copy.nowMs += laterMs;
+    return copy;
+  };
+
+  test.each([
+    [-500, ["log"]],
+    [500, []],
+  ])("a forgotten deletion %i ms after an item holds %j", (laterMs, held) => {
+    const [ann] = members();
+    const forgotten = copyOf("ann", laterMs);
+    forgotten.write(logAppend("k", text("old")), logDelete("k"));
+    ann.write(logAppend("k", text("new")));
+    takeLast(ann, forgotten);
+    expect(heldTypes(ann)).toEqual(held);
+  });
+
+  test.each([
+    [-500, ["record"]],
+    [500, []],
+  ])("a forgotten write of a field %i ms after the held one leaves %j", (laterMs, held) => {
+    const [ann, bob] = members();
+    const forgotten = copyOf("ann", laterMs);
+    bob.nowMs = wallMs - 1_000;
+    set(bob, "a", "old");
+    bob.write(recordDelete("k"));
+    set(ann, "a", "new");
+    for (const node of [ann, forgotten]) node.take(bob);
+    set(forgotten, "a", "forgotten");
+    ann.take(forgotten);
+    expect(heldTypes(ann)).toEqual(held);
+  });
+});
+
+test("a hold of several fields ends with the last of them", () => {
+  const [ann, bob] = members();
+  for (const node of [ann, bob])
+    node.write(
+      recordChange(
+        node.state,
+        ns,
+        "k",
+        ["a", "b"].map((name) => ({ name, value: text(`${node.nowMs}`) })),
+      ),
+    );
+  ann.take(bob);
+  set(ann, "a", "again");
+  expect(holds(ann).map(({ unproven }) => unproven.size)).toEqual([1]);
+  set(ann, "b", "again");
+  expect(holds(ann)).toEqual([]);
+});
+
+test("erasures of one key have a hold each, unless they share a timestamp", () => {
+  const [ann, bob, cat] = members();
+  const dan = new Node("dan");
+  [cat.nowMs, dan.nowMs] = [bob.nowMs, bob.nowMs + 1];
+  for (const [name, node] of Object.entries({ a: bob, b: cat, c: dan })) {
+    set(ann, name, "mine");
+    set(node, name, "theirs");
+  }
+  meet(ann, bob, cat, dan);
+  expect(holds(ann).map(({ unproven }) => unproven.size)).toEqual([2, 1]);
+  expect(ann.state.history.unseen.totals().holds).toBe(2);
+  const bytes = ann.state.history.bytes;
+  const [hold] = holds(ann).slice(1);
+  for (const _ of [1, 2]) ann.state.history.release(hold!);
+  expect(ann.state.history.bytes - bytes).toBe(hold!.bytes);
+});
+
+test("a field is kept as it was shown, also after a deletion and whichever writer sorts first", () => {
+  for (const order of [
+    [0, 1],
+    [1, 0],
+  ]) {
+    const all = members();
+    set(all[2], "a", "gone");
+    all[2].write(recordDelete("k"));
+    for (const at of order) {
+      meet(...all);
+      set(all[at]!, "a", `${at}`);
+    }
+    meet(...all);
+    const dan = new Node("dan");
+    for (const node of all) dan.take(node);
+    set(dan, "a", "last");
+    all[2].take(dan);
+    expect(erasedFields(all[2])[0]).toEqual([`a=${order[1]}`]);
+  }
+});
+
+test("work that finds no room for a hold is in the ordinary history, and expires", () => {
+  const [ann, bob] = members(10_000);
+  for (const node of [ann, bob])
+    for (const key of "abcd") node.write(register(key, (node === ann ? key : "-").repeat(3_000)));
+  ann.take(bob);
+  pruneAfter(ann, 8);
+  expect([...ann.state.history.sizesIn(ns)]).toHaveLength(3);
+});
+
+test("a part of a record that exceeds the history is not passed off as the record", () => {
+  const [ann, bob] = members(10_000);
+  set(bob, "large", "x".repeat(20_000));
+  ann.take(bob);
+  set(ann, "small", "mine");
+  bob.write(recordDelete("k"));
+  ann.take(bob);
+  expect([erasedFields(ann), ann.state.history.unseen.totals().refused]).toEqual([[], 1]);
+});
+
+describe("what an import reverts", () => {
+  const revert = (node: Node, value: string): void => {
+    const entry = register("k", value);
+    node.write({
+      ...entry,
+      bytes: 100,
+      make: (_, { stamp }) => {
+        node.state.erasures.expectRevert({ namespace: ns, type: "register", key: "k" }, stamp);
+        return entry;
+      },
+    });
+  };
+
+  test("is held, whoever wrote it, until this node writes the key again", () => {
+    const [ann, bob] = members();
+    bob.write(register("k", "newer"));
+    ann.take(bob);
+    revert(ann, "older");
+    bob.take(ann);
+    bob.write(register("k", "seen"));
+    ann.take(bob);
+    expect(holds(ann)).toMatchObject([{ eraser: "import" }]);
+    ann.write(register("k", "decided"));
+    expect(holds(ann)).toEqual([]);
+  });
+
+  test("is told from what a member erases", () => {
+    const [ann, bob] = members();
+    for (const node of [ann, bob]) node.write(register("k", `${node.nowMs}`));
+    ann.take(bob);
+    expect(holds(ann)).toMatchObject([{ eraser: "member" }]);
+  });
+
+  test("is not kept while the history is off", () => {
+    const [ann] = members();
+    ann.state.keepHistory({ ...limits, ageMs: 0 }, wallMs);
+    const encoded = encodeEntry({ class: mergeClasses.perWriter, type: "counter", key: "k" });
+    const entries = [
+      { writer: ann.state.writer, stamp: 1n, index: 0, hash: new Uint8Array(32), encoded },
+    ];
+    ann.state.erasures.keep({ namespace: ns, type: "counter", key: "k" }, { stamp: 1n, entries });
+    ann.write(register("k", "1"), logAppend("k", text("x")), logDelete("k"));
+    revert(ann, "2");
+    expect([ann.state.history.bytes, holds(ann)]).toEqual([0, []]);
   });
 });

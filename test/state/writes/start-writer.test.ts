@@ -45,3 +45,12 @@ test.each([
 test("the bookkeeping of features keeps the lasting writer", () => {
   expect(entriesAfterRestart({ bob: 1 }, [], "schedules")).toBe(1);
 });
+
+test("a lasting writer that was renewed in this run has forgotten nothing", () => {
+  const store = memoryStore();
+  openState(store);
+  const state = openState(store, { random: seededRandom(2) });
+  state.startWriter.peers = () => ["bob"];
+  state.renewWriter();
+  expect(state.startWriter.choose(state.writer, wallMs)).toEqual(state.writer);
+});
