@@ -162,8 +162,14 @@ class CarelessSimulation extends World<Outcome> {
     } else if (draw < 0.98) {
       const stamps = await this.#during(desk.history(key));
       if (stamps.length === 0) return;
-      const [, after] = await this.#upset(node, "undone", key, () =>
-        desk.undo(key, user.pick(stamps)),
+      // Undo takes from a counter only what an import has added, and the user still has that file.
+      const aimedAt = key.type === "counter" ? [] : undefined;
+      const [, after] = await this.#upset(
+        node,
+        "undone",
+        key,
+        () => desk.undo(key, user.pick(stamps)),
+        aimedAt,
       );
       this.#ledger.answered(node.index, key);
       this.#ledger.decided(

@@ -179,7 +179,7 @@ export class Erasures {
     return equals(writer.subarray(0, authorBytes), this.#author);
   }
 
-  #isUnseen(work: Work, erased: Erased, { entry, writer }: Arrival): boolean {
+  #isUnseen(work: Work, erased: Erased, { entry }: Arrival): boolean {
     const { author, subject, state, rows, isRepeated } = work;
     if (!this.#isOwn(author) || isRepeated) return false;
     if (erased.kind === "value") {
@@ -190,8 +190,8 @@ export class Erasures {
       if (predecessorOf(entry) === rows[0]!.stamp || entry.epoch !== undefined) return false;
     }
     // After a rollback, a deletion that this node has forgotten can erase what it wrote since.
-    if (this.#isOwn(writer))
-      return erased.kind === "epoch" && rows.some((row) => row.stamp > erased.stamp);
+    if (erased.author !== undefined && this.#isOwn(erased.author))
+      return rows.some((row) => row.stamp > erased.stamp);
     if (marksOf(entry).get(subject) === state) return false;
     if (erased.author === undefined || hasAllMarks(entry)) return true;
     if ((predecessorOf(entry) ?? Infinity) < rows[0]!.stamp) return true;

@@ -557,6 +557,17 @@ describe("after a rollback, which a second store of the member stands for,", () 
     expect(heldTypes(ann)).toEqual(held);
   });
 
+  test("a forgotten item does not pass another member's deletion off as its own", () => {
+    const [ann, bob] = members();
+    const forgotten = copyOf("ann", 5_000);
+    ann.write(logAppend("k", text("unseen")));
+    bob.write(logAppend("k", text("old")), logDelete("k"));
+    forgotten.take(bob);
+    forgotten.write(logAppend("k", text("later")));
+    ann.take(forgotten);
+    expect(heldTypes(ann)).toEqual(["log"]);
+  });
+
   test.each([
     [-500, ["record"]],
     [500, []],
@@ -694,4 +705,21 @@ describe("what an import reverts", () => {
     revert(ann, "2");
     expect([ann.state.history.bytes, holds(ann)]).toEqual([0, []]);
   });
+});
+
+test("a field is held if it loses to the first write of a member that was rolled back", () => {
+  const [ann, bob] = members();
+  set(ann, "a", "mine");
+  confirm(ann, "bob");
+  set(bob, "a", "theirs");
+  ann.take(bob);
+  expect(heldTypes(ann)).toEqual(["record"]);
+});
+
+test("nothing is held while the history is off", () => {
+  const [ann, bob] = members();
+  ann.state.keepHistory({ ...limits, ageMs: 0 }, wallMs);
+  for (const node of [ann, bob]) node.write(register("k", `${node.nowMs}`));
+  ann.take(bob);
+  expect(holds(ann)).toEqual([]);
 });
