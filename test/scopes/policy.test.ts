@@ -232,3 +232,10 @@ test("a keeper's setting lapses with its author, until a manager writes it again
   expect(keepersAfter([former, setting, true], [creator, setting, true])).toEqual([[bob], []]);
   expect(keepersAfter([former, setting, true], [creator, setting, false])).toEqual([[], []]);
 });
+
+test("a setting of a later version is no rule, although it looks like one", () => {
+  const fields = { access: "write" };
+  const register = { author: creator!, scope: id, name: "later/all", position: 1n, fields };
+  const policy = new Policy(id, genesis, [register], { roster, everAdmins: new Set() });
+  expect(policy.accessOf(bob!)).toBe("none");
+});

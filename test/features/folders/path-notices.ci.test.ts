@@ -230,6 +230,15 @@ describe("a deleted file that exceeds the history's budget", () => {
     expect(noticesOn(bob)).toEqual([]);
   });
 
+  test("is not named, and keeps its row, while the disk refuses to remove it", async () => {
+    const { bob } = await deleted(3, (machine) => {
+      fill(machine);
+      machine.beforeCall = (call) => void (call === "unlink" && fail("EIO"));
+    });
+    expect(noticesOn(bob)).toEqual([]);
+    expect(bob.running!.index.history("large")[0]!.file).toBeDefined();
+  });
+
   test("is not named again once dismissed", async () => {
     const { bob, world } = await deleted(3, fill);
     dismiss(bob);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { toPrune } from "../../../src/features/folders/model/retention.ts";
+import { lastCopiesIn, toPrune } from "../../../src/features/folders/model/retention.ts";
 
 /** A version is its age in hours, with `t` for the ancestor of a text, and `e` if its bytes are gone. The others take one byte. */
 test.each([
@@ -47,4 +47,10 @@ test.each([
     isDeleted: name[0] !== "x",
   }));
   expect(toPrune(all, 0, room).map(({ name }) => name)).toEqual(pruned.split(" "));
+});
+
+test("the last copy of a deleted file is the last version that has bytes", () => {
+  const version = { path: "x", isAncestor: false, isDeleted: true };
+  const all = [1, 1, 0].map((bytes, untilMs) => ({ ...version, bytes, untilMs }));
+  expect(lastCopiesIn(all)).toEqual([all[1]]);
 });

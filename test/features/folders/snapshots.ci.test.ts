@@ -10,6 +10,7 @@ import { type Answerer, answerQuestion } from "../../../src/features/folders/aud
 import { Rereading } from "../../../src/features/folders/audit/rereading.ts";
 import { survey } from "../../../src/features/folders/audit/survey.ts";
 import { twinReason } from "../../../src/features/folders/engine/scanner.ts";
+import { databaseReasons } from "../../../src/features/folders/model/databases.ts";
 import { ignoreFile } from "../../../src/features/folders/model/paths.ts";
 import { during } from "./parts-of-test.ts";
 import { group } from "./sim-of-test.ts";
@@ -68,6 +69,38 @@ describe("a survey", () => {
     expect(unchanged().toSorted()).toEqual([ignoreFile, "kept/same"]);
     const listed = scans.mock.calls.flatMap(([requests]) => requests.map(({ path }) => path));
     expect(listed.toSorted()).toEqual(["", "closed", "gone", "kept", "new", "turned"]);
+  });
+
+  const pages = "SQLite format 3\0".padEnd(512);
+
+  test("names a busy database in place of its side files, and other files as they are", async () => {
+    const synced = { [ignoreFile]: "ignored\n", busy: pages, idle: pages, linked: pages };
+    const { ann, deps, run } = await paused(synced);
+    const index = "\x18\xe2-\0";
+    const logs = { "busy-wal": "12", "idle-wal": "", "ignored-wal": "12", "sea-wal": "12" };
+    const others = { "gone-shm": index, ignored: pages, new: pages };
+    for (const [path, data] of Object.entries({ ...logs, ...others })) save(ann, path, data);
+    ann.files.symlink("12", "linked-wal");
+    const databases = vi.spyOn(deps.disk, "databases");
+    const plain = (path: string, bytes: number) => ({ bytes, ino: ann.files.find(path)!.ino });
+    expect(await run()).toEqual({
+      busy: { bytes: 2, code: "database", reason: databaseReasons.open },
+      "linked-wal": plain("linked-wal", 2),
+      "sea-wal": plain("sea-wal", 2),
+      new: plain("new", 512),
+    });
+    expect(databases.mock.calls.flat(2)).not.toContain("new");
+  });
+
+  test("names a database that was closed after it was listed", async () => {
+    const { ann, deps, run } = await paused({ db: pages });
+    save(ann, "db-wal", "12");
+    vi.spyOn(deps.disk, "databases").mockImplementationOnce((paths) => {
+      save(ann, "db", pages + pages);
+      remove(ann, "db-wal");
+      return deps.disk.databases(paths);
+    });
+    expect(await run()).toEqual({ db: { bytes: 1024, ino: ann.files.find("db")!.ino } });
   });
 
   test("reports an ignored file as left out, unless it has just vanished", async () => {

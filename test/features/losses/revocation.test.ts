@@ -38,14 +38,14 @@ test("a terminal is not asked if the daemon is too old to check", async () => {
 
 const lost = lossOf({ kind: "folder", name: "docs" }, "lastCopy", "it is only on nas");
 
-/** Returns all that is shown to a user who would answer no. */
+/** Returns all that is shown to a user who would give this answer. */
 async function shownBy(
   farewell: Partial<Farewell>,
-  { json = false, isInTerminal = true, isOutTerminal = true } = {},
+  { json = false, isInTerminal = true, isOutTerminal = true, answer = "n" } = {},
 ): Promise<string> {
   let shown = "";
   const stderr = { isTTY: isOutTerminal, write: (text: string) => (shown += text) };
-  const stdin = Object.assign(Readable.from(["n\n"]), { isTTY: isInTerminal });
+  const stdin = Object.assign(Readable.from([`${answer}\n`]), { isTTY: isInTerminal });
   const io = { stdin, stdout: {}, stderr, env: {}, script: "coterie" } as unknown as Io;
   const usual = { losses: [lost], doing: "leaving", question: "Leave?", yes: false };
   await warnOrAsk(new CommandContext(io, { json }), { ...usual, ...farewell }).catch(
@@ -68,5 +68,15 @@ test("the question says how to avoid the loss, and what the check of a folder ca
   expect(await shownBy(notes)).toContain("not .git\nsync first\nLeave?");
   expect(await shownBy({ ...notes, losses: [unchecked("too old")] })).toMatch(
     /may put data at risk:\n.*too old\nsync first/,
+  );
+});
+
+test("a yes covers only the losses that were shown", async () => {
+  const added = lossOf({ kind: "share", name: "film" }, "lastCopy", "it is only on nas");
+  const agree = (farewell: Partial<Farewell>) => shownBy(farewell, { answer: "y" });
+  for (const farewell of [{}, { recheck: async () => [lost] }])
+    expect(await agree(farewell)).toMatch(/Leave\? \[y\/N\]\s*$/);
+  expect(await agree({ recheck: async () => [lost, added] })).toMatch(
+    /now at risk too:\n.*film.*CONFLICT$/s,
   );
 });

@@ -1,6 +1,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { PassThrough, Readable } from "node:stream";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { jsonReply } from "../../../src/api/reply.ts";
 import { main } from "../../../src/cli/main.ts";
 import type { Io } from "../../../src/cli/output.ts";
 import { commands } from "../../../src/commands.ts";
@@ -30,8 +31,22 @@ test.for<[string, flags: string[], typed: string, piped: string, isDeleted: bool
   const env = { COTERIE_DATA_DIR: fixture.folder };
   const io = { stdin, stdout, stderr: new PassThrough(), env, script: "" } as unknown as Io;
   expect(await main(["network", "root-key", ...flags], commands, io)).toBe(0);
-  expect(String(stdout.read())).toContain(formatRootKey(rootKey));
+  const shown = String(stdout.read());
+  const key = formatRootKey(rootKey);
+  if (flags.includes("--json")) expect(JSON.parse(shown)).toEqual({ rootKey: key });
+  else expect(shown).toBe(`${key}\n`);
   expect(existsSync(path)).toBe(!isDeleted);
+});
+
+test("a root key that came while the question was open is not deleted", async () => {
+  const path = fixture.context.paths.rootKey;
+  writeFileSync(path, formatKeyFile("root", rootKey.seed), { mode: 0o600 });
+  onTestFinished(() => fixture.handlers.clear());
+  const { err } = await runOnTerminal(["network", "root-key"], fixture.folder, async () => {
+    fixture.handlers.set("GET /v1/network/root-key", () => jsonReply({ rootKey: "another" }));
+    return "yes\n";
+  });
+  expect([err, existsSync(path)]).toEqual([expect.stringMatching(/nothing\s+was\s+done/), true]);
 });
 
 test("a root key that is gone is reported as such", async () => {

@@ -8,7 +8,9 @@ import { purgeLosses } from "../../../src/features/namespaces/purge-losses.ts";
 import { removeNamespace } from "../../../src/features/namespaces/remove.ts";
 import type { PolicyWrite } from "../../../src/scopes/policies.ts";
 import type { Policy } from "../../../src/scopes/policy.ts";
+import { removalWrites } from "../../../src/scopes/removal.ts";
 import {
+  admin,
   copyOn,
   Group,
   type Holder,
@@ -48,7 +50,7 @@ function commandsOf(group: Group, holder: Holder) {
     purge: async () => acts.push("purge"),
     unjoin: async () => acts.push("unjoin"),
     isDeleting: () => false,
-    remover: { obstacleOf: () => facts.obstacle },
+    remover: { obstacleOf: () => facts.obstacle, reconsider: () => acts.push("reconsider") },
     needs: { of: () => [] },
     policies: {
       all: () => [group.policy, ...facts.namesakes],
@@ -164,6 +166,14 @@ describe("purge", () => {
     expect(generations()).toEqual([1, 2]);
     await purge("@pay.old-1", true);
     expect([generations(), acts]).toEqual([[2], []]);
+  });
+
+  test("of a store that was set aside lets a removal go on", async () => {
+    const { group, acts, purge } = await withStoreSetAside();
+    group.set({ ...removalWrites(group.policy, [admin], undefined, 0)[0]!, author: admin });
+    await purge("@pay.old-1", true);
+    await purge("@pay", true);
+    expect(acts).toEqual(["reconsider", "purge"]);
   });
 
   test("of a denied member's last store leaves an earlier one, unless it is of the whole namespace", async () => {

@@ -13,10 +13,11 @@ type Story = {
   yes?: boolean;
   json?: boolean;
   keptHere?: string;
+  retentionMs?: number;
 };
 
 /** Returns the requests and the questions in their order, and what was printed. */
-async function play({ away = [[]], answers, yes = false, json = false, keptHere }: Story) {
+async function play({ away = [[]], answers, yes = false, json = false, ...facts }: Story) {
   const steps: string[] = [];
   let printed = "";
   const isTTY = answers !== undefined;
@@ -37,7 +38,7 @@ async function play({ away = [[]], answers, yes = false, json = false, keptHere 
     const holders = ["bob", "nas"].map((name) => {
       return { name, peerId: name, online: true, isCounted: !absent.includes(name) };
     });
-    return { name: "@a", id: "1f", creator: "ann", values: 1, bytes: 1, holders, keptHere };
+    return { name: "@a", id: "1f", creator: "ann", values: 1, bytes: 1, holders, ...facts };
   };
   const call = new CommandContext(io, { json });
   Object.defineProperty(call, "client", { value: { request } });
@@ -68,4 +69,10 @@ test("a removal says if this node keeps its copy", async () => {
   expect((await play({ yes: true })).printed).toMatch(/removed @a\n$/);
   expect((await play({ yes: true, keptHere: "no room" })).printed).toContain("its copy: no room");
   expect(JSON.parse((await play({ yes: true, json: true })).printed)).toMatchObject({ id: "1f" });
+});
+
+test("the question calls a removal final only if no holder retains a copy", async () => {
+  const final = "This cannot be undone";
+  expect((await play({ answers: [], retentionMs: 0 })).printed).toContain(final);
+  expect((await play({ answers: [], retentionMs: 86_400_000 })).printed).not.toContain(final);
 });
