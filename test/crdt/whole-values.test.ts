@@ -1,6 +1,7 @@
 /** What a reader takes for one value or one line survives a merge whole. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { simulateText } from "../../sim/text/simulation.ts";
 import { editsOfCopy } from "../../src/crdt/copy-edits.ts";
 import { valueChangesBetween } from "../../src/crdt/diff/text-diff.ts";
 import { docClientsMax } from "../../src/crdt/text.ts";
@@ -360,4 +361,11 @@ test("a change that both made merges in either order, though it is beside pasted
   const both = base.replace("red pens\n", "blue pens\nbuy 2 green pens\n");
   const more = both.replace("the end", "done");
   expect([merged(base, both, more), merged(base, more, both)]).toEqual([more, more]);
+});
+
+test.each([
+  ["a changed line and its changed copy look like one line that was split", 34_001_195],
+  ["a moved passage lands beside a line like its first", 34_005_094],
+])("an edit is not misplaced where %s", (_, seed) => {
+  expect(simulateText(seed).violations).toEqual([]);
 });

@@ -38,8 +38,12 @@ function doubtedLines(before: Lines, after: Lines, edits: readonly Edit[], at: n
   const [head, tail] = [before.lineOf(removed.from - 1), before.lineOf(removed.to)];
   const lines = after.linesOver(added);
   // If new lines are in the middle of an old one, either end of that one may be a match by chance.
-  if (lines.length > 1 && !before.startsLine(removed.from) && !before.startsLine(removed.to))
-    return [head, tail];
+  const isInLine = !before.startsLine(removed.from) && !before.startsLine(removed.to);
+  if (isInLine && lines.length > 1) return [head, tail];
+  // A line that seems split in two was copied instead, if each half has nearly all its words.
+  const halves = isInLine ? after.linesOver({ from: added.from - 1, to: added.to + 1 }) : [];
+  const isCopy = (half: Span): boolean => shareOf(before, head, after.wordsOf(half)) >= 0.75;
+  if (halves.length > 1 && halves.every(isCopy)) return [head, tail];
   if (!lines.some(({ from, to }) => from >= added.from && to <= added.to)) return [];
   const isHeadChanged =
     !before.startsLine(removed.from) ||
@@ -57,13 +61,21 @@ function doubtedLines(before: Lines, after: Lines, edits: readonly Edit[], at: n
   return [...(isHeadLost ? [head] : []), ...(isTailLost ? [tail] : [])];
 }
 
-/** True if the first candidate has kept half of a line, and twice as much as any other. The rarer a word is, the more it counts. */
+/** True if the first candidate has kept half of a line, and twice as much as any other. */
 function isFirst(before: Lines, line: Span, candidates: readonly Set<number>[]): boolean {
+  const [kept = 0, ...others] = candidates.map((words) => weightIn(before, line, words));
+  const whole = weightIn(before, line, before.wordsOf(line));
+  return 2 * kept >= whole && others.every((other) => kept >= 2 * other);
+}
+
+function shareOf(before: Lines, line: Span, words: Set<number>): number {
+  return weightIn(before, line, words) / weightIn(before, line, before.wordsOf(line));
+}
+
+/** Sums the words that a line of the base has too. The rarer a word is, the more it counts. */
+function weightIn(before: Lines, line: Span, some: Set<number>): number {
   const words = before.wordsOf(line);
-  const weightOf = (some: Set<number>): number =>
-    [...some].reduce((sum, word) => sum + (words.has(word) ? 1 / before.countOf(word) : 0), 0);
-  const [kept = 0, ...others] = candidates.map(weightOf);
-  return 2 * kept >= weightOf(words) && others.every((other) => kept >= 2 * other);
+  return [...some].reduce((sum, word) => sum + (words.has(word) ? 1 / before.countOf(word) : 0), 0);
 }
 
 /** The lines of a text, or its records if it is JSON. Spans count tokens. */

@@ -6,7 +6,7 @@
  */
 import type { Span } from "./align.ts";
 import { forEachRun, notePlace, type Pair, sampleMask, uniquePairs } from "./anchors.ts";
-import { growthOf, type Hunk } from "./hunks.ts";
+import { growthOf, type Hunk, isLineStart } from "./hunks.ts";
 
 /** Short runs of units survive changes in the moved text, and long ones are unique in a long text. */
 const runLengths = [10, 32];
@@ -60,6 +60,21 @@ export function movedPassages<Each extends Hunk>(
   const isPasted = ({ from, to }: Span): boolean =>
     to - from >= passageUnitsMin && pasted.has(base.slice(from, to));
   return [...passages, ...removed.filter(isPasted)];
+}
+
+/** Returns the lines beside inserted ones that they begin or end with. A moved passage may have landed on either side of such a line. */
+export function repeatedNeighbours(base: string, hunks: readonly Hunk[]): Span[] {
+  return hunks.flatMap(({ from, to, insert }) => {
+    if (from < to || !isLineStart(base, from)) return [];
+    const first = insert.slice(0, insert.indexOf("\n") + 1);
+    const last = insert.slice(insert.lastIndexOf("\n", insert.length - 2) + 1);
+    return [
+      ...(first !== "" && base.startsWith(first, from) ? [{ from, to: from + first.length }] : []),
+      ...(last.endsWith("\n") && base.endsWith(`\n${last}`, from)
+        ? [{ from: from - last.length, to: from }]
+        : []),
+    ];
+  });
 }
 
 function unitsOf(text: string): Int32Array {

@@ -12,7 +12,7 @@ import type { Span } from "./align.ts";
 import { applyHunks, type Change, growthOf, type Hunk, settle, trimLines } from "./hunks.ts";
 import { compareLines, reordered } from "./lines.ts";
 import { lookalikeLines } from "./lookalikes.ts";
-import { movedPassages } from "./moves.ts";
+import { movedPassages, repeatedNeighbours } from "./moves.ts";
 import { widenToValues } from "./values.ts";
 import { compareWords, repetitionOf } from "./words.ts";
 
@@ -46,9 +46,10 @@ export function differenceBetween(base: string, other: string): Difference {
   const moved = movedPassages(base, other, changes, ({ isRoutine }) => !isRoutine);
   const whole = wholeChanges(base, other, changes);
   const guessed = lookalikeLines(base, other, whole);
+  const passed = moved.length > 0 ? repeatedNeighbours(base, whole) : [];
   return {
     changes: whole,
-    unsure: [...unsure, ...moved, ...guessed].toSorted((a, b) => a.from - b.from),
+    unsure: [...unsure, ...moved, ...passed, ...guessed].toSorted((a, b) => a.from - b.from),
   };
 }
 

@@ -444,8 +444,7 @@ export class Jobs {
     );
   }
 
-  /** Those that ended long ago; later ones only if new jobs need their places, and their results were delivered. */
-  /** An undelivered result may be the only copy, so its job stays until the user removes it. */
+  /** Removes jobs that ended long ago, and later ones if new jobs need their places. An undelivered result may be the only copy, so its job stays. */
   #removeOld(newJobs = 0): void {
     const nowMs = this.#deps.clock.wallMs();
     for (const job of this.#jobs.values()) {
