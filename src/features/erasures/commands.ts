@@ -6,6 +6,7 @@ import { listPages, printListing } from "../../cli/listing.ts";
 import { namespaceOption, type NamespaceOptions, prefixOption } from "../../cli/options.ts";
 import { type Column, timeColumn } from "../../cli/table.ts";
 import { checkUndoChoice, type UndoOptions, withUndoOptions } from "../../cli/undo-options.ts";
+import { CoterieError } from "../../core/errors.ts";
 import type { ErasableType, ErasureView, Restored } from "./schema.ts";
 
 type Words = {
@@ -86,6 +87,8 @@ export async function listErasures(
   key: string | undefined,
   { namespace: ns, prefix }: HistoryOptions,
 ): Promise<void> {
+  if (key !== undefined && prefix !== undefined)
+    throw new CoterieError("USAGE", "give either a key or --prefix");
   const keys = key === undefined ? { prefix: prefix ?? "" } : { key };
   const pages = listPages({}, ({ after }) =>
     call.client.request("GET /v1/erasures/{ns}", {

@@ -13,6 +13,7 @@ const noticeCodes: ReadonlySet<string> = new Set<WarningCode>([
   "PROTECTION_ENDED",
   "NAMESPACE_ACCESS_LOST",
   "NAMESPACE_REMOVED",
+  "WORK_ERASED",
 ]);
 
 /** Adds the risks to the last event of a sync. One that has a fix turns a success into a failure. */
@@ -33,7 +34,7 @@ export function withWipeRisks(
   return { ...noted, obstacles, outcome: "timeout", isBlocked: true };
 }
 
-/** Also repeats the warnings of `status` about data that another member has stopped from syncing. */
+/** Also repeats the warnings of `status` about data that another member has erased, or stopped from syncing. */
 function nodeRisks({ daemon }: Context): WipeRisk[] {
   const features = [...daemon.features().values()];
   const stops = features

@@ -185,6 +185,7 @@ test("dismiss clears the notice, which survives a restart", async () => {
   await stop("ann");
   await start("ann");
   expect(await hintsOf(network, "ann")).toHaveLength(4);
+  expect(await network.output("ann", "sync")).toMatch(/erased\s+this\s+node's\s+changes/);
   await run("ann", "dismiss a");
   expect((await run("ann", "dismiss --dry-run")).match(/kv\s+undo/g)).toHaveLength(6);
   await run("ann", "dismiss");
