@@ -51,6 +51,7 @@ import type { KeyRef } from "./state/storage/tables.ts";
 import { type Write, writeIfAbsent } from "./state/write.ts";
 import { lastSettledStamp } from "./state/writes/unshared-writes.ts";
 import { ClockCorrection } from "./reconciliation/clock-correction.ts";
+import { FirstSync } from "./reconciliation/first-sync.ts";
 import type { LastSync } from "./reconciliation/last-sync.ts";
 import { LocalReplica } from "./reconciliation/local-replica.ts";
 import type { SaveDropped } from "./reconciliation/obsolete-entries.ts";
@@ -86,6 +87,8 @@ export type NodeDeps = {
   readonly scopeStores: ScopeStores;
   /** @internal Without it, values that are presumed deleted are dropped without a copy. */
   readonly saveDropped?: SaveDropped;
+  /** @internal True unless this node founded the network. */
+  readonly hasJoined?: boolean;
 };
 
 const forkedStoreWarning =
@@ -121,6 +124,8 @@ export class Node implements Replication {
   /** Knows which members have this node's data, once its host has started it. */
   readonly durability: Durability;
   readonly publicData: DataSet;
+  /** @internal */
+  readonly firstSync: FirstSync;
   readonly #sync: SyncRunner;
   readonly #gossip: StateGossip;
   readonly #writes: LocalWrites;
@@ -208,8 +213,12 @@ export class Node implements Replication {
       penalize: shared.penalize,
       onCommitResult: shared.onCommitResult,
     });
+    this.firstSync = new FirstSync(deps);
     this.#sync = new SyncRunner({
       ...shared,
+      isFilling: () => this.firstSync.isFilling,
+      onSessionEnded: (report) =>
+        this.firstSync.onSessionEnded(report, this.clocks.offsets().get(report.peer) ?? 0),
       recency: this.#recency,
       replica: new LocalReplica(state, shared.onCommitResult, this.recentBatches),
       syncIntervalMs,

@@ -67,6 +67,7 @@ import { reportPresence } from "./report-presence.ts";
 import type { State } from "../state/state.ts";
 import { Scrubber } from "../state/storage/scrubber.ts";
 import { Roster } from "../trust/roster.ts";
+import { ranks } from "../trust/statement.ts";
 import { checkClaim } from "../host/data-dir/claim.ts";
 import { watchDataDir } from "./watch-data-dir.ts";
 import { allowSpareScripts } from "../host/process/spare-scripts.ts";
@@ -344,7 +345,7 @@ class RunningNode {
   }
 
   #startReplica({ store, state, admission, machine, net }: ReplicaParts): Node {
-    const { identity, network, paths } = this.#node;
+    const { identity, network, paths, grant, invitation } = this.#node;
     const { config } = this.#config;
     const dropped = new DroppedValues({
       folder: paths.dropped,
@@ -363,6 +364,7 @@ class RunningNode {
       identity,
       network: network.id,
       admission,
+      hasJoined: invitation !== undefined || grant?.issuerRank !== ranks.root,
       verifyInPool: verifySignatureInPool,
       scopeStores: scopeStores(paths, { ...this.#storeOptions(), checked: this.#checkedStores }),
       saveDropped: (values) => dropped.save(values),

@@ -7,6 +7,7 @@ import {
   routesOf,
   type RunningFeature,
 } from "../features/feature.ts";
+import { afterFirstSync, needsFirstSync } from "../features/first-sync.ts";
 import { refusedIfUntrusted } from "../features/untrusted-routes.ts";
 import { PluginGuard } from "./plugin-guard.ts";
 
@@ -20,11 +21,12 @@ const withNeeded = (feature: Feature): Feature[] => [
 ];
 
 const isAboutNamespace = ({ path }: Route): boolean => path.includes("{ns}");
+const isWrapped = (route: Route): boolean => isAboutNamespace(route) || needsFirstSync(route);
 
 /** A plugin may return an instance of a class, whose methods a copy would lose. No interceptor handles its routes. */
 function withRoutes(feature: RunningFeature, wrap: (route: Route) => Route): RunningFeature {
   const isPlain = Object.getPrototypeOf(feature) === Object.prototype;
-  if (!isPlain || feature.routes?.some(isAboutNamespace) !== true) return feature;
+  if (!isPlain || feature.routes?.some(isWrapped) !== true) return feature;
   return Object.create(feature, { routes: { value: feature.routes.map(wrap) } }) as RunningFeature;
 }
 
@@ -67,7 +69,7 @@ export async function startFeatures(
     const log = context.log.child(feature.name);
     const started = await feature.start({ ...context, log, metrics, daemon });
     if (started.intercept) interceptors.push(started);
-    return withRoutes(started, intercepted);
+    return withRoutes(started, (route) => afterFirstSync(context, intercepted(route)));
   };
   const paths = new Map([
     ...plugins.flatMap(({ feature, path }) =>

@@ -102,6 +102,12 @@ export const problemRegistry = {
     meaning: "The setting `files.quota` leaves no room for a share that this node should keep.",
     fix: "See what to remove with `coterie usage`, or raise `files.quota`.",
   },
+  FIRST_SYNC_PENDING: {
+    severity: "warning",
+    meaning:
+      "This node has joined, but has not received all of the network's state yet. Reads wait for it, and then fail.",
+    fix: "Run it while another member is online, and wait with `coterie sync`.",
+  },
   FOLDERS_UNREADABLE: {
     severity: "error",
     meaning: "The file that lists this node's folders cannot be read.",

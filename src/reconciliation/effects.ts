@@ -97,6 +97,8 @@ export type SessionReport = {
   readonly refuses?: boolean;
   /** True if it left out a shard that another session was transferring. */
   readonly yielded?: boolean;
+  /** True if the peer has not finished its first sync. */
+  readonly isPeerFilling?: boolean;
   /** Why the session ended early; undefined if it completed. */
   readonly code: ErrorCode | undefined;
 };

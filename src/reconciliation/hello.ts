@@ -22,6 +22,8 @@ export type HelloFrame = Extract<Frame, { kind: "hello" }>;
 const vectorRequest: Refusal = { author: new Uint8Array(authorBytes), deletions: false };
 /** Accompanies the flag `outdated` since 0.5.0, and says that the sender judges old entries as verdict.ts does. */
 const judgingMark: Refusal = { author: new Uint8Array(authorBytes), deletions: true };
+/** Says that the sender has not finished its first sync, so being equal to it proves nothing. */
+const fillingMark: Refusal = { author: new Uint8Array(authorBytes).fill(0xff), deletions: false };
 
 /**
  * Where the entries of a session begin. Entries with timestamps beyond the slower clock and the tolerance are left out,
@@ -46,6 +48,7 @@ export function sendHello(
   const refusals = [
     ...(wantsVector ? [vectorRequest] : []),
     ...(recency.outdated ? [judgingMark] : []),
+    ...(context.isFilling?.() ? [fillingMark] : []),
     ...context.replica.refusals(),
   ];
   session.send({
@@ -133,6 +136,7 @@ export function applyHello(
   const { peer } = session;
   const refusals = new Set(frame.refusals.map(refusalName));
   for (const mark of [vectorRequest, judgingMark]) refusals.delete(refusalName(mark));
+  session.isPeerFilling = refusals.delete(refusalName(fillingMark));
   session.refusals = refusals;
   session.receivedEntries.sieve = recency?.sieve(peer, frame.recency);
   emit({ kind: "clockOffset", peer, offsetMs: Math.round(frame.wallMs - wallMs), mayBeLate });

@@ -36,6 +36,7 @@ export type SyncRunnerDeps = {
   readonly recentlyHeard: SessionContext["recentlyHeard"];
   readonly isReady: SessionContext["isReady"];
   readonly isFrozen?: SessionContext["isFrozen"];
+  readonly isFilling?: SessionContext["isFilling"];
   /** Called when a session compared the neighbour's clock with this one. */
   readonly onClockOffset: (peer: PeerId, offsetMs: number, mayBeLate: boolean) => void;
   readonly recency: SessionContext["recency"];
@@ -77,6 +78,7 @@ export class SyncRunner {
       recentlyHeard: deps.recentlyHeard,
       isReady: deps.isReady,
       isFrozen: deps.isFrozen,
+      isFilling: deps.isFilling,
       recency: deps.recency,
       intervalMs: deps.syncIntervalMs,
       slowdown: () => slowdownOf(deps.clock),

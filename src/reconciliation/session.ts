@@ -42,6 +42,8 @@ export type SessionContext = {
   readonly isReady: () => boolean;
   /** True while the replica refuses all entries. Sessions then only give: a refused entry is not asked for again for a long time. */
   readonly isFrozen?: (() => boolean) | undefined;
+  /** See first-sync.ts. */
+  readonly isFilling?: (() => boolean) | undefined;
   /** As in `Clock`. */
   readonly slowdown?: () => number;
   readonly emit: (effect: SyncEffect) => void;
@@ -88,6 +90,8 @@ export class Session {
   oldestSentTs = 0n;
   /** See `SessionReport.yielded`. */
   hasYielded = false;
+  /** See `SessionReport.isPeerFilling`. */
+  isPeerFilling = false;
   /** What the peer refuses. */
   refusals: RefusalNames = new Set();
   /** The pages of the peer's version vector; undefined unless this node has asked for them. */

@@ -64,7 +64,10 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
     ...(hasPassphrase(paths) && { encrypted: { owner: await isOwner(context) } }),
     ...(scopes.length > 0 && { privateNamespaces: scopes.length }),
   };
-  const unsynced = lastSync === "unknown" || scopes.some(({ current }) => !current.isReady);
+  const unsynced =
+    lastSync === "unknown" ||
+    context.node.firstSync.isFilling ||
+    scopes.some(({ current }) => !current.isReady);
   // A stream of bytes can carry an error only until its first record.
   const files = await readFiles(context, info);
   yield { kind: "info", info: { ...info, ...(unsynced && { unsynced }) } };

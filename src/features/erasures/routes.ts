@@ -65,7 +65,7 @@ export function erasureRoutes(
       handle: async ({ params, query, signal }) => {
         checkChoice(query);
         const { dryRun = false, type } = query;
-        const place = { ...openHistory(context, params, dryRun ? "read" : "write"), type };
+        const place = { ...openHistory(context, params, dryRun ? "read" : "restore"), type };
         const { keys, next } = pageOfKeys(place, query);
         const chosen = keys
           .map((key) => ({ key, erasures: chooseErasures(place, key, query) }))

@@ -41,7 +41,7 @@ export class DocumentTexts {
     // a merge keeps concurrent edits, but removes carriage returns, and creates no empty document
     const change =
       text !== "" && text === withLineFeeds(text) ? { base: base ?? "", text } : { splices };
-    const open = openNamespace(this.#context, { ns }, "write");
+    const open = openNamespace(this.#context, { ns }, "restore");
     if (base) keepText(open, key, isNewer);
     await apiOf(this.#context, documents).of(open).edit(open.namespace, key, change, this.#signal);
     return true;

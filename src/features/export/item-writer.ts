@@ -207,5 +207,5 @@ function openForImport(context: ResolverContext, ns: string): OpenNamespace {
       hint: `run: coterie namespace create ${quote(`@${name.name}`)}; then import the file again`,
     });
   }
-  return openNamespace(context, { ns }, "write");
+  return openNamespace(context, { ns }, "restore");
 }

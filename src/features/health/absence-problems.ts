@@ -5,10 +5,15 @@ import { humanDuration, plural } from "../../cli/format.ts";
 import { unlessFailing } from "../../host/files.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { FeatureContext } from "../feature.ts";
+import { firstSyncProblems } from "../first-sync.ts";
 import { type Problem, published, warning } from "../problem.ts";
 
 export function absenceProblems(context: FeatureContext): Problem[] {
-  return [...outdated(context), ...droppedValues(context.paths.dropped)];
+  return [
+    ...firstSyncProblems(context),
+    ...outdated(context),
+    ...droppedValues(context.paths.dropped),
+  ];
 }
 
 function outdated({ clock, members, node }: FeatureContext): Problem[] {

@@ -89,7 +89,7 @@ export function historyRoutes(context: FeatureContext) {
       query: UndoQuery,
       response: { as: "json", schema: KeyUndo },
       handle: async ({ params, query, signal }) => {
-        const place = openHistory(context, params, query.dryRun ? "read" : "write");
+        const place = openHistory(context, params, query.dryRun ? "read" : "restore");
         const plan = planUndo(place, keyParam(params), query);
         const undo = (await witnesses.check(params.ns, [plan], signal))[0]!;
         if (undo.action === "unknown") {
@@ -104,7 +104,7 @@ export function historyRoutes(context: FeatureContext) {
       query: UndoPrefixQuery,
       response: { as: "json", schema: UndoPage },
       handle: async ({ params, query, signal }) => {
-        const place = openHistory(context, params, query.dryRun ? "read" : "write");
+        const place = openHistory(context, params, query.dryRun ? "read" : "restore");
         const all = registersAfter(place, query.prefix ?? "", query.after);
         const plans = all.map(({ keyRef }) => planUndo(place, keyRef.key, query));
         const { items, isCut } = firstOf(plans, ({ version }) => version?.body);
