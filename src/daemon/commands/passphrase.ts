@@ -1,11 +1,11 @@
 /** The passphrase of a node: commands that set and remove it, and the question for it. */
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { escapeText } from "../../cli/format.ts";
 import { readPassphrase } from "../../cli/input.ts";
 import { askNewPassphrase, passphraseFlaw } from "../../cli/passphrase.ts";
-import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { CoterieError, quotePath, toCoterieError } from "../../core/errors.ts";
 import { dataDirPaths, prepareDataDir } from "../../host/data-dir/data-dir.ts";
 import { acquireLock } from "../../host/data-dir/lock.ts";
 import {
@@ -75,6 +75,13 @@ export async function requirePassphraseFile({ dataDir, io }: CommandContext): Pr
 async function set(call: CommandContext): Promise<void> {
   const { dataDir, io, out } = call;
   const paths = dataDirPaths(dataDir);
+  // Only the migration from schema 2 has kept copies of keys.
+  const oldKeys = join(paths.originals, "schema-2");
+  if (existsSync(oldKeys)) {
+    throw new CoterieError("REFUSED", "a copy of this node's keys would stay in clear text", {
+      hint: `an upgrade has kept it for a rollback; delete ${quotePath(oldKeys)}, and run this again`,
+    });
+  }
   prepareDataDir(dataDir);
   const lock = await acquireLock(dataDir);
   try {
@@ -83,10 +90,6 @@ async function set(call: CommandContext): Promise<void> {
   } finally {
     lock.release();
   }
-  if (existsSync(paths.originals))
-    out.noteUnlessJson(
-      `warning: delete ${escapeText(paths.originals)}, which may have keys from before an upgrade`,
-    );
   if (out.json) return out.printJson({ passphrase: true });
   return out.printLine("the keys of this node are encrypted; coterie up asks for the passphrase");
 }

@@ -35,7 +35,10 @@ export type BackupContext = Pick<
   "clock" | "config" | "identity" | "network" | "paths" | "state"
 > & {
   readonly daemon: Pick<DaemonControl, "features">;
-  readonly node: { readonly scopes: Pick<Scopes, "held"> };
+  readonly node: {
+    readonly scopes: Pick<Scopes, "held">;
+    readonly firstSync: { readonly isFilling: boolean };
+  };
 };
 
 /** Files of the data directory that belong to the node itself. Features name theirs in `backupFiles`. */

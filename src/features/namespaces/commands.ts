@@ -11,7 +11,7 @@ import {
   parseLifetimeOption,
   splitList,
 } from "../../cli/options.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { parseByteSize } from "../../core/units.ts";
 import { scopeLimits } from "../../scopes/limits.ts";
 import { findLosses, revoke, warnOrAsk, yesHelp } from "../losses/farewell.ts";
@@ -81,7 +81,9 @@ export function namespaceCommands(namespace: Command): void {
     .examples("coterie namespace allow @pay carl --read")
     .run(allow);
   about("deny", "revoke access")
-    .description("For the creator and the admins. Members keep what they have already received.")
+    .description(
+      "For the creator and the admins. Members keep what they have already received. Exits with 5 if another rule still allows a member that has a denied tag.",
+    )
     .argument("<who...>", whoHelp)
     .option("-y, --yes", yesHelp)
     .examples("coterie namespace deny @pay bob")
@@ -210,7 +212,8 @@ async function allow(
 ): Promise<void> {
   if (!read && !write) throw new CoterieError("USAGE", "give --read or --write");
   const rules = who.flatMap(splitList);
-  return write ? change(call, name, { write: rules }) : restrict(call, name, { read: rules }, yes);
+  if (write) return change(call, name, { write: rules });
+  await restrict(call, name, { read: rules }, yes);
 }
 
 async function restrict(
@@ -218,7 +221,7 @@ async function restrict(
   name: string,
   json: PolicyChange,
   yes: boolean | undefined,
-): Promise<void> {
+): Promise<PrivateNamespace> {
   const { client } = call;
   const input = { ns: withAt(name), json };
   const changed = await revoke(call, {
@@ -229,21 +232,31 @@ async function restrict(
       client.request("POST /v1/namespaces/{ns}/losses", { ...input, timeoutMs }),
     apply: () => client.request("PATCH /v1/namespaces/{ns}", input),
   });
-  return print(call, changed);
+  await print(call, changed);
+  return changed;
 }
 
+/** The most generous rule counts, so denying a tag can leave its members their access. That must not pass for success. */
 async function deny(
   call: CommandContext,
   name: string,
   who: string[],
   { yes }: YesOption,
-): Promise<void> {
+): Promise<number> {
   const none = who.flatMap(splitList);
-  await restrict(call, name, { none }, yes);
-  if (!none.some((each) => each === "all" || each.startsWith("tag:"))) return;
-  call.out.noteUnlessJson(
-    "warning: members that another rule allows keep their access; deny them by name",
+  const { writers, readers } = await restrict(call, name, { none }, yes);
+  const tags = none.flatMap((each) => /^tag:(.+)/s.exec(each)?.[1] ?? []);
+  const tagged = await Promise.all(
+    tags.map((tag) => call.client.request("GET /v1/members", { query: { tag: [tag] } })),
   );
+  const names = new Set(tagged.flatMap(({ members }) => members.map((member) => member.name)));
+  const left = [...writers, ...readers].filter((member) => names.has(member));
+  if (left.length === 0) return exitCodes.ok;
+  const command = `namespace deny ${[name, ...left].map((word) => quote(word)).join(" ")}`;
+  call.out.noteUnlessJson(
+    escapeText(`another rule still allows ${left.join(", ")}; run: ${call.commandLine(command)}`),
+  );
+  return exitCodes.partial;
 }
 
 async function setQuota(call: CommandContext, name: string, size: string): Promise<void> {

@@ -2,6 +2,7 @@ import type { PrivateNamespaceSummary } from "../../api/schema.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount, humanDuration } from "../../cli/format.ts";
 import type { Column } from "../../cli/table.ts";
+import { exitCodes } from "../../core/errors.ts";
 import { systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { RemovedCopy } from "./schema.ts";
@@ -38,7 +39,7 @@ const removedColumns: readonly Column<RemovedCopy>[] = [
 export async function ls(
   call: CommandContext,
   options: { readonly public?: boolean; readonly removed?: boolean },
-): Promise<void> {
+): Promise<number | void> {
   if (options.public) return printPublic(call);
   const { client, out } = call;
   const answer = await client.request("GET /v1/namespaces");
@@ -68,15 +69,14 @@ async function printRemoved(call: CommandContext, removed: readonly RemovedCopy[
   out.noteOnTerminal(`Delete one with: ${call.commandLine("namespace purge COPY --force")}`);
 }
 
-async function printPublic(call: CommandContext): Promise<void> {
+async function printPublic(call: CommandContext): Promise<number> {
   const { out } = call;
   const answer = await requestPublic(call);
-  if (out.json) return out.printJson(answer);
-  for (const { name } of answer.namespaces) await out.printLine(escapeText(name));
-  if (answer.truncated)
-    out.note(
-      `warning: there may be more; a node lists at most ${humanCount(limits.namespacesMax)}`,
-    );
+  if (out.json) await out.printJson(answer);
+  else for (const { name } of answer.namespaces) await out.printLine(escapeText(name));
+  if (!answer.truncated) return exitCodes.ok;
+  out.noteUnlessJson(`there may be more; a node lists at most ${humanCount(limits.namespacesMax)}`);
+  return exitCodes.partial;
 }
 
 type PublicNamespaces = {

@@ -84,7 +84,10 @@ export async function backUp(
   return withState(node, async (state) => {
     writeKeys(state, 0, keys, wallMs);
     const daemon = { features: () => new Map([["services", { backupFiles: ["services.json"] }]]) };
-    const running = { node: { scopes: { held: () => [] } }, daemon };
+    const running = {
+      node: { scopes: { held: () => [] }, firstSync: { isFilling: false } },
+      daemon,
+    };
     const context = { ...node, ...running, clock: systemClock, state, config: () => config };
     const chunks: Uint8Array[] = [];
     const meanwhile = begin(state);

@@ -24,6 +24,7 @@ test("people see public namespaces, and scripts get them only by asking", async 
 
   const namespaces = Array.from({ length: limits.namespacesMax }, (_, n) => ({ name: `n${n}` }));
   fixture.handlers.set("GET /v1/status", () => jsonReply({ state: { namespaces } }));
-  const { err } = await runPiped(["namespace", "ls", "--public"], fixture.folder);
+  const { code, err } = await runPiped(["namespace", "ls", "--public"], fixture.folder);
+  expect(code).toBe(5);
   expect(err).toContain("there may be more");
 });

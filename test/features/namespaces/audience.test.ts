@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { runPiped } from "../../support/cli-terminal.ts";
 import { namedDaemons } from "../../support/named-daemons.ts";
 
 test("a forgotten @ publishes nothing, and public data of that name stays usable", async () => {
@@ -37,4 +38,16 @@ test("a forgotten @ publishes nothing, and public data of that name stays usable
   expect(await output("ann", "kv put -n old c 3")).toContain("there is a private @old");
   await run("ann", "import", file);
   expect(await run("ann", "kv get -n old b")).toContain("2");
+});
+
+test("denying a tag does not pass for success while another rule allows one of its members", async () => {
+  const { folder, run, details } = await namedDaemons(["ann", "bob"]);
+  await run("ann", "members tag bob role=guest");
+  await run("ann", "namespace create @pay --read all");
+  const deny = () => runPiped(["namespace", "deny", "@pay", "tag:role=guest"], join(folder, "ann"));
+  const { code, err } = await deny();
+  expect(code).toBe(5);
+  expect(err).toMatch(/still allows bob; run: .*namespace deny @pay bob/);
+  await run("ann", "namespace deny @pay bob");
+  expect([(await deny()).code, (await details("ann", "@pay")).readers]).toEqual([0, []]);
 });
