@@ -82,7 +82,7 @@ export class MemberList {
     if (!isListed || this.isHidden(peer) || this.#isStranger(peer)) return undefined;
     const self = peer === this.#self;
     const connected = this.#connected.has(peer);
-    const lastHeardAt = self ? wallMs : this.#lastHeardAt(peer, wallMs);
+    const lastHeardAt = self ? wallMs : this.lastHeardAt(peer, wallMs);
     const status = this.status(peer);
     const rank = this.#rankOf(peer);
     const offlineSince = status === "offline" ? this.#offlineSince.get(peer) : undefined;
@@ -90,7 +90,8 @@ export class MemberList {
     return { ...(metadata ?? emptyMetadata), ...view };
   }
 
-  #lastHeardAt(peer: PeerId, wallMs: number): number | undefined {
+  /** @internal Also of a member that is no longer listed. */
+  lastHeardAt(peer: PeerId, wallMs: number): number | undefined {
     const known = this.#heardAt.get(peer);
     if (!this.#connected.has(peer)) return known;
     const times = [known ?? Infinity, this.#net.lastArrivalAt?.(peer) ?? wallMs];
@@ -224,7 +225,7 @@ export class MemberList {
   }
 
   setConnected(peer: PeerId, up: boolean, wallMs: number): void {
-    this.#heardAt.set(peer, up ? wallMs : (this.#lastHeardAt(peer, wallMs) ?? wallMs));
+    this.#heardAt.set(peer, up ? wallMs : (this.lastHeardAt(peer, wallMs) ?? wallMs));
     this.#heardLately.add(peer);
     if (up) this.#connected.add(peer);
     else this.#connected.delete(peer);
@@ -236,7 +237,7 @@ export class MemberList {
   recordHeard(peer: PeerId, ageMs: number, wallMs: number): void {
     if (!this.#metadata.has(peer) || ageMs < 0 || ageMs > membershipLimits.heardWithinMs) return;
     const heardAt = wallMs - ageMs;
-    const known = this.#lastHeardAt(peer, wallMs) ?? 0;
+    const known = this.lastHeardAt(peer, wallMs) ?? 0;
     const isFromBeforeClockChange = known > wallMs;
     if (heardAt >= known + membershipLimits.heardAdvanceMsMin || isFromBeforeClockChange) {
       this.#heardAt.set(peer, heardAt);
@@ -248,7 +249,7 @@ export class MemberList {
   recentlyHeard(wallMs: number): { peer: PeerId; ageMs: number }[] {
     const heard: { peer: PeerId; ageMs: number }[] = [];
     for (const peer of this.#heardLately) {
-      const ageMs = wallMs - this.#lastHeardAt(peer, wallMs)!;
+      const ageMs = wallMs - this.lastHeardAt(peer, wallMs)!;
       if (ageMs >= 0 && ageMs <= membershipLimits.heardWithinMs) heard.push({ peer, ageMs });
     }
     const latest = heard.toSorted((a, b) => a.ageMs - b.ageMs).slice(0, limits.heardMembersMax);
