@@ -347,7 +347,8 @@ const actions = {
   },
   readmit: async ({ client }: CommandContext, { member, signer }: MemberChange) => {
     const json = await client.request("POST /v1/members/readmit", { json: { member, ...signer } });
-    return { json, text: `${nameOf(json)} is back, with rank ${json.rank}` };
+    const standing = json.untrusted ? "and stays untrusted" : `with rank ${json.rank}`;
+    return { json, text: `${nameOf(json)} is back, ${standing}` };
   },
   promote: async ({ client }: CommandContext, { member }: MemberChange) => {
     const json = await client.request("POST /v1/members/promote", { json: { member } });

@@ -86,6 +86,9 @@ export const RankChange = Type.Object(
     rank: Type.Union([RankName, Type.Null()], {
       description: "null if it is no longer a member",
     }),
+    untrusted: Type.Optional(
+      Type.Boolean({ description: "true if it was invited as untrusted; otherwise absent" }),
+    ),
     tags: Type.Record(Type.String(), Type.String()),
     admitted: Type.Array(Type.String(), {
       description: "names or peer ids of members that the removed one had admitted, and that stay",
@@ -344,6 +347,7 @@ function describe(context: RanksContext, peer: PeerId): RankChange {
     peerId: peer,
     name: context.members.name(peer) ?? "",
     rank: standing?.kind === "member" ? rankName(standing.rank) : null,
+    ...(context.admission.roster.isUntrusted(peer) && { untrusted: true }),
     tags: context.admission.roster.tagsOf(peer),
     admitted: [],
     waiting: [],

@@ -54,7 +54,7 @@ test("the mark is shown, and survives new tags, a removal and a readmission", pa
   expect(await output("ann", "council create main --voters ann,vps")).toContain("cannot vote");
   expect(await run("ann", "members tag vps role=relay")).toContain("coterie-untrusted=yes role=");
   await run("ann", "members remove vps --yes");
-  await run("ann", "members readmit vps");
+  expect(await run("ann", "members readmit vps")).toBe("vps is back, and stays untrusted\n");
   await untilPrints("ann", "members", /vps.*untrusted.*role=relay/);
   expect(await output("ann", "--json status")).not.toContain("UNTRUSTED_");
 });
