@@ -7,6 +7,7 @@ import type { PeerId } from "../../core/ports.ts";
 import { formatTags, type Tags } from "../../core/tags.ts";
 import type { FeatureContext } from "../feature.ts";
 import { tagFilter } from "../members/filter.ts";
+import { MemberReturns } from "../members/returns.ts";
 import type { EventReader, ReaderOptions } from "./event-reader.ts";
 import type { HookEvent } from "./routes.ts";
 
@@ -25,6 +26,7 @@ export class MemberReader implements EventReader {
   readonly #event: HookEvent;
   readonly #hasTags: (tags: Tags) => boolean;
   readonly #onSkip: () => void;
+  readonly #returns: MemberReturns;
   readonly #states: Map<PeerId, string>;
   readonly #changed = new BoundedQueue<true>(1);
   #read = new Map<PeerId, string>();
@@ -37,9 +39,15 @@ export class MemberReader implements EventReader {
     this.#onSkip = onSkip;
     const states = position === undefined ? this.#present() : JSON.parse(position);
     this.#states = new Map(states as [PeerId, string][]);
-    this.close = context.members.onChange((peers) => {
+    const onChange = (peers: readonly PeerId[]): void => {
       if (this.#compare(peers).length > 0) this.#changed.put(true);
-    });
+    };
+    this.#returns = new MemberReturns(context, onChange);
+    const unsubscribe = context.members.onChange(onChange);
+    this.close = () => {
+      unsubscribe();
+      this.#returns.stop();
+    };
   }
 
   get position(): string {
@@ -76,11 +84,17 @@ export class MemberReader implements EventReader {
       // A suspect is soon alive again, or has failed.
       if (status === undefined || status === "suspect" || peer === this.#context.net.self) continue;
       const [before, now] = [this.#states.get(peer), this.#stateOf(peer, status)];
+      if (status !== "alive") this.#returns.forget(peer);
+      // A failure neither undoes an arrival nor stands in for one.
+      if (this.#event === "member-joined" && status === "failed") continue;
+      // A newcomer's grant arrives before its metadata, whose first labels are no update.
+      if (before === undefined && this.#context.members.metadata(peer) === undefined) continue;
       // A status that has passed is not confirmed, so that its return is an event again.
       if (this.#event !== "member-updated" && this.#read.get(peer) !== now) this.#read.delete(peer);
       if (now === before) continue;
       if (this.#isEvent(peer, before, now)) {
-        found.push([peer, now]);
+        const hasReturned = now === "alive" && before !== undefined;
+        if (!hasReturned || !this.#returns.isPending(peer)) found.push([peer, now]);
       } else {
         this.#states.set(peer, now);
         this.#onSkip();
@@ -99,7 +113,7 @@ export class MemberReader implements EventReader {
     );
   }
 
-  /** A removed member counts with the tags of its last grant. */
+  /** A member that is removed, or whose grant is void, counts with the tags of its last grant. */
   #grantedTags(peer: PeerId): Tags {
     return this.#context.admission.roster.proofOf(publicKeyOf(peer))?.tags ?? {};
   }
@@ -122,17 +136,17 @@ export class MemberReader implements EventReader {
   }
 
   #text(peer: PeerId): string {
-    const { admission, clock, members } = this.#context;
+    const { clock, members } = this.#context;
     const { name = "", labels = {}, addresses = [] } = members.metadata(peer) ?? {};
     return JSON.stringify({
       event: this.#event,
       peerId: peer,
       name,
       status: this.#statusOf(peer),
-      tags: admission.roster.tagsOf(peer),
+      tags: this.#grantedTags(peer),
       labels,
       addresses,
-      lastHeardAt: members.get(peer, clock.wallMs())?.lastHeardAt ?? null,
+      lastHeardAt: members.lastHeardAt(peer, clock.wallMs()) ?? null,
     });
   }
 }

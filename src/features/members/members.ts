@@ -4,6 +4,7 @@ import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { MemberView } from "../../membership/members.ts";
 import type { FeatureContext } from "../feature.ts";
+import { MemberReturns } from "./returns.ts";
 import type { Member, MemberNames } from "./routes.ts";
 
 type MembersContext = Pick<FeatureContext, "admission" | "members" | "clock" | "net">;
@@ -76,22 +77,32 @@ function memberReader({ admission, net }: MembersContext): (member: MemberView) 
 
 /**
  * Yields the members that match, then each one that changes or no longer matches. Of several changes in quick succession only the latest
- * is seen.
+ * is seen. The last line of a member has the tags and labels with which it matched.
  */
 export async function* watchMembers(
-  context: MembersContext,
+  context: MembersContext & Pick<FeatureContext, "node">,
   signal: AbortSignal,
   isIncluded: (member: Member) => boolean = () => true,
 ): AsyncGenerator<Member> {
   const { admission, members, clock } = context;
   const changed = new Set<PeerId>();
   const changes = new BoundedQueue<true>(1);
-  const stop = members.onChange((peers) => {
+  const onChange = (peers: readonly PeerId[]): void => {
     for (const peer of peers) changed.add(peer);
     changes.put(true);
-  });
+  };
+  const stop = members.onChange(onChange);
+  const returns = new MemberReturns(context, onChange);
+  const away = new Set<PeerId>();
   const sent = new Map<PeerId, Member>();
   function* report(peer: PeerId, member: Member | undefined): Generator<Member> {
+    if (members.isDown(peer)) {
+      away.add(peer);
+      returns.forget(peer);
+    } else if (away.has(peer)) {
+      if (member !== undefined && returns.isPending(peer)) return;
+      away.delete(peer);
+    }
     const before = sent.get(peer);
     if (member !== undefined && isIncluded(member)) {
       sent.set(peer, member);
@@ -99,7 +110,15 @@ export async function* watchMembers(
     } else if (before !== undefined) {
       sent.delete(peer);
       // Readers that do not know `gone` must not take the member for a live one.
-      yield { ...(member ?? before), status: "offline", connected: false, gone: true };
+      const { tags, labels } = before;
+      yield {
+        ...(member ?? before),
+        tags,
+        labels,
+        status: "offline",
+        connected: false,
+        gone: true,
+      };
     }
   }
   try {
@@ -117,6 +136,7 @@ export async function* watchMembers(
     }
   } finally {
     stop();
+    returns.stop();
   }
 }
 

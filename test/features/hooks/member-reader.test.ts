@@ -1,9 +1,10 @@
 /** Which event each change of a member yields. `../streams` checks that the events add up to the listing. */
 import { isDeepStrictEqual } from "node:util";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { MemberReader } from "../../../src/features/hooks/member-reader.ts";
 import type { HookEvent } from "../../../src/features/hooks/routes.ts";
+import { watchMembers } from "../../../src/features/members/members.ts";
 import { ranks, signGrant, signRemoval } from "../../../src/trust/statement.ts";
 import { createFeatureContext, type TestContext } from "../../support/feature-context.ts";
 import { scaled } from "../../support/suite.ts";
@@ -58,6 +59,7 @@ function take({ admission, members, membership }: TestContext, [change, index, r
 function checkAfterAbsences(begin: (context: TestContext) => () => Promise<void>): Promise<void> {
   const property = fc.asyncProperty(absences, async (all) => {
     const context = await createFeatureContext();
+    vi.spyOn(context.node, "outOfSyncForMs").mockReturnValue(0);
     try {
       const check = begin(context);
       for (const steps of all) {
@@ -74,13 +76,13 @@ function checkAfterAbsences(begin: (context: TestContext) => () => Promise<void>
 const isSuspect = ({ admission, members }: TestContext, peer: string) =>
   admission.roster.isMember(peer) && members.status(peer) === "suspect";
 
-const statusAfter = {
-  "member-joined": "alive",
-  "member-recovered": "alive",
-  "member-failed": "failed",
-  "member-offline": "offline",
-  "member-removed": "removed",
-} as const;
+const statusEvents = [
+  "member-joined",
+  "member-recovered",
+  "member-failed",
+  "member-offline",
+  "member-removed",
+] as const;
 
 /** Starts a reader at the position, as a daemon does, and returns what it has to report at once. */
 async function catchUp(
@@ -94,29 +96,36 @@ async function catchUp(
   const lines = await reader.read(100, AbortSignal.abort()).catch(() => []);
   reader.confirm();
   reader.close();
-  return { position: reader.position, peers: lines.map((line) => JSON.parse(line).peerId) };
+  const events = lines.map((line) => JSON.parse(line));
+  return { position: reader.position, events, peers: events.map(({ peerId }) => peerId) };
 }
 
 test("the hooks of members report each settled change once, across restarts", () =>
   checkAfterAbsences((context) => {
     const positions = new Map<string, string>();
-    const told = new Map<string, string>();
+    /** The last settled status of each member, and whether it was alive since it last left. */
+    const seen = new Map<string, { status: string; hasJoined: boolean }>();
     return async () => {
-      for (const [event, status] of Object.entries(statusAfter)) {
-        const read = await catchUp(context, event as HookEvent, positions.get(event) ?? "[]");
+      const expected = keys.flatMap(({ peer }) => {
+        const standing = context.admission.roster.standingOf(peer);
+        const status = standing?.kind === "removed" ? "removed" : context.members.status(peer);
+        const before = seen.get(peer);
+        if (status === "suspect" || status === before?.status) return [];
+        const hasJoined = status === "alive" || (status === "failed" && before?.hasJoined === true);
+        seen.set(peer, { status, hasJoined });
+        const arrivals = [
+          ...(before?.hasJoined ? [] : ["joined"]),
+          ...(before?.status === "failed" ? ["recovered"] : []),
+        ];
+        return (status === "alive" ? arrivals : [status]).map((kind) => `member-${kind} ${peer}`);
+      });
+      const told: string[] = [];
+      for (const event of statusEvents) {
+        const read = await catchUp(context, event, positions.get(event) ?? "[]");
         positions.set(event, read.position);
-        for (const peer of read.peers) {
-          expect(told.get(peer)).not.toBe(status);
-          if (status === "alive")
-            expect(event === "member-recovered").toBe(told.get(peer) === "failed");
-          told.set(peer, status);
-        }
+        told.push(...read.peers.map((peer) => `${event} ${peer}`));
       }
-      for (const { peer } of keys) {
-        const isRemoved = context.admission.roster.standingOf(peer)?.kind === "removed";
-        const status = isRemoved ? "removed" : context.members.status(peer);
-        if (status !== "suspect") expect(told.get(peer)).toBe(status);
-      }
+      expect(told.toSorted()).toEqual(expected.toSorted());
     };
   }));
 
@@ -149,9 +158,12 @@ test.each([
     const context = await createFeatureContext();
     take(context, ["alive", 0, "db"]);
     take(context, ["alive", 1, "web"]);
+    context.members.setConnected(keys[1]!.peer, false, 5);
     const { position } = await catchUp(context, event, undefined);
     for (const member of [0, 1]) take(context, [change, member, ""]);
-    expect((await catchUp(context, event, position, ["role=web"])).peers).toEqual([keys[1]!.peer]);
+    expect((await catchUp(context, event, position, ["role=web"])).events).toMatchObject([
+      { peerId: keys[1]!.peer, tags: { role: "web" }, lastHeardAt: 5 },
+    ]);
     context.stop();
   },
 );
@@ -163,4 +175,57 @@ test("a member that was offline, and has started and crashed while this node was
   take(context, ["failed", 0, "web"]);
   expect((await catchUp(context, "member-failed", position)).peers).toEqual([keys[0]!.peer]);
   context.stop();
+});
+
+async function startNode(): Promise<TestContext> {
+  const context = await createFeatureContext();
+  onTestFinished(() => context.stop());
+  return context;
+}
+
+function follow(context: TestContext, event: HookEvent): MemberReader {
+  const settings = { event, command: ["true"], folder: "/" };
+  const reader = new MemberReader(context, event, {
+    settings,
+    position: undefined,
+    onSkip: () => undefined,
+  });
+  onTestFinished(reader.close);
+  return reader;
+}
+
+test("a newcomer's first labels are no update, although its grant arrives before them", async () => {
+  const context = await startNode();
+  const reader = follow(context, "member-updated");
+  const { peer, publicKey: subject } = keys[0]!;
+  context.admission.roster.add([signGrant(root, { subject, signedAtMs: 1, rank: ranks.member })]);
+  context.members.setStatus(peer, "alive");
+  take(context, ["label", 0, "web"]);
+  expect((await catchUp(context, "member-updated", reader.position)).peers).toEqual([]);
+  take(context, ["label", 0, "db"]);
+  expect((await catchUp(context, "member-updated", reader.position)).peers).toEqual([peer]);
+});
+
+test.each([
+  ["failed", "member-recovered"],
+  ["offline", "member-joined"],
+] as const)("a member that was %s returns with its new labels", async (absence, event) => {
+  const context = await startNode();
+  const { peer } = keys[0]!;
+  take(context, ["label", 0, "old"]);
+  take(context, [absence, 0, ""]);
+  const { signal } = new AbortController();
+  const watch = watchMembers(context, signal, ({ peerId }) => peerId === peer);
+  await watch.next();
+  const [read, line] = [follow(context, event).read(1, signal), watch.next()];
+  const asked = vi.spyOn(context.node, "outOfSyncForMs");
+  context.members.setConnected(peer, true, 5);
+  take(context, ["alive", 0, ""]);
+  await expect.poll(() => asked.mock.calls.length).toBeGreaterThan(4);
+  take(context, ["label", 0, "new"]);
+  asked.mockReturnValue(0);
+  const wanted = { status: "alive", labels: { role: "new" } };
+  expect(JSON.parse((await read)[0]!)).toMatchObject(wanted);
+  expect((await line).value).toMatchObject(wanted);
+  await watch.return(undefined);
 });

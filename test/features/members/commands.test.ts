@@ -132,7 +132,12 @@ test("members --watch prints all members that match, then each that changes", as
   await fixture.context.membership.setLabels({ role: "worker", zone: "away" });
   expect(await next()).toMatchObject({ peerId: self, labels: { zone: "away" } });
   await fixture.context.membership.setLabels({ zone: "away" });
-  expect(await next()).toMatchObject({ peerId: self, status: "offline", gone: true });
+  expect(await next()).toMatchObject({
+    peerId: self,
+    status: "offline",
+    gone: true,
+    labels: { role: "worker" },
+  });
   child.kill();
 });
 
