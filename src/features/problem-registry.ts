@@ -206,6 +206,12 @@ export const problemRegistry = {
     meaning: "The daemon cannot write some files of a folder.",
     fix: "Check the disk and the directory's permissions.",
   },
+  FORWARD_UNUSABLE: {
+    severity: "warning",
+    meaning:
+      "A forward of this node leads to no provider that works. The provider may be away, refuse this member or have no running program, or the name may be ambiguous.",
+    fix: "Follow the advice of `coterie service status NAME`, or remove the forward.",
+  },
   GOSSIP_BROKEN: {
     severity: "either",
     meaning:
@@ -518,7 +524,7 @@ export const problemRegistry = {
   SERVICE_UNHEALTHY: {
     severity: "warning",
     meaning:
-      "A service that this node exposes fails its health check. The message says what the check found.",
+      "A service that this node exposes fails its health check, or its program did not accept a connection. The message says which.",
     fix: "Start or repair its program. If the program works, adjust the check with the command that `coterie status` prints.",
   },
   SHARES_UNAVAILABLE: {
