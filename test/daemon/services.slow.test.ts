@@ -63,7 +63,7 @@ test("a member that is not on the list sends the target nothing; once it is, and
     expect([code, err]).toEqual([0, expect.stringContaining("guarded points to")]);
   };
   await expose("two");
-  await provided("guarded", 1);
+  await provided("guarded", 0);
   const { listen } = await user.client.request("POST /v1/services/{name}/forwards", {
     name: "guarded",
     json: { listen: "127.0.0.1:0" },
@@ -110,7 +110,7 @@ test("requests are spread evenly, and go on when a provider stands still or dies
   for (const daemon of [one, two, user]) {
     await daemon.client.request("PUT /v1/services/{name}/exposure", {
       name: "web",
-      json: { tcp: web.address, http: true, allow: ["all"] },
+      json: { tcp: web.address, http: true, allow: ["all"], pool: true },
     });
   }
   await provided("web", 3);

@@ -75,9 +75,13 @@ export class Balancer {
     this.#providers = providers;
   }
 
-  /** Undefined when all providers were tried, or there are none. */
-  pick(options: PickOptions, tried: ReadonlySet<PeerId>, nowMs: number): PeerId | undefined {
-    const untried = this.#providers.filter(({ peer }) => !tried.has(peer));
+  /** Undefined when all providers are excluded, or there are none. */
+  pick(
+    options: PickOptions,
+    excluded: Pick<Set<PeerId>, "has">,
+    nowMs: number,
+  ): PeerId | undefined {
+    const untried = this.#providers.filter(({ peer }) => !excluded.has(peer));
     const healthy = untried.filter((provider) => {
       return provider.healthy && this.#loads.get(provider.peer)?.isEjected(nowMs) !== true;
     });

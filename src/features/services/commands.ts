@@ -11,7 +11,7 @@ import {
   collectOption,
 } from "../../cli/options.ts";
 import type { Column } from "../../cli/table.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { connectCommand } from "./connect-command.ts";
 
 export function serviceCommands(service: Command): void {
@@ -49,7 +49,8 @@ export function serviceCommands(service: Command): void {
       parseDurationOption,
     )
     .option("--host-header <host>", "what gateways and the check send as Host; all members see it")
-    .option("--weight <n>", "relative weight among the providers, 1 to 1000 (1)", parseCountOption)
+    .option("--pool", "share the connections to this name with its other providers")
+    .option("--weight <n>", "relative weight, 1 to 1000 (1); implies --pool", parseCountOption)
     .examples(
       "coterie service expose notes --tcp 3000 --http --allow all --health http:/",
       "coterie service expose db --unix /run/db.sock --allow owl --allow tag:role=app",
@@ -68,8 +69,19 @@ export function serviceCommands(service: Command): void {
     .summary("show the providers of a service: health, open streams, requests and latency")
     .description("Requests and latencies are those measured by this node.")
     .argument("<name>", "name of the service; NAME@MEMBER selects one provider")
-    .examples("coterie service status notes")
+    .option("--check", "fail unless a provider works for this node")
+    .examples("coterie service status notes", "coterie service status db@nas --check")
     .run(status);
+  service
+    .command("accept")
+    .summary("let a name lead to the members that provide it now")
+    .description(
+      "On this node, a name stays with the providers that it had at its first use, and with those that join them by --pool. Run this after a service has moved. It applies to forwards, connect and the gateway.",
+    )
+    .argument("<name>", "name of the service")
+    .option("--all", "accept several providers although they are not one pool")
+    .examples("coterie service accept db")
+    .run(accept);
   service
     .command("forward")
     .summary("listen on a local port and forward connections to a service")
@@ -114,12 +126,13 @@ type ExposeOptions = {
   readonly healthCodes?: string;
   readonly healthTimeout?: number;
   readonly hostHeader?: string;
+  readonly pool?: boolean;
   readonly weight?: number;
 };
 
 async function expose(call: CommandContext, name: string, options: ExposeOptions): Promise<void> {
   const { client, out } = call;
-  const { tcp, remote, unix, http = false, allow = [], weight } = options;
+  const { tcp, remote, unix, http = false, allow = [], pool, weight } = options;
   const { health, healthCodes, healthTimeout, hostHeader } = options;
   const json = {
     ...(tcp === undefined ? {} : { tcp }),
@@ -131,12 +144,42 @@ async function expose(call: CommandContext, name: string, options: ExposeOptions
     ...(healthCodes === undefined ? {} : { healthCodes }),
     ...(healthTimeout === undefined ? {} : { healthTimeoutMs: healthTimeout }),
     ...(hostHeader === undefined ? {} : { hostHeader }),
+    ...(pool && { pool }),
     ...(weight === undefined ? {} : { weight }),
   };
   const exposed = await client.request("PUT /v1/services/{name}/exposure", { name, json });
   if (out.json) return out.printJson(exposed);
   out.note(exposedNote(exposed));
+  if (exposed.providers.length > 1 && !exposed.exposed?.pool) {
+    const others = namesOf(exposed.providers.filter(({ self }) => !self));
+    out.note(`${name} is also provided by ${others}; ${name}@MEMBER selects one provider`);
+    out.note(`to share the connections to ${name}, add --pool`);
+  }
   noteCheck(call, exposed);
+}
+
+function namesOf(providers: readonly ServiceProvider[]): string {
+  const names = providers.map(({ name, peerId }) => name ?? peerId).toSorted();
+  return names.length > 5 ? plural(names.length, "member") : names.join(", ");
+}
+
+function noteProblem(call: CommandContext, { problem }: Pick<ServiceStatus, "problem">): void {
+  if (problem === undefined) return;
+  call.out.noteUnlessJson(`warning: ${problem.message}`);
+  call.out.noteUnlessJson(call.runnable(problem.fix));
+}
+
+async function accept(
+  call: CommandContext,
+  name: string,
+  { all }: { readonly all?: boolean },
+): Promise<void> {
+  const { client, out } = call;
+  const query = all ? { all } : {};
+  const answer = await client.request("POST /v1/services/{name}/accept", { name, query });
+  if (out.json) return out.printJson(answer);
+  if (answer.providers.length > 0) out.note(`${name} leads to ${namesOf(answer.providers)}`);
+  noteProblem(call, answer);
 }
 
 function noteCheck(call: CommandContext, { exposed }: ServiceStatus): void {
@@ -175,6 +218,8 @@ async function ls(call: CommandContext): Promise<void> {
   if (out.json) return out.printJson({ services, ...rest });
   await out.printTable(serviceColumns, services);
   for (const problem of rest.problems) out.note(problem);
+  for (const { healthy, problem } of services)
+    if (healthy === 0 && problem) out.note(problem.message);
   const example = services.find(({ url }) => url !== null)?.name;
   if (example === undefined) return;
   const forward = call.commandLine(`service forward ${example} --listen 127.0.0.1:8080`);
@@ -184,9 +229,12 @@ async function ls(call: CommandContext): Promise<void> {
 const latencyText = (value: number | null): string =>
   value === null ? "-" : `${value.toFixed(1)} ms`;
 
-function healthOf({ status: memberStatus, up, ejected }: ServiceProvider): string {
+function healthOf(provider: ServiceProvider): string {
+  const { status: memberStatus, up, obstacle, separate, ejected } = provider;
   if (memberStatus !== "alive") return memberStatus;
+  if (obstacle !== undefined) return obstacle === "forbidden" ? "refused" : obstacle;
   if (!up) return "unhealthy";
+  if (separate) return "separate";
   return ejected ? "ejected" : "healthy";
 }
 
@@ -206,9 +254,19 @@ const providerColumns: readonly Column<ServiceProvider>[] = [
   { title: "PEER", plain: ({ peerId }) => peerId, human: ({ peerId }) => shortPeerId(peerId) },
 ];
 
-async function status(call: CommandContext, name: string): Promise<void> {
-  const { client, out } = call;
-  const answer = await client.request("GET /v1/services/{name}", { name });
+async function status(
+  call: CommandContext,
+  name: string,
+  { check }: { readonly check?: boolean },
+): Promise<number> {
+  const query = check ? { check } : {};
+  const answer = await call.client.request("GET /v1/services/{name}", { name, query });
+  await printStatus(call, answer);
+  return check && answer.problem !== undefined ? exitCodes.error : exitCodes.ok;
+}
+
+async function printStatus(call: CommandContext, answer: ServiceStatus): Promise<void> {
+  const { out } = call;
   if (out.json) return out.printJson(answer);
   await out.printTable(providerColumns, answer.providers);
   for (const line of localUseTexts(answer, await authorNames(call))) out.noteOnTerminal(line);
@@ -216,6 +274,7 @@ async function status(call: CommandContext, name: string): Promise<void> {
     if (!self && found !== undefined) out.note(`health check on ${member ?? peerId}: ${found}`);
   }
   noteCheck(call, answer);
+  if (answer.exposed?.check?.problem === undefined) noteProblem(call, answer);
 }
 
 /** What this node does with the service, beside using it. */
@@ -267,13 +326,12 @@ async function addForward(
     const json = { listen: address, ...(policy === undefined ? {} : { policy }) };
     forwards.push(await client.request("POST /v1/services/{name}/forwards", { name, json }));
   }
-  if (out.json) await out.printJson({ forwards });
-  else for (const made of forwards) out.note(`${made.listen} forwards to ${name}`);
-  const { providers } = await client.request("GET /v1/services/{name}", { name });
-  if (providers.length === 0)
-    out.noteUnlessJson(
-      `warning: ${name} has no provider now; check the name with: ${call.commandLine("service ls")}`,
-    );
+  if (out.json) return out.printJson({ forwards });
+  const answer = await client.request("GET /v1/services/{name}", { name });
+  const reached = name.includes("@") ? [] : answer.providers.filter(({ separate }) => !separate);
+  const where = reached.length > 0 ? ` on ${namesOf(reached)}` : "";
+  for (const made of forwards) out.note(`${made.listen} forwards to ${name}${where}`);
+  noteProblem(call, answer);
 }
 
 async function removeForward(

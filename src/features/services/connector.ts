@@ -8,11 +8,12 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { FeatureContext } from "../feature.ts";
 import { Balancer, type ProviderStats, type PickOptions, type RequestOutcome } from "./balancer.ts";
+import type { ServiceBindings } from "./bindings.ts";
 import { sendEarly } from "./early-data.ts";
 import { type Finding, findingText } from "./health-finding.ts";
 import { serviceLimits } from "./limits.ts";
 import type { ServiceRegistry } from "./registry.ts";
-import type { Selection } from "./selection.ts";
+import type { Provided, Selection } from "./selection.ts";
 import {
   channelPair,
   decodeTunnelAnswer,
@@ -24,6 +25,7 @@ import {
 } from "./tunnel.ts";
 
 type ConnectorDeps = Pick<FeatureContext, "clock" | "random" | "metrics" | "net"> & {
+  readonly bindings: ServiceBindings;
   readonly registry: ServiceRegistry;
   /** Serves a tunnel from this node to itself. */
   readonly serve: (channel: TunnelChannel) => void;
@@ -42,6 +44,10 @@ export type ProviderAttempt = {
   failed(): void;
   end(): void;
 };
+
+const obstacles = ["forbidden", "unhealthy", "unreachable"] as const;
+/** A lasting reason why a provider takes no tunnels from this node. */
+export type Obstacle = (typeof obstacles)[number];
 
 const refusalMessages: Readonly<Record<Refusal, string>> = {
   unknown: "it does not provide the service",
@@ -68,6 +74,8 @@ export class TunnelRefusedError extends CoterieError {
 export class Connector {
   readonly #deps: ConnectorDeps;
   readonly #balancers = new Map<string, Balancer>();
+  /** By service, from the last tunnel or inquiry. */
+  readonly #obstacles = new Map<string, Map<PeerId, Obstacle>>();
 
   constructor(deps: ConnectorDeps) {
     this.#deps = deps;
@@ -76,7 +84,7 @@ export class Connector {
 
   /**
    * Calls `attempt` for one provider after the other, in the order of the policy, until it succeeds. Rejects with
-   * `NOT_FOUND` when there are no providers, with `REFUSED` when one denied access, else with the last error. The signal of
+   * `NOT_FOUND` when there are no providers, `CONFLICT` when the name leads to none of them, `REFUSED` when one denied access, else with the last error. The signal of
    * an attempt is also aborted when it takes too long.
    */
   async tryProviders<T>(
@@ -85,21 +93,25 @@ export class Connector {
     attempt: (lease: ProviderAttempt, signal: AbortSignal, isLast: boolean) => Promise<T>,
     signal: AbortSignal,
   ): Promise<{ lease: ProviderAttempt; result: T }> {
-    const { clock, metrics, registry } = this.#deps;
+    const { bindings, clock, metrics } = this.#deps;
     const balancer = this.#balancer(service.name);
     const untilMs = clock.monotonicMs() + serviceLimits.tunnelOpenMs;
     const tried = new Set<PeerId>();
     let failure: CoterieError | undefined;
     while (clock.monotonicMs() < untilMs) {
+      bindings.use(service);
+      const untried = new Set(bindings.providers(service).map(({ peer }) => peer)).difference(
+        tried,
+      );
       const peer =
         service.peer === undefined
-          ? balancer.pick(options, tried, clock.monotonicMs())
-          : registry.selected(service)[0]?.peer;
-      if (peer === undefined || tried.has(peer)) break;
+          ? balancer.pick(options, { has: (each) => !untried.has(each) }, clock.monotonicMs())
+          : [...untried][0];
+      if (peer === undefined) break;
       tried.add(peer);
       const lease = this.#lease(balancer, peer);
       const late = new AbortController();
-      const isLast = tried.size >= registry.selected(service).length;
+      const isLast = untried.size === 1;
       const withinMs = isLast ? untilMs - clock.monotonicMs() : this.#attemptMs(peer);
       const cancel = clock.after(withinMs, () => late.abort(lateError()));
       // A listener costs far less than `AbortSignal.any`.
@@ -123,7 +135,7 @@ export class Connector {
         signal.removeEventListener("abort", follow);
       }
     }
-    throw failure ?? registry.noProvider(service);
+    throw failure ?? bindings.noProvider(service);
   }
 
   /** Opens a tunnel for one connection. Rejects as `tryProviders`. */
@@ -155,7 +167,11 @@ export class Connector {
     signal: AbortSignal,
     early?: Readable,
   ): Promise<TunnelChannel> {
-    const channel = await this.#openChannel(peer, signal);
+    const channel = await this.#openChannel(peer, signal).catch((error: unknown) => {
+      if (!signal.aborted && toCoterieError(error).code === "UNREACHABLE")
+        this.noteAnswer({ name: service, peer }, "unreachable");
+      throw error;
+    });
     const abort = (): void => channel.abort(toCoterieError(signal.reason));
     signal.addEventListener("abort", abort, { once: true });
     let stopSending: (() => void) | undefined;
@@ -168,6 +184,7 @@ export class Connector {
         clock,
         withinMs: serviceLimits.tunnelOpenMs,
       });
+      this.noteAnswer({ name: service, peer }, head.answer);
       if (head.answer !== "ok")
         throw new TunnelRefusedError(head.answer, registry.provider(service, peer)?.found);
       return rest;
@@ -179,6 +196,30 @@ export class Connector {
       stopSending?.();
       signal.removeEventListener("abort", abort);
     }
+  }
+
+  /** Opens a tunnel only to note the answer. Rejects if there is none. */
+  async tryTunnel({ name, peer }: Provided, signal: AbortSignal): Promise<void> {
+    try {
+      const channel = await this.openTunnel(name, peer, signal);
+      channel.abort(new CoterieError("ABORTED", "the tunnel was only a check"));
+    } catch (error) {
+      if (!(error instanceof TunnelRefusedError)) throw error;
+    }
+  }
+
+  obstacle({ name, peer }: Provided): Obstacle | undefined {
+    return this.#obstacles.get(name)?.get(peer);
+  }
+
+  /** An answer that names no obstacle ends the previous one. */
+  noteAnswer({ name, peer }: Provided, answer: string | undefined): void {
+    const obstacle = answer === "unknown" ? "unhealthy" : obstacles.find((each) => each === answer);
+    const known = this.#obstacles.get(name) ?? new Map<PeerId, Obstacle>();
+    if (obstacle === undefined) known.delete(peer);
+    else known.set(peer, obstacle);
+    if (known.size > 0) this.#obstacles.set(name, known);
+    else this.#obstacles.delete(name);
   }
 
   /** A tunnel takes one round trip. A second one allows for a connection that has become slower, or lost a packet. */
@@ -233,6 +274,10 @@ export class Connector {
 
   #refresh(services: ReadonlySet<string>): void {
     for (const service of services) {
+      for (const peer of this.#obstacles.get(service)?.keys() ?? []) {
+        if (this.#deps.registry.provider(service, peer)?.status !== "alive")
+          this.noteAnswer({ name: service, peer }, undefined);
+      }
       const balancer = this.#balancers.get(service);
       if (balancer !== undefined && this.#fill(service, balancer) === 0) {
         this.#balancers.delete(service);

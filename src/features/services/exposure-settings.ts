@@ -7,7 +7,7 @@ import type { ServiceExpose } from "./routes.ts";
 
 /** The reverse of `parseExposedService`. */
 export function settingsOf(service: ExposedService): ServiceExpose {
-  const { target, http, allow, health, hostHeader, weight } = service;
+  const { target, http, allow, health, hostHeader, pool, weight } = service;
   return {
     ...(target.kind === "tcp" ? { tcp: endpointText(target) } : { unix: target.path }),
     ...(target.kind === "tcp" && isRemote(target) && { remote: true }),
@@ -17,6 +17,7 @@ export function settingsOf(service: ExposedService): ServiceExpose {
     ...(health?.codes !== undefined && { healthCodes: health.codes }),
     ...(health?.timeoutMs !== undefined && { healthTimeoutMs: health.timeoutMs }),
     ...(hostHeader !== undefined && { hostHeader }),
+    ...(pool && { pool }),
     weight,
   };
 }

@@ -19,6 +19,18 @@ export function healthProblem({ service, failure, accepts }: HealthChecker): Pro
   return published(warning("SERVICE_UNHEALTHY", message, fixFor(service, service.health, failure)));
 }
 
+/** For a service without a health check whose program did not accept a connection. */
+export function downProblem(service: ExposedService): Problem {
+  const message = `the program of service ${service.name} does not accept connections`;
+  return published(
+    warning("SERVICE_UNHEALTHY", message, targetFix(service, "start its program at")),
+  );
+}
+
+function targetFix({ name, target }: ExposedService, step: string): string {
+  return `${step} ${targetText(target)}; if it is no longer needed, run: coterie service rm ${name}`;
+}
+
 function fixFor(service: ExposedService, check: HealthCheck, found: Finding): string {
   const checking = (change: Partial<HealthCheck>): string =>
     exposeCommand({ ...service, health: { ...check, ...change } });
@@ -39,7 +51,7 @@ function fixFor(service: ExposedService, check: HealthCheck, found: Finding): st
   if (found === "closed" || found === "notHttp")
     return `it may expect TLS or another protocol; ${onlyConnect}`;
   const step = found === "refused" ? "start its program at" : "check that the daemon can reach";
-  return `${step} ${targetText(service.target)}; if it is no longer needed, run: coterie service rm ${service.name}`;
+  return targetFix(service, step);
 }
 
 /** The command repeats every setting, since `expose` replaces them all. */

@@ -40,6 +40,13 @@ export const serviceLimits = {
   healthAnswerMsMax: 60_000,
   /** How long `expose` waits for the first check. */
   healthFirstMs: 5_000,
+  /** How long a provider may take to say whether it would accept a tunnel, and with `service status --check`. */
+  inquiryMs: 2_000,
+  checkMs: 10_000,
+  /** Interval between such inquiries for forwards. */
+  inquiryIntervalMs: 10_000,
+  /** Earlier providers that one in a pool names in its record. */
+  poolJoinsMax: 16,
   /** Checks in a row that change the health of a service. */
   healthFall: 2,
   healthRise: 2,

@@ -4,9 +4,11 @@
  */
 import { type Static, Type } from "typebox";
 import { CoterieError } from "../../core/errors.ts";
+import type { PeerId } from "../../core/ports.ts";
 import { type AllowRule, parseAllowRule } from "../../membership/access.ts";
 import { readJsonFile, writeJsonFile } from "../json-file.ts";
 import { balancerPolicies, type BalancerPolicy } from "./balancer.ts";
+import type { StoredBindings } from "./bindings.ts";
 import { endpointText } from "../../api/local-port.ts";
 import {
   checkEndpoint,
@@ -30,6 +32,9 @@ export type ExposedService = {
   readonly allow: readonly AllowRule[];
   readonly health: HealthCheck | undefined;
   readonly hostHeader: string | undefined;
+  readonly pool: boolean;
+  /** The providers that the name led to when this node first exposed it. They are the ones that it joins with `pool`. */
+  readonly predecessors: readonly PeerId[];
   readonly weight: number;
 };
 
@@ -43,13 +48,20 @@ export type LocalServices = {
   readonly forwards: readonly PortForward[];
   /** Names of the shares on the gateway. */
   readonly shares: readonly string[];
+  /** Undefined in a file of a release before 0.9.0. */
+  readonly bindings: StoredBindings | undefined;
 };
 
 const ServicesFile = Type.Object({
   version: Type.Enum([1, 2]),
-  exposures: Type.Array(Type.Object({ ...ServiceExpose.properties, name: Type.String() }), {
-    maxItems: serviceLimits.servicesPerNodeMax,
-  }),
+  exposures: Type.Array(
+    Type.Object({
+      ...ServiceExpose.properties,
+      name: Type.String(),
+      predecessors: Type.Optional(Type.Array(Type.String())),
+    }),
+    { maxItems: serviceLimits.servicesPerNodeMax },
+  ),
   forwards: Type.Array(
     Type.Object({
       ...ServiceForward.properties,
@@ -61,30 +73,43 @@ const ServicesFile = Type.Object({
     },
   ),
   shares: Type.Optional(Type.Array(Type.String(), { maxItems: serviceLimits.servedSharesMax })),
+  bindings: Type.Optional(Type.Record(Type.String(), Type.Array(Type.String()))),
 });
 
 /** Rejects with a coded error when any part of the file is invalid, because a part could expose more than intended. */
 export async function readLocalServices(path: string): Promise<LocalServices> {
   const file = await readJsonFile(path, ServicesFile);
-  const { exposures = [], forwards = [], shares = [] } = file ?? {};
+  const { exposures = [], forwards = [], shares = [], bindings } = file ?? {};
   return {
-    exposed: exposures.map(({ name, ...terms }) => parseExposedService(name, terms, storedRule)),
+    exposed: exposures.map(({ name, predecessors = [], ...terms }) => {
+      // The file has the default weight too, which says nothing about a pool.
+      const { weight = 1, pool = weight > 1 } = terms;
+      return { ...parseExposedService(name, { ...terms, pool }, storedRule), predecessors };
+    }),
     forwards: forwards.map(({ name, peer, ...forward }) => parseForward({ name, peer }, forward)),
     shares,
+    bindings,
   };
 }
 
 export async function writeLocalServices(
   path: string,
-  { exposed, forwards, shares }: LocalServices,
+  { exposed, forwards, shares, bindings = {} }: LocalServices,
 ): Promise<void> {
   const file: Static<typeof ServicesFile> = {
     version: 1,
-    exposures: exposed.map((service) => ({ name: service.name, ...settingsOf(service) })),
+    exposures: exposed.map((service) => ({
+      name: service.name,
+      ...settingsOf(service),
+      ...(service.predecessors.length > 0 && { predecessors: [...service.predecessors] }),
+    })),
     forwards: forwards.map(({ name, peer, listen, policy }) => {
       return { name, ...(peer !== undefined && { peer }), listen: endpointText(listen), policy };
     }),
     ...(shares.length > 0 && { shares: [...shares] }),
+    ...(forwards.length + Object.keys(bindings).length > 0 && {
+      bindings: bindings as Record<string, PeerId[]>,
+    }),
   };
   // earlier releases refuse version 2, instead of balancing a forward that is pinned to one member
   if (
@@ -103,6 +128,12 @@ export function parseExposedService(
   parseRule: (text: string) => AllowRule,
 ): ExposedService {
   const { tcp, unix, remote, http = false, allow = [], hostHeader, weight = 1 } = settings;
+  const { pool = settings.weight !== undefined } = settings;
+  if (!pool && weight > 1) {
+    throw new CoterieError("BAD_REQUEST", "a weight has no effect outside a pool", {
+      hint: "leave out either the weight or `pool: false`",
+    });
+  }
   if (hostHeader !== undefined && !(http && isHostHeader(hostHeader))) {
     throw new CoterieError(
       "BAD_REQUEST",
@@ -119,6 +150,8 @@ export function parseExposedService(
     allow: allow.map(parseRule),
     health: parseHealthCheck(settings),
     hostHeader,
+    pool,
+    predecessors: [],
     weight,
   };
 }

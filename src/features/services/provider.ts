@@ -9,10 +9,11 @@
 import type { Duplex } from "node:stream";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
+import { listeningSockets } from "../../host/platform/network/listening-sockets.ts";
 import type { FeatureContext } from "../feature.ts";
 import { isAllowed } from "../../membership/access.ts";
 import { keepEarlyResponse } from "./early-response.ts";
-import { connectTarget, sameTarget } from "./endpoint.ts";
+import { connectTarget, isRemote, sameTarget } from "./endpoint.ts";
 import { HealthChecker } from "./health.ts";
 import { serviceLimits } from "./limits.ts";
 import type { ExposedService } from "./local-services.ts";
@@ -50,6 +51,8 @@ type RunningService = {
   readonly traffic: Traffic;
   tunnels: number;
   refused: number;
+  /** The program did not accept the last connection. */
+  isDown: boolean;
 };
 
 export class TunnelServer {
@@ -79,12 +82,14 @@ export class TunnelServer {
         traffic: { bytesIn: 0, bytesOut: 0 },
         tunnels: 0,
         refused: 0,
+        isDown: false,
       });
       return;
     }
     const hasMoved = !sameTarget(known.service.target, service.target);
     known.service = service;
     known.health = health;
+    known.isDown &&= !hasMoved;
     if (hasMoved) this.#abortAll(known, "the service has a new target");
     this.#recheckAccess();
   }
@@ -109,6 +114,53 @@ export class TunnelServer {
     if (known === undefined) return undefined;
     const { open, tunnels, refused, traffic } = known;
     return { open: open.size, tunnels, refused, ...traffic };
+  }
+
+  /** The services without a health check whose programs did not accept their last connection. */
+  get down(): ExposedService[] {
+    return [...this.#running.values()]
+      .filter(({ isDown, service }) => isDown && service.health === undefined)
+      .map(({ service }) => service);
+  }
+
+  /** What tunnels of a member to these services would be told. See `checkPrograms` for `connect`. */
+  async answers(peer: PeerId, names: readonly string[], connect: boolean): Promise<string[]> {
+    const refusals = names.map((name) => this.#refusalFor(this.#running.get(name), peer));
+    await this.checkPrograms(
+      names.filter((_, at) => refusals[at] === undefined),
+      connect,
+    );
+    const down = new Set(this.down.map(({ name }) => name));
+    return names.map((name, at) => refusals[at] ?? (down.has(name) ? "unhealthy" : "ok"));
+  }
+
+  /**
+   * Updates `down`. A program notices a connection, so it gets one only if it seems to be down, or with `connect` if the system does not
+   * tell.
+   */
+  async checkPrograms(names: readonly string[], connect = false): Promise<void> {
+    const unchecked = [...new Set(names)]
+      .flatMap((name) => this.#running.get(name) ?? [])
+      .filter(({ service }) => service.health === undefined);
+    if (unchecked.length === 0) return;
+    const listens = await listeningSockets();
+    const checks = unchecked.map(async (known) => {
+      const { target } = known.service;
+      const isListed = target.kind === "tcp" && isRemote(target) ? undefined : listens?.(target);
+      // A unix socket can be listed and still deny the daemon access.
+      const isDoubtful = known.isDown || connect;
+      if (isListed === true && !(target.kind === "unix" && isDoubtful)) known.isDown = false;
+      else if (isListed === false || isDoubtful) (await this.#connect(known))?.destroy();
+    });
+    await Promise.all(checks);
+  }
+
+  async #connect(known: RunningService): Promise<Duplex | undefined> {
+    const { target, health } = known.service;
+    const withinMs = Math.max(serviceLimits.targetConnectMs, health?.timeoutMs ?? 0);
+    const socket = await connectTarget(target, this.#deps.clock, withinMs).catch(() => undefined);
+    if (sameTarget(target, known.service.target)) known.isDown = socket === undefined;
+    return socket;
   }
 
   get openTunnels(): number {
@@ -180,9 +232,8 @@ export class TunnelServer {
     };
     known.open.add(tunnel);
     try {
-      const { target, health, http } = known.service;
-      const withinMs = Math.max(serviceLimits.targetConnectMs, health?.timeoutMs ?? 0);
-      socket = await connectTarget(target, clock, withinMs).catch(() => undefined);
+      const { http } = known.service;
+      socket = await this.#connect(known);
       if (socket === undefined) return await this.#refuse(rest, "unhealthy");
       if (!known.open.has(tunnel)) {
         socket.destroy(); // access was revoked while it connected

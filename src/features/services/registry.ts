@@ -30,9 +30,12 @@ export type ServiceRecord = {
   readonly found?: Finding | undefined;
   /** What gateways send as `Host` instead of their own. */
   readonly hostHeader?: string | undefined;
+  /** See `Claim`. */
+  readonly pool?: readonly PeerId[] | undefined;
 };
 
 export type RegisteredProvider = ServiceRecord & {
+  readonly name: string;
   readonly peer: PeerId;
   readonly status: MemberStatus;
 };
@@ -75,6 +78,16 @@ export class ServiceRegistry {
     return sampleProviders(all, this.#context.net.self);
   }
 
+  /** Like `providers`, but with members that are offline or banned, since they will be back. */
+  claims(name: string): RegisteredProvider[] {
+    const { admission, members } = this.#context;
+    const { roster } = admission;
+    return [...(this.#byService.get(name) ?? [])]
+      .filter(([peer]) => roster.isMember(peer) && !roster.isUntrusted(peer))
+      .filter(([peer]) => !members.isHidden(peer))
+      .map(([peer, record]) => ({ ...record, name, peer, status: members.status(peer) }));
+  }
+
   selected({ name, peer }: Selection): RegisteredProvider[] {
     return peer === undefined ? this.providers(name) : [this.provider(name, peer) ?? []].flat();
   }
@@ -98,7 +111,7 @@ export class ServiceRegistry {
     const record = this.#byService.get(name)?.get(peer);
     const status = this.#context.members.status(peer);
     const isUsable = record !== undefined && status !== "offline" && !isDenied(peer, this.#context);
-    return isUsable ? { ...record, peer, status } : undefined;
+    return isUsable ? { ...record, name, peer, status } : undefined;
   }
 
   /** The records that this node has published. */
@@ -232,8 +245,8 @@ export class ServiceRegistrar {
   }
 }
 
-function formatServiceRecord({ http, weight, up, found, hostHeader }: ServiceRecord): string {
-  return JSON.stringify({ http, weight, up, found, hostHeader });
+function formatServiceRecord({ http, weight, up, found, hostHeader, pool }: ServiceRecord): string {
+  return JSON.stringify({ http, weight, up, found, hostHeader, pool });
 }
 
 /** Undefined for anything that is not a JSON object. Invalid fields get their defaults, and unknown ones are ignored. */
@@ -242,12 +255,17 @@ export function parseServiceRecord(bytes: Uint8Array): ServiceRecord | undefined
   const record = parseJsonFields(bytes);
   if (record === undefined) return undefined;
   const { http, weight, up, found, hostHeader } = record;
+  // A weight has a meaning only in a pool, and is how releases before 0.9.0 can say so.
+  const { pool = isWeight(weight) && weight > 1 ? [] : undefined } = record;
   return {
     http: http === true,
     weight: isWeight(weight) ? weight : 1,
     up: up !== false,
     ...(up === false && isFinding(found) && { found }),
     ...(isHostHeader(hostHeader) && { hostHeader }),
+    ...(Array.isArray(pool) && {
+      pool: pool.slice(0, serviceLimits.poolJoinsMax).filter((peer) => typeof peer === "string"),
+    }),
   };
 }
 

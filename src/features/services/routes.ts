@@ -22,6 +22,11 @@ const GatewayUrl = Type.Union([Type.String(), Type.Null()], {
   description: "address in the gateway; null without a gateway, and for services without HTTP",
 });
 
+const Problem = Type.Object({ message: Type.String(), fix: Type.String() });
+const Unusable = Type.Optional(
+  Type.Object(Problem.properties, { description: "why this node cannot use it; otherwise absent" }),
+);
+
 export const ServiceExpose = Type.Object(
   {
     tcp: Type.Optional(Type.String({ maxLength: 256, description: "such as 127.0.0.1:8080" })),
@@ -51,6 +56,12 @@ export const ServiceExpose = Type.Object(
         description: "what gateways and the check send as Host; all members see it",
       }),
     ),
+    pool: Type.Optional(
+      Type.Boolean({
+        description:
+          "shares the connections to this name with its other providers; true by default only with `weight`",
+      }),
+    ),
     weight: Type.Optional(Type.Integer({ minimum: 1, maximum: serviceLimits.serviceWeightMax })),
   },
   { title: "ServiceExpose", additionalProperties: false },
@@ -74,10 +85,11 @@ export const ServiceListItem = Type.Object(
     name: Type.String(),
     http: Type.Boolean(),
     providers: Count,
-    healthy: Type.Integer({ minimum: 0, description: "providers that are alive and up" }),
+    healthy: Type.Integer({ minimum: 0, description: "providers that work for this node" }),
     exposed: Type.Boolean({ description: "whether this node provides it" }),
     forwards: Type.Array(Type.String(), { description: "local addresses forwarded to it" }),
     url: GatewayUrl,
+    problem: Unusable,
   },
   { title: "ServiceListItem" },
 );
@@ -121,6 +133,15 @@ export const ServiceProvider = Type.Object(
       Type.Literal("failed"),
       Type.Literal("offline"),
     ]),
+    separate: Type.Optional(
+      Type.Boolean({ description: "true if only NAME@MEMBER leads to it; otherwise absent" }),
+    ),
+    obstacle: Type.Optional(
+      Type.Union(
+        [Type.Literal("forbidden"), Type.Literal("unhealthy"), Type.Literal("unreachable")],
+        { description: "why it takes no connections from this node" },
+      ),
+    ),
     ejected: Type.Boolean({ description: "temporarily ejected after repeated failures" }),
     open: Count,
     requests: Count,
@@ -137,7 +158,7 @@ const CheckView = Type.Object({
   timeoutMs: Count,
   codes: NullableText,
   found: Type.Union([Type.String(), Type.Null()], { description: "the last result, if any" }),
-  problem: Type.Optional(Type.Object({ message: Type.String(), fix: Type.String() })),
+  problem: Type.Optional(Problem),
 });
 
 export const ServiceStatus = Type.Object(
@@ -153,6 +174,7 @@ export const ServiceStatus = Type.Object(
         check: Type.Optional(CheckView),
         hostHeader: Type.Optional(Type.String()),
         up: Type.Boolean(),
+        pool: Type.Optional(Type.Boolean({ description: "true if it is in the pool" })),
         weight: Count,
         open: Count,
         tunnels: Count,
@@ -166,6 +188,7 @@ export const ServiceStatus = Type.Object(
     providers: Type.Array(ServiceProvider, {
       description: "statistics cover the requests of this node only",
     }),
+    problem: Unusable,
   },
   { title: "ServiceStatus" },
 );
@@ -173,6 +196,14 @@ export type ServiceStatus = Static<typeof ServiceStatus>;
 
 const DrainQuery = Type.Object({
   drainMs: Type.Optional(Type.Integer({ minimum: 0, maximum: serviceLimits.drainMsMax })),
+});
+const CheckQuery = Type.Object({
+  check: Type.Optional(
+    Type.Boolean({ description: "also connects to programs whose state is unknown" }),
+  ),
+});
+const AcceptQuery = Type.Object({
+  all: Type.Optional(Type.Boolean({ description: "even if they are not one pool" })),
 });
 const ListenQuery = Type.Object({ listen: Type.Optional(Type.String()) });
 
@@ -228,12 +259,28 @@ export function serviceRoutes(services: Services) {
     defineRoute("GET /v1/services", {
       summary: "List the services of the network",
       response: { as: "json", schema: ServiceList },
-      handle: () => jsonReply(listServices(services)),
+      handle: async () => {
+        await services.inquire(services.registry.names().map((name) => ({ name })));
+        return jsonReply(listServices(services));
+      },
     }),
     defineRoute("GET /v1/services/{name}", {
       summary: "Get the providers of a service, and how this node exposes or forwards it",
+      query: CheckQuery,
       response: { as: "json", schema: ServiceStatus },
-      handle: ({ params: { name } }) => jsonReply(serviceStatus(services, name)),
+      handle: async ({ params: { name }, query: { check } }) => {
+        await services.inquire([parseSelection(name, services.context)], check);
+        return jsonReply(serviceStatus(services, name));
+      },
+    }),
+    defineRoute("POST /v1/services/{name}/accept", {
+      summary: "Let a name lead to the members that provide it now, as after a service has moved",
+      query: AcceptQuery,
+      response: { as: "json", schema: ServiceStatus },
+      handle: async ({ params: { name }, query: { all } }) => {
+        await services.accept(name, all);
+        return jsonReply(serviceStatus(services, name));
+      },
     }),
     defineRoute("PUT /v1/services/{name}/exposure", {
       summary: "Expose a program on this machine to members, or replace the settings of a service",

@@ -1,4 +1,4 @@
-/** `NAME` stands for all providers of a service, and `NAME@MEMBER` for one. */
+/** `NAME` stands for the providers that the name leads to (pool.ts), and `NAME@MEMBER` for one. */
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { idEndCharsMin } from "../../membership/members.ts";
@@ -6,6 +6,8 @@ import type { FeatureContext } from "../feature.ts";
 import { checkServiceName } from "./endpoint.ts";
 
 export type Selection = { readonly name: string; readonly peer?: PeerId | undefined };
+/** A service of one member. */
+export type Provided = { readonly name: string; readonly peer: PeerId };
 type Context = Pick<FeatureContext, "admission" | "members">;
 
 export function splitSelection(text: string): { name: string; member: string | undefined } {
@@ -26,6 +28,17 @@ export function selectionText(
   { members }: Pick<Context, "members">,
 ): string {
   return peer === undefined ? name : `${name}@${members.name(peer) ?? peer}`;
+}
+
+const namedMax = 5;
+
+export function providerNames(
+  providers: readonly { readonly peer: PeerId }[],
+  { members }: Pick<Context, "members">,
+): string {
+  const names = providers.map(({ peer }) => members.name(peer) ?? peer).toSorted();
+  const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : "";
+  return names.slice(0, namedMax).join(", ") + more;
 }
 
 /** Whether a provider, or a forward to one, is among those selected. */

@@ -1,4 +1,5 @@
 import { endpointText } from "../../api/local-port.ts";
+import { BackgroundTask } from "../../core/background-task.ts";
 import { settledWithin } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { isPeerId } from "../../core/ids.ts";
@@ -6,12 +7,15 @@ import { normalizeName } from "../../core/names.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
 import { resolveAllowRule } from "../../membership/access.ts";
+import { isWorking } from "./availability.ts";
+import { ServiceBindings } from "./bindings.ts";
 import { Connector } from "./connector.ts";
-import { checkEndpoint } from "./endpoint.ts";
+import { checkEndpoint, checkServiceName } from "./endpoint.ts";
 import { parseIpEndpoint } from "../../config/ip-endpoint.ts";
 import { Forwarder } from "./forwarder.ts";
 import { Gateway } from "./gateway/gateway.ts";
 import { ServedShares, shareDomain, shareLabel } from "./gateway/shares.ts";
+import { Inquiries } from "./inquiries.ts";
 import { serviceLimits } from "./limits.ts";
 import {
   type ExposedService,
@@ -22,10 +26,17 @@ import {
   readLocalServices,
   writeLocalServices,
 } from "./local-services.ts";
+import { bindingFor } from "./pool.ts";
 import { TunnelServer } from "./provider.ts";
 import { type ServiceRecord, ServiceRegistrar, ServiceRegistry } from "./registry.ts";
 import type { ServedShare, ServiceExpose, ServiceForward } from "./routes.ts";
-import { isSelected, parseSelection, selectionText, splitSelection } from "./selection.ts";
+import {
+  isSelected,
+  parseSelection,
+  type Selection,
+  selectionText,
+  splitSelection,
+} from "./selection.ts";
 import { type TunnelChannel, tunnelPurpose } from "./tunnel.ts";
 
 /**
@@ -35,6 +46,7 @@ import { type TunnelChannel, tunnelPurpose } from "./tunnel.ts";
 export class Services {
   readonly context: FeatureContext;
   readonly registry: ServiceRegistry;
+  readonly bindings: ServiceBindings;
   readonly provider: TunnelServer;
   readonly connector: Connector;
   readonly gateway: Gateway | undefined;
@@ -43,6 +55,8 @@ export class Services {
   readonly forwarders = new Map<string, Forwarder>();
   readonly shares: ServedShares;
   readonly #registrar: ServiceRegistrar;
+  readonly #inquiries: Inquiries;
+  readonly #watch: BackgroundTask;
   #fileProblem: string | undefined;
   #saving: Promise<void> = Promise.resolve();
 
@@ -55,15 +69,31 @@ export class Services {
     const onHealthChange = (): void => this.#registrar.publishSoon();
     this.provider = new TunnelServer({ ...context, onHealthChange });
     const serve = (channel: TunnelChannel): void => void this.provider.serve(channel);
-    this.connector = new Connector({ ...context, registry, serve });
+    const forwarded = (): Set<string> =>
+      new Set(this.forwards.flatMap(({ name, peer }) => (peer === undefined ? name : [])));
+    const save = (): void => this.#saveSoon();
+    const bindings = new ServiceBindings({ ...context, registry, forwarded, save });
+    this.bindings = bindings;
+    this.connector = new Connector({ ...context, bindings, registry, serve });
+    const { connector, provider } = this;
+    this.#inquiries = new Inquiries({ ...context, connector, provider });
+    this.#watch = new BackgroundTask(context, {
+      failure: "could not ask the providers of services",
+      repeatMs: serviceLimits.inquiryIntervalMs,
+      work: (signal) => this.#checkOwnUses(signal),
+    });
+    registry.onChange((names) => {
+      if (this.forwards.some(({ name }) => names.has(name))) this.#watch.within(0);
+    });
     const provided = () => this.#records();
     this.#registrar = new ServiceRegistrar({ ...context, registry, provided });
     const listen = parseIpEndpoint(context.config().services.gateway); // undefined for `off`
     if (listen !== undefined) {
       this.gateway = new Gateway(listen, {
         ...context,
+        bindings,
         registry,
-        connector: this.connector,
+        connector,
         shares: this.shares,
         get answerMs() {
           return answerMs ?? context.config().services.answerMs;
@@ -73,6 +103,10 @@ export class Services {
     context.net.bulk.on(tunnelPurpose, { handle: serve });
   }
 
+  get forwards(): PortForward[] {
+    return [...this.forwarders.values()].map(({ forward }) => forward);
+  }
+
   get problems(): string[] {
     const ports = [this.gateway, ...this.forwarders.values()].map((server) => server?.port.problem);
     return [this.#fileProblem, ...ports].filter((problem) => problem !== undefined);
@@ -80,16 +114,16 @@ export class Services {
 
   /** Never rejects. */
   async start(): Promise<void> {
-    const { exposed, forwards } = await this.#load();
+    const { exposed, forwards, bindings } = await this.#load();
     for (const service of exposed) {
       this.exposed.set(service.name, service);
       this.provider.expose(service);
     }
-    for (const forward of forwards) {
-      const forwarder = this.#forwarder(forward);
-      this.forwarders.set(endpointText(forward.listen), forwarder);
-      await forwarder.port.listenWhenFree();
-    }
+    for (const forward of forwards)
+      this.forwarders.set(endpointText(forward.listen), this.#forwarder(forward));
+    this.bindings.load(bindings);
+    for (const { port } of this.forwarders.values()) await port.listenWhenFree();
+    if (exposed.length + forwards.length > 0) this.#watch.within(0);
     // published records stay as they are while the file is invalid: it may be repaired
     if (this.#fileProblem === undefined) this.#registrar.publishSoon();
     await this.gateway?.port.listenWhenFree();
@@ -106,8 +140,9 @@ export class Services {
   /** Accepts no more connections, and closes those that do not end within `drainStopMs`. */
   async stop(): Promise<void> {
     this.#registrar.stop();
+    this.#inquiries.stop();
     this.drain();
-    await Promise.all([this.provider.stop(), this.#untilConnectionsEnd()]);
+    await Promise.all([this.#watch.stop(), this.provider.stop(), this.#untilConnectionsEnd()]);
     this.gateway?.closeAllConnections();
     for (const forwarder of this.forwarders.values()) forwarder.closeAllConnections();
     await this.#saving;
@@ -118,9 +153,12 @@ export class Services {
    * Rejects `BAD_REQUEST`, `REFUSED` for a target on another machine, and `NOT_FOUND` or `CONFLICT` for a member's name.
    */
   async expose(name: string, settings: ServiceExpose): Promise<void> {
-    const service = parseExposedService(name, settings, (text) => {
-      return resolveAllowRule(text, this.context);
-    });
+    const service = {
+      ...parseExposedService(name, settings, (text) => resolveAllowRule(text, this.context)),
+      predecessors:
+        this.exposed.get(name)?.predecessors ??
+        this.bindings.predecessors(name).slice(0, serviceLimits.poolJoinsMax),
+    };
     if (!this.exposed.has(name) && this.exposed.size >= serviceLimits.servicesPerNodeMax) {
       throw new CoterieError(
         "OVERLOADED",
@@ -130,10 +168,12 @@ export class Services {
     await this.#save(() => {
       this.exposed.set(name, service);
       this.provider.expose(service);
+      this.connector.noteAnswer({ name, peer: this.context.net.self }, undefined);
     });
     const checked = this.provider.health(name)?.checked;
     if (checked) await settledWithin(this.context.clock, serviceLimits.healthFirstMs, checked);
     await this.#registrar.publish();
+    this.#watch.within(serviceLimits.inquiryIntervalMs);
   }
 
   /** Stops exposing a service. Resolves when its tunnels have ended, at the latest after `drainMs`. Rejects `NOT_FOUND`. */
@@ -149,13 +189,22 @@ export class Services {
 
   /**
    * Forwards a local port to a service, or changes the policy of an existing forward, whose connections stay open. Rejects
-   * `BAD_REQUEST`, `REFUSED` for an address of another machine, and `CONFLICT` when the port is used.
+   * `BAD_REQUEST`, `REFUSED` for an address of another machine, and `CONFLICT` when the port is used or the name leads to none of its providers.
+   * A policy for a name that is ambiguous says that its present providers are a pool.
    */
   async forward(name: string, options: ServiceForward): Promise<Forwarder> {
     const forward = parseForward(parseSelection(name, this.context), options);
+    const isPool = options.policy !== undefined && this.bindings.isAmbiguous(forward);
+    const conflict = isPool ? undefined : this.bindings.conflict(forward);
+    if (conflict !== undefined) throw conflict;
+    const bind = (): void => {
+      if (isPool) this.bindings.bindAll(forward.name);
+      else this.bindings.use(forward);
+      this.#watch.within(0);
+    };
     const known = this.forwarders.get(endpointText(forward.listen));
     if (known !== undefined) {
-      await this.#changeForward(known, forward);
+      await this.#changeForward(known, forward, bind);
       return known;
     }
     if (this.forwarders.size >= serviceLimits.forwardsMax) {
@@ -166,8 +215,41 @@ export class Services {
     }
     const forwarder = this.#forwarder(forward);
     await forwarder.port.listen();
-    await this.#save(() => this.forwarders.set(endpointText(forwarder.port.endpoint), forwarder));
+    await this.#save(() => {
+      this.forwarders.set(endpointText(forwarder.port.endpoint), forwarder);
+      bind();
+    });
     return forwarder;
+  }
+
+  /** Lets a name lead to its present providers. Rejects `NOT_FOUND`, or without `all`, `CONFLICT` if they are not one pool. */
+  async accept(name: string, all = false): Promise<void> {
+    const claims = this.registry.claims(checkServiceName(name));
+    if (claims.length === 0) throw this.registry.noProvider({ name });
+    if (!all && bindingFor(claims) === undefined) throw this.bindings.ambiguity(name);
+    await this.#save(() => this.bindings.bindAll(name));
+    await this.inquire([{ name }]);
+  }
+
+  /** Asks the providers of these services whether they work for this node. Only those that the name leads to get a connection. */
+  async inquire(selections: readonly Selection[], connect = false): Promise<void> {
+    const providers = selections.flatMap((selection) =>
+      connect ? this.bindings.providers(selection) : this.registry.selected(selection),
+    );
+    await this.#inquiries.ask(
+      providers.filter(({ status }) => status === "alive"),
+      connect,
+    );
+  }
+
+  /** Keeps the problems of this node current. One provider that works is enough for a forward, so the rest of a pool is not asked. */
+  async #checkOwnUses(signal: AbortSignal): Promise<void> {
+    const providers = this.forwards.flatMap((forward) => {
+      const alive = this.bindings.providers(forward).filter(({ status }) => status === "alive");
+      return alive.find((provider) => isWorking(this, provider)) ?? alive;
+    });
+    await this.#inquiries.ask(providers, false, signal);
+    await this.provider.checkPrograms(this.provider.down.map(({ name }) => name));
   }
 
   /** Removes the forward on one address, or all forwards to a service, and closes their connections. Rejects `NOT_FOUND`. */
@@ -194,7 +276,7 @@ export class Services {
       forwarder.closeAllConnections();
       this.forwarders.delete(key);
     }
-    await this.#save(() => undefined);
+    await this.#save(() => this.bindings.release(service));
   }
 
   /** Resolves with the share's URL. Rejects `NOT_FOUND`, or `CONFLICT` without a gateway. */
@@ -233,19 +315,23 @@ export class Services {
     } catch (error) {
       this.#fileProblem = `services.json is invalid: ${toCoterieError(error).message}`;
       this.context.log.error("no service is exposed or forwarded", { reason: this.#fileProblem });
-      return { exposed: [], forwards: [], shares: [] };
+      return { exposed: [], forwards: [], shares: [], bindings: {} };
     }
   }
 
   async #changeForward(
     known: Forwarder,
     { name, peer, listen, policy }: PortForward,
+    bind: () => void,
   ): Promise<void> {
     if (known.forward.name !== name || known.forward.peer !== peer) {
       const message = `${endpointText(listen)} is already forwarded to ${selectionText(known.forward, this.context)}`;
       throw new CoterieError("CONFLICT", message);
     }
-    await this.#save(() => known.setPolicy(policy));
+    await this.#save(() => {
+      known.setPolicy(policy);
+      bind();
+    });
     if (known.port.problem !== undefined) {
       throw new CoterieError("CONFLICT", known.port.problem, {
         hint: "the forward is kept, and starts as soon as the port is free",
@@ -261,8 +347,12 @@ export class Services {
       });
     }
     change();
-    const forwards = [...this.forwarders.values()].map(({ forward }) => forward);
-    const services = { exposed: [...this.exposed.values()], forwards, shares: this.shares.names };
+    const services = {
+      exposed: [...this.exposed.values()],
+      forwards: this.forwards,
+      shares: this.shares.names,
+      bindings: this.bindings.stored,
+    };
     const saved = this.#saving.then(() => {
       return writeLocalServices(this.context.paths.services, services);
     });
@@ -270,10 +360,20 @@ export class Services {
     await saved;
   }
 
+  #saveSoon(): void {
+    if (this.#watch.signal.aborted) return;
+    this.#save(() => undefined).catch((error: unknown) => {
+      const { code, message: reason } = toCoterieError(error);
+      this.context.log.warn("could not save the providers of a service", { code, reason });
+    });
+  }
+
   #records(): Map<string, ServiceRecord> {
-    const records = [...this.exposed.values()].map(({ name, http, weight, hostHeader }) => {
+    const records = [...this.exposed.values()].map((service) => {
+      const { name, http, weight, hostHeader } = service;
       const { up = false, failure: found } = this.provider.health(name) ?? {};
-      return [name, { http, weight, up, found, hostHeader }] as const;
+      const pool = service.pool ? service.predecessors : undefined;
+      return [name, { http, weight, up, found, hostHeader, pool }] as const;
     });
     return new Map(records);
   }

@@ -2,6 +2,7 @@
 import { endpointText } from "../../api/local-port.ts";
 import type { ServicesSummary } from "../../api/schema.ts";
 import { allowRuleText } from "../../membership/access.ts";
+import { isWorking, serviceProblem } from "./availability.ts";
 import { targetText } from "./endpoint.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { defaultCodes, type HealthCheck, healthCheckText, timeoutMsOf } from "./health-check.ts";
@@ -21,8 +22,8 @@ import type { Services } from "./services.ts";
 
 /** Services that a member provides or this node uses, ordered by name. */
 export function listServices(services: Services): ServiceList {
-  const { registry, exposed, forwarders, gateway, problems } = services;
-  const forwarded = [...forwarders.values()].map(({ forward }) => forward.name);
+  const { registry, exposed, gateway, problems } = services;
+  const forwarded = services.forwards.map(({ name }) => name);
   const names = new Set([...registry.names(), ...exposed.keys(), ...forwarded]);
   const items = [...names].toSorted().map((name) => listItem(services, name));
   return {
@@ -38,15 +39,26 @@ export function listServices(services: Services): ServiceList {
 function listItem(services: Services, name: string): ServiceListItem {
   const providers = services.registry.providers(name);
   const http = providers.some((provider) => provider.http);
+  const problem = serviceProblem(services, { name });
   return {
     name,
     http,
     providers: providers.length,
-    healthy: providers.filter(({ up, status }) => up && status === "alive").length,
+    healthy: reachedBy(services, { name }).filter((each) => isWorking(services, each)).length,
     exposed: services.exposed.has(name),
     forwards: forwardsTo(services, { name }).map(({ listen }) => listen),
     url: http ? (services.gateway?.url(name) ?? null) : null,
+    ...(problem && { problem }),
   };
+}
+
+/** The providers of an ambiguous name, such as `ssh`, have equal standing. Each is judged as NAME@MEMBER, unless a forward lacks them. */
+function reachedBy(services: Services, selection: Selection): RegisteredProvider[] {
+  const { bindings, forwards, registry } = services;
+  const isForwarded = forwards.some(({ name, peer }) => name === selection.name && !peer);
+  return bindings.isAmbiguous(selection) && !isForwarded
+    ? registry.selected(selection)
+    : bindings.providers(selection);
 }
 
 /** Throws `NOT_FOUND` when no member provides the service and this node does not use it. */
@@ -57,7 +69,9 @@ export function serviceStatus(services: Services, text: string): ServiceStatus {
   const [providers, forwards] = [registry.selected(selection), forwardsTo(services, selection)];
   const exposed = isSelected(selection, context.net.self) ? exposedStatus(services, name) : null;
   if (providers.length === 0 && exposed === null && forwards.length === 0)
-    throw registry.noProvider(selection);
+    throw services.bindings.noProvider(selection);
+  const reached = new Set(services.bindings.providers(selection).map((each) => each.peer));
+  const problem = serviceProblem(services, selection);
   const hasHttp = providers.some(({ http }) => http);
   return {
     name,
@@ -66,7 +80,11 @@ export function serviceStatus(services: Services, text: string): ServiceStatus {
       : null,
     exposed,
     forwards,
-    providers: providers.map((provider) => providerStatus(services, name, provider)),
+    providers: providers.map((provider) => ({
+      ...providerStatus(services, provider),
+      ...(!reached.has(provider.peer) && { separate: true }),
+    })),
+    ...(problem && { problem }),
   };
 }
 
@@ -74,7 +92,7 @@ function exposedStatus({ provider }: Services, name: string): ServiceStatus["exp
   const checker = provider.health(name);
   const counts = provider.counts(name);
   if (checker === undefined || counts === undefined) return null;
-  const { target, http, allow, health, hostHeader, weight } = checker.service;
+  const { target, http, allow, health, hostHeader, pool, weight } = checker.service;
   return {
     target: targetText(target),
     http,
@@ -83,6 +101,7 @@ function exposedStatus({ provider }: Services, name: string): ServiceStatus["exp
     ...(health !== undefined && { check: checkView(health, checker) }),
     ...(hostHeader !== undefined && { hostHeader }),
     up: checker.up,
+    ...(pool && { pool }),
     weight,
     ...counts,
   };
@@ -118,10 +137,10 @@ export function forwardStatus({ forward, openConnections, port }: Forwarder): Fo
 
 function providerStatus(
   { connector, context: { members, net } }: Services,
-  service: string,
-  { peer, status, http, weight, up, found }: RegisteredProvider,
+  { name, peer, status, http, weight, up, found }: RegisteredProvider,
 ): ServiceProvider {
-  const stats = connector.stats(service, peer);
+  const stats = connector.stats(name, peer);
+  const obstacle = connector.obstacle({ name, peer });
   return {
     peerId: peer,
     name: members.name(peer) ?? null,
@@ -131,6 +150,7 @@ function providerStatus(
     up,
     ...(found !== undefined && { found: findingText(found) }),
     status,
+    ...(obstacle && { obstacle }),
     ejected: stats?.ejected ?? false,
     open: stats?.open ?? 0,
     requests: stats?.requests ?? 0,

@@ -4,7 +4,11 @@ import { type Config, loadConfig } from "../../../src/config/config.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { BulkChannel, BulkNet, PeerId } from "../../../src/core/ports.ts";
 import { Services } from "../../../src/features/services/services.ts";
-import { channelPair, type TunnelChannel } from "../../../src/features/services/tunnel.ts";
+import {
+  channelPair,
+  type TunnelChannel,
+  tunnelPurpose,
+} from "../../../src/features/services/tunnel.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { ranks } from "../../../src/trust/statement.ts";
@@ -23,10 +27,14 @@ export class Cluster {
   readonly openingMs = new Map<PeerId, number>();
   /** Serves the tunnels to each peer. */
   readonly handlers = new Map<PeerId, (channel: TunnelChannel) => void>();
+  readonly #inquiries = new Map<PeerId, (channel: TunnelChannel) => void>();
+  /** Channels count as closed when the test ends. */
+  readonly #onClose: (() => void)[] = [];
   readonly #tunnels: { readonly peers: readonly PeerId[]; readonly channel: TunnelChannel }[] = [];
 
   static async start(): Promise<Cluster> {
     const cluster = new Cluster();
+    onTestFinished(() => cluster.#onClose.forEach((listener) => listener()));
     const identities = ["one", "two", "three"]
       .map((name) => testWriter(name).identity)
       .toSorted((a, b) => (a.peer < b.peer ? -1 : 1));
@@ -89,25 +97,29 @@ export class Cluster {
   crash(index: number): void {
     const crashed = this.peer(index);
     this.handlers.delete(crashed);
+    this.#inquiries.delete(crashed);
     for (const { peers, channel } of this.#tunnels) {
       if (peers.includes(crashed)) channel.abort(new CoterieError("UNREACHABLE", "crashed"));
     }
   }
 
   #bulkNet(self: PeerId): BulkNet {
+    const handlersOf = (purpose: string) =>
+      purpose === tunnelPurpose ? this.handlers : this.#inquiries;
     return {
-      open: async (peer, _purpose, signal) => {
+      open: async (peer, purpose, signal) => {
         await systemClock.sleep(this.openingMs.get(peer) ?? 0, signal);
-        const handle = this.handlers.get(peer);
+        const handle = handlersOf(purpose).get(peer);
         if (handle === undefined) throw new CoterieError("UNREACHABLE", "the peer is down");
         const [near, far] = channelPair(peer);
         this.#tunnels.push({ peers: [self, peer], channel: near });
         handle({ ...far, peer: self });
         return near as BulkChannel;
       },
-      on: (_purpose, { handle }) => {
-        this.handlers.set(self, (channel) => handle(channel as BulkChannel));
-        return () => this.handlers.delete(self);
+      on: (purpose, { handle }) => {
+        const onClose = (listener: () => void): void => void this.#onClose.push(listener);
+        handlersOf(purpose).set(self, (channel) => handle({ ...channel, onClose } as BulkChannel));
+        return () => handlersOf(purpose).delete(self);
       },
     };
   }

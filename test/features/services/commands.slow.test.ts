@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Fake, run, startFake, temporaryFolder } from "../../support/cli-process.ts";
+import { echo, tcpProgram } from "./fixture.ts";
 
 const folder = temporaryFolder();
 let fake: Fake;
@@ -21,7 +22,13 @@ test("a service is exposed, shown, forwarded, and withdrawn", async () => {
     "notes points to localhost:3000; allowed: no member yet (see --allow)\n",
   ]);
   const rules = ["--allow", "falcon", "--allow", "tag:role=app", "--weight", "5", "--json"];
-  const again = await service("expose", "notes", "--tcp", "127.0.0.1:3000", ...rules);
+  const again = await service(
+    "expose",
+    "notes",
+    "--tcp",
+    (await tcpProgram(echo)).address,
+    ...rules,
+  );
   expect(JSON.parse(again.out)).toMatchObject({
     name: "notes",
     exposed: { http: false, weight: 5, allow: [expect.stringMatching(/^12D3/), "tag:role=app"] },

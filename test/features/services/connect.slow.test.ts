@@ -53,6 +53,6 @@ test("service connect ends each direction on its own, and fails if the connectio
   );
   expect(await coterie(["service", "forward", "shh", "--listen", "0"], info)).toMatchObject({
     code: 0,
-    err: expect.stringContaining("warning: shh has no provider"),
+    err: expect.stringContaining("warning: service shh cannot be used: no member provides"),
   });
 });

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { expect, test, vi } from "vitest";
 import { serviceLimits } from "../../../src/features/services/limits.ts";
 import { forwardStatus, serviceStatus } from "../../../src/features/services/status.ts";
+import { tunnelPurpose } from "../../../src/features/services/tunnel.ts";
 import { encodeTunnelRequest, type TunnelChannel } from "../../../src/features/services/tunnel.ts";
 import { until } from "../../support/daemon-process.ts";
 import { Cluster } from "./cluster.ts";
@@ -13,7 +14,7 @@ async function forwarded(allow: string[]) {
   const program = await tcpProgram(echo);
   const provide = async (index: number, rules: string[]) => {
     const provider = await cluster.services(index);
-    await provider.expose("echo", { tcp: program.address, allow: rules });
+    await provider.expose("echo", { tcp: program.address, allow: rules, pool: true });
   };
   await provide(0, allow);
   const user = await cluster.services(2);
@@ -23,6 +24,7 @@ async function forwarded(allow: string[]) {
   const open = bulk.open.bind(bulk);
   vi.spyOn(bulk, "open").mockImplementation(async (...options) => {
     const channel = await open(...options);
+    if (options[1] !== tunnelPurpose) return channel;
     if (channel.peer !== cluster.peer(0)) return channel;
     seen.bytes -= encodeTunnelRequest("echo").length;
     const write = (chunk: Uint8Array) => {

@@ -303,7 +303,7 @@ test("each failure has its page, for programs and for people", async () => {
 test("a request goes to the next provider while nothing of it was sent, with its body whole", async () => {
   const { cluster, provider, gateway, program } = await web(mirror);
   const second = await cluster.services(2);
-  await second.expose("notes", { tcp: program.address, http: true, allow: ["all"] });
+  await second.expose("notes", { tcp: program.address, http: true, allow: ["all"], pool: true });
   await provider.expose("notes", { tcp: "127.0.0.1:1", http: true, allow: ["all"] }); // nobody listens
   for (let n = 0; n < 6; n++) {
     const { status, body } = await fetchBy(gateway, "notes", { method: "POST", body: "once" });

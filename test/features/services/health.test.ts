@@ -14,7 +14,13 @@ test("a provider whose check times out is used only while no other is healthy", 
     if (url !== "/hangs") response.end("slow");
   });
   const other = await cluster.services(2);
-  await other.expose("notes", { ...open, tcp, health: "http:/hangs", healthTimeoutMs: 50 });
+  await other.expose("notes", {
+    ...open,
+    tcp,
+    pool: true,
+    health: "http:/hangs",
+    healthTimeoutMs: 50,
+  });
   for (let round = 0; round < 8; round++)
     expect((await fetchBy(gateway, "notes")).body).toBe("fast");
   await provider.withdraw("notes", 0);

@@ -11,7 +11,7 @@ async function twoProviders() {
   const providers = [await cluster.services(0), await cluster.services(1)];
   for (const [index, provider] of providers.entries()) {
     const { address } = await httpProgram((_request, response) => response.end(`${index}`));
-    await provider.expose("web", { tcp: address, http: true, allow: ["all"] });
+    await provider.expose("web", { tcp: address, http: true, allow: ["all"], pool: true });
   }
   return { cluster, providers, user: await cluster.services(2, { gateway: "127.0.0.1:0" }) };
 }

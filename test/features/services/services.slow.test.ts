@@ -207,7 +207,7 @@ test("a provider that dies or accepts and never answers is passed over", async (
     await cluster.services(2),
   ];
   for (const each of [one, two])
-    await each.expose("echo", { tcp: program.address, allow: ["all"] });
+    await each.expose("echo", { tcp: program.address, allow: ["all"], pool: true });
   const { listen } = forwardStatus(await user.forward("echo", { listen: "127.0.0.1:0" }));
   const answered = async (): Promise<void> => {
     const client = await dial(listen);
@@ -232,7 +232,9 @@ test("a distant provider is waited for if it is the only one, and passed over ot
   expect(client.received).toBe("hello");
 
   const near = await tcpProgram((socket) => socket.end("near"));
-  await (await cluster.services(2)).expose("echo", { tcp: near.address, allow: ["all"] });
+  await (
+    await cluster.services(2)
+  ).expose("echo", { tcp: near.address, allow: ["all"], pool: true });
   cluster.openingMs.set(distant, 60_000);
   const others = await Promise.all([dial(listen), dial(listen)]);
   await until("both reach the near one", () => others.every(({ received }) => received === "near"));

@@ -12,6 +12,7 @@ import { toCoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { FeatureContext } from "../../feature.ts";
 import type { PickOptions } from "../balancer.ts";
+import type { ServiceBindings } from "../bindings.ts";
 import { type Connector, type ProviderAttempt, TunnelRefusedError } from "../connector.ts";
 import type { TcpEndpoint } from "../endpoint.ts";
 import { endpointText, LocalPort } from "../../../api/local-port.ts";
@@ -34,6 +35,7 @@ type GatewayDeps = Pick<
   "admission" | "clock" | "log" | "members" | "metrics" | "net"
 > & {
   readonly answerMs: number;
+  readonly bindings: ServiceBindings;
   readonly connector: Connector;
   readonly registry: ServiceRegistry;
   readonly shares: ServedShares;
@@ -224,7 +226,7 @@ export class Gateway {
     } catch (error) {
       throw new GatewayError("BAD_HOST", toCoterieError(error).message);
     }
-    const providers = this.#deps.registry.selected(service);
+    const providers = this.#deps.bindings.providers(service);
     if (providers.length > 0 && !providers.some(({ http }) => http)) {
       throw new GatewayError("NOT_HTTP", `the service ${named} does not speak HTTP`);
     }
@@ -235,7 +237,7 @@ export class Gateway {
 
   /** A slow provider is tried as a last resort, so its timeout has to say what the health check found. */
   #withFinding(error: GatewayError, service: Selection): GatewayError {
-    const [found, ...others] = this.#deps.registry.selected(service).map((each) => each.found);
+    const [found, ...others] = this.#deps.bindings.providers(service).map((each) => each.found);
     if (error.code !== "TIMEOUT" || found === undefined || others.includes(undefined)) return error;
     const message = `${error.message}; the service fails its health check: ${findingText(found)}`;
     return new GatewayError("TIMEOUT", message);
@@ -293,7 +295,11 @@ export class Gateway {
   #toGatewayError(error: unknown): GatewayError {
     if (error instanceof GatewayError) return error;
     if (error instanceof TunnelRefusedError) return refusalError(error);
-    const { code, message } = toCoterieError(error);
+    const { code, message, hint } = toCoterieError(error);
+    if (code === "CONFLICT") {
+      const hosts = "on the gateway, NAME@MEMBER is NAME.MEMBER.localhost";
+      return new GatewayError("AMBIGUOUS", `${message}; ${hint} (${hosts})`);
+    }
     if (code === "NOT_FOUND") return new GatewayError("NO_PROVIDER", message);
     if (code === "TIMEOUT") return new GatewayError("TIMEOUT", message);
     if (code === "OVERLOADED") return new GatewayError("BUSY", message);

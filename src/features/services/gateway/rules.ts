@@ -166,6 +166,7 @@ const gatewayErrorStatuses = {
   REFUSED: 403,
   NOT_FOUND: 404,
   BAD_METHOD: 405,
+  AMBIGUOUS: 409,
   TOO_MANY_HEADERS: 431,
   NO_PROVIDER: 502,
   NOT_HTTP: 502,
