@@ -52,6 +52,18 @@ test(
     await page.getByText("2 of 3 nodes are running").waitFor();
     await page.getByRole("button", { name: "pause" }).click();
     await page.getByText("select nodes first").waitFor();
+    await page.getByRole("checkbox", { name: "node-1" }).press("Space");
+    await page.getByRole("status").getByText("1 node selected").waitFor();
+    await page.getByRole("button", { name: "pause" }).click();
+    await page.getByText("nothing to pause: node-1 is stopped").waitFor();
+    await press("pause", 2);
+    await page
+      .getByRole("status")
+      .getByText(/ pause .* 2$/)
+      .waitFor();
+    await page.getByRole("checkbox", { name: "node-2" }).press("Space");
+    await page.getByRole("button", { name: "start" }).click();
+    await page.getByText("nothing to start: node-2 is paused").waitFor();
   },
 );
 

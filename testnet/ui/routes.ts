@@ -7,6 +7,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { Semaphore } from "../../src/core/semaphore.ts";
 import { formatNodeSet } from "../record/node-set.ts";
 import { nodesMax } from "../processes/launch.ts";
+import { type NodeState, nodeState, selectedNodes } from "../processes/nodes.ts";
 import { runStep } from "../commands/steps.ts";
 import { commandFor, readRecord } from "../record/testnet.ts";
 import type { TestnetRecord } from "../record/schema.ts";
@@ -53,8 +54,29 @@ function wordsOf(action: Action, nodes: readonly number[], record: TestnetRecord
   if (action === "heal") return [action];
   if (nodes.length === 0) throw new CoterieError("USAGE", "select nodes first");
   const chosen = nodes.toSorted((a, b) => a - b);
-  if (action !== "partition") return [action, formatNodeSet(chosen)];
+  if (action !== "partition") return [action, formatNodeSet(affected(action, chosen, record))];
   return [action, ...cutOff(chosen, record), ...(record.silent ? ["--silent"] : [])];
+}
+
+const statesBefore = {
+  pause: ["running"],
+  resume: ["paused"],
+  kill: ["running", "paused", "ended"],
+  start: ["stopped", "ended"],
+} as const satisfies Partial<Record<Action, readonly NodeState[]>>;
+
+/** The commands pass over nodes in other states with a note, which the page would not show. Throws `REFUSED` if that leaves none. */
+function affected(
+  action: keyof typeof statesBefore,
+  chosen: readonly number[],
+  record: TestnetRecord,
+): number[] {
+  const wanted: readonly NodeState[] = statesBefore[action];
+  const nodes = selectedNodes(formatNodeSet(chosen), record);
+  const found = nodes.filter((node) => wanted.includes(nodeState(node)));
+  if (found.length > 0) return found.map(({ index }) => index);
+  const states = nodes.map((node) => `${node.name} is ${nodeState(node)}`);
+  throw new CoterieError("REFUSED", `nothing to ${action}: ${states.join(", ")}`);
 }
 
 /** The partition in which these nodes reach only each other. Nodes that are apart already stay apart. */

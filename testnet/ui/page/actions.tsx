@@ -9,8 +9,11 @@ const timeoutMs = 120_000;
 
 type Props = {
   readonly selected: ReadonlySet<number>;
-  readonly clear: () => void;
+  readonly select: (nodes: ReadonlySet<number>) => void;
 };
+
+/** A result is shown until the selection changes. */
+type Result = { readonly selected: ReadonlySet<number>; readonly text: JSX.Element };
 
 const titles: Readonly<Record<Action, string>> = {
   partition: "Cut the selected nodes off from all others",
@@ -22,21 +25,25 @@ const titles: Readonly<Record<Action, string>> = {
 };
 
 /** Buttons for faults, and what became of the last one. */
-export function Actions({ selected, clear }: Props): JSX.Element {
-  const [result, setResult] = useState<JSX.Element>();
+export function Actions({ selected, select }: Props): JSX.Element {
+  const [result, setResult] = useState<Result>();
   const run = async (action: Action): Promise<void> => {
-    setResult(<>Working...</>);
+    setResult({ selected, text: <>Working...</> });
     try {
       const json = { nodes: [...selected] };
       const { command } = await client.request(`POST /v1/${action}`, { json, timeoutMs });
-      setResult(
-        <>
-          Done: <code>{command}</code>
-        </>,
-      );
-      clear();
+      const none = new Set<number>();
+      select(none);
+      setResult({
+        selected: none,
+        text: (
+          <>
+            Done: <code>{command}</code>
+          </>
+        ),
+      });
     } catch (error) {
-      setResult(<span class="problem">{(error as Error).message}</span>);
+      setResult({ selected, text: <span class="problem">{(error as Error).message}</span> });
     }
   };
   return (
@@ -46,7 +53,9 @@ export function Actions({ selected, clear }: Props): JSX.Element {
           {action}
         </button>
       ))}
-      <p role="status">{result ?? `${plural(selected.size, "node")} selected`}</p>
+      <p role="status">
+        {result?.selected === selected ? result.text : `${plural(selected.size, "node")} selected`}
+      </p>
     </div>
   );
 }

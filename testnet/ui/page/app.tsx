@@ -44,7 +44,7 @@ export function App(): JSX.Element {
             selected={selected}
             select={setSelected}
           />
-          <Actions selected={selected} clear={() => setSelected(new Set())} />
+          <Actions selected={selected} select={setSelected} />
           {testnet.hasDaemons && <Comparison lines={testnet.comparison} />}
           <LinkFaults faults={testnet.linkFaults} />
         </>
