@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { parse, stringify, TomlError, type TomlTable } from "smol-toml";
 import { type AST, parseTOML } from "toml-eslint-parser";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
+import { tomlErrorReason } from "../core/toml-error.ts";
 
 export type TomlFile = { readonly path: string; readonly text: string };
 /** The names of a key and of the tables around it, the outermost first. */
@@ -28,8 +29,7 @@ export function parseToml({ path, text }: TomlFile): TomlTable {
     return parse(text);
   } catch (error) {
     if (!(error instanceof TomlError)) throw badConfig(path, toCoterieError(error).message);
-    const [reason = ""] = error.message.replace("Invalid TOML document: ", "").split("\n");
-    throw badConfig(`${path}:${error.line}:${error.column}`, reason);
+    throw badConfig(`${path}:${error.line}:${error.column}`, tomlErrorReason(error, text));
   }
 }
 

@@ -6,6 +6,7 @@
 import { parse, TomlError } from "smol-toml";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { suggest } from "../../src/core/suggest.ts";
+import { tomlErrorReason } from "../../src/core/toml-error.ts";
 
 /** Lines `from` up to `to`, from 0. */
 type LineRange = { readonly from: number; readonly to: number };
@@ -22,8 +23,7 @@ export function parseTable(file: string, text: string): TomlTable {
     return new TomlTable(file, lines, { from: 0, to: lines.length }, [], parse(text));
   } catch (error) {
     if (!(error instanceof TomlError)) throw badScenario(file, undefined, messageOf(error));
-    const [reason = ""] = error.message.replace("Invalid TOML document: ", "").split("\n");
-    throw badScenario(file, error.line, reason);
+    throw badScenario(file, error.line, tomlErrorReason(error, text));
   }
 }
 
