@@ -5,7 +5,7 @@ import { authorColumn, authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import { deleteAndReport } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { warnOfFileSyntax } from "../../cli/file-syntax.ts";
+import { checkFileSyntax } from "../../cli/file-syntax.ts";
 import { bytesAsText, escapeBlock, escapeText, plural, valueText } from "../../cli/format.ts";
 import { inputFileError, readValue, type ValueOptions } from "../../cli/input.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
@@ -216,7 +216,7 @@ async function put(
     const hint = "leave out --multi or --ttl";
     throw new CoterieError("USAGE", "only a key with a single value can expire", { hint });
   }
-  warnOfFileSyntax(out, given);
+  checkFileSyntax(out, given);
   const value = await readValue(given, options, io.stdin);
   const route = options.multi ? "PUT /v1/multi/{ns}/{key}" : "PUT /v1/kv/{ns}/{key}";
   const result = await sendWrite(writeOptionsOf(call, options), (input) =>

@@ -4,7 +4,7 @@ import { liveAuthorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import { deleteAndReport } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";
-import { warnOfFileSyntax } from "../../cli/file-syntax.ts";
+import { checkFileSyntax } from "../../cli/file-syntax.ts";
 import { clockTime, escapeText, isoTime, plural, valueText } from "../../cli/format.ts";
 import {
   readChunks,
@@ -108,7 +108,7 @@ async function append(
 ): Promise<void> {
   if (options.lines) return appendLines(call, key, given, options);
   const { client, out, io } = call;
-  warnOfFileSyntax(out, given);
+  checkFileSyntax(out, given);
   const value = await readValue(given, options, io.stdin);
   const result = await client.request("POST /v1/log/{ns}/{key}", {
     ns: options.namespace,
