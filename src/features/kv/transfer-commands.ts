@@ -58,14 +58,21 @@ async function exportLines(
   { namespace: ns, prefix }: NamespaceOptions & { readonly prefix?: string },
 ): Promise<void> {
   const { client, out } = call;
+  if (file !== undefined && /\.(?:csv|tsv|env|properties)$/i.test(file)) {
+    throw new CoterieError(
+      "USAGE",
+      `${file} names another format, but kv export writes only JSON lines`,
+      {
+        hint: "give a name that ends with .jsonl",
+      },
+    );
+  }
   const query = prefix === undefined ? {} : { prefix };
   await noteOtherTypes(call, ns, query);
   const chunks = client.streamBytes("GET /v1/export/{ns}", { ns, query });
   if (file === undefined || file === "-") return exportToStdout(out, chunks);
   const bytes = await writeChunksToFile(call, chunks, file);
   if (out.json) await out.printJson({ file, bytes });
-  else if (/\.(?:csv|tsv|env|properties)$/i.test(file))
-    out.note(`warning: ${file} has JSON lines, the only format that kv export writes`);
   else out.noteOnTerminal(`wrote ${humanBytes(bytes)} of JSON lines to ${file}`);
 }
 

@@ -7,23 +7,27 @@ import { kvLimits } from "../limits.ts";
 /** `json` is JSON text on one line. */
 export type ConvertedValue = { readonly json: string } | { readonly base64: string };
 
+/** What a key with two values means. Only some formats define that. */
+type Repeats = "refused" | "last wins";
+
 /**
  * Collects the keys of a file in another format as JSON lines. It checks them as the daemon will, so that a file with a bad
  * key or value is refused before anything is written.
  */
 export class ConvertedLines {
-  /** What the import leaves out. */
+  /** What the import leaves out, and what it stores as written although that may surprise. */
   readonly warnings: string[] = [];
   readonly #unit: "line" | "entry";
   readonly #lines = new BinaryWriter();
-  readonly #keys = new Set<string>();
-  readonly #doubts = new Set<string>();
+  readonly #repeats: Repeats;
+  readonly #values = new Map<string, string>();
+  readonly #remarks = new Set<string>();
   #number = 1;
-  #hasRepeats = false;
   #skipped = 0;
 
-  constructor(unit: "line" | "entry") {
+  constructor(unit: "line" | "entry", repeats: Repeats = "refused") {
     this.#unit = unit;
+    this.#repeats = repeats;
   }
 
   /** `number` counts from 1 and grows. Blank lines fill its gaps, so that the daemon's errors have the same numbers. */
@@ -37,8 +41,8 @@ export class ConvertedLines {
       const { code, message } = toCoterieError(error);
       throw new CoterieError(code, `${this.#unit} ${number}: ${message}`);
     }
-    this.#warnOfFirstRepeat(number, key);
     const property = "json" in value ? `"value":${value.json}` : `"valueBase64":"${value.base64}"`;
+    this.#checkRepeat(number, key, property);
     const gap = "\n".repeat(number - this.#number);
     this.#lines.text(`${gap}{"key":${JSON.stringify(key)},${property}}`);
     this.#number = number;
@@ -54,10 +58,10 @@ export class ConvertedLines {
     this.warnings.push(`skipped line ${line}, ${reason}`);
   }
 
-  /** Warns of the first line that raises this doubt. */
-  warnOnce(line: number, doubt: string): void {
-    if (!this.#doubts.has(doubt)) this.warnings.push(`line ${line}: ${doubt}`);
-    this.#doubts.add(doubt);
+  /** Warns of the first line to which the remark applies. */
+  warnOnce(line: number, remark: string): void {
+    if (!this.#remarks.has(remark)) this.warnings.push(`line ${line}: ${remark}`);
+    this.#remarks.add(remark);
   }
 
   refuse(number: number, reason: string, hint?: string): never {
@@ -75,13 +79,14 @@ export class ConvertedLines {
     return this.#lines.finish();
   }
 
-  #warnOfFirstRepeat(number: number, key: string): void {
-    if (this.#hasRepeats) return;
-    this.#hasRepeats = this.#keys.has(key);
-    this.#keys.add(key);
-    if (!this.#hasRepeats) return;
-    const repeat = `${this.#unit} ${number} repeats the key ${JSON.stringify(key)}`;
-    this.warnings.push(`${repeat}; the last value of a repeated key wins`);
+  #checkRepeat(number: number, key: string, value: string): void {
+    const before = this.#values.get(key) ?? value;
+    this.#values.set(key, value);
+    if (before === value) return;
+    if (this.#repeats === "last wins")
+      return this.warnOnce(number, "a key is set again, and its last value wins");
+    const reason = `the key ${JSON.stringify(key)} appears again with another value`;
+    this.refuse(number, reason, "remove or rename one of them");
   }
 }
 

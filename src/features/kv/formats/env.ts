@@ -17,7 +17,14 @@ const backticked = /[ \t]*`([^`]*)`[ \t]*(?:#[^\n]*)?\n/y;
 const unquoted = /(?![ \t]*["'`])([^\n]*)\n/y;
 const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t" };
 const windowsPath = /(?:^|=)(?:[A-Za-z]:|\.{1,2}|%\w+%|\\)\\/;
-const keptBackslash = "a backslash at the end of a line is kept, and does not continue the line";
+const finalBackslash = "a backslash ends the line, which shells join with the next";
+const asCompose = "give --format env to read it as Docker Compose does";
+
+/** What says that the file is a `.env` file. Only `--format env` chooses Compose's reading where programs differ. */
+export type EnvEvidence = "content" | "name" | "option";
+
+/** Refuses a line that programs read differently, unless the user chose the format. */
+type Doubt = (reason: string, fix: string) => void;
 
 /** Whether the first line that is neither a comment nor a bare name is an assignment. */
 export function startsLikeEnv(text: string): boolean {
@@ -28,12 +35,12 @@ export function startsLikeEnv(text: string): boolean {
   return false;
 }
 
-/** `isNamed`: the file's name or `--format` says that it is a `.env` file. */
-export function readEnv(file: string, isNamed: boolean): ConvertedLines {
+export function readEnv(file: string, evidence: EnvEvidence): ConvertedLines {
   const text = `${file.replaceAll(/\r[\r\n]*/g, (ends) => "\n".repeat(countLineEnds(ends)))}\n`;
-  const lines = new ConvertedLines("line");
+  const lines = new ConvertedLines("line", "last wins");
   let at = 0;
   let line = 1;
+  let afterUnquoted = 0;
   const take = (pattern: RegExp): string | undefined => {
     pattern.lastIndex = at;
     const match = pattern.exec(text);
@@ -45,8 +52,16 @@ export function readEnv(file: string, isNamed: boolean): ConvertedLines {
   while (at < text.length) {
     if (take(blankOrComment) !== undefined) continue;
     const start = line;
+    const doubt: Doubt = (reason, fix) => {
+      if (evidence !== "option") lines.refuse(start, reason, `${fix}, or ${asCompose}`);
+    };
+    const isExport = /^[ \t]*export[ \t]/.test(text.slice(at, text.indexOf("\n", at)));
     const name = take(bareName);
     if (name !== undefined) {
+      if (start === afterUnquoted && !isExport) {
+        const reason = "this may be a name without a value, or the rest of the value above";
+        doubt(reason, "put a value of several lines in quotes");
+      }
       lines.skip(start, `where ${name.slice(0, limits.nameBytesMax)} has no value`);
       continue;
     }
@@ -61,16 +76,15 @@ export function readEnv(file: string, isNamed: boolean): ConvertedLines {
       ?.split(/[ \t]#/, 1)[0]
       ?.trim();
     if (plain !== undefined) {
+      afterUnquoted = line;
       checkContinuation(lines, start, plain, text.slice(at, text.indexOf("\n", at)));
-      if (!isNamed) checkPropertiesSyntax(lines, start, `${key}=${plain}`);
+      if (endsWithEscape(plain) && !windowsPath.test(plain))
+        doubt(finalBackslash, "put the value in single quotes to keep it");
+      if (evidence === "content") checkPropertiesSyntax(lines, start, `${key}=${plain}`);
     }
     const value =
       plain ??
-      take(doubleQuoted)?.replaceAll(/\\([nrt"\\$\n])/g, (escape, char: string) => {
-        if (char !== "\n") return escapes[char] ?? char;
-        lines.warnOnce(start, keptBackslash);
-        return escape;
-      }) ??
+      unescaped(take(doubleQuoted), doubt) ??
       take(singleQuoted) ??
       take(backticked) ??
       lines.refuse(
@@ -81,6 +95,15 @@ export function readEnv(file: string, isNamed: boolean): ConvertedLines {
     lines.addText(start, key, value);
   }
   return lines;
+}
+
+function unescaped(quoted: string | undefined, doubt: Doubt): string | undefined {
+  return quoted?.replaceAll(/\\([nrt"\\$\n])/g, (escape, char: string) => {
+    if (char === "\n") doubt(finalBackslash, "put the value in single quotes to keep it");
+    else if (char in escapes && /^[A-Za-z]:\\[^\\]/.test(quoted))
+      doubt(`the ${escape} in this path is an escape`, "put the path in single quotes");
+    return char === "\n" ? escape : (escapes[char] ?? char);
+  });
 }
 
 /** Compose keeps a final backslash. Shells and Java join the lines, but disagree on indentation. */
@@ -94,16 +117,14 @@ function checkContinuation(lines: ConvertedLines, line: number, value: string, n
       "join the lines, put the value in single quotes to keep the backslash, or give --format properties",
     );
   }
-  if (!windowsPath.test(value)) lines.warnOnce(line, keptBackslash);
 }
 
 /** Without a name, only escapes and `!` comments tell a `.properties` file from a `.env` file. */
 function checkPropertiesSyntax(lines: ConvertedLines, line: number, text: string): void {
   const hint = "--format properties decodes escapes, and --format env keeps them";
-  if (/^!|^[^"]*\\(?:u[\da-fA-F]{4}|[:=])/.test(text) && !windowsPath.test(text)) {
+  const mayEscape = windowsPath.test(text)
+    ? /:\\\\/.test(text)
+    : /^!|^[^"]*\\[\\nrtu #!:=]/.test(text);
+  if (mayEscape)
     lines.refuse(line, "this may be an escape or a comment of a .properties file", hint);
-  }
-  if ((windowsPath.test(text) ? /:\\\\/ : /\\[\\nrtu #!]/).test(text)) {
-    lines.warnOnce(line, `backslashes are stored as written; ${hint}`);
-  }
 }

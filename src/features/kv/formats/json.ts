@@ -24,7 +24,7 @@ export function tryJson(text: string): unknown {
   }
 }
 
-/** The one document of a file, or those of its lines. Throws `BAD_FORMAT` or `TOO_LARGE`. */
+/** The one document of a file, or those that follow each other in it. Throws `BAD_FORMAT` or `TOO_LARGE`. */
 export function parseDocuments(text: string): unknown[] {
   checkJsonBudget(`[${text}`, fileBudget); // the bracket makes all lines share the budget
   const documents: unknown[] = [];
@@ -47,11 +47,24 @@ function* eachDocument(text: string): Generator<unknown, void> {
     const what = text.trimStart().startsWith("[") ? "array" : "file";
     const why = toCoterieError(error).message.replaceAll(/\s+/g, " "); // it quotes the file
     const problem = `the ${what} is not valid JSON: ${why}`;
-    for (const [line] of text.matchAll(/\S[^\n]*/g)) {
-      const document = tryJson(line);
+    for (const part of documentTexts(text)) {
+      const document = tryJson(part);
       yield document === undefined ? badFormat(problem) : document;
     }
   }
+}
+
+/** A document is one line, or is indented as by jq: from a bracket alone on a line to the next at the start of one. */
+function* documentTexts(text: string): Generator<string, void> {
+  for (const [part] of text.matchAll(/[[{][ \t]*\r?\n(?:[^]*?\n[\]}]|[^]*)|\S[^\n]*/g)) yield part;
+}
+
+/** One line for each document; the daemon checks them. Each must be valid JSON. */
+export function linesOfDocuments(text: string): Uint8Array {
+  const lines = Array.from(documentTexts(text), (part) =>
+    oneLine(part, { from: 0, to: part.length }),
+  );
+  return encodeUtf8(lines.join("\n"));
 }
 
 /** One line for each element; the daemon checks them. `text` must be valid JSON. */

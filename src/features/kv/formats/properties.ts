@@ -5,7 +5,7 @@ const escapes: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f
 const asEnv = "--format env reads it as a .env file";
 
 export function readProperties(file: string): ConvertedLines {
-  const lines = new ConvertedLines("line");
+  const lines = new ConvertedLines("line", "last wins");
   for (const { line, text } of logicalLines(file)) {
     const key = text.slice(0, keyLength(text));
     const value = text.slice(key.length).replace(/^[ \t\f]*[=:]?[ \t\f]*/, "");
@@ -54,8 +54,13 @@ function unescaped(text: string, line: number, lines: ConvertedLines): string {
     if (escape === "u") {
       lines.refuse(line, "the escape \\u needs four hex digits", "write \\\\ for a backslash");
     }
-    if (!/[nrtf\\=:#! ]/.test(escape)) {
-      lines.warnOnce(line, `a backslash that begins no escape is dropped, as in Java; ${asEnv}`);
+    if (!/[nrtf\\=:#! '"]/.test(escape)) {
+      const hint = `write \\\\ for a backslash, or remove it; ${asEnv}`;
+      lines.refuse(
+        line,
+        `the backslash of \\${escape} begins no escape, and would be dropped`,
+        hint,
+      );
     }
     return escapes[escape] ?? escape;
   });

@@ -5,6 +5,10 @@ import { CoterieError } from "../../../core/errors.ts";
 import { ConvertedLines, type ConvertedValue } from "./converted-lines.ts";
 import { isObject, type JsonObject } from "./json.ts";
 
+/** Turns any JSON with entries inside it into JSON lines. */
+export const entriesFilter = `jq -c '.. | objects | select(has("key") and (.dir | not)) | {key, value: (.value // "")}'`;
+const ifDecoded = `if keys and values are already text, convert the file with: ${entriesFilter}`;
+
 /** The exports have `key`, `flags` and `value`; Consul's HTTP API capitalises them. */
 export function isConsulEntry(entry: unknown): boolean {
   return (
@@ -24,6 +28,11 @@ export function isEtcdResponse(document: unknown): document is JsonObject {
   return "revision" in document["header"] && names.every((name) => etcdNames.includes(name));
 }
 const etcdNames = ["header", "kvs", "more", "count"];
+
+/** A reply of etcd's version 2, whose keys lie in nested nodes. */
+export function isOldEtcdResponse({ action, node }: JsonObject): boolean {
+  return typeof action === "string" && isObject(node) && ("dir" in node || "key" in node);
+}
 
 /** `documents` are arrays of entries, or entries. */
 export function readConsul(documents: readonly unknown[]): ConvertedLines {
@@ -47,7 +56,9 @@ export function readConsul(documents: readonly unknown[]): ConvertedLines {
 export function readEtcd(documents: readonly unknown[], isNamed: boolean): ConvertedLines {
   const lines = new ConvertedLines("entry");
   const entries = documents
-    .flatMap((each) => (isObject(each) && !("key" in each) ? entriesOf(each, lines) : each))
+    .flatMap((each, at) =>
+      isObject(each) && !("key" in each) ? entriesOf(each, documents[at + 1]) : each,
+    )
     .map((entry) => (isObject(entry) ? entry : {}));
   if (!isNamed && entries.length > 0 && entries.every((entry) => !("value" in entry))) {
     throw new CoterieError("BAD_FORMAT", "no key has a value, as if etcdctl ran with --keys-only", {
@@ -56,28 +67,42 @@ export function readEtcd(documents: readonly unknown[], isNamed: boolean): Conve
   }
   for (const [at, entry] of entries.entries()) {
     const key = decode(lines, at + 1, "key", entry["key"]);
-    if (!isUtf8(key)) lines.refuse(at + 1, "the key is binary, and Coterie's keys are text");
+    if (!isUtf8(key)) {
+      const given = JSON.stringify(String(entry["key"]).slice(0, 80));
+      const reason = `the key is binary once ${given} is decoded from base64, and Coterie's keys are text`;
+      lines.refuse(at + 1, reason, ifDecoded);
+    }
     const value = decode(lines, at + 1, "value", entry["value"] ?? "");
     lines.add(at + 1, key.toString(), storedValue(value));
   }
-  if (entries.some((entry) => Boolean(entry["lease"]))) {
-    lines.warnings.push("etcd's leases are not imported: their keys will not expire");
+  const leased = entries.findIndex((entry) => Number(entry["lease"] ?? 0) !== 0);
+  if (leased >= 0 && !isNamed) {
+    const hint = "leave out the keys with leases, or give --format etcd to import them for good";
+    lines.refuse(leased + 1, "the key expires with its lease in etcd, but would not here", hint);
   }
   return lines;
 }
 
-function entriesOf(response: JsonObject, lines: ConvertedLines): unknown[] {
+/** Of a listing in pages, `next` counts the keys that remain. */
+function entriesOf(response: JsonObject, next: unknown): unknown[] {
   const { kvs = isEtcdResponse(response) ? [] : undefined, count } = response;
   if (!Array.isArray(kvs)) return badFormat("this is not the output of etcdctl get -w json");
-  if (Number(count) > kvs.length) {
-    lines.warnings.push(`etcd returned only ${kvs.length} of ${Number(count)} keys`);
+  const missing = Number(count) - kvs.length;
+  if (missing > 0 && !(isObject(next) && Number(next["count"]) === missing)) {
+    throw new CoterieError(
+      "BAD_FORMAT",
+      `etcd returned only ${kvs.length} of ${Number(count)} keys`,
+      {
+        hint: "run etcdctl without --limit and --count-only, or import just these with: jq .kvs",
+      },
+    );
   }
   return kvs;
 }
 
 function decode(lines: ConvertedLines, number: number, what: string, base64: unknown): Buffer {
-  const bytes = decodeBase64(base64);
-  return bytes ?? lines.refuse(number, `the ${what} is not base64, as it is in an unedited export`);
+  const reason = `the ${what} is not base64, as it is in an unedited export`;
+  return decodeBase64(base64) ?? lines.refuse(number, reason, ifDecoded);
 }
 
 function decodeBase64(base64: unknown): Buffer | undefined {
@@ -102,17 +127,6 @@ export function haveBase64Values(entries: readonly unknown[]): boolean {
     values.every((value) => decodeBase64(value) !== undefined) &&
     values.some((value) => String(value).endsWith("=") || decodesToText(value))
   );
-}
-
-/**
- * Whether to decode entries of which some or all lack `flags`. Any word of four letters is base64:
- * "root" of three bytes, which rules decoding out, and "Kyle" of text, which proves nothing.
- */
-export function isConsulWithoutFlags(entries: readonly unknown[]): boolean {
-  if (entries.some(isConsulEntry)) return haveBase64Values(entries);
-  const values = filledValues(entries);
-  const isWord = (value: unknown): boolean => /^(?:[A-Z]?[a-z]*|[A-Z]+|\d+)$/.test(String(value));
-  return values.every(decodesToText) && !values.every(isWord);
 }
 
 function decodesToText(value: unknown): boolean {

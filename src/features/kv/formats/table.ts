@@ -168,8 +168,10 @@ function guessLayout(
   const isLikeHeader = cellsOf(first, { delimiter })
     .map(columnName)
     .some((name, at) => name === columns[at]);
-  const warnings = isLikeHeader
-    ? [`the first row is imported; if it is a header, ${nameThem}`]
-    : [];
-  return { delimiter, skipped: start, columns, key: 0, value: 1, warnings };
+  if (isLikeHeader) {
+    throw new CoterieError("BAD_FORMAT", "the first row may be a header or data", {
+      hint: `${nameThem}, or add the header key${delimiter === "\t" ? "<tab>" : delimiter}value above it`,
+    });
+  }
+  return { delimiter, skipped: start, columns, key: 0, value: 1, warnings: [] };
 }

@@ -13,14 +13,22 @@ import { suggest } from "../../../core/suggest.ts";
 import type { ConvertedLines } from "../formats/converted-lines.ts";
 import { recode, requireText } from "../formats/encoding.ts";
 import { readEnv, startsLikeEnv } from "../formats/env.ts";
-import { isObject, linesOfArray, parseDocuments, readObject, tryJson } from "../formats/json.ts";
+import {
+  isObject,
+  linesOfArray,
+  linesOfDocuments,
+  parseDocuments,
+  readObject,
+  tryJson,
+} from "../formats/json.ts";
 import { readProperties } from "../formats/properties.ts";
 import {
+  entriesFilter,
   haveBase64Values,
   isConsulEntry,
-  isConsulWithoutFlags,
   isEtcdEntry,
   isEtcdResponse,
+  isOldEtcdResponse,
   readConsul,
   readEtcd,
 } from "../formats/store-exports.ts";
@@ -124,7 +132,7 @@ function formatOfName(path: string): "table" | "env" | "properties" | undefined 
 }
 
 function read(text: string, format: Exclude<ImportFormat, "csv" | "tsv">): ImportFile {
-  if (format === "env") return converted(readEnv(text, true));
+  if (format === "env") return converted(readEnv(text, "option"));
   if (format === "properties") return converted(readProperties(text));
   const documents = parseDocuments(text);
   if (format === "consul") return converted(readConsul(documents));
@@ -157,8 +165,9 @@ async function detect(text: string, path: string): Promise<ImportFile> {
       hint: "remove it",
     });
   }
-  if (named === "env" || named === "properties") return read(text, named);
-  if (named === undefined && startsLikeEnv(text)) return converted(readEnv(text, false));
+  if (named === "env") return converted(readEnv(text, "name"));
+  if (named === "properties") return read(text, named);
+  if (named === undefined && startsLikeEnv(text)) return converted(readEnv(text, "content"));
   if (named === "table" || startsLikeTable(text)) return converted(await readTable(text, {}));
   return refusedLines(
     text,
@@ -180,20 +189,32 @@ function detectJson(text: string, path: string): ImportFile {
     return converted(readEtcd(documents, false));
   }
   const [document] = documents;
-  // not JSON lines, in which `kv export` writes text as it is
-  if (Array.isArray(document) && entries.every(hasKeyProperty) && isConsulWithoutFlags(entries)) {
-    const lines = readConsul(documents);
-    lines.warnings.push(
-      "the values were decoded from base64, as in a Consul export; --format json keeps them as written",
-    );
-    return converted(lines);
+  if (documents.some(Array.isArray) && entries.some(isConsulEntry)) {
+    throw new CoterieError("BAD_FORMAT", 'only some entries have "flags", as those of Consul do', {
+      hint: `give --format consul to decode all values from base64, or keep them as written with: ${entriesFilter}`,
+    });
   }
+  if (documents.length > 1 && firstLine.trim() === "{" && documents.every(hasKeyProperty))
+    return {
+      lines: linesOfDocuments(text),
+      warnings: base64Warnings(documents),
+      hint: entriesHint,
+    };
   if (Array.isArray(document))
     return { ...readJson(text, documents), warnings: base64Warnings(document) };
   if (documents.length > 1 || !isObject(document)) return refusedLines(text, entriesHint);
   const asObject = "give --format json to make each of its properties a key";
   if (hasKeyProperty(document)) {
     return refusedLines(text, `an object with "key" is read as one entry; ${asObject}`);
+  }
+  if (isOldEtcdResponse(document)) {
+    throw new CoterieError(
+      "BAD_FORMAT",
+      `the keys may be those within "node", as in a reply of etcd's version 2, or the object's own`,
+      {
+        hint: `${asObject}, or convert it with: ${entriesFilter}`,
+      },
+    );
   }
   const keyName = nameBesideValue(document);
   const isMisspelt = suggest(keyName, ["key"]) !== undefined;
@@ -203,14 +224,13 @@ function detectJson(text: string, path: string): ImportFile {
       `the object is read as one entry, with "key" and "value"; ${asObject}`,
     );
   }
-  const list = Object.keys(document).find((name) => [document[name]].flat().some(hasKeyAndValue));
-  if (list === undefined) {
-    const lines = readObject(text);
-    if (isMisspelt || ["name", "id", "k"].includes(keyName)) {
-      lines.warnings.push('each property became a key; a single entry needs "key" and "value"');
-    }
-    return converted(lines);
+  if (isMisspelt || ["name", "id", "k"].includes(keyName)) {
+    throw new CoterieError("BAD_FORMAT", "the object may be one entry, or two keys", {
+      hint: `name its properties "key" and "value", or ${asObject}`,
+    });
   }
+  const list = Object.keys(document).find((name) => [document[name]].flat().some(hasKeyAndValue));
+  if (list === undefined) return converted(readObject(text));
   throw new CoterieError(
     "BAD_FORMAT",
     `the keys may be those within ${JSON.stringify(list)}, or the object's own`,
@@ -231,8 +251,9 @@ function hasKeyProperty(value: unknown): boolean {
   return isObject(value) && ("key" in value || "Key" in value);
 }
 
-/** An entry, or a directory of etcd's version 2. */
+/** An entry, or a directory of etcd's version 2, whose root has no key. */
 function hasKeyAndValue(value: unknown): boolean {
+  if (isObject(value) && value["dir"] === true && Array.isArray(value["nodes"])) return true;
   return (
     isObject(value) &&
     hasKeyProperty(value) &&

@@ -47,8 +47,12 @@ test("the output of etcdctl imports byte for byte from stdin", async () => {
     "app/number": "12345678901234567890.50",
     "app/zip": "00742",
   };
-  const { code, err } = await coterie(["kv", "import", "-"], { ...daemon.info, input });
-  expect({ code, err }).toEqual({ code: 0, err: expect.stringContaining("leases are not") });
+  const command = ["kv", "import", "-"];
+  const refused = await coterie(command, { ...daemon.info, input });
+  expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(/lease.*--format etcd/) });
+  expect((await run("kv", "ls")).out).toBe("");
+  const { code, err } = await coterie([...command, "--format", "etcd"], { ...daemon.info, input });
+  expect({ code, err }).toEqual({ code: 0, err: "" });
   expect((await run("kv", "ls")).out).toBe(`${Object.keys(values).join("\n")}\n`);
   const copy = join(folder.path, "value");
   for (const [key, value] of Object.entries(values)) {
@@ -84,9 +88,19 @@ test.each<[string, string, string | Buffer, string?]>([
   ["a named column", "a --key-column setting", csv.replace("key,value", "Setting,Value")],
   ["named columns", "a --key-column value --value-column É", "é;Value\nKöln €;city\n007;zip"],
   ["blank lines above the header", "a", `${"\r\n".repeat(99)}Title\n${csv}`, "line 100, a title"],
-  ["Consul's array without flags", "a", consulArray.replaceAll('"flags":0,', ""), "were decoded"],
-  ["Consul's array with some flags", "a", consulArray.replace('"flags":0,', ""), "were decoded"],
-  ["a repeated key", "a", "zip=1\ncity=Köln €\nzip=007", 'line 3 repeats the key "zip"'],
+  ["Consul's array without flags", "a --format consul", consulArray.replaceAll('"flags":0,', "")],
+  ["Consul's array with some flags", "a --format consul", consulArray.replace('"flags":0,', "")],
+  [
+    "a variable that is set again",
+    "a",
+    "zip=1\ncity=Köln €\nzip=007",
+    "line 3: a key is set again",
+  ],
+  [
+    "jq's indented objects",
+    "a",
+    linesOf({ city: "Köln €", zip: "007" }).replaceAll(/[{,]/g, "$&\n  ").replaceAll("}", "\n}"),
+  ],
   ["an object", "a", '{\n "city": "Köln €",\n "zip": "007"\n}'],
   ["an object on one line", "a", '{"city":"Köln €","zip":"007"}\n'],
   ["Consul's export", "a", consulArray],
@@ -139,8 +153,7 @@ test("the values of an object stay exact", async () => {
   );
 });
 
-const etcd = (kvs: string, count = 1): string =>
-  `{"header":{"revision":2},"kvs":[${kvs}],"count":${count}}`;
+const etcd = (kvs: string): string => `{"header":{"revision":2},"kvs":[${kvs}],"count":1}`;
 
 test.each<[string, string | Buffer, RegExp]>([
   ["a.csv", "a,1\nb,2", /no header row.*--format csv/],
@@ -192,13 +205,19 @@ test.each<[string, string | Buffer, RegExp]>([
 });
 
 test.each([
-  [etcd('{"key":"YQ==","value":"YQ=="}', 9), "only 1 of 9 keys", "a"],
-  ['[{"key":"a","value":"bmFz"}]', "--format json", "nas"],
+  ['[{"key":"a","value":"bmFz"}]', "--format consul", "bmFz"],
   ['[{"key":"a","value":"Kyle"}]', "--format consul", "Kyle"],
   ['{"key":"a","value":"bmFz"}', "--format consul", "bmFz"],
 ])("%s is imported with a warning", async (content, warning, a) => {
   const err = expect.stringContaining(warning);
   expect(await load("a", content)).toMatchObject({ code: 0, err, keys: linesOf({ a }) });
+});
+
+test("an export does not overwrite a file of another format", async () => {
+  const path = join(folder.path, ".env");
+  writeFileSync(path, "A=1\n");
+  expect(await run("kv", "export", path)).toMatchObject({ code: 2 });
+  expect(readFileSync(path, "utf8")).toBe("A=1\n");
 });
 
 test("an etcd response without keys writes none", async () => {
