@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- mutation [EXERCISE|BUG...]`: how many planted bugs `coterie maelstrom test --strict` catches in one run each. Each
- * exercise also runs without a bug, as a control. `--release COMMIT` measures a release, without `--strict`, and `--report DIR` keeps the reports.
+ * `npm run bench -- mutation [EXERCISE|BUG...]`: how many planted bugs `coterie maelstrom test` catches in one run each. Each
+ * exercise also runs without a bug, as a control. `--release COMMIT` measures a release, and `--report DIR` keeps the reports.
  */
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
@@ -64,7 +64,7 @@ const runMsMax = 300_000;
 /** A run without a bug is a control. */
 type Run = { readonly exercise: Exercise; readonly bug?: string };
 /** A `void` run says nothing about the checks: the program crashed or hung, the router lagged, or the test did not start. */
-type Outcome = "failed" | "warned" | "inconclusive" | "passed" | "void";
+type Outcome = "failed" | "inconclusive" | "passed" | "void";
 type Verdict = { readonly outcome: Outcome; readonly reason: string };
 type Result = Run & Verdict;
 
@@ -87,8 +87,7 @@ function verdictOf({ steps }: ScenarioReport): Verdict {
   const program = steps.find(({ kind }) => kind === "program");
   if (program?.inconclusive) return { outcome: "void", reason: headline(program.seen) };
   const reason = headline(failure.seen);
-  const warning = failure.warnings?.find((each) => failure.seen.includes(each));
-  if (warning !== undefined) return { outcome: "warned", reason: headline(warning) };
+  if (reason.startsWith("Maelstrom would refuse")) return { outcome: "failed", reason };
   const isAboutAnswers = ["finish", "availability"].includes(failure.kind);
   if (!isAboutAnswers || reason.includes("the program hangs")) return { outcome: "void", reason };
   if (failure.inconclusive) return { outcome: "inconclusive", reason };
@@ -101,7 +100,6 @@ async function runOnce({ exercise, bug }: Run, folder: string): Promise<Verdict>
   mkdirSync(reports, { recursive: true });
   const cwd = mkdtempSync(join(reports, `${exercise}-${bug ?? "control"}-`));
   const [workload = "", ...flags] = commands[exercise].split(" ");
-  if (values.release === undefined) flags.push("--strict");
   const words = `maelstrom test -w ${workload} --seed ${seed} --no-shrink --report .`.split(" ");
   const program = ["--bin", process.execPath, "--", solutions, workload, ...(bug ? [bug] : [])];
   const child = spawn(process.execPath, [launcher, ...words, ...flags, ...program], {
@@ -118,7 +116,7 @@ async function runOnce({ exercise, bug }: Run, folder: string): Promise<Verdict>
 }
 
 function isCaught({ outcome }: Verdict): boolean {
-  return outcome === "failed" || outcome === "warned";
+  return outcome === "failed";
 }
 
 function resultText(result: Result): string {

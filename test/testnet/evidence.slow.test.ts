@@ -130,3 +130,25 @@ test("a daemon that crashed fails the scenario before a step restarts it", patie
   const { last } = await runFile("exec sleep 600", steps, { nodes: 1, daemon: true });
   expect(last).toMatch(/the daemon on node.0 crashed/);
 });
+
+test("a malformed history neither fails the program nor passes", patient, async () => {
+  const program = "while :; do event invoke add null; event ok add 1; sleep 0.2; done";
+  const options = `--model set --timeout 1s --allow-inconclusive ${short}`;
+  const { code, said, last } = await startTest(program, options).ended;
+  expect(last).toMatch(
+    /is inconclusive: line \d+ of the history: .*correct what the clients record/,
+  );
+  expect(said).not.toMatch(/trying each fault|acknowledged/);
+  expect(code).toBe(1);
+});
+
+test("the writes to independent sets are counted by key", patient, async () => {
+  const program = `event invoke add '["k",1]'; event ok add '["k",1]'
+    while :; do event invoke read '["k",null]'; event ok read '["k",[1,1]]'; sleep 0.2; done`;
+  const step = [
+    { model: "set", independent: true, eventually: "20s", always: true },
+    { wait: "60s" },
+  ];
+  const { said } = await runFile(program, step);
+  expect(said).toContain("1 of 1 write acknowledged: 0 lost, 0 only late, 1 duplicated");
+});

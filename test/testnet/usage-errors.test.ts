@@ -27,6 +27,7 @@ describe("wrong usage is named, with what was meant:", () => {
       ["--model set --consistency-models serializable", "does not apply to the model set"],
       ["--maelstrom echo --consistency-models serializable", "does not apply to the model echo"],
       ["--model txn-list-append --last-reads", "does not apply to transactions"],
+      ["--model set --faults kill --for 5s --leader x", "--leader has no effect"],
       ["--model set --no-shrink --repeat 2", "omit --repeat or --no-shrink"],
     ].map(([flags, said]): [string[], string] => [`test --program x ${flags}`.split(" "), said!]),
     [["heal", "now"], "too many arguments for 'heal'"],

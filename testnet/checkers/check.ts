@@ -1,35 +1,28 @@
 /** Checks a history against a model of what was tested. */
 import { escapeText } from "../../src/cli/format.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { clientsOf } from "./clients.ts";
+import { clientsOf, nodesNamedIn } from "./clients.ts";
 import { checkCounter } from "./counter.ts";
 import {
   checkEventualCounter,
   checkEventualLog,
   checkEventualRegister,
   checkEventualSet,
-  eventualCounterWarnings,
   type EventualHistory,
 } from "./eventual.ts";
-import {
-  historyError,
-  isAnswer,
-  isPair,
-  type Operation,
-  parseHistory,
-  withIndependentKey,
-} from "./history.ts";
+import { isAnswer, isPair, type Operation, parseHistory, withIndependentKey } from "./history.ts";
 import { countOperations, type OperationCounts, whyInconclusive } from "./inconclusive.ts";
 import { commitWarnings } from "./kafka-commits.ts";
 import { checkKafka, whyKafkaInconclusive } from "./kafka.ts";
 import { checkLeader } from "./leader.ts";
 import { checkLog } from "./log.ts";
 import { type Order, putInOrder } from "./order.ts";
-import { refusalWarnings } from "./refusals.ts";
+import { checkCitedReads, checkRecords, type Signature } from "./records.ts";
+import { checkRefusals } from "./refusals.ts";
 import { checkRegister } from "./register.ts";
 import { checkEcho, checkUniqueIds } from "./replies.ts";
-import { checkSet, duplicateWarnings } from "./set.ts";
-import { checkRequests, type WriteName } from "./transactions/accesses.ts";
+import { checkSet } from "./set.ts";
+import { checkSteps, type WriteName } from "./transactions/accesses.ts";
 import {
   checkTransactions,
   transactionsNote,
@@ -37,20 +30,18 @@ import {
   whyTransactionsProveNothing,
 } from "./transactions/check.ts";
 import { type ConsistencyModel, strongestOf } from "./transactions/consistency-models.ts";
-
-type Shape = "anything" | "number" | "pair" | "list";
+import { countWrites, hasWriteCounts, type WriteCounts } from "./write-counts.ts";
 
 type Model = {
   /** Returns what is wrong with the operations of one key, or undefined. */
   check(operations: readonly Operation[], consistency: ConsistencyModel): string | undefined;
   /** Returns what the model permits in the operations of one key, but is hardly intended. */
-  warnings?(operations: readonly Operation[], consistency: ConsistencyModel): string[];
+  warnings?(operations: readonly Operation[]): string[];
   /** Returns what is wrong with the last reads of one key, although they have passed `check`. */
   checkEventual?(history: EventualHistory): string | undefined;
-  /** Replaces `warnings` if only the last reads must be right. */
-  eventualWarnings?(history: EventualHistory): string[];
-  /** What the operations take; `read` returns that. */
-  readonly operations: Readonly<Record<string, Shape>>;
+  /** Returns what else is wrong with the operations of one key, if the model must hold at all times. */
+  checkAlways?(operations: readonly Operation[]): string | undefined;
+  readonly operations: Readonly<Record<string, Signature>>;
   /** The state before the first change, as JSON. */
   readonly empty: string;
   /** For a model of transactions, the micro-operation that changes a key. */
@@ -62,46 +53,56 @@ function transactionModel(write: WriteName): Model {
     check: (operations, consistency) => checkTransactions(operations, write, consistency),
     warnings: (operations) => transactionWarnings(operations, write),
     empty: "null",
-    operations: { txn: "list" },
+    operations: { txn: { takes: "list", returns: "list" } },
     write,
   };
 }
 
+const change: Signature = { takes: "anything" };
+
 const models = {
   register: {
     check: checkRegister,
+    checkAlways: checkRefusals,
     checkEventual: checkEventualRegister,
     empty: "null",
-    operations: { read: "anything", write: "anything", cas: "pair" },
+    operations: { read: {}, write: change, cas: { takes: "pair" } },
   },
   counter: {
     check: checkCounter,
     checkEventual: checkEventualCounter,
-    eventualWarnings: eventualCounterWarnings,
     empty: "0",
-    operations: { read: "number", add: "number" },
+    operations: { read: { returns: "number" }, add: { takes: "number" } },
   },
   set: {
     check: checkSet,
-    warnings: duplicateWarnings,
     checkEventual: checkEventualSet,
     empty: "[]",
-    operations: { read: "list", add: "anything", remove: "anything" },
+    operations: { read: { returns: "list" }, add: change, remove: change },
   },
   log: {
     check: checkLog,
     checkEventual: checkEventualLog,
     empty: "[]",
-    operations: { read: "list", append: "anything" },
+    operations: { read: { returns: "list" }, append: change },
   },
-  leader: { check: checkLeader, empty: "null", operations: { lead: "anything" } },
-  echo: { check: checkEcho, empty: "null", operations: { echo: "anything" } },
-  "unique-ids": { check: checkUniqueIds, empty: "null", operations: { generate: "anything" } },
+  leader: { check: checkLeader, empty: "null", operations: { lead: {} } },
+  echo: {
+    check: checkEcho,
+    empty: "null",
+    operations: { echo: { takes: "anything", returns: "anything" } },
+  },
+  "unique-ids": {
+    check: checkUniqueIds,
+    empty: "null",
+    operations: { generate: { returns: "anything" } },
+  },
   kafka: {
     check: checkKafka,
     warnings: commitWarnings,
     empty: "null",
-    operations: { send: "anything", poll: "anything", assign: "anything", crash: "anything" },
+    // `stepOf` checks their values.
+    operations: { send: {}, poll: {}, assign: {}, crash: {} },
   },
   "txn-rw-register": transactionModel("w"),
   "txn-list-append": transactionModel("append"),
@@ -124,6 +125,8 @@ export type HistoryVerdict = {
   readonly problems: readonly string[];
   /** What the model permits, but is hardly intended, in the form of `problems`. Absent if there is none, or if there are problems. */
   readonly warnings?: readonly string[];
+  /** What became of the writes to a set or log, if the history ends after the nodes have settled. */
+  readonly writeCounts?: WriteCounts;
   /** Why the history proves nothing; null if it does, or if it has problems. */
   readonly inconclusive: string | null;
   /** What was assumed about the order of the events, if that was not obvious, and what a check of transactions leaves open. */
@@ -150,18 +153,22 @@ export function checkHistory(
   name: ModelName,
   options: CheckOptions = {},
 ): HistoryVerdict {
-  return checkOperations(parseHistory(text), name, options);
+  return checkOperations(parseHistory(text), name, { ...options, countsWrites: true });
 }
 
-/** As `checkHistory`, for a history that has been parsed. With `finalFrom`, the last reads are all those from this index on. */
+/**
+ * As `checkHistory`, for a history that has been parsed. With `finalFrom`, the last reads are all those from this index on.
+ * A run of a scenario counts the writes itself, since it knows when its faults ended.
+ */
 export function checkOperations(
   parsed: readonly Operation[],
   name: ModelName,
-  options: CheckOptions & { readonly finalFrom?: number } = {},
+  options: CheckOptions & { readonly finalFrom?: number; readonly countsWrites?: boolean } = {},
 ): HistoryVerdict {
   const {
     lastReads = false,
     finalFrom,
+    countsWrites = false,
     independent = false,
     order = "lines",
     consistencyModels,
@@ -181,10 +188,13 @@ export function checkOperations(
     : { considered: ordering.operations };
   const problems = problemsIn(considered, name, { advice, consistencyModels, earlierReads });
   const hasProblems = problems.length > 0;
-  const warnings =
-    hasProblems || ordering.doubt !== undefined
-      ? []
-      : warningsIn(considered, name, { consistencyModels, earlierReads });
+  const isOrdered = ordering.doubt === undefined;
+  const warnings = hasProblems || !isOrdered ? [] : warningsIn(considered, name);
+  const writeCounts =
+    countsWrites &&
+    isOrdered &&
+    hasWriteCounts(name) &&
+    countWrites(ordering.operations, name, { nodes: nodesNamedIn(operations) }).counts;
   const write = transactionWriteOf(name);
   const caveat = hasProblems
     ? ordering.doubt
@@ -194,6 +204,7 @@ export function checkOperations(
     operations: operations.length,
     counts: countOperations(operations),
     problems,
+    ...(writeCounts && { writeCounts }),
     inconclusive: hasProblems ? null : (ordering.doubt ?? whyInconclusiveAs(considered, name)),
     ...(warnings.length > 0 && { warnings }),
     ...(note !== "" && { note }),
@@ -215,8 +226,9 @@ export function problemsIn(
   return keysOf(operations, earlierReads).flatMap(({ key, ofKey, eventual }) => {
     const problem =
       model.check(ofKey, strongestOf(consistencyModels)) ??
-      (eventual && model.checkEventual?.(eventual));
+      (eventual ? model.checkEventual?.(eventual) : model.checkAlways?.(ofKey));
     if (problem === undefined) return [];
+    checkCitedReads(problem, ofKey);
     return [
       key === "" ? problem.replace("\n", `${advice}\n`) : `key ${escapeText(key)}: ${problem}`,
     ];
@@ -224,19 +236,10 @@ export function problemsIn(
 }
 
 /** The operations must have no problems. */
-export function warningsIn(
-  operations: readonly Operation[],
-  name: ModelName,
-  { consistencyModels, earlierReads }: Rules,
-): string[] {
-  if (name === "register" && earlierReads === undefined) return refusalWarnings(operations);
+export function warningsIn(operations: readonly Operation[], name: ModelName): string[] {
   const model: Model = models[name];
-  return keysOf(operations, earlierReads).flatMap(({ key, ofKey, eventual }) => {
-    const all = [...ofKey, ...(eventual?.earlierReads ?? [])];
-    const warnings =
-      (eventual && model.eventualWarnings?.(eventual)) ??
-      model.warnings?.(all, strongestOf(consistencyModels)) ??
-      [];
+  return keysOf(operations, undefined).flatMap(({ key, ofKey }) => {
+    const warnings = model.warnings?.(ofKey) ?? [];
     return key === "" ? warnings : warnings.map((text) => `key ${escapeText(key)}: ${text}`);
   });
 }
@@ -268,51 +271,9 @@ export function whyInconclusiveAs(
 
 /** Throws `BAD_REQUEST` for operations that the model does not describe. */
 export function checkShapes(operations: readonly Operation[], name: ModelName): void {
-  for (const operation of operations) checkShape(operation, name, models[name]);
-  checkValuesPresent(operations);
+  checkRecords(operations, name, models[name].operations);
   const write = transactionWriteOf(name);
-  if (write !== undefined) checkRequests(operations, write);
-}
-
-function checkShape(operation: Operation, name: ModelName, { operations }: Model): void {
-  const shape = operations[operation.name];
-  if (shape === undefined) {
-    const known = Object.keys(operations).join(", ");
-    throw historyError(
-      operation.unit,
-      operation.startedAt,
-      `"${operation.name}" is not an operation of the ${name} model: ${known}`,
-    );
-  }
-  const isRead = operation.name === "read";
-  if (isRead && operation.outcome !== "ok") return;
-  const value = isRead ? operation.output : operation.input;
-  if (hasShape(value, shape)) return;
-  const line = isRead ? operation.endedAt : operation.startedAt;
-  const range = shape === "number" ? " between -2^53 and 2^53" : "";
-  throw historyError(
-    operation.unit,
-    line,
-    `the "value" of "${operation.name}" must be a ${shape}${range}`,
-  );
-}
-
-/** A missing value is null, so a history that has none at all could not fail. */
-function checkValuesPresent(operations: readonly Operation[]): void {
-  if (operations.some(({ input, output }) => input !== undefined || output !== undefined)) return;
-  const change = operations.find(({ name }) => !["read", "lead", "generate"].includes(name));
-  if (change === undefined) return;
-  throw historyError(
-    change.unit,
-    change.startedAt,
-    `"${change.name}" has no "value", nor has any other line`,
-  );
-}
-
-function hasShape(value: unknown, shape: Shape): boolean {
-  if (shape === "number") return typeof value === "number";
-  if (shape === "list") return Array.isArray(value);
-  return shape === "anything" || isPair(value);
+  if (write !== undefined) checkSteps(operations, write);
 }
 
 function lastReadsOf(operations: readonly Operation[], finalFrom: number | undefined): Operation[] {

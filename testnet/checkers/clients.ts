@@ -12,6 +12,13 @@ export function nodeOf(process: string, nodes: number): string | undefined {
   return Number(node) < nodes ? node : undefined;
 }
 
+/** Returns how many nodes a history has at least, judging by processes such as `2-a`. */
+export function nodesNamedIn(operations: readonly Operation[]): number {
+  return operations.reduce((nodes, { process }) => {
+    return Math.max(nodes, Number(/^(\d+)-/.exec(process)?.[1] ?? -1) + 1);
+  }, 0);
+}
+
 /**
  * Returns the client of each process: its node, or else the first name that it had. Jepsen's clients take a new name after each `info`,
  * so a new process continues one that was never heard of again after an operation without success.

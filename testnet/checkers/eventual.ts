@@ -6,7 +6,7 @@ import { cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts
 import { findDecrease, type Reading, readingsOf, setbackText, toleranceOf } from "./counter.ts";
 import { abridge, type Operation } from "./history.ts";
 import { written } from "./register-conflict.ts";
-import { type ElementKey, elementKeyOf, elementsOf } from "./set.ts";
+import { type ElementKey, elementKeyOf, elementsOf, findDuplicate } from "./set.ts";
 
 /** The operations of one key. Each list is in the order of their beginnings. */
 export type EventualHistory = {
@@ -92,7 +92,7 @@ export function checkEventualSet(history: EventualHistory): string | undefined {
       cite(lacking.read, "lacks it"),
     );
   }
-  return checkEventualLog(history);
+  return checkEventualLog(history) ?? findDuplicate([...history.changes, ...history.earlierReads]);
 }
 
 function firstReadsOf(reads: readonly Operation[]): Map<ElementKey, Operation> {
@@ -111,7 +111,7 @@ function elementText(element: ElementKey): string {
 }
 
 export function checkEventualCounter(history: EventualHistory): string | undefined {
-  const { changes, lastReads } = history;
+  const { changes, earlierReads, lastReads } = history;
   const tolerance = toleranceOf(changes);
   const difference = findDisagreement(lastReads, (a, b) => {
     const explained = changes
@@ -122,7 +122,13 @@ export function checkEventualCounter(history: EventualHistory): string | undefin
   });
   if (difference !== undefined) return difference;
   const last = new Set(lastReads);
-  const readings = allReadingsOf(history).filter((each) => !isExcess(each, tolerance));
+  const readings = readingsOf([...changes, ...earlierReads, ...lastReads], false);
+  const excess = readings.find((each) => isExcess(each, tolerance));
+  if (excess !== undefined) {
+    const { up, down } = excess.begun;
+    const headline = `a read was out of range: the additions so far allowed ${-down} to ${up}`;
+    return contradictionText(headline, cite(excess.read));
+  }
   const findLoss = (sign: 1 | -1, opposite: "up" | "down"): [Reading, Reading] | undefined =>
     findDecrease(
       readings,
@@ -134,20 +140,7 @@ export function checkEventualCounter(history: EventualHistory): string | undefin
   return pair && setbackText(...pair);
 }
 
-/** Warns of a read that is out of range whichever additions it missed. */
-export function eventualCounterWarnings(history: EventualHistory): string[] {
-  const tolerance = toleranceOf(history.changes);
-  const excess = allReadingsOf(history).find((each) => isExcess(each, tolerance));
-  if (excess === undefined) return [];
-  const { up, down } = excess.begun;
-  const headline = `a read was out of range: the additions so far allowed ${-down} to ${up}`;
-  return [contradictionText(headline, cite(excess.read))];
-}
-
-function allReadingsOf({ changes, earlierReads, lastReads }: EventualHistory): Reading[] {
-  return readingsOf([...changes, ...earlierReads, ...lastReads], false);
-}
-
+/** True for a read that is out of range whichever additions it missed. */
 function isExcess({ value, begun }: Reading, tolerance: number): boolean {
   return value < -begun.down - tolerance || value > begun.up + tolerance;
 }

@@ -109,6 +109,10 @@ function pairEvents(events: readonly PlacedEvent[]): Operation[] {
     if (operation?.name !== name) {
       throw historyError(unit, at, `process ${client} ends "${name}", which it has not begun`);
     }
+    if (key !== "" && key !== operation.key) {
+      const problem = `"${name}" ends with another "key" than it began with in ${unit} ${operation.startedAt}`;
+      throw historyError(unit, at, problem);
+    }
     open.delete(client);
     if (type === "info") {
       operation.gaveUpAt = at;
@@ -146,6 +150,11 @@ function* parseEvents(history: string): Generator<PlacedEvent> {
   }
 }
 
+const optionalFields = [
+  ["value", /^v[alues]*$/i],
+  ["key", /^k[ey]*$/i],
+] as const;
+
 function parseEvent(text: string, unit: Unit, at: number): Omit<HistoryEvent, "line"> {
   let event: Partial<HistoryEvent> | null;
   try {
@@ -164,9 +173,11 @@ function parseEvent(text: string, unit: Unit, at: number): Omit<HistoryEvent, "l
   if (typeof f !== "string") throw historyError(unit, at, '"f" must name the operation');
   const key = nameOf(givenKey);
   if (key === undefined) throw historyError(unit, at, '"key" must be a number or a string');
-  const misspelt = Object.keys(event ?? {}).find((field) => /^v[alues]*$/i.test(field));
-  if (value === undefined && misspelt !== undefined) {
-    throw historyError(unit, at, `"${f}" has no "value"; rename "${misspelt}"`);
+  for (const [field, spellings] of optionalFields) {
+    if (event?.[field] !== undefined) continue;
+    const misspelt = Object.keys(event ?? {}).find((name) => spellings.test(name));
+    if (misspelt !== undefined)
+      throw historyError(unit, at, `"${f}" has no "${field}"; rename "${misspelt}"`);
   }
   return { process, type, f, key, value, code: event?.code, time: timeOf(event?.time) };
 }
@@ -210,12 +221,20 @@ export function withIndependentKey(operation: Operation): Operation {
   if (!isPair(input)) throw historyError(unit, startedAt, problem);
   if (name === "read" && outcome === "ok" && !isPair(output))
     throw historyError(unit, endedAt, problem);
-  const key = nameOf(input[0]) ?? JSON.stringify(input[0]);
+  const keyOf = ([key]: [unknown, unknown]): string => nameOf(key) ?? JSON.stringify(key);
+  const key = keyOf(input);
+  if (outcome === "ok" && isPair(output) && keyOf(output) !== key)
+    throw historyError(unit, endedAt, `${problem}, with the key of ${unit} ${startedAt}`);
   return { ...operation, key, input: input[1], output: isPair(output) ? output[1] : undefined };
 }
 
 export function historyError(unit: Unit, at: number, problem: string): CoterieError {
   return new CoterieError("BAD_REQUEST", `${unit} ${at} of the history: ${problem}`);
+}
+
+/** True for the message of a `historyError`, which is all that a report keeps of it. */
+export function isHistoryError(message: string): boolean {
+  return /^(?:line|event) \d+ of the history: /.test(message);
 }
 
 const valueCharsMax = 48;

@@ -6,7 +6,7 @@
  */
 import { escapeText } from "../../src/cli/format.ts";
 import { type Citation, cite, contradictionText } from "./contradiction.ts";
-import type { FinalOperations } from "./final-operations.ts";
+import { type FinalOperations, slowReplicationAdvice } from "./final-operations.ts";
 import { abridge, type Operation } from "./history.ts";
 import { type Step, stepOf } from "./kafka-history.ts";
 
@@ -33,7 +33,7 @@ export function checkCommits(steps: readonly Step[]): string | undefined {
   return undefined;
 }
 
-/** Finds a client that saw a committed offset go back, although no commit asked for that. */
+/** Finds a client that saw a committed offset go back, although no commit asked for that. A replica that lags may cause this. */
 export function commitWarnings(operations: readonly Operation[]): string[] {
   const steps = operations.map(stepOf);
   const commits = commitsIn(steps);
@@ -67,44 +67,40 @@ function mayRewind({ acknowledged, uncertain }: Commits, from: Mark, to: Mark): 
 }
 
 /** Compares each node's listings after recovery with the commits of the load, and with those of the other nodes. */
-export function finalCommitWarnings(load: readonly Operation[], nodes: FinalOperations): string[] {
+export function findLostCommit(
+  load: readonly Operation[],
+  nodes: FinalOperations,
+): string | undefined {
   const commits = commitsIn(load.map(stepOf));
   const elsewhere = new Map<string, Mark>();
   for (const [node, operations] of nodes) {
     const marks = operations.map(stepOf).flatMap(listedBy);
-    if (marks.length === 0)
-      return [
-        contradictionText(
-          `list_committed_offsets never succeeded on ${node} after recovery`,
-          cite(operations[0]),
-        ),
-      ];
     for (const [key, listed] of new Map(marks.map((mark) => [mark.key, mark]))) {
       if (!commits.acknowledged.has(key)) continue;
       const lost = lostCommit(commits, listed);
       if (lost !== undefined) {
-        const headline = `a committed offset was lost, or not replicated to ${node} after recovery`;
-        return [
-          finding(
-            listed,
-            headline,
-            cite(lost.operation, `its commit_offsets stored ${lost.offset}`),
-          ),
-        ];
+        const headline = `a committed offset was lost, or not replicated to ${node} after recovery; ${slowReplicationAdvice}`;
+        const note = `its commit_offsets stored ${lost.offset}`;
+        return finding(listed, headline, cite(lost.operation, note));
       }
       const other = elsewhere.get(key) ?? listed;
-      if (other.offset !== listed.offset)
-        return [
-          finding(
-            listed,
-            "the nodes list different committed offsets after recovery",
-            citeListed(other),
-          ),
-        ];
+      if (other.offset !== listed.offset) {
+        const headline = `the nodes list different committed offsets after recovery; ${slowReplicationAdvice}`;
+        return finding(listed, headline, citeListed(other));
+      }
       elsewhere.set(key, listed);
     }
   }
-  return [];
+  return undefined;
+}
+
+export function whyCommitsUnread(nodes: FinalOperations): string | undefined {
+  for (const [node, operations] of nodes) {
+    if (operations.map(stepOf).flatMap(listedBy).length > 0) continue;
+    const headline = `list_committed_offsets never succeeded on ${node} after recovery`;
+    return contradictionText(headline, cite(operations[0]));
+  }
+  return undefined;
 }
 
 /** Whichever client's commit won, the offset cannot be below the last commits of them all. */

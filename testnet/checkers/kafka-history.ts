@@ -28,12 +28,11 @@ export function stepOf(operation: Operation): Step {
     throw historyError(unit, at, `the "value" of "${f}" must be ${shape}`);
   };
   if (f === "assign") {
-    const keys = input ?? [];
-    if (!Array.isArray(keys)) return refuse(startedAt, "a list of keys");
+    if (!Array.isArray(input)) return refuse(startedAt, "a list of keys");
     return {
       operation,
       f,
-      keys: new Set(keys.map(keyOf)),
+      keys: new Set(input.map(keyOf)),
       listing: outcome === "ok" ? listingOf(output) : undefined,
     };
   }
@@ -47,8 +46,12 @@ export function stepOf(operation: Operation): Step {
   if (!isPair(sent)) return refuse(startedAt, '[["send", KEY, MESSAGE]]');
   const send = { operation, f, key: keyOf(sent[0]), message: JSON.stringify(sent[1]) } as const;
   if (outcome !== "ok") return send;
-  const entry = entryOf(argumentsOf(f, output)[1]);
-  if (entry === undefined) return refuse(endedAt, '[["send", KEY, [OFFSET, MESSAGE]]]');
+  const [key, result] = argumentsOf(f, output);
+  const entry = entryOf(result);
+  if (entry?.message !== send.message || keyOf(key) !== send.key) {
+    const shape = '[["send", KEY, [OFFSET, MESSAGE]]]';
+    return refuse(endedAt, `${shape}, with the key and message of ${unit} ${startedAt}`);
+  }
   return { ...send, offset: entry.offset };
 }
 

@@ -8,7 +8,7 @@
 import { escapeText } from "../../src/cli/format.ts";
 import { isOpen } from "./clients.ts";
 import { type Citation, cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
-import type { FinalOperations } from "./final-operations.ts";
+import { type FinalOperations, slowReplicationAdvice } from "./final-operations.ts";
 import { abridge, historyError, type Operation } from "./history.ts";
 import { checkCommits } from "./kafka-commits.ts";
 import { type Entry, type Step, stepOf } from "./kafka-history.ts";
@@ -70,18 +70,14 @@ export function findMissingMessage(
   return firstProblem(nodes, ([node, operations]) => {
     const polls = operations.map(stepOf).filter((step) => step.f === "poll");
     const last = polls.findLast(({ operation }) => operation.outcome === "ok");
-    if (last === undefined)
-      return (
-        polls[0] &&
-        contradictionText(`no poll succeeded on ${node} after recovery`, cite(polls[0].operation))
-      );
+    if (last === undefined) return undefined;
     const copies = logsOf(polls);
     return firstProblem(logs.values(), (log) => {
       const copy = copies.get(log.key);
       const missing = log.sightings.find(({ message }) => copy?.places.has(message) !== true);
       const later = missing && copy?.sightings.find(({ offset }) => offset > missing.offset);
       if (missing === undefined || (later === undefined && hasMessages(last))) return undefined;
-      const headline = `${node} did not return message ${abridge(missing.message)} after recovery, although the polls started from offset 0`;
+      const headline = `${node} did not return message ${abridge(missing.message)} after recovery, although the polls started from offset 0; ${slowReplicationAdvice}`;
       return problem(
         log,
         headline,
@@ -89,6 +85,14 @@ export function findMissingMessage(
         cite((later ?? last).operation, "lacks it"),
       );
     });
+  });
+}
+
+export function whyLogsUnread(nodes: FinalOperations): string | undefined {
+  return firstProblem(nodes, ([node, operations]) => {
+    const polls = operations.filter(({ name }) => name === "poll");
+    if (polls.length === 0 || polls.some(({ outcome }) => outcome === "ok")) return undefined;
+    return contradictionText(`no poll succeeded on ${node} after recovery`, cite(polls[0]));
   });
 }
 

@@ -1,14 +1,29 @@
 import { cite, citeImpossibleWrite, contradictionText } from "./contradiction.ts";
-import { abridge, type Operation } from "./history.ts";
+import { abridge, historyError, type Operation } from "./history.ts";
 
 /**
  * Checks a log with `append` and `read` (a list of all items): there is one order of the items that all reads agree on, and each
- * read has everything whose append ended before it began. Items must be different.
+ * read has everything whose append ended before it began. Throws `BAD_REQUEST` instead of a contradiction if an item was appended
+ * twice, since reads cannot tell the two apart.
  */
 export function checkLog(operations: readonly Operation[]): string | undefined {
+  const appends = operations.filter(({ name, outcome }) => name === "append" && outcome !== "fail");
+  const problem = findProblem(operations, appends);
+  if (problem === undefined) return undefined;
+  for (const [first, second] of Map.groupBy(appends, ({ input }) => nameOf(input)).values()) {
+    if (second === undefined) continue;
+    const repeat = `this item was already appended in ${second.unit} ${(first!.inFile ?? first!).startedAt}; append each item only once per key`;
+    throw historyError(second.unit, (second.inFile ?? second).startedAt, repeat);
+  }
+  return problem;
+}
+
+function findProblem(
+  operations: readonly Operation[],
+  appends: readonly Operation[],
+): string | undefined {
   const reads = operations.filter(({ name, outcome }) => name === "read" && outcome === "ok");
   const items = new Map(reads.map((read) => [read, (read.output as unknown[]).map(nameOf)]));
-  const appends = operations.filter(({ name, outcome }) => name === "append" && outcome !== "fail");
   const appendOf = new Map(appends.map((append) => [nameOf(append.input), append]));
   const longest = reads.toSorted((a, b) => items.get(b)!.length - items.get(a)!.length)[0];
   for (const read of reads) {

@@ -51,7 +51,7 @@ export function putInOrder(operations: readonly Operation[], order: Order): Orde
     const isSkewed = readsTheFuture(reordered) && !readsTheFuture(operations);
     if (!isSkewed) return { operations: reordered, note };
   }
-  const hasLongTurns = parts.filter(({ length }) => length >= joinedEventsMin).length > 1;
+  const hasLongTurns = turnLengths(parts).filter((length) => length >= joinedEventsMin).length > 1;
   if (unusable !== undefined && (jumpsAtSeam || (hasLongTurns && Number.isNaN(unusable.time)))) {
     const doubt = `the history looks like joined files, but ${unusable.operation.unit} ${unusable.at} has no usable "time" to order them by; if its lines are in the true order, use --order lines`;
     return { operations, doubt };
@@ -90,6 +90,17 @@ function splitAtSeams(events: readonly Event[]): Event[][] {
     first = index + 1;
   }
   return parts;
+}
+
+/** Jepsen's clients take new names after a timeout, so a part whose last line is an `info` continues in the next. */
+function turnLengths(parts: readonly (readonly Event[])[]): number[] {
+  const lengths = [0];
+  for (const part of parts) {
+    lengths.push(lengths.pop()! + part.length);
+    const endedAt = part.at(-1)!.at;
+    if (!part.some(({ operation: { gaveUpAt = 0 } }) => gaveUpAt > endedAt)) lengths.push(0);
+  }
+  return lengths;
 }
 
 function largestJumpBack(events: readonly Event[]): number {

@@ -1,21 +1,34 @@
-/** Checks that every node has all data after recovery. Logs and weak transactions may lag forever, so these are only warnings. */
+/** Checks that every node has all data after recovery, which the models of logs and weak transactions do not demand. */
 import { type ModelName, transactionWriteOf } from "./check.ts";
-import { groupByNode } from "./final-operations.ts";
+import { cite, contradictionText } from "./contradiction.ts";
+import { groupByNode, type Recovery } from "./final-operations.ts";
 import type { Operation } from "./history.ts";
-import { finalCommitWarnings } from "./kafka-commits.ts";
-import { findMissingMessage } from "./kafka.ts";
-import { replicaWarnings } from "./transactions/replicas.ts";
+import { findLostCommit, whyCommitsUnread } from "./kafka-commits.ts";
+import { findMissingMessage, whyLogsUnread } from "./kafka.ts";
+import type { ConsistencyModel } from "./transactions/consistency-models.ts";
+import { checkReplicas } from "./transactions/replicas.ts";
 
 /** The operations must fit the model. Those from the index `finalFrom` on are the final reads. */
-export function recoveryWarnings(
+export function checkRecovery(
   all: readonly Operation[],
   model: ModelName,
+  consistency: ConsistencyModel,
   finalFrom: number,
-): string[] {
+): Recovery {
   const load = all.slice(0, finalFrom);
-  const nodes = groupByNode(all.slice(finalFrom));
+  const final = all.slice(finalFrom);
+  const nodes = groupByNode(final);
   const write = transactionWriteOf(model);
-  if (write !== undefined) return replicaWarnings(all, nodes, write);
-  if (model !== "kafka") return [];
-  return [findMissingMessage(load, nodes) ?? [], finalCommitWarnings(load, nodes)].flat();
+  if (write !== undefined) return checkReplicas(all, nodes, write, consistency);
+  if (model === "kafka") {
+    return {
+      problems: [findMissingMessage(load, nodes) ?? [], findLostCommit(load, nodes) ?? []].flat(),
+      doubt: whyLogsUnread(nodes) ?? whyCommitsUnread(nodes),
+    };
+  }
+  // Followers may refuse reads, so one node that answers is enough.
+  if (model !== "register" || final.length === 0 || final.some(({ outcome }) => outcome === "ok"))
+    return { problems: [] };
+  const headline = "no node served a read after the recovery time";
+  return { problems: [], doubt: contradictionText(headline, cite(final.at(-1))) };
 }

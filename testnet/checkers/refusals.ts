@@ -2,7 +2,6 @@
  * Checks the reasons that a linearizable store gave for refusing changes. A refusal has no effect, so the register model permits any. But
  * Maelstrom's errors 20 and 22 also make a claim about the key, which must have been true at some moment of the request.
  */
-import { escapeText } from "../../src/cli/format.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { cite, contradictionText } from "./contradiction.ts";
 import type { Operation } from "./history.ts";
@@ -10,18 +9,15 @@ import { findImpossible, initialValue, type Step, type Work } from "./linearize.
 
 export const refusalCodes = { noSuchKey: 20, mismatch: 22 };
 
-/** Returns warnings with one example each. The history must be linearizable. */
-export function refusalWarnings(operations: readonly Operation[]): string[] {
+/** The operations of this one key must be linearizable. */
+export function checkRefusals(operations: readonly Operation[]): string | undefined {
   const write = operations.find(
     ({ name, errorCode }) => name === "write" && errorCode === refusalCodes.noSuchKey,
   );
   const headline = "a write was refused with error 20, but it must create a missing key";
-  const warnings = write === undefined ? [] : [contradictionText(headline, cite(write))];
-  for (const ofKey of Map.groupBy(operations, ({ key }) => key).values()) {
-    const refusal = findFalseRefusal(ofKey);
-    if (refusal !== undefined) return [...warnings, refusalText(refusal, ofKey)];
-  }
-  return warnings;
+  if (write !== undefined) return contradictionText(headline, cite(write));
+  const refusal = findFalseRefusal(operations);
+  return refusal && refusalText(refusal, operations);
 }
 
 /** Returns the first refused `cas` that no order explains together with the earlier ones. */
@@ -43,7 +39,7 @@ function findFalseRefusal(operations: readonly Operation[]): Operation | undefin
     }
     return refusals[explained];
   } catch (error) {
-    // A warning needs proof, and the verdict on linearizability stands without it.
+    // A false refusal needs proof, and the verdict on linearizability stands without it.
     if (toCoterieError(error).code === "TOO_LARGE") return undefined;
     throw error;
   }
@@ -66,7 +62,7 @@ function refusalText(refusal: Operation, operations: readonly Operation[]): stri
   if (refusal.errorCode === refusalCodes.noSuchKey) reason = "the key existed";
   else if (changes.length === 0) reason = "the key did not exist, which is error 20";
   return contradictionText(
-    `key ${escapeText(refusal.key)}: a cas was refused with error ${refusal.errorCode}, but ${reason}`,
+    `a cas was refused with error ${refusal.errorCode}, but ${reason}`,
     cite(
       changes.findLast(({ endedAt }) => endedAt < refusal.startedAt),
       "the last change before it",

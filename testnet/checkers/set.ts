@@ -42,14 +42,14 @@ export function checkSet(operations: readonly Operation[]): string | undefined {
     const conflict = findConflict([...changes.map(writeOf), ...lookups]);
     if (conflict !== undefined) return conflictText(conflict, abridge(String(element)), operations);
   }
-  return undefined;
+  return findDuplicate(operations);
 }
 
-export function duplicateWarnings(operations: readonly Operation[]): string[] {
+export function findDuplicate(operations: readonly Operation[]): string | undefined {
   const read = operations.filter(isAnswer).find((each) => {
     return elementsOf(each).size < (each.output as unknown[]).length;
   });
-  if (read === undefined) return [];
+  if (read === undefined) return undefined;
   const copies = Map.groupBy(read.output as unknown[], elementKeyOf);
   const [element] = copies.entries().find(([, { length }]) => length > 1)!;
   const additions = operations.filter(({ name, input, outcome }) => {
@@ -57,7 +57,7 @@ export function duplicateWarnings(operations: readonly Operation[]): string[] {
   });
   const times = additions.length === 1 ? "once" : `${additions.length} times`;
   const headline = `element ${abridge(String(element))} was added ${times}, but a read repeats it`;
-  return [contradictionText(headline, cite(read))];
+  return contradictionText(headline, cite(read));
 }
 
 function tracesOf(

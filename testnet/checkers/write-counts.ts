@@ -7,6 +7,7 @@ import { plural } from "../../src/cli/format.ts";
 import type { ModelName } from "./check.ts";
 import { clientsOf, isOpen, nodeOf } from "./clients.ts";
 import type { Operation } from "./history.ts";
+import { type ElementKey, elementKeyOf } from "./set.ts";
 
 /** A value counts once, however often it was written. One that a client tried to remove does not count. */
 export type WriteCounts = Readonly<Record<Fate, number>> & {
@@ -50,7 +51,6 @@ export const noProof: Proof = { readsFrom: 0, writesUntil: 0 };
 
 const isAnswer = ({ name, outcome, output }: Operation): boolean =>
   name === "read" && outcome === "ok" && Array.isArray(output);
-const nameOf = (value: unknown): string => JSON.stringify(value ?? null);
 
 export function hasWriteCounts(model: ModelName | undefined): model is "set" | "log" {
   return model === "set" || model === "log";
@@ -70,7 +70,12 @@ export function countWrites(
       .filter((each, at) => at >= readsFrom || isOpen(each) || nodeOf(each.process, nodes))
       .map(clientOf),
   );
-  const readers = new Set(all.filter(isAnswer).map(clientOf)).intersection(present);
+  const readers = new Set(
+    all
+      .filter(isAnswer)
+      .map(clientOf)
+      .filter((client) => present.has(client)),
+  );
   const positionOf = (index: number): number => all[index]?.startedAt ?? Infinity;
   const bounds = { readsFrom: positionOf(readsFrom), writesUntil: positionOf(writesUntil) };
   const writes = [...Map.groupBy(all, ({ key }) => key).values()].flatMap((ofKey) => {
@@ -90,16 +95,21 @@ type Tracked = {
   readonly operation: Operation;
   readonly copiesMax: number;
   copies: number;
+  /** The latest read that has the value, and how often it does. */
+  readonly latest: { at: number; copies: number };
   /** How many reads began after the acknowledgement, and how many of those have the value. */
   readonly later: { reads: number; found: number };
   /** The same for the last read of each client. */
   readonly last: { reads: number; found: number };
 };
 
-function valuesOf(operations: readonly Operation[], model: "set" | "log"): Map<string, Tracked> {
+function valuesOf(
+  operations: readonly Operation[],
+  model: "set" | "log",
+): Map<ElementKey, Tracked> {
   const changes = operations.filter(({ name }) => name !== "read");
-  const values = new Map<string, Tracked>();
-  for (const [value, attempts] of Map.groupBy(changes, ({ input }) => nameOf(input))) {
+  const values = new Map<ElementKey, Tracked>();
+  for (const [value, attempts] of Map.groupBy(changes, ({ input }) => elementKeyOf(input))) {
     if (attempts.some(({ name, outcome }) => name === "remove" && outcome !== "fail")) continue;
     const writes = attempts.filter(({ name }) => name !== "remove");
     const operation = writes.find(({ outcome }) => outcome === "ok") ?? writes[0];
@@ -109,6 +119,7 @@ function valuesOf(operations: readonly Operation[], model: "set" | "log"): Map<s
       operation,
       copiesMax: model === "log" ? Math.max(1, possible) : 1,
       copies: 0,
+      latest: { at: -1, copies: 0 },
       later: { reads: 0, found: 0 },
       last: { reads: 0, found: 0 },
     });
@@ -118,7 +129,7 @@ function valuesOf(operations: readonly Operation[], model: "set" | "log"): Map<s
 
 /** `bounds` are positions in the history. */
 function judge(
-  values: ReadonlyMap<string, Tracked>,
+  values: ReadonlyMap<ElementKey, Tracked>,
   reads: readonly Operation[],
   lastReads: ReadonlySet<Operation>,
   bounds: Proof,
@@ -135,11 +146,14 @@ function judge(
     }
     const isLast = lastReads.has(read);
     if (isLast) lastLeft--;
-    for (const [name, copies] of Map.groupBy(read.output as unknown[], nameOf)) {
-      const value = values.get(name);
+    for (const element of read.output as unknown[]) {
+      const value = values.get(elementKeyOf(element));
       if (value === undefined) continue;
-      value.copies = Math.max(value.copies, copies.length);
-      if (value.later.reads === 0) continue;
+      const { latest } = value;
+      latest.copies = latest.at === at ? latest.copies + 1 : 1;
+      latest.at = at;
+      value.copies = Math.max(value.copies, latest.copies);
+      if (value.later.reads === 0 || latest.copies > 1) continue;
       value.later.found++;
       if (isLast) value.last.found++;
     }

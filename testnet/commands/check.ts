@@ -16,6 +16,7 @@ import {
 import { countsText } from "../checkers/inconclusive.ts";
 import { checkOptionsApply, modelOptions } from "../checkers/options.ts";
 import { orders } from "../checkers/order.ts";
+import { writeCountsText } from "../checkers/write-counts.ts";
 import { testnetLimits } from "../limits.ts";
 import { historyPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";
@@ -96,17 +97,18 @@ async function check(
     ...options,
     order,
   });
-  const { counts, problems, inconclusive, note, warnings = [] } = verdict;
+  const { counts, problems, inconclusive, note, warnings = [], writeCounts } = verdict;
   const found =
     problems.length === 0 ? "no contradiction" : plural(problems.length, "contradiction");
   const warned = warnings.length === 0 ? "" : `, ${plural(warnings.length, "warning")}`;
+  const lines = [
+    ...problems,
+    ...warnings.map(warningText),
+    ...(writeCounts ? [writeCountsText(writeCounts)] : []),
+    `${countsText(counts)}, ${found}${warned}`,
+  ];
   if (out.json) await out.printJson(verdict);
-  else
-    await out.printWrapped(
-      [...problems, ...warnings.map(warningText), `${countsText(counts)}, ${found}${warned}`].join(
-        "\n",
-      ),
-    );
+  else await out.printWrapped(lines.join("\n"));
   if (note !== undefined) out.noteUnlessJson(note);
   if (strict && warnings.length > 0) return exitCodes.error;
   if (inconclusive === null) return problems.length === 0 ? exitCodes.ok : exitCodes.error;

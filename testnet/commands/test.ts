@@ -208,8 +208,11 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
     isolateMs: options.isolate,
     aimsAtLeader: options.leader !== undefined,
   });
-  if (options.leader !== undefined && !canAim)
-    call.out.note("warning: --leader has no effect with these faults; add --isolate");
+  if (options.leader !== undefined && !canAim) {
+    throw new CoterieError("USAGE", "--leader has no effect with these faults", {
+      hint: "add --isolate 20s, or omit --leader",
+    });
+  }
   return testSeeds(call, {
     program,
     faultsOf,

@@ -17,6 +17,7 @@ import { findFailure } from "../scenario/recorder.ts";
 import { runInTestnet } from "../scenario/run-scenario.ts";
 import { idleFaultsText, operationsText, untriedIn } from "../scenario/summary.ts";
 import { otherWarningsOf, warningText } from "../scenario/warnings.ts";
+import { writeFatesText } from "../scenario/write-fates.ts";
 import type { ChaosOptions } from "./options.ts";
 
 const eventuallyMs = 30_000;
@@ -53,7 +54,7 @@ export async function runChaos(
   const report = await runInTestnet(call, scenario, { dir, signal });
   const untried = untriedIn(report).join(", ") || "none";
   call.out.note(`seed ${seed}: ${operationsText(report)}; faults not tried: ${untried}`);
-  const { steps } = report;
+  const { steps, writeCounts } = report;
   const idle = idleFaultsText(steps);
   if (idle !== undefined) call.out.note(idle);
   for (const warning of otherWarningsOf(steps)) call.out.note(warningText(warning));
@@ -61,5 +62,9 @@ export async function runChaos(
   if (failed === undefined) return;
   const injected = steps.filter(({ kind }) => kind === "testnet").map(({ text }) => text);
   const message = `seed ${seed}: ${failed.text}: ${failed.seen}; faults before: ${injected.join("; ") || "none"}`;
-  throw new CoterieError(failed.inconclusive ? "INCONCLUSIVE" : "SCENARIO_FAILED", message);
+  const losses = writeCounts ? `\n${writeFatesText(writeCounts)}` : "";
+  throw new CoterieError(
+    failed.inconclusive ? "INCONCLUSIVE" : "SCENARIO_FAILED",
+    message + losses,
+  );
 }

@@ -8,6 +8,7 @@ import { CoterieError, type ErrorBody, toCoterieError } from "../../src/core/err
 import { checkHistory, type HistoryVerdict, type ModelName } from "../checkers/check.ts";
 import { countsText } from "../checkers/inconclusive.ts";
 import { consistencyModelsOf } from "../checkers/transactions/consistency-models.ts";
+import { writeCountsText } from "../checkers/write-counts.ts";
 import { TemporaryTestnet, temporaryTestnetDir } from "../commands/temporary-testnet.ts";
 import { testnetLimits } from "../limits.ts";
 import type { Env } from "../netns/namespaces.ts";
@@ -96,9 +97,12 @@ export class Operations {
   check(dir: string, model: ModelName, options: CheckOptions): HistoryVerdict {
     const consistencyModels = consistencyModelsOf(options.consistencyModels);
     const verdict = checkHistory(readHistory(dir), model, { ...options, consistencyModels });
-    const { problems, warnings = [], inconclusive, counts } = verdict;
+    const { problems, warnings = [], inconclusive, counts, writeCounts } = verdict;
     const failures = options.strict ? [...problems, ...warnings.map(warningText)] : problems;
-    if (failures.length > 0) throw new CoterieError("SCENARIO_FAILED", failures.join("\n"));
+    if (failures.length > 0) {
+      const losses = writeCounts ? [writeCountsText(writeCounts)] : [];
+      throw new CoterieError("SCENARIO_FAILED", [...failures, ...losses].join("\n"));
+    }
     if (inconclusive === null || options.allowInconclusive) return verdict;
     throw new CoterieError("INCONCLUSIVE", `inconclusive: ${inconclusive}; ${countsText(counts)}`, {
       hint: "look at log(node); to accept such a history, pass allowInconclusive: true",

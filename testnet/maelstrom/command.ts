@@ -121,11 +121,12 @@ function test(
   const kinds = kindsFor(nodes, nemesis);
   if (kinds.length < nemesis.length) call.out.noteUnlessJson("a single node cannot be partitioned");
   // The published command of exercise 6c has an en dash, and Maelstrom silently runs it without faults.
-  for (const word of args.filter((each) => /^[–—]/.test(each))) {
-    const flag = escapeText(word.replace(/^[–—-]+/, "--"));
-    call.out.note(
-      `warning: a typographic dash makes ${flag} an argument of the program; retype it with two hyphens`,
-    );
+  const dashed = args.find((each) => /^[–—]/.test(each));
+  if (dashed !== undefined) {
+    const flag = escapeText(dashed.replace(/^[–—-]+/, "--"));
+    throw new CoterieError("USAGE", `a typographic dash makes ${flag} an argument of the program`, {
+      hint: "retype it with two hyphens",
+    });
   }
   // Maelstrom fails an echo that gets no answer, and partitions are its only faults.
   const mustAnswer = workload === "echo" && kinds.every((kind) => kind === "partition");

@@ -3,7 +3,7 @@ import { isOpen, nodeOf } from "../checkers/clients.ts";
 import { hasMicroOperation, type Operation } from "../checkers/history.ts";
 import type { RouterStatus } from "./router-control.ts";
 
-export type GossipFigures = Omit<RouterStatus, "problem" | "warnings"> & {
+export type GossipFigures = Omit<RouterStatus, "problem" | "refusals"> & {
   /** The share of operations that succeeded. */
   readonly availability: number;
   /** Between nodes and services, including those that were lost. */

@@ -8,8 +8,8 @@ const askEveryMs = 400;
 
 /** Holds while the programs run and keep to the protocol, and the router keeps up. */
 export async function checkRouter(dir: string): Promise<CheckResult> {
-  const { problem, warnings } = await routerStatus(dir);
-  if (problem === null) return { ok: true, seen: "", warnings };
+  const { problem, refusals = [] } = await routerStatus(dir);
+  if (problem === null) return { ok: refusals.length === 0, seen: refusals.join("\n") };
   return problem.verdict === "failed"
     ? { ok: false, seen: problem.text }
     : inconclusive(problem.text);

@@ -19,7 +19,7 @@ export type RouterProblem = { readonly verdict: "failed" | "inconclusive"; reado
 export type RouterStatus = {
   readonly problem: RouterProblem | null;
   /** Examples of messages that Maelstrom would refuse. */
-  readonly warnings?: readonly string[];
+  readonly refusals?: readonly string[];
   /** Examples of requests that did not succeed. */
   readonly notes: readonly string[];
   /** The rate that the clients achieved. */

@@ -1,10 +1,12 @@
 /** The checks of the history of a Maelstrom test. */
-import { plural } from "../../src/cli/format.ts";
-import { checkOperations, type ModelName } from "../checkers/check.ts";
+import { escapeText, plural } from "../../src/cli/format.ts";
+import { checkOperations, transactionWriteOf } from "../checkers/check.ts";
 import { cite, contradictionText } from "../checkers/contradiction.ts";
-import type { Operation } from "../checkers/history.ts";
+import { abridge, type Operation } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
-import { recoveryWarnings } from "../checkers/recovery.ts";
+import { checkRecovery } from "../checkers/recovery.ts";
+import { altersSteps } from "../checkers/transactions/accesses.ts";
+import { strongestOf } from "../checkers/transactions/consistency-models.ts";
 import { type CheckResult, inconclusive } from "../scenario/expect.ts";
 import { availabilityOf } from "./figures.ts";
 import type { MaelstromSettings } from "./settings.ts";
@@ -32,39 +34,35 @@ export function checkWorkload(
   const final = all.slice(finalFrom);
   const isEventual = checks === "last reads";
   if (all.length === 0) return inconclusive("no request was sent");
+  // The tester recorded this history itself, so an outcome that does not fit its request is the program's fault.
+  const write = transactionWriteOf(model);
+  const altered = write && all.find((each) => altersSteps(each, write));
+  if (altered !== undefined) {
+    const headline = `a reply does not repeat the steps of its request, ${abridge(JSON.stringify(altered.input))}`;
+    return { ok: false, seen: contradictionText(escapeText(headline), cite(altered)) };
+  }
   const options = { consistencyModels, lastReads: isEventual, finalFrom };
   const verdict = checkOperations(all, model, options);
   if (verdict.problems.length > 0) return { ok: false, seen: verdict.problems.join("\n") };
-  const warnings = [...(verdict.warnings ?? []), ...workloadWarnings(model, all, finalFrom)];
+  const { warnings } = verdict;
   const unanswered = final.findLast((each) => !isOk(each));
   if (silent.length > 0) {
     const headline = `the program hangs: ${silent.join(", ")} did not answer although no fault was active`;
     return { ok: false, seen: contradictionText(headline, cite(unanswered)) };
   }
+  const recovery = checkRecovery(all, model, strongestOf(consistencyModels), finalFrom);
+  if (recovery.problems.length > 0) return { ok: false, seen: recovery.problems.join("\n") };
   const unread =
     isEventual && unanswered !== undefined
       ? contradictionText("a final read did not succeed", cite(unanswered))
       : undefined;
-  const doubt = whyUntested(all) ?? unread ?? verdict.inconclusive;
+  const doubt = whyUntested(all) ?? unread ?? recovery.doubt ?? verdict.inconclusive;
   if (doubt !== null) return { ...inconclusive(doubt), warnings };
   return {
     ok: true,
     seen: [plural(all.length, "operation"), verdict.note ?? []].flat().join("; "),
     warnings,
   };
-}
-
-/** Returns what the contract of a workload adds to its model. */
-function workloadWarnings(
-  model: ModelName,
-  all: readonly Operation[],
-  finalFrom: number,
-): string[] {
-  if (model !== "register") return recoveryWarnings(all, model, finalFrom);
-  const final = all.slice(finalFrom);
-  // Followers may refuse reads, so one node that answers is enough.
-  if (final.length === 0 || final.some(isOk)) return [];
-  return [contradictionText("no node served a read after the recovery time", cite(final.at(-1)))];
 }
 
 /** Names a kind of operation that never succeeded. */

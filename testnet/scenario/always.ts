@@ -87,7 +87,7 @@ export function growingHistoryCheck(action: ModelAction, evidence: Evidence): Re
 /** A history without a verdict, such as an empty one, may have one later. The last check reports it otherwise. */
 async function checkSoFar(action: ModelAction, { dir, checks }: Evidence): Promise<CheckResult> {
   try {
-    const { problems } = await checks.run("checkHistory", readHistory(dir), action.model, action);
+    const problems = await checks.run("findProblems", readHistory(dir), action.model, action);
     return { ok: problems.length === 0, seen: problems.join("\n") };
   } catch {
     return { ok: true, seen: "" };

@@ -2,10 +2,20 @@
 import { parentPort } from "node:worker_threads";
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { WorkerAnswer } from "../../src/host/process/worker-thread.ts";
-import { checkHistory, checkOperations } from "../checkers/check.ts";
+import {
+  checkHistory,
+  checkOperations,
+  type CheckOptions,
+  type ModelName,
+} from "../checkers/check.ts";
+import { parseHistory } from "../checkers/history.ts";
 import { checkWorkload } from "../maelstrom/verdict.ts";
 
-const checks = { checkHistory, checkOperations, checkWorkload, nothing: () => null };
+/** A check that is repeated during a run has no use for the counts of writes. */
+const findProblems = (text: string, model: ModelName, options: CheckOptions): readonly string[] =>
+  checkOperations(parseHistory(text), model, options).problems;
+
+const checks = { checkHistory, findProblems, checkOperations, checkWorkload, nothing: () => null };
 export type Checks = typeof checks;
 
 type CheckRequest = { readonly name: keyof Checks; readonly args: readonly unknown[] };

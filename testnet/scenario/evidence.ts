@@ -24,8 +24,11 @@ export type Moment = { readonly at: number; readonly historyBytes: number };
 
 const noHistory = "no client has written to the file COTERIE_HISTORY";
 
-function withKeys(all: readonly Operation[], { independent }: ModelAction): readonly Operation[] {
-  return independent === true ? all.map(withIndependentKey) : all;
+export function withKeys(
+  all: readonly Operation[],
+  action: ModelAction | undefined,
+): readonly Operation[] {
+  return action?.independent === true ? all.map(withIndependentKey) : all;
 }
 
 /** A history that is beyond the tester's limits says nothing about the program. */

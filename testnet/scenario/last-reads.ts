@@ -88,7 +88,7 @@ export class LastReads implements Judge {
       whyInconclusiveAs(considered, this.#model) ??
       whyUnproven(all, this.#model, this.#stage) ??
       (late.length > 0 && this.#model === "register" ? this.#whyIsolated(all) : undefined);
-    const warnings = warningsIn(considered, this.#model, { earlierReads });
+    const warnings = warningsIn(considered, this.#model);
     return {
       ...(doubt === undefined
         ? { ok: true, seen: plural(all.length, "operation") }

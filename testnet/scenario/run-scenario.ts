@@ -3,6 +3,7 @@ import { type CommandContext, silent } from "../../src/cli/context.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import { down } from "../commands/start-stop.ts";
 import { up } from "../commands/up.ts";
+import { checkShapes } from "../checkers/check.ts";
 import { fullMembershipMs, waitForFullMembership } from "../checkers/convergence.ts";
 import { hasHistory, readHistory } from "../record/history-file.ts";
 import { printLogs } from "../maelstrom/print-logs.ts";
@@ -15,7 +16,7 @@ import { liveNodes } from "../processes/nodes.ts";
 import type { Operation } from "../checkers/history.ts";
 import { hasWriteCounts, noProof } from "../checkers/write-counts.ts";
 import { workloads } from "../maelstrom/workloads/workloads.ts";
-import type { Evidence } from "./evidence.ts";
+import { type Evidence, withKeys } from "./evidence.ts";
 import { lineTimes, operationSpans } from "./operations.ts";
 import type { Scenario } from "./parse.ts";
 import { findFailure, Recorder, type ScenarioReport, type StepResult } from "./recorder.ts";
@@ -178,7 +179,13 @@ export async function runInTestnet(
   const proof = settled ?? (wrong && hasWaited ? proofOfLastReads(wrong, timed) : noProof);
   const hasOperations = parsed.length > 0;
   const writeCounts =
-    hasOperations && hasWriteCounts(model) && writeFates(parsed, model, proof, timed);
+    hasOperations &&
+    hasWriteCounts(model) &&
+    unlessMalformed(() => {
+      const all = withKeys(parsed, checked);
+      checkShapes(all, model);
+      return writeFates(all, model, proof, timed);
+    });
   const finished = {
     history: text,
     operations: parsed,
@@ -213,6 +220,16 @@ export async function runInTestnet(
     ...(isAbridged && { isAbridged }),
   };
   return { ...run, ...verdict, ...ofMaelstrom, ...ofClients, logs, ...recording };
+}
+
+/** The check of the model reports a malformed history, whose counts would mislead. */
+function unlessMalformed<Counts>(count: () => Counts): Counts | undefined {
+  try {
+    return count();
+  } catch (error) {
+    if (toCoterieError(error).code === "BAD_REQUEST") return undefined;
+    throw error;
+  }
 }
 
 /** None if the history is invalid, which the checks of models report. */

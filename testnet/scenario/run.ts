@@ -5,6 +5,7 @@ import { promisify } from "node:util";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
+import { isHistoryError } from "../checkers/history.ts";
 import { daemonCrashText } from "../processes/crashes.ts";
 import { nodeEnvironment } from "../processes/launch.ts";
 import { callRouter } from "../maelstrom/router-control.ts";
@@ -411,13 +412,19 @@ async function reportStep(
     const isInterrupted = signal.aborted && !(signal.reason instanceof CoterieError);
     if (isInterrupted) return inconclusive("interrupted");
     const { code, message } = toCoterieError(signal.aborted ? signal.reason : error);
-    // A broken router or an exhausted search says nothing about the program.
+    // A broken router, an exhausted search or a malformed record says nothing about the program.
     const isUndecided = context.scenario.maelstrom && ["INCONCLUSIVE", "TOO_LARGE"].includes(code);
-    return isUndecided ? inconclusive(message) : { ok: false, seen: message };
+    return isUndecided || isHistoryError(message)
+      ? inconclusive(message)
+      : { ok: false, seen: message };
   });
   const checked = context.scenario.strict ? failOnWarnings(found) : found;
   const { warnings = [] } = checked;
-  const isExcused = checked.inconclusive === true && context.evidence.isOptional && !signal.aborted;
+  const isExcused =
+    checked.inconclusive === true &&
+    context.evidence.isOptional &&
+    !signal.aborted &&
+    !isHistoryError(checked.seen);
   const result: StepResult = {
     line,
     kind: action.kind,

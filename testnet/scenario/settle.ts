@@ -13,7 +13,9 @@ import { countWrites, noProof, type Proof } from "../checkers/write-counts.ts";
 import { runStep } from "../commands/steps.ts";
 import { stopWritesPath } from "../record/history-file.ts";
 import { injectedFaultTexts, pauseAfter } from "./always.ts";
+import { withKeys } from "./evidence.ts";
 import { scenarioCommands } from "./parse.ts";
+import { lastModel } from "./recovery-step.ts";
 import type { ScenarioContext } from "./run.ts";
 
 /** Sentinel and MongoDB take up to 20 s to demote a primary and roll it back. */
@@ -82,7 +84,8 @@ export async function settle(
     const healedAt = performance.now();
     while (injectedFaultTexts(dir).length === 0) {
       const startedAt = performance.now();
-      const settled = settling.judge(await evidence.readOperations(signal), startedAt - healedAt);
+      const all = withKeys(await evidence.readOperations(signal), lastModel(scenario.steps));
+      const settled = settling.judge(all, startedAt - healedAt);
       if (settled !== undefined) return settled;
       await sleep(pauseAfter(startedAt), undefined, { signal });
     }

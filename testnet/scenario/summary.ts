@@ -3,7 +3,7 @@ import { basename } from "node:path";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeBlock, plural } from "../../src/cli/format.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
-import { parseHistory } from "../checkers/history.ts";
+import { isHistoryError, parseHistory } from "../checkers/history.ts";
 import { outcomesText } from "../checkers/inconclusive.ts";
 import { isPowerFailure, type SingleFaultKind, untriedKinds } from "../faults/fault-kinds.ts";
 import { noLossText } from "../faults/power.ts";
@@ -163,7 +163,10 @@ export function headline(seen: string): string {
 }
 
 export function inconclusiveError(what: string, reason: string, page: string): CoterieError {
+  const advice = isHistoryError(reason)
+    ? "correct what the clients record"
+    : "--allow-inconclusive accepts such a run";
   return new CoterieError("INCONCLUSIVE", `${what} is inconclusive: ${headline(reason)}`, {
-    hint: `--allow-inconclusive accepts such a run; see ${page}`,
+    hint: `${advice}; see ${page}`,
   });
 }

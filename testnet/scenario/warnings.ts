@@ -1,4 +1,4 @@
-/** A warning names behaviour that the model permits, but that is hardly intended. It fails only a strict run. */
+/** A warning names behaviour that is hardly intended, but that a correct program may show. It fails only a strict run. */
 import type { CheckResult } from "./expect.ts";
 
 export const strictHelp = "fail if there is a warning";

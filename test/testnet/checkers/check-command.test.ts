@@ -115,3 +115,15 @@ test("joined files without times are inconclusive", async () => {
   await expect(check("register", joined, "--order", "time")).rejects.toThrow(/line 1 .*"time"/);
   expect((await check("register", joined, "--order", "lines")).code).toBe(0);
 });
+
+test("clients that take new names after an outage are not taken for joined files", async () => {
+  const turn = (a: string, b: string): string =>
+    `${a} invoke write 1; ${b} invoke read; ${a} ok write; ${b} ok read 1\n`.repeat(6);
+  const outage = "0 invoke write 1; 1 invoke write 1; 0 info write; 1 info write\n";
+  expect(await check("register", turn("0", "1") + outage + turn("2", "3"))).toMatchObject({
+    code: 0,
+    err: "",
+  });
+  const joined = turn("0", "1") + outage + turn("2", "3") + turn("4", "5");
+  await expect(check("register", joined)).rejects.toThrow("looks like joined files");
+});

@@ -51,11 +51,11 @@ describe("a register", () => {
     ]);
   });
 
-  test("is null after a write without a value", () => {
+  test("is null after a write of null", () => {
     const events = [
       { process: 0, type: "invoke", f: "write", value: 1 },
       { process: 0, type: "ok", f: "write" },
-      { process: 0, type: "invoke", f: "write" },
+      { process: 0, type: "invoke", f: "write", value: null },
       { process: 0, type: "ok", f: "write" },
       { process: 0, type: "invoke", f: "read" },
       { process: 0, type: "ok", f: "read", value: null },
@@ -170,13 +170,13 @@ test("there is one leader at a time, until it stops or is killed", () => {
 });
 
 test("keys are checked by themselves, and only the last reads if that is wanted", () => {
-  const event = (process: number, type: string, f: string, key: string, value?: number): string =>
+  const event = (process: number, type: string, f: string, key: string, value?: unknown): string =>
     JSON.stringify({ process, type, f, key, value });
   const text = [
     event(0, "invoke", "write", "x", 1),
     event(0, "ok", "write", "x"),
     event(1, "invoke", "read", "x"),
-    event(1, "ok", "read", "x"),
+    event(1, "ok", "read", "x", null),
     event(1, "invoke", "read", "y"),
     event(1, "ok", "read", "y"),
   ];

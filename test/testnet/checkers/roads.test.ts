@@ -11,9 +11,11 @@ import { growingHistoryCheck } from "../../../testnet/scenario/always.ts";
 import { Evidence } from "../../../testnet/scenario/evidence.ts";
 import type { CheckResult } from "../../../testnet/scenario/expect.ts";
 import { LastReads } from "../../../testnet/scenario/last-reads.ts";
+import { operationSpans } from "../../../testnet/scenario/operations.ts";
 import { parseScenario } from "../../../testnet/scenario/parse.ts";
 import { type ProgramTest, randomScenario } from "../../../testnet/scenario/random-scenario.ts";
 import { lastModel } from "../../../testnet/scenario/recovery-step.ts";
+import { writeFates } from "../../../testnet/scenario/write-fates.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { runMain } from "../run-command.ts";
 import { historyOf } from "./history-of.ts";
@@ -35,8 +37,7 @@ function folderWith(history: string): string {
 
 const library = new Operations({} as CommandContext);
 const stage = { nodes: 2, countAtFault: 0, countAtHeal: 0, drivesClients: false, withinMs: 3_000 };
-const textOf = ({ ok, seen, warnings = [] }: CheckResult): string =>
-  ok ? (warnings[0] ?? "passed") : seen;
+const textOf = ({ ok, seen }: CheckResult): string => (ok ? "passed" : seen);
 
 test.each<[ModelName, string, string, string, string]>([
   ["counter", "0 add 1, 0 add 4 info", "5", "5", "passed"],
@@ -50,6 +51,7 @@ test.each<[ModelName, string, string, string, string]>([
   ["set", "0 add 1, 0 add 2 info, 0 read [2]", "[1]", "[1]", "element 2 had been read"],
   ["set", "0 add 1, 0 add 7 fail, 0 read [7]", "[1]", "[1]", 'ended with "fail"'],
   ["set", "0 add 1, 0 add 2", "[1,2]", "[1,2,2]", "element 2 was added once"],
+  ["set", "0 add 1, 1 read [1,1]", "[1]", "[1]", "element 1 was added once"],
   ["set", "0 add 1, 0 add 2, 1 read [2], 0 remove 2", "[1]", "[1]", "passed"],
   ["register", "0 write 1, 1 read 1, 0 write 2 info", "2", "2", "passed"],
   ["register", "0 write 1, 0 write 2 info", "1", "2", "the final reads disagree"],
@@ -60,16 +62,10 @@ test.each<[ModelName, string, string, string, string]>([
   const all = parseHistory(history);
   const finalFrom = all.length - 2;
 
-  const { code, out } = await runMain([
-    "check",
-    model,
-    historyPath(dir),
-    "--last-reads",
-    "--strict",
-  ]);
+  const { code, out } = await runMain(["check", model, historyPath(dir), "--last-reads"]);
   expect(code === 0 ? "passed" : out.replaceAll(/\s+/g, " ")).toContain(verdict);
 
-  const check = () => library.check(dir, model, { lastReads: true, strict: true });
+  const check = () => library.check(dir, model, { lastReads: true });
   if (verdict === "passed") expect(check().problems).toEqual([]);
   else expect(check).toThrow(verdict);
 
@@ -83,6 +79,31 @@ test.each<[ModelName, string, string, string, string]>([
   if (model !== "set" && model !== "counter") return;
   const ending = { finalFrom, silent: [] };
   expect(textOf(checkWorkload(all, { workload: `g-${model}` }, ending))).toContain(verdict);
+});
+
+test.each<["set" | "log", string]>([
+  ["set", "add"],
+  ["log", "append"],
+])("every way counts the losses of a %s alike", async (model, f) => {
+  const values = Array.from({ length: 120 }, (_, at) => at);
+  const kept = JSON.stringify(values.slice(37));
+  // The second client of node 0 does not read again, but its first one does.
+  const steps = ["0-1 read []", ...values.map((value) => `${value % 2} ${f} ${value}`)];
+  const history = sequence([...steps, `0 read ${kept}`, `1 read ${kept}`].join(", "));
+  const dir = folderWith(history);
+  const text = "120 of 120 writes acknowledged: 37 lost, 0 only late, 0 duplicated";
+
+  const words = ["check", model, historyPath(dir)];
+  expect(await runMain(words)).toMatchObject({ code: 1, out: expect.stringContaining(text) });
+  expect((await runMain([...words, "--last-reads"])).out).toContain(text);
+  expect(() => library.check(dir, model, {})).toThrow(text);
+
+  const { writeCounts } = JSON.parse((await runMain([...words, "--json"])).out);
+  const operations = operationSpans(history, [], [], 2);
+  const run = { nodes: 2, startedAt: "2027-01-04T13:28:06.650+08:00", faults: [], operations };
+  const proof = { readsFrom: steps.length, writesUntil: Infinity };
+  const { groups: _, ...ofRun } = writeFates(parseHistory(history), model, proof, run);
+  expect(writeCounts).toEqual(ofRun);
 });
 
 test("a test waits for replicas that differ about a request which is still open", () => {

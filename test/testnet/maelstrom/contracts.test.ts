@@ -56,7 +56,7 @@ async function testStore(seed: number, flaw: Flaw, lossShare = 0.05): Promise<st
   return verdictOf("lin-kv", events);
 }
 
-test.each([0, 0.05, 0.4])("a correct store gets no warning at a loss of %d", async (loss) => {
+test.each([0, 0.05, 0.4])("a correct store passes at a loss of %d", async (loss) => {
   for (let seed = 1; seed <= 5; seed++)
     expect(await testStore(seed, (request, serve) => serve(request), loss)).toBe("ok");
 });
@@ -74,10 +74,10 @@ test.each<[string, Flaw, RegExp]>([
   [
     "refuses some matches",
     refusing(22, ({ from }) => Number(from) % 2 === 1),
-    /^ok: .*22, but no order/,
+    /^key .*22, but no order/,
   ],
-  ["calls a mismatch a missing key", withCasCode(20), /^ok: .*the key existed/],
-  ["calls a missing key a mismatch", withCasCode(22), /^ok: .*22/],
+  ["calls a mismatch a missing key", withCasCode(20), /^key .*the key existed/],
+  ["calls a missing key a mismatch", withCasCode(22), /^key .*22/],
   [
     "creates keys by cas",
     (request, serve) => serve({ ...request, create_if_not_exists: true }),
@@ -86,6 +86,20 @@ test.each<[string, Flaw, RegExp]>([
   ["drops a write of 0", (request, serve) => (request.value === 0 ? {} : serve(request)), /^key/],
 ])("a store that %s is noticed", async (_name, flaw, verdict) => {
   expect(await testStore(1, flaw)).toMatch(verdict);
+});
+
+test("a store that serves no read after recovery is inconclusive", () => {
+  const events = ["write ok", "read ok", "read fail"].flatMap((step) => {
+    const [f, outcome] = step.split(" ");
+    return ["invoke", outcome].map((type) => ({ process: 0, type, f, value: 1 }));
+  });
+  expect(verdictOf("lin-kv", events, 1)).toMatch(/^no node served a read/);
+});
+
+test("a write that is refused for a missing key fails", () => {
+  const write = { process: 0, type: "invoke", f: "write", value: 1 };
+  const events = [write, { ...write, type: "fail", code: 20 }];
+  expect(verdictOf("lin-kv", events)).toMatch(/^a write was refused with error 20/);
 });
 
 test("every node has a client that only reads, and finally reads every key", () => {
@@ -104,11 +118,11 @@ test.each<[WorkloadName, string, unknown[], RegExp]>([
   ["g-set", "add 1, read [7]", [[1]], /^element 7 was read, but nobody/],
   ["g-set", "add 1, add 2 info, read [2]", [[1]], /^element 2 had been read/],
   ["g-set", "add 1, add 2 info", [[1], [1, 2]], /^the final reads disagree/],
-  ["broadcast", "add 1", [[1, 1]], /^ok: element 1 was added once/],
+  ["broadcast", "add 1", [[1, 1]], /^element 1 was added once/],
   ["pn-counter", "add 1, add 4 info, add -2 info, read -2", [3, 3], /^ok$/],
   ["pn-counter", "add 1, add 4 info, add -2 info", [2], /^wrong count/],
   ["g-counter", "add 1, add 4 info", [1, 5], /^the final reads disagree/],
-  ["g-counter", "add 1, read 2, add 4", [5], /^ok: a read was out of range/],
+  ["g-counter", "add 1, read 2, add 4", [5], /^a read was out of range/],
 ])("%s judges `%s` with the final reads %j", (workload, steps, final, verdict) => {
   const all = [...steps.split(", "), ...final.map((value) => `read ${JSON.stringify(value)}`)];
   const events = all.flatMap((step, process) => {
@@ -134,7 +148,7 @@ test.each<[WorkloadName, string, string, string | undefined]>([
   const schemas = new Schemas(workload);
   schemas.checkEnvelope("n0", message);
   schemas.checkReply("n0", asked, message);
-  expect(schemas.warnings[0]?.split('"')[1]).toBe(field);
+  expect(schemas.refusals[0]?.split('"')[1]).toBe(field);
 });
 
 test("three partitions cut off each of three nodes, whichever is the leader", () => {

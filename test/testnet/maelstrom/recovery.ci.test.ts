@@ -1,6 +1,7 @@
 /** The scripts of logs and transactions against two nodes in memory, judged as at the end of a test. */
 import { describe, expect, test } from "vitest";
 import { parseHistory } from "../../../testnet/checkers/history.ts";
+import type { ConsistencyModel } from "../../../testnet/checkers/transactions/consistency-models.ts";
 import { availabilityOf } from "../../../testnet/maelstrom/figures.ts";
 import { checkWorkload } from "../../../testnet/maelstrom/verdict.ts";
 import {
@@ -22,6 +23,7 @@ async function outcomeOf(
   cluster: Cluster,
   turns: number,
   seed = 1,
+  consistency: ConsistencyModel = "read-uncommitted",
 ): Promise<string> {
   const random = seededRandom(seed);
   const newScript = workloads[workload].scripts({ random });
@@ -53,12 +55,14 @@ async function outcomeOf(
   const {
     ok,
     seen,
+    inconclusive,
     warnings = [],
   } = checkWorkload(
     parseHistory(lines.join("\n")),
-    { workload, consistencyModels: ["read-uncommitted"] },
+    { workload, consistencyModels: [consistency] },
     { finalFrom: turns, silent: [] },
   );
+  if (inconclusive) return `inconclusive: ${seen}`;
   return ok ? warnings.map((text) => `warning: ${text}`).join("\n") || "passed" : `failed: ${seen}`;
 }
 
@@ -120,17 +124,17 @@ describe("transactions", () => {
   );
 
   test.each<[string, Cluster, RegExp]>([
-    ["no replication", database(() => onlyOwn), /^warning: .*(not replicated|replicas differ)/],
+    ["no replication", database(() => onlyOwn), /^failed: .*(not replicated|replicas differ)/],
     [
       "early losses on retired keys",
       database(() => withoutEarly),
-      /^warning: .*(not replicated|replicas differ)/,
+      /^failed: .*(not replicated|replicas differ)/,
     ],
-    ["different orders", database(() => ownLast), /^warning: replicas differ/],
+    ["different orders", database(() => ownLast), /^failed: replicas differ/],
     [
       "a winner per key",
       database((key) => (changes, _, turn) => ownLast(changes, key % 2, turn)),
-      /^warning: .*G0/,
+      /^failed: .*G0/,
     ],
     [
       "a node that stays down",
@@ -138,10 +142,28 @@ describe("transactions", () => {
         "txn",
         database(() => everything),
       ),
-      /^warning: node 1 could not/,
+      /^inconclusive: node 1 could not/,
     ],
   ])("registers with %s are reported", async (_name, cluster, expected) => {
     expect(await outcomeOf("txn-rw-register", cluster, 600)).toMatch(expected);
+  });
+
+  test("under strict serializability, one node that answers is enough", async () => {
+    const outcomeWith = (isDown: (node: number) => boolean): Promise<string> => {
+      const correct = database(() => everything);
+      const cluster: Cluster = (request, node, turn) => {
+        if (turn === Infinity && isDown(node)) throw new ErrorReply(11);
+        return correct(request, node, turn);
+      };
+      return outcomeOf("txn-list-append", cluster, 100, 1, "strict-serializable");
+    };
+    expect(await outcomeWith((node) => node === 1)).toBe("passed");
+    expect(await outcomeWith(() => true)).toMatch(/^inconclusive: node . could not be read/);
+  });
+
+  test("a reply that omits its writes fails", async () => {
+    const cluster: Cluster = ({ txn }) => ({ txn: (txn as Step[]).filter(([f]) => f === "r") });
+    expect(await outcomeOf("txn-rw-register", cluster, 20)).toMatch(/^failed: .*does not repeat/);
   });
 
   test("final reads do not raise the availability", () => {
@@ -156,7 +178,7 @@ describe("transactions", () => {
       () => (changes, node, turn) =>
         turn === Infinity && node === 1 ? changes.slice(0, -1) : changes,
     );
-    expect(await outcomeOf("txn-list-append", cluster, 100)).toMatch(/^warning: .*not replicated/);
+    expect(await outcomeOf("txn-list-append", cluster, 100)).toMatch(/^failed: .*not replicated/);
   });
 });
 
@@ -210,6 +232,11 @@ describe("logs", () => {
     expect(await outcomeOf("kafka", cluster, 100)).toMatch(/^failed/);
   });
 
+  test("a committed offset that goes back for a while only earns a warning", async () => {
+    const list: Design["list"] = (offsets, turn) => (turn % 2 === 1 ? 0 : highest(offsets));
+    expect(await outcomeOf("kafka", broker({ list }), 3_000)).toMatch(/^warning: .*went back/);
+  });
+
   test("a short test reveals ignored commits", async () => {
     expect(await outcomeOf("kafka", broker({ list: () => 0 }), 60)).toContain("was lost");
   });
@@ -225,28 +252,32 @@ describe("logs", () => {
 
   test.each<[string, Cluster, RegExp]>([
     ["invented offsets", broker({ list: () => 999_999 }), /^failed: .*invented/],
-    ["ignored commits", broker({ list: () => undefined }), /^warning: .*offset was lost/],
+    ["ignored commits", broker({ list: () => undefined }), /^failed: .*offset was lost/],
     [
       "local commits",
       broker({ commits: onlyOwn }),
-      /^warning: .*(not replicated|different committed)/,
+      /^failed: .*(not replicated|different committed)/,
     ],
     [
       "forgotten commits",
       broker({ list: (offsets, turn) => (turn < Infinity ? highest(offsets) : 0) }),
-      /^warning: .*went back/,
+      /^failed: .*offset was lost/,
     ],
     [
       "an incomplete replica",
       broker({ messages: (log, node) => (node === 0 ? log : log.slice(0, 5)) }),
-      /^warning: .*node 1 did not return/,
+      /^failed: .*node 1 did not return/,
     ],
     [
       "refused listings",
       refusingAtLast("list_committed_offsets", broker({})),
-      /^warning: .*never succeeded on node 1/,
+      /^inconclusive: .*never succeeded on node 1/,
     ],
-    ["refused polls", refusingAtLast("poll", broker({})), /^warning: no poll succeeded on node 1/],
+    [
+      "refused polls",
+      refusingAtLast("poll", broker({})),
+      /^inconclusive: no poll succeeded on node 1/,
+    ],
   ])("a log with %s is reported", async (_name, cluster, expected) => {
     expect(await outcomeOf("kafka", cluster, 1_500)).toMatch(expected);
   });

@@ -22,9 +22,9 @@ function run(flags: string, args: readonly string[], cwd = temporaryFolder()) {
 }
 
 test.each([
-  ["no-cas", "--concurrency 2n", 1, /no cas succeeded/],
+  ["no-cas", "--concurrency 2n", 1, /a cas was refused with error 22/],
   ["blocked-writes", "--concurrency 4n", 1, /did not answer write within 1 s/],
-  ["extra-field", "--concurrency 2n", 0, /refuse a reply to write: it must not have "value"/],
+  ["extra-field", "--concurrency 2n", 1, /refuse a reply to write: it must not have "value"/],
   ["slow", "--concurrency 200 --rate 1000", 0, /^(?!.*warning).*all checks held/],
   ["forgetful", "--nemesis kill --time-limit 4 --recovery-time 5", 1, /stale read/],
   ["idle", "--rate 0", 0, /ran without requests/],
@@ -38,6 +38,14 @@ test("--nodes counts the nodes, and serve finds the report", patient, () => {
   const { status, said } = run("--nodes n1 --strict", [store], cwd);
   expect(status, said).toBe(0);
   expect(maelstrom(["serve", "--no-open"], cwd).said).toMatch(/file:.*\.html/);
+});
+
+test("a flag with a typographic dash is refused before anything runs", patient, () => {
+  const words = ["test", "--bin", process.execPath, "–-nemesis", "partition"];
+  expect(maelstrom(words, temporaryFolder())).toEqual({
+    status: 2,
+    said: expect.stringContaining("a typographic dash makes --nemesis an argument"),
+  });
 });
 
 test("a program that starts slowly is told how to get more time", patient, () => {

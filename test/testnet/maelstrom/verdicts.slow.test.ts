@@ -12,7 +12,7 @@ const seeds = Array.from(
   { length: Number(process.env["MAELSTROM_SEEDS"] ?? 2) },
   (_, at) => at + 1,
 );
-const short = "--strict --time-limit 3 --recovery-time 2 --no-shrink --report report";
+const short = "--time-limit 3 --recovery-time 2 --no-shrink --report report";
 const partitions = "--node-count 3 --rate 50 --nemesis partition --nemesis-interval 0.5";
 /** These partitions outlast an election. */
 const failovers =
@@ -56,7 +56,7 @@ describe.each<[workload: string, flags: string, bug: Bug, anomaly: RegExp]>([
   ["txn-list-append", contention, "commit-without-cas", /incompatible/],
 ])("%s", (workload, flags, bug, anomaly) => {
   test.each(seeds)("the correct solution passes without a warning, seed %i", patient, (seed) => {
-    const { status, said } = run(workload, `${flags} --seed ${seed}`);
+    const { status, said } = run(workload, `${flags} --strict --seed ${seed}`);
     expect(status, said).toBe(0);
   });
 
@@ -65,5 +65,21 @@ describe.each<[workload: string, flags: string, bug: Bug, anomaly: RegExp]>([
       status: 1,
       said: expect.stringMatching(anomaly),
     });
+  });
+});
+
+test.each<[workload: string, flags: string, bug: Bug, anomaly: RegExp]>([
+  ["broadcast", "--node-count 1", "reused-body", /Maelstrom would refuse a reply to broadcast/],
+  ["kafka", "--node-count 1 --rate 200", "commit-forgotten", /a committed offset was lost/],
+  [
+    "txn-rw-register",
+    "--node-count 2 --rate 200 --consistency-models read-committed",
+    "no-replication",
+    /acknowledged writes were lost.*replicas differ/,
+  ],
+])("%s with %s fails for the bug %s", patient, (workload, flags, bug, anomaly) => {
+  expect(run(workload, `${flags} --seed 1`, bug)).toEqual({
+    status: 1,
+    said: expect.stringMatching(anomaly),
   });
 });

@@ -28,8 +28,6 @@ export type KeyHistory = {
   readonly reads: Read[];
   /** The writes by their value, including those of failed transactions. */
   readonly writes: Map<string, Write>;
-  /** The values that requests asked to write, whatever the replies say. */
-  readonly requested: Set<string>;
 };
 
 export const isRead = (access: Read | Write): access is Read => "items" in access;
@@ -50,16 +48,21 @@ export function isTransaction(value: unknown, write: WriteName): value is MicroO
   return Array.isArray(value) && value.every(isStep);
 }
 
-/** Throws `BAD_REQUEST` unless each request is a transaction whose writes can be told from all others. */
-export function checkRequests(operations: readonly Operation[], write: WriteName): void {
+/** Throws `BAD_REQUEST` unless each request is a transaction whose writes can be told from all others, and each success repeats it. */
+export function checkSteps(operations: readonly Operation[], write: WriteName): void {
   const writtenAt = new Map<string, number>();
-  for (const { input, key: group, unit, startedAt } of operations) {
+  for (const operation of operations) {
+    const { input, key: group, unit, startedAt, endedAt } = operation;
     if (!isTransaction(input, write))
       throw historyError(
         unit,
         startedAt,
         `the "value" of "txn" must be ${transactionShape(write)}`,
       );
+    if (altersSteps(operation, write)) {
+      const problem = `the "value" of "txn" must repeat the steps of ${unit} ${startedAt} with the values read, as ${transactionShape(write)}`;
+      throw historyError(unit, endedAt, problem);
+    }
     for (const [, key, value] of input.filter(([f]) => f === write)) {
       if (value === null)
         throw historyError(
@@ -77,11 +80,19 @@ export function checkRequests(operations: readonly Operation[], write: WriteName
   }
 }
 
-/** As in Elle, the reply says what a successful transaction did, even if it differs from the request. */
+/** True for a success whose steps are not those of its request, apart from the values that it read. */
+export function altersSteps({ outcome, input, output }: Operation, write: WriteName): boolean {
+  if (outcome !== "ok") return false;
+  if (!isTransaction(input, write) || !isTransaction(output, write)) return true;
+  const asRequest = (steps: readonly MicroOperation[]): string =>
+    textOf(steps.map(([f, key, value]) => [f, key, f === "r" ? null : value]));
+  return asRequest(input) !== asRequest(output);
+}
+
+/** Only a successful transaction has read anything. */
 function stepsOf({ outcome, input, output }: Operation, write: WriteName): MicroOperation[] {
-  const steps = outcome === "ok" ? output : input;
-  if (!isTransaction(steps, write)) return [];
-  return outcome === "ok" ? steps : steps.filter(([f]) => f === write);
+  if (outcome === "ok") return output as MicroOperation[];
+  return (input as MicroOperation[]).filter(([f]) => f === write);
 }
 
 export function keyHistories(operations: readonly Operation[], write: WriteName): KeyHistory[] {
@@ -95,17 +106,11 @@ export function keyHistories(operations: readonly Operation[], write: WriteName)
           accesses: new Map(),
           reads: [],
           writes: new Map(),
-          requested: new Set(),
         });
       const history = keys.get(id)!;
       if (!history.accesses.has(by)) history.accesses.set(by, []);
       if (f === "r") addRead(history, readOf(by, value, write));
       else addWrite(history, { by, value: textOf(value) });
-    }
-  }
-  for (const { input, key: group } of operations) {
-    for (const [f, key, value] of isTransaction(input, write) ? input : []) {
-      if (f === write) keys.get(textOf([group, key]))?.requested.add(textOf(value));
     }
   }
   return [...keys.values()];
@@ -139,13 +144,8 @@ export function sourceOf({ writes }: KeyHistory, { items }: Read): Write | undef
 /** What programs return for a missing register instead of null. A consistency model allows any initial value. */
 const placeholders = new Set(["0", "-1", '""']);
 
-export function sawInitialState(
-  { writes, requested }: KeyHistory,
-  { items, value }: Read,
-): boolean {
-  return (
-    items.length === 0 || (placeholders.has(value) && !writes.has(value) && !requested.has(value))
-  );
+export function sawInitialState({ writes }: KeyHistory, { items, value }: Read): boolean {
+  return items.length === 0 || (placeholders.has(value) && !writes.has(value));
 }
 
 /** Returns the last write of each transaction that may have committed. */

@@ -6,19 +6,12 @@
  */
 import { escapeText } from "../../../src/cli/format.ts";
 import { cite, contradictionText } from "../contradiction.ts";
-import { abridge, type Operation } from "../history.ts";
-import {
-  isTransaction,
-  keyHistories,
-  type KeyHistory,
-  sightings,
-  transactionShape,
-  type WriteName,
-} from "./accesses.ts";
+import type { Operation } from "../history.ts";
+import { keyHistories, type KeyHistory, sightings, type WriteName } from "./accesses.ts";
 import { type ConsistencyModel, impliedBy } from "./consistency-models.ts";
 import { findCycle } from "./cycles.ts";
 import { type Dependency, listDependencies, registerDependencies } from "./dependencies.ts";
-import { type Anomaly, anomaly, type Finder, finders } from "./key-anomalies.ts";
+import { type Anomaly, type Finder, finders, placeholderReads } from "./key-anomalies.ts";
 import { realTimeDependencies } from "./real-time.ts";
 
 /** Explains an anomaly of the weakest model that is violated, or returns undefined. */
@@ -27,13 +20,6 @@ export function checkTransactions(
   write: WriteName,
   wanted: ConsistencyModel,
 ): string | undefined {
-  const malformed = operations.find(
-    ({ outcome, output }) => outcome === "ok" && !isTransaction(output ?? [], write),
-  );
-  if (malformed !== undefined) {
-    const reason = `T1 did not return ${transactionShape(write)}`;
-    return anomalyText(anomaly("a malformed result", reason, malformed), wanted);
-  }
   const keys = keyHistories(operations, write);
   const infer = write === "w" ? registerDependencies : listDependencies;
   let dependencies: Dependency[] | undefined;
@@ -45,6 +31,8 @@ export function checkTransactions(
     const cycle = findCycle(operations, dependencies, model);
     if (cycle !== undefined) return anomalyText(cycle, model, wanted);
   }
+  const [impossible] = anomaliesIn(keys, write, finders[write].always);
+  if (impossible !== undefined) return explain(impossible);
   if (write !== "w" || wanted !== "strict-serializable") return undefined;
   return checkRegisterOrder(operations, keys, dependencies ?? []);
 }
@@ -68,31 +56,11 @@ function checkRegisterOrder(
   return anomalyText(findCycle(operations, [...known, ...misses], model) ?? cycle, model);
 }
 
-/** Returns one example of each oddity in a history that fits its model. */
+/** Returns an example of a register that did not begin empty. */
 export function transactionWarnings(operations: readonly Operation[], write: WriteName): string[] {
-  const keys = keyHistories(operations, write);
-  const searches = finders[write].unintended!.map((find) => anomaliesIn(keys, write, [find]));
-  return [alteredSteps(operations, write), ...searches].flatMap(([found]) =>
-    found ? [explain(found)] : [],
-  );
-}
-
-function* alteredSteps(operations: readonly Operation[], write: WriteName): Generator<Anomaly> {
-  const asRequest = (steps: unknown): string =>
-    JSON.stringify(
-      isTransaction(steps, write)
-        ? steps.map(([f, key, value]) => [f, key, f === "r" ? null : value])
-        : [],
-    );
-  for (const operation of operations) {
-    const request = asRequest(operation.input);
-    if (operation.outcome !== "ok" || asRequest(operation.output) === request) continue;
-    yield anomaly(
-      "a reply that does not repeat the steps of its request",
-      `T1 asked for ${abridge(request)}`,
-      operation,
-    );
-  }
+  if (write !== "w") return [];
+  const [found] = anomaliesIn(keyHistories(operations, write), write, [placeholderReads]);
+  return found ? [explain(found)] : [];
 }
 
 function* anomaliesIn(

@@ -23,19 +23,16 @@ export type Anomaly = {
 
 export type Finder = (key: KeyHistory, write: WriteName) => Iterable<Anomaly>;
 
-/** The anomalies under the weakest model that forbids them. The `unintended` ones earn a warning where the model permits them. */
-export const finders: Record<
-  WriteName,
-  Partial<Record<ConsistencyModel | "unintended", Finder[]>>
-> = {
+/** The anomalies under the weakest model that forbids them. No model permits those under `always`: the steps of a transaction happen in their order. */
+export const finders: Record<WriteName, Partial<Record<ConsistencyModel | "always", Finder[]>>> = {
   w: {
-    "read-uncommitted": [alteredWrites, inventedValues],
+    "read-uncommitted": [inventedValues],
     "read-committed": [abortedReads, intermediateReads, futureReads],
     "snapshot-isolation": [inconsistentReads, lostUpdates],
-    unintended: [placeholderReads, futureReads, displacedWrites],
+    always: [futureReads, displacedWrites],
   },
   append: {
-    "read-uncommitted": [alteredWrites, garbageReads, duplicateElements],
+    "read-uncommitted": [garbageReads, duplicateElements],
     "read-committed": [
       abortedReads,
       intermediateReads,
@@ -44,7 +41,7 @@ export const finders: Record<
       misplacedAppends,
     ],
     "snapshot-isolation": [inconsistentReads, lostUpdates],
-    unintended: [futureReads, misplacedAppends, displacedWrites],
+    always: [futureReads, misplacedAppends, displacedWrites],
   },
 };
 
@@ -54,16 +51,6 @@ export function anomaly(name: string, reason: string, ...transactions: Operation
 
 function saw(key: KeyHistory, read: Read): string {
   return `T1 read ${abridge(read.value)} from ${key.name}`;
-}
-
-/** Requests never repeat a write, so a reply must have changed one. */
-function* alteredWrites(key: KeyHistory): Generator<Anomaly> {
-  for (const write of [...key.accesses.values()].flat().filter(isWrite)) {
-    const other = key.writes.get(write.value)!;
-    if (other === write) continue;
-    const reason = `T1 and T2 both report writing ${abridge(write.value)} to ${key.name}, but a reply must repeat the writes of its request`;
-    yield anomaly("an altered write", reason, write.by, other.by);
-  }
 }
 
 function* garbageReads(key: KeyHistory): Generator<Anomaly> {
@@ -76,13 +63,11 @@ function* garbageReads(key: KeyHistory): Generator<Anomaly> {
 }
 
 function inventedValues(key: KeyHistory): Iterable<Anomaly> {
-  const reads = key.reads.filter(
-    (read) => !sawInitialState(key, read) && !key.requested.has(read.value),
-  );
+  const reads = key.reads.filter((read) => !sawInitialState(key, read));
   return garbageReads({ ...key, reads });
 }
 
-function* placeholderReads(key: KeyHistory): Generator<Anomaly> {
+export function* placeholderReads(key: KeyHistory): Generator<Anomaly> {
   for (const read of key.reads) {
     if (read.items.length === 0 || !sawInitialState(key, read)) continue;
     const reason = `${saw(key, read)}, but a missing key should read as null`;

@@ -1,6 +1,6 @@
 /** Compares what the nodes read after recovery with each other, and with the acknowledged writes. */
 import { plural } from "../../../src/cli/format.ts";
-import type { FinalOperations } from "../final-operations.ts";
+import { type FinalOperations, type Recovery, slowReplicationAdvice } from "../final-operations.ts";
 import { abridge, type Operation } from "../history.ts";
 import {
   installedWrites,
@@ -13,6 +13,7 @@ import {
   type WriteName,
 } from "./accesses.ts";
 import { explain } from "./check.ts";
+import type { ConsistencyModel } from "./consistency-models.ts";
 import { findCycle } from "./cycles.ts";
 import { type Dependency, registerDependencies } from "./dependencies.ts";
 import { type Anomaly, anomaly } from "./key-anomalies.ts";
@@ -25,22 +26,30 @@ type FinalState = {
 
 const isAcknowledged = ({ by }: Write): boolean => by.outcome === "ok";
 
-export function replicaWarnings(
+export function checkReplicas(
   all: readonly Operation[],
   nodes: FinalOperations,
   write: WriteName,
-): string[] {
+  consistency: ConsistencyModel,
+): Recovery {
   const states = finalStates(keyHistories(all, write), nodes);
-  const warnings: string[] = [];
-  for (const find of [missingWrite, divergence]) {
+  const problems = [missingWrite, divergence].flatMap((find) => {
     const found = states.flatMap((state) => find(state, write) ?? []);
-    if (found[0] === undefined) continue;
-    const name = `${found[0].name} (${found.length} of ${plural(states.length, "key")}); if replication is only slow, raise --recovery-time`;
-    warnings.push(explain({ ...found[0], name }));
-  }
-  if (warnings.length > 0) return warnings;
-  const found = unreadKey(states, nodes) ?? (write === "w" ? mixedWinners(all, states) : undefined);
-  return found === undefined ? [] : [explain(found)];
+    if (found[0] === undefined) return [];
+    const name = `${found[0].name} (${found.length} of ${plural(states.length, "key")}); ${slowReplicationAdvice}`;
+    return explain({ ...found[0], name });
+  });
+  if (problems.length > 0) return { problems };
+  const cycle = write === "w" ? mixedWinners(all, states) : undefined;
+  if (cycle !== undefined) return { problems: [explain(cycle)] };
+  // Strict serializability makes any read current, so followers may refuse them.
+  const unread = unreadKey(
+    consistency === "strict-serializable"
+      ? states.filter(({ reads }) => reads.length === 0)
+      : states,
+    nodes,
+  );
+  return { problems, doubt: unread && explain(unread) };
 }
 
 function finalStates(keys: readonly KeyHistory[], nodes: FinalOperations): FinalState[] {

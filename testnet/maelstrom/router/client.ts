@@ -67,7 +67,7 @@ export class Client implements Endpoint {
     return promise.finally(() => clearTimeout(timer));
   }
 
-  /** As in Maelstrom, a malformed reply leaves the outcome unknown, and the test continues. */
+  /** As in Maelstrom, a malformed reply leaves the outcome unknown. */
   async perform(action: Action, timeoutMs: number): Promise<Outcome> {
     let reply: Body | undefined;
     const ask: Ask = async (request) => {
@@ -88,7 +88,7 @@ export class Client implements Endpoint {
       }
       const text = `${this.node} answered ${asked} with ${shown(JSON.stringify(reply ?? null))}`;
       if (error instanceof MalformedReply) {
-        this.#schemas.warn(
+        this.#schemas.refuse(
           `a reply to ${asked}`,
           error.message,
           this.node,

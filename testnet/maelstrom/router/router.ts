@@ -128,7 +128,7 @@ export class Router implements RouterApi {
     const { notes, requestsPerSecond } = this.#load;
     return {
       problem: this.#problem,
-      warnings: this.#load.schemas.warnings,
+      refusals: this.#load.schemas.refusals,
       notes: [...notes.values()],
       requestsPerSecond: Number(requestsPerSecond.toFixed(1)),
       lagMs: this.#lag.longestMs,

@@ -1,4 +1,4 @@
-/** Collects warnings about messages that Maelstrom's schemas would refuse (doc/protocol.md and doc/workloads.md there). */
+/** Collects the messages that Maelstrom's schemas would refuse (doc/protocol.md and doc/workloads.md there). */
 import type { Body } from "../workloads/workload.ts";
 import type { WorkloadName } from "../workloads/workloads.ts";
 import { type Message, shown } from "./message.ts";
@@ -28,18 +28,18 @@ const resultFields: Record<WorkloadName, Readonly<Record<string, Fields>>> = {
 export class Schemas {
   readonly #workload: WorkloadName;
   /** The first example of each subject. */
-  readonly #warnings = new Map<string, string>();
+  readonly #refusals = new Map<string, string>();
 
   constructor(workload: WorkloadName) {
     this.#workload = workload;
   }
 
-  get warnings(): string[] {
-    return [...this.#warnings.values()];
+  get refusals(): string[] {
+    return [...this.#refusals.values()];
   }
 
   checkEnvelope(node: string, { flaw, line }: Message): void {
-    if (flaw !== undefined) this.warn("a message", flaw, node, line);
+    if (flaw !== undefined) this.refuse("a message", flaw, node, line);
   }
 
   /** Maelstrom has no schema for errors, or for the reply to `init`. */
@@ -47,13 +47,13 @@ export class Schemas {
     if (asked === "init" || body["type"] !== `${asked}_ok`) return;
     const fields = { ...commonFields, ...resultFields[this.#workload][asked] };
     const flaw = flawOf(body, line, fields);
-    if (flaw !== undefined) this.warn(`a reply to ${asked}`, flaw, node, line);
+    if (flaw !== undefined) this.refuse(`a reply to ${asked}`, flaw, node, line);
   }
 
-  warn(subject: string, flaw: string, node: string, text: string): void {
-    if (this.#warnings.has(subject)) return;
-    const warning = `Maelstrom would refuse ${subject}: ${shown(flaw)}\n  ${node} sent ${shown(text)}`;
-    this.#warnings.set(subject, warning);
+  refuse(subject: string, flaw: string, node: string, text: string): void {
+    if (this.#refusals.has(subject)) return;
+    const refusal = `Maelstrom would refuse ${subject}: ${shown(flaw)}\n  ${node} sent ${shown(text)}`;
+    this.#refusals.set(subject, refusal);
   }
 }
 

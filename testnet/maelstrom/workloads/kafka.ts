@@ -129,7 +129,8 @@ class KafkaClient {
     for (let listings = 0; listings < finalListingsMax && behind.length > 0; listings++) {
       yield this.assign(behind);
       const listed = this.#listed;
-      if (listed !== undefined)
+      // The first listing may be stale even where it looks complete, since a later commit can be lower.
+      if (listed !== undefined && listings > 0)
         behind = behind.filter(
           (key) => requested.has(key) && (listed.get(key) ?? 0n) < requested.get(key)!,
         );

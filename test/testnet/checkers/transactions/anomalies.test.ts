@@ -37,7 +37,6 @@ test.each([
   [registers, "(G1a)", "read-committed", "wx1 fail; rx1", [1, 3]],
   [registers, "(G1b)", "read-committed", "wx1 wx2 info; rx1", [1, 3]],
   [registers, "(G1c)", "read-committed", "wx1 ry1; wy1 rx1", [1, 3]],
-  [registers, "internal", "snapshot-isolation", "wx1; wx2 rx1", [3]],
   [registers, "internal", "snapshot-isolation", "wx1; rx rx1", [3]],
   [registers, "lost update", "snapshot-isolation", "wx1; rx1 wx2; rx1 wx3", [3, 5]],
   [registers, "(G-single)", "snapshot-isolation", "wx1 wy1; rx1 ry", [1, 3]],
@@ -55,17 +54,16 @@ test.each([
   [registers, "(G-single)", "snapshot-isolation", "wx1 wy1 info; rx1 ry", [1, 3]],
   [registers, "(G0)", "read-uncommitted", "wx1 rx2 wx3; wx2 rx3 wx4", [1, 3]],
   [registers, "nobody wrote", "read-uncommitted", "wx1; rx7", [3]],
-  [registers, "own later write", "read-committed", "rx1 wx1", [1]],
-  [lists, "reorders", "read-committed", "ax1 ax2; ax3; rx[2,1,3]", [1, 5]],
+  [registers, "own later write", "read-uncommitted", "rx1 wx1", [1]],
+  [lists, "reorders", "read-uncommitted", "ax1 ax2; ax3; rx[2,1,3]", [1, 5]],
   [lists, "nobody wrote", "read-uncommitted", 'ax1; rx["1"]', [3]],
   [lists, "duplicate", "read-uncommitted", "ax1; rx[1,1]", [1, 3]],
   [lists, "(G0)", "read-uncommitted", "ax1 ay1; ax2 ay2; rx[1,2] ry[2,1]", [1, 3]],
   [lists, "(G1a)", "read-committed", "ax1 fail; ax2; rx[1,2]", [1, 5]],
   [lists, "(G1b)", "read-committed", "ax1 ax2; rx[1]", [1, 3]],
   [lists, "(G1c)", "read-committed", "ax1 ry[1]; ay1 rx[1]", [1, 3]],
-  [lists, "own later write", "read-committed", "rx[1] ax1", [1]],
+  [lists, "own later write", "read-uncommitted", "rx[1] ax1", [1]],
   [lists, "incompatible", "read-committed", "ax1; ax2; rx[1,2]; rx[2]", [5, 7]],
-  [lists, "internal", "snapshot-isolation", "ax1 rx", [1]],
   [lists, "lost update", "snapshot-isolation", "rx ax1; rx[] ax2", [1, 3]],
   [lists, "(G-single)", "snapshot-isolation", "ax1 ay1 info; rx[1] ry", [1, 3]],
   [lists, "(G-nonadjacent)", "snapshot-isolation", "ax1; rx[1] ry; ay1; ry[1] rx", [1, 3, 5, 7]],
@@ -115,26 +113,24 @@ test.each([
 });
 
 test.each([
-  [registers, "rx0 wx1; rx1", "should read as null"],
-  [registers, "rx1 wx1; rx1", "own later write"],
+  [registers, "wx1; wx2 rx1", "dirty write"],
   [registers, "wx1 rx2 wx3; wx2", "dirty write"],
   [registers, "wx1 rx", "misses the transaction's own write"],
+  [lists, "ax1 rx", "misses the transaction's own write"],
   [lists, "ax1 rx[1,2]; ax2", "dirty write"],
-  [lists, "ax1 ax2; ax3; rx[2,1,3]", "appends of one transaction"],
-] as const)("%s permits %s as read-uncommitted, but warns: %s", (model, text, warning) => {
-  expect(
-    checkHistory(transactions(text), model, { consistencyModels: ["read-uncommitted"] }),
-  ).toMatchObject({
-    problems: [],
-    warnings: [expect.stringContaining(warning)],
+] as const)("no model of %s permits %s", (model, text, name) => {
+  const problems = consistencyModelNames.map((consistency) => {
+    return checkHistory(transactions(text), model, { consistencyModels: [consistency] }).problems;
   });
+  expect(problems[0]).toEqual([expect.stringContaining(name)]);
+  expect(problems.flat()).toHaveLength(consistencyModelNames.length);
 });
 
-test("a reply that omits its writes earns a warning", () => {
-  const history = `${historyOf('a invoke txn [["w","x",1]]; a ok txn []')}\n${transactions("rx1")}`;
-  expect(checkHistory(history, registers).warnings).toEqual([
-    expect.stringContaining("does not repeat"),
-  ]);
+test("a register that begins with 0 earns a warning", () => {
+  expect(checkHistory(transactions("rx0 wx1; rx1"), registers)).toMatchObject({
+    problems: [],
+    warnings: [expect.stringContaining("should read as null")],
+  });
 });
 
 test.each(["wx1 fail", "wx1; wx2", "rx; wx1 rx1", "rx0; wx1"])("%s is inconclusive", (text) => {
@@ -160,15 +156,9 @@ test.each([
   );
 });
 
-test.each([
-  ["7", "malformed"],
-  ["[null]", "malformed"],
-  ['[["r","x",1]]', "malformed"],
-  ['[["r","x",[null,{}]]]', "nobody wrote"],
-  ['[["append","x",1]]', "altered"],
-])("the answer %s gets a verdict", (answer, name) => {
-  const last = historyOf(`a invoke txn [["r","x",null]]; a ok txn ${answer}`);
-  expect(checkHistory(`${transactions("ax1")}\n${last}`, lists).problems[0]).toContain(name);
+test("a list of unknown elements is a contradiction", () => {
+  const history = transactions("ax1; rx[null,{}]");
+  expect(checkHistory(history, lists).problems[0]).toContain("nobody wrote");
 });
 
 test("models have Elle's aliases, and others are refused by name", () => {

@@ -37,7 +37,8 @@ function canCommit({ reply }: Run, model: Model, states: readonly State[]): bool
   if (model === "read-committed") {
     return reply.every(([f, key, value], at) => {
       const isCommitted = states.some((state) => String(state.get(key) ?? null) === String(value));
-      return f !== "r" || isCommitted || explains(newest, at);
+      const hasWritten = reply.slice(0, at).some(([g, other]) => g !== "r" && other === key);
+      return f !== "r" || (isCommitted && !hasWritten) || explains(newest, at);
     });
   }
   if (model !== "snapshot-isolation") return explainsAll(newest);
