@@ -8,7 +8,7 @@ import {
   type RunningFeature,
 } from "../features/feature.ts";
 import { afterFirstSync, needsFirstSync } from "../features/first-sync.ts";
-import { refusedIfUntrusted } from "../features/untrusted-routes.ts";
+import { withRefusals } from "../features/refused-routes.ts";
 import { PluginGuard } from "./plugin-guard.ts";
 
 export type StartContext = Omit<FeatureContext, "daemon"> & {
@@ -95,9 +95,7 @@ export async function startFeatures(
   const all = [...running.values()];
   return {
     running,
-    routes: routesOf(daemon).map((route) =>
-      refusedIfUntrusted(context, withRetries(context, route)),
-    ),
+    routes: routesOf(daemon).map((route) => withRefusals(context, withRetries(context, route))),
     drain: () => all.flatMap((feature) => feature.drain?.() ?? []),
     stop,
   };

@@ -25,6 +25,7 @@ import {
   type RefusalReason,
 } from "../trust/invitation.ts";
 import { trustLimits } from "../trust/limits.ts";
+import { removedHint, removedText } from "../trust/removed.ts";
 import type { Roster } from "../trust/roster.ts";
 import type { Standing } from "../trust/standing.ts";
 import { type Grant, type Rank, ranks, type Statement } from "../trust/statement.ts";
@@ -386,12 +387,11 @@ function notStarted(): never {
   throw new Error("the admission of members has not started");
 }
 
-const rejoin = "join again as a new member: coterie down; coterie leave; coterie join";
 const newTicket = "get a new one from an admin, then run: coterie join";
 
 const explanations: Readonly<Record<RefusalReason, readonly [message: string, hint: string]>> = {
   stranger: ["this node is not a member of the network", "join with a ticket: coterie join"],
-  removed: ["this node was removed from the network", `ask an admin to readmit it, or ${rejoin}`],
+  removed: [removedText, removedHint],
   waiting: [
     "this node was admitted by an admin who has been removed",
     "ask an admin to readmit it, or get a new ticket and run: coterie join",

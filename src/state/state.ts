@@ -311,6 +311,12 @@ export class State {
     return roster?.isUntrusted(identity.peer) === true;
   }
 
+  /** @internal True for the public state of a node that knows of its own removal. */
+  get isRemoved(): boolean {
+    const { identity, roster } = this.#options;
+    return roster?.standingOf(identity.peer)?.kind === "removed";
+  }
+
   get forks(): number {
     return this.#forks;
   }

@@ -1,6 +1,7 @@
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId, ValidationResult } from "../../core/ports.ts";
 import { TokenBucket, TokenBuckets } from "../../core/token-bucket.ts";
+import { removedError } from "../../trust/removed.ts";
 import type { Roster } from "../../trust/roster.ts";
 import { untrustedError } from "../../trust/untrusted.ts";
 import type { FeatureContext } from "../feature.ts";
@@ -37,6 +38,8 @@ export class UserEvents {
    */
   async publish(topic: string, data: Uint8Array): Promise<number> {
     const { admission, clock, identity, network, node, random } = this.#context;
+    if (admission.roster.standingOf(identity.peer)?.kind === "removed")
+      throw removedError("publish events");
     if (admission.roster.isUntrusted(identity.peer)) throw untrustedError("publish events");
     if (!this.#published.take(clock.monotonicMs())) {
       const { publishPerSecond } = eventLimits;
@@ -125,5 +128,5 @@ type EventsContext = Pick<
   FeatureContext,
   "clock" | "identity" | "log" | "metrics" | "network" | "node" | "random"
 > & {
-  readonly admission: { readonly roster: Pick<Roster, "isMember" | "isUntrusted"> };
+  readonly admission: { readonly roster: Pick<Roster, "isMember" | "isUntrusted" | "standingOf"> };
 };

@@ -3,6 +3,7 @@ import { Type } from "typebox";
 import { eventStream } from "../../api/reply.ts";
 import { defineRoute, type Route } from "../../api/route.ts";
 import { type FeatureContext, routesOf } from "../feature.ts";
+import { withRefusals } from "../refused-routes.ts";
 import { watchNetwork } from "./watch-network.ts";
 
 const allowedRoutes: ReadonlySet<string> = new Set([
@@ -73,5 +74,6 @@ export function pageRoutes(context: FeatureContext): Route[] {
       return eventStream(found, (update) => ({ data: JSON.stringify(update) }));
     },
   });
-  return [updates, ...routesOf(context.daemon).filter(({ name }) => allowedRoutes.has(name))];
+  const allowed = routesOf(context.daemon).filter(({ name }) => allowedRoutes.has(name));
+  return [updates, ...allowed.map((route) => withRefusals(context, route))];
 }

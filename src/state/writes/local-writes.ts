@@ -6,6 +6,7 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { defaultNamespace, isNamespace, keyProblem, systemNamespaces } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { Clock, Metrics, Store } from "../../core/ports.ts";
+import { removedError } from "../../trust/removed.ts";
 import { untrustedError } from "../../trust/untrusted.ts";
 import { mergeClasses, type Entry, entryBytesUpperBound } from "../format/entry.ts";
 import { PutStream } from "./put-stream.ts";
@@ -25,7 +26,7 @@ function checkNamespace(namespace: string): void {
 }
 
 /**
- * Throws `BAD_NAMESPACE`, `REFUSED` for namespaces `sys` and `shares` and on an untrusted member, or `OVERLOADED` if the namespace would be one too many.
+ * Throws `BAD_NAMESPACE`, `REFUSED` for namespaces `sys` and `shares` and on an untrusted or removed member, or `OVERLOADED` if the namespace would be one too many.
  * Only local writes are refused for that: all nodes accept whatever was written anywhere.
  */
 export function checkWritable(namespace: string, state: State): void {
@@ -35,6 +36,7 @@ export function checkWritable(namespace: string, state: State): void {
       hint: "write to another namespace",
     });
   }
+  if (state.isRemoved) throw removedError(`write to namespace ${namespace}`);
   if (state.isUntrusted) throw untrustedWriteError(namespace);
   const isInUse = namespace === defaultNamespace || namespace === state.openNamespace;
   if (isInUse || state.valueCount(namespace) > 0) return;

@@ -23,7 +23,11 @@ function startEvents(node: TestNode): UserEvents {
   const random = seededRandom(1);
   const keys = { id: network, name: "home", secret: network, epoch: 1 };
   const admission = {
-    roster: { isMember: (peer: string) => peer !== stranger, isUntrusted: () => false },
+    roster: {
+      isMember: (peer: string) => peer !== stranger,
+      isUntrusted: () => false,
+      standingOf: () => undefined,
+    },
   };
   return new UserEvents({ ...node, random, network: keys, admission });
 }

@@ -1,30 +1,37 @@
 /**
- * The requests that an untrusted node refuses before they do any work. This only gives its user the reason: the other members
+ * The requests that an untrusted or removed node refuses before they do any work. This only gives its user the reason: the other members
  * enforce the limits. Writes of keys and events are refused where they are made.
  */
 import type { Route, RouteName } from "../api/route.ts";
+import { removedError } from "../trust/removed.ts";
 import { untrustedError } from "../trust/untrusted.ts";
 import type { FeatureContext } from "./feature.ts";
 
-const refusedActions: Readonly<Record<RouteName, string>> = {
+/** These offer something to other members. */
+const offers: Readonly<Record<RouteName, string>> = {
   "POST /v1/shares": "change shares",
   "PUT /v1/shares": "change shares",
   "DELETE /v1/shares/{name}": "change shares",
-  "PUT /v1/files/{what}/pin": "keep copies of shares",
   "POST /v1/namespaces/{ns}": "create a namespace",
   "POST /v1/namespaces/{ns}/undo": "restore a namespace",
   "POST /v1/folders/{name}": "create a folder",
-  "PUT /v1/schedules/{name}": "run schedules",
   "PUT /v1/services/{name}/exposure": "provide a service",
   "PUT /v1/room/{ns}/{key}": "announce its presence",
+};
+
+const untrustedActions: Readonly<Record<RouteName, string>> = {
+  ...offers,
+  "PUT /v1/files/{what}/pin": "keep copies of shares",
+  "PUT /v1/schedules/{name}": "run schedules",
   "POST /v1/network/recover": "become an owner",
 };
 
-export function refusedIfUntrusted({ state }: Pick<FeatureContext, "state">, route: Route): Route {
+export function withRefusals({ state }: Pick<FeatureContext, "state">, route: Route): Route {
   const isOfCouncil = route.path.startsWith("/v1/councils/");
-  const action = isOfCouncil ? "use councils" : refusedActions[route.name];
+  const action = isOfCouncil ? "use councils" : untrustedActions[route.name];
   if (action === undefined) return route;
   const handle: Route["handle"] = (request) => {
+    if (state.isRemoved && route.name in offers) throw removedError(action);
     if (state.isUntrusted) throw untrustedError(action);
     return route.handle(request);
   };
