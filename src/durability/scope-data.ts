@@ -4,27 +4,32 @@ import { nameWithId } from "../scopes/genesis.ts";
 import type { HeldScope } from "../scopes/held-scope.ts";
 import type { Policy } from "../scopes/policy.ts";
 import type { Scopes } from "../scopes/scopes.ts";
-import { type Lack, sumOf } from "./amount.ts";
+import type { Lack } from "./amount.ts";
 import { type DataSet, Obstacle } from "./data-set.ts";
 import { because } from "./reasons.ts";
-import { changesSince } from "./state-changes.ts";
 import { stateData } from "./state-data.ts";
+import { type CountChanges, strandedChanges } from "./stranded-changes.ts";
 import { strandedData } from "./stranded-data.ts";
 
 export const scopeDataId = (scope: string): string => `namespace/${scope}`;
 
 export function scopeDataSets(scopes: Scopes, clock: Clock): DataSet[] {
   return scopes.held().flatMap((held) => {
-    const name = nameOf(scopes, held);
-    const old = held.setAside.map((generation) => frozenData(held, name, generation));
+    const old = held.setAside.map((generation) => frozenData(scopes, held, generation));
     return [scopeData(scopes, held, clock), ...old];
   });
 }
 
-export function scopeData(scopes: Scopes, held: HeldScope, clock: Clock): DataSet {
+/** `count` is for a copy that has lost access, if it has other units than entries. */
+export function scopeData(
+  scopes: Scopes,
+  held: HeldScope,
+  clock: Clock,
+  count?: CountChanges,
+): DataSet {
   const { id, current: copy } = held;
+  if (held.access === "none") return frozenData(scopes, held, copy.generation, count);
   const name = nameOf(scopes, held);
-  if (held.access === "none") return frozenData(held, name, copy.generation);
   const { state, store } = copy;
   const data = stateData(scopeDataId(id), {
     clock,
@@ -81,9 +86,17 @@ function holdersOf(scopes: Scopes, policy: Policy | undefined): Map<PeerId, stri
 }
 
 /** A copy that was set aside or has lost access. No member can be asked about it. */
-function frozenData(held: HeldScope, name: string, generation: number): DataSet {
+function frozenData(
+  scopes: Scopes,
+  held: HeldScope,
+  generation: number,
+  count?: CountChanges,
+): DataSet {
+  const name = nameOf(scopes, held);
   const withheld = (): Lack => {
-    const all = sumOf(changesSince(held.serve(generation).state, undefined).values());
+    const { state } = held.serve(generation);
+    const copy = { state, isSetAside: generation < held.current.generation };
+    const all = strandedChanges(copy, scopes.policies.get(held.id), scopes.self, count);
     return all.items === 0 ? all : { ...all, ...because("frozen") };
   };
   const id = `${scopeDataId(held.id)}/${generation}`;

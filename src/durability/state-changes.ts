@@ -2,6 +2,7 @@
 import { toHex } from "../core/hex.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
+import { rosterNamespace } from "../state/format/statements.ts";
 import { BatchRecord, readLiveIndexes } from "../state/storage/batch-log.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import { revisionOf } from "../state/storage/live-entries.ts";
@@ -10,7 +11,8 @@ import { batchNumberOf, batchRecordKey, tables } from "../state/storage/tables.t
 import { type Amount, sumOf } from "./amount.ts";
 import { durabilityLimits } from "./limits.ts";
 
-export const versionOf = (state: State): string => `${toHex(state.storeId)}:${state.revision()}`;
+export const versionOf = (state: State, revision = state.revision()): string =>
+  `${toHex(state.storeId)}:${revision}`;
 
 /** 0 for the version of another store. */
 export function revisionIn(state: State, version = ""): bigint {
@@ -30,7 +32,7 @@ type Counted = {
 };
 
 /** Stands for the authors of batches that were not counted. */
-const unknownAuthor = "";
+export const unknownAuthor = "";
 
 const cache = new WeakMap<State, Counted>();
 
@@ -39,15 +41,29 @@ export function changesSince(state: State, version: string | undefined): Map<Pee
   const now = versionOf(state);
   if (version === now) return new Map();
   const after = revisionIn(state, version);
-  let counted = cache.get(state);
-  if (counted?.version !== now || (counted.after > after && counted.uncounted === undefined))
-    cache.set(state, (counted = countBatches(state, after)));
+  const counted = countedAfter(state, after);
   const newer = counted.batches.filter(({ revision }) => revision > after);
   const byAuthor = Map.groupBy(newer, ({ author }) => author);
   const changes = new Map(byAuthor.entries().map(([author, each]) => [author, sumOf(each)]));
   if ((counted.uncounted ?? 0n) > after)
     changes.set(unknownAuthor, { items: 1, bytes: 0, isAtLeast: true });
   return changes;
+}
+
+/** The revision before the first change that was written after a time in Unix ms. It looks back only as far as changes are counted. */
+export function revisionAt(state: State, wallMs: number): bigint {
+  const { batches, uncounted } = countedAfter(state, 0n);
+  const first = batches.findLast(({ oldestAt }) => oldestAt! > wallMs);
+  if (first === undefined) return state.revision();
+  return (first === batches.at(-1) ? (uncounted ?? first.revision) : first.revision) - 1n;
+}
+
+function countedAfter(state: State, after: bigint): Counted {
+  let counted = cache.get(state);
+  const isTooShort = counted !== undefined && counted.after > after && !counted.uncounted;
+  if (counted?.version !== versionOf(state) || isTooShort)
+    cache.set(state, (counted = countBatches(state, after)));
+  return counted;
 }
 
 function countBatches(state: State, after: bigint): Counted {
@@ -64,6 +80,8 @@ function countBatches(state: State, after: bigint): Counted {
       return { ...counted, uncounted: revision };
     readBytes += value.length;
     if (batch.namespace === "sys") continue;
+    // A removed node saves its own removal, which the others had first.
+    if (batch.namespace === rosterNamespace && state.isRemoved) continue;
     const live = [...readLiveIndexes(state.signed, number, batch.present)];
     batches.push({
       revision,

@@ -6,7 +6,7 @@ import type { MemberList } from "../membership/members.ts";
 import { stateHash } from "../state/storage/fingerprints.ts";
 import type { State } from "../state/state.ts";
 import type { DataSet, Snapshot } from "./data-set.ts";
-import { changesSince, versionOf } from "./state-changes.ts";
+import { changesSince, revisionAt, versionOf } from "./state-changes.ts";
 import { answerQuestion, describeEntry } from "./state-questions.ts";
 import { StateSnapshot } from "./state-snapshot.ts";
 
@@ -27,6 +27,7 @@ export function stateData(
   return {
     id,
     changesSince: (version) => changesSince(state, version),
+    versionAt: (wallMs) => versionOf(state, revisionAt(state, wallMs)),
     snapshot: async () => snapshotOf(id, deps),
     describeKey: (key) => {
       if (!deps.isReady()) return undefined;

@@ -45,6 +45,8 @@ export class Member {
   readonly handlers = new Map<string, MemberCalls["call"]>();
   durability!: Durability;
   link: "up" | "cut" | "offline" | "old" = "up";
+  /** When it went offline, if the others know. */
+  leftAt: number | undefined;
   latencyMs = 5;
   copy = "";
   /** Its data sets besides the state. */
@@ -112,6 +114,7 @@ export class Member {
       receipts,
       dataSets: () => [this.data, ...this.more],
       isTooOld: (peer) => memberOf(peer).link === "old",
+      leftAt: (peer) => memberOf(peer).leftAt,
     });
   }
 

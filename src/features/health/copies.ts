@@ -44,9 +44,15 @@ function partOf({ kind, name }: DataReport, amount: Lack): DataPart[] {
   return isNothing(amount) ? [] : [{ kind, name, amount: lackView(amount) }];
 }
 
-/** Audits leave out what is not on offer, such as edits in a paused folder. A member that is away may have the rest from a keeper. */
-function lackOf({ contact, data, lacks }: Holding): Lack {
-  return isSettled(lacks) || (data.hasKeepers && contact === "offline") ? data.onlyHere : lacks;
+/**
+ * Audits leave out what is not on offer, such as edits in a paused folder. A member that is away may have from a keeper whatever was
+ * written before it left.
+ */
+function lackOf({ contact, data, lacks, missed }: Holding): Lack {
+  if (isSettled(lacks)) return data.onlyHere;
+  if (!data.hasKeepers || contact !== "offline") return lacks;
+  if (missed === undefined || missed.items <= data.onlyHere.items) return data.onlyHere;
+  return missed.items < lacks.items ? missed : lacks;
 }
 
 function stateOf(member: ComparedMember, held: readonly Holding[]): MemberStanding["state"] {

@@ -147,7 +147,8 @@ test(
     expect(await run("ann", "sync")).toContain(
       "the losing version of plan.bin stays sealed on vps",
     );
-    expect(await run("ann", "status")).not.toMatch(/bob lacks .* of folder notes/);
+    // Ann's version is later than Bob's visit, so he cannot have it from the keeper.
+    expect(await run("ann", "status")).toContain("bob lacks 1 file (21 B) of folder notes");
     await stop("ann");
 
     await start("bob");

@@ -1,6 +1,7 @@
 /** A folder as a data set. Design: docs/internals/folders.md, "Audits". */
 import { createYielder, settledWithin } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
+import type { PeerId } from "../../../core/ports.ts";
 import { isSettled, type Lack, nothing, sumOf } from "../../../durability/amount.ts";
 import { type DataSet, Obstacle, type Snapshot } from "../../../durability/data-set.ts";
 import { durabilityLimits } from "../../../durability/limits.ts";
@@ -52,6 +53,12 @@ export class FolderData {
     this.headStart = new HeadStart(deps, this.#gaps);
   }
 
+  /** @internal As `DataSet.changesSince`. */
+  readonly changesSince = (
+    version: string | undefined,
+    isRough?: boolean,
+  ): ReadonlyMap<PeerId, Lack> => this.#changes.since(version, isRough);
+
   /** `entries` is the data set of its namespace. */
   dataSet(id: string, name: string, entries: DataSet): DataSet {
     return {
@@ -60,7 +67,7 @@ export class FolderData {
       name,
       kind: "folder",
       includes: entries.id,
-      changesSince: (version, isRough) => this.#changes.since(version, isRough),
+      changesSince: this.changesSince,
       withheld: () => this.#withheld(entries.withheld?.() ?? nothing),
       withheldPaths: () =>
         Array.from(this.#unsent(), ([path, { reason = "it is not sent yet" }]) => ({
