@@ -506,9 +506,9 @@ export const problemRegistry = {
     fix: "Check this disk, then run `coterie keeper verify NAME` on a writer that has all the data.",
   },
   SEALED_QUOTA_FULL: {
-    severity: "warning",
+    severity: "error",
     meaning:
-      "This node is a keeper, and its quota or its disk has no room for more. It evicts nothing.",
+      "This node is a keeper, and its quota or its disk has no room for what members would send. It evicts nothing.",
     fix: `On this machine, ${raiseKeeperQuota}`,
   },
   SEALED_QUOTA_UNSET: {

@@ -4,7 +4,7 @@ import type { KeeperReasonCode } from "../../durability/reasons.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { distinctName, keptName } from "../namespace-errors.ts";
-import { type Problem, published, warning, type WarningCode } from "../problem.ts";
+import { failure, type Problem, published, warning, type WarningCode } from "../problem.ts";
 import { keeperFixes, quotaFix, repairFix } from "../sync/keeper-fixes.ts";
 import { onThisMachine } from "../sync/text.ts";
 import { activityOf, fullText } from "./status-text.ts";
@@ -38,7 +38,7 @@ export function* exchangeProblems(
   policy: Policy,
   { place, status }: Exchange,
 ): Generator<Problem, void> {
-  const { failure, formerWriter, hasLostBlocks, incident, phase } = status;
+  const { failure: failed, formerWriter, hasLostBlocks, incident, phase } = status;
   const name = keptName(policy);
   const problem = (code: WarningCode, reason: KeeperReasonCode, message: string): Problem =>
     warning(code, message, keeperFixes(name, distinctName(context, place.keeper))[reason]);
@@ -46,22 +46,22 @@ export function* exchangeProblems(
     const message = `it has changes by ${distinctName(context, formerWriter)}, who may no longer write, so nothing is exchanged`;
     yield problem("KEEPER_FORMER_WRITER", "formerWriter", message);
   }
-  if (failure?.code === "notSealed")
+  if (failed?.code === "notSealed")
     yield problem("KEEPER_NOT_SEALED", "notSealed", "its copy is not sealed to this node yet");
-  if (failure?.code === "laterFormat")
+  if (failed?.code === "laterFormat")
     yield problem("KEEPER_LATER_FORMAT", "laterFormat", "a later version has written its copy");
-  if (failure?.code === "tooManyReaders") {
+  if (failed?.code === "tooManyReaders") {
     const message = `nothing can be sealed, since more than ${keeperLimits.readersMax} members have access`;
     yield problem("KEEPER_TOO_MANY_READERS", "tooManyReaders", message);
   }
   if (
-    (failure?.code === "keeperFull" || status.lacksRoom) &&
+    (failed?.code === "keeperFull" || status.lacksRoom) &&
     phase !== "checkpoint" &&
     !activityOf(status)
   ) {
     yield problem("KEEPER_FULL", "keeperFull", fullText(status));
   }
-  if (hasLostBlocks || failure?.code === "sealedDamaged") {
+  if (hasLostBlocks || failed?.code === "sealedDamaged") {
     yield problem("KEEPER_DAMAGED", "sealedDamaged", "its copy is damaged");
   } else if (incident !== undefined) {
     const noticed = `noticed ${humanAgo(incident.at, context.clock.wallMs())}`;
@@ -96,7 +96,7 @@ export function ownProblems(context: ViewContext, only?: Pick<Policy, "id">): Pr
     ];
   }
   if (usedBytes < quotaBytes && !copies.some(({ isFull }) => isFull)) return damaged;
-  const message = `there is no room for more sealed data: it takes ${humanBytes(usedBytes)}, and keeper.quota is ${humanBytes(quotaBytes)}`;
+  const message = `this keeper has no room for what members would send: sealed data takes ${humanBytes(usedBytes)}, and keeper.quota is ${humanBytes(quotaBytes)}`;
   const fix = `${onThisMachine}${quotaFix}; the disk needs room too`;
-  return [published(warning("SEALED_QUOTA_FULL", message, fix)), ...damaged];
+  return [published(failure("SEALED_QUOTA_FULL", message, fix)), ...damaged];
 }

@@ -214,6 +214,7 @@ export class Exchange {
       () => ({ isRead: true, lack: this.#backlog.lack, failure: undefined }),
       (error: unknown) => this.#failed(error, progress.isRead),
     );
+    await this.#reportRoom(outcome);
     this.#log.recovery = undefined;
     this.#activity = undefined;
     this.#outcome = outcome;
@@ -226,6 +227,15 @@ export class Exchange {
     if (isDone) this.#fruitlessRounds = 0;
     else if (this.#isConnected)
       this.#task.within(backoffDelayMs(this.#fruitlessRounds++, retryMs, retryMsMax));
+  }
+
+  /** Tells the keeper when data begins or ceases to wait for room. If that fails, the next round does. */
+  async #reportRoom({ failure }: Outcome): Promise<void> {
+    const { remote } = this.#parts;
+    const lacksRoom = failure?.code === "keeperFull" || this.#backlog.lacksRoom;
+    if (lacksRoom === remote.lacksRoom) return;
+    remote.lacksRoom = lacksRoom;
+    if (this.#isConnected) await remote.state().catch(() => undefined);
   }
 
   get #isConnected(): boolean {

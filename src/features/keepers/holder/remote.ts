@@ -24,6 +24,8 @@ export class Remote {
   readonly traffic = { sentBytes: 0, receivedBytes: 0 };
   /** The `get` calls that are under way. */
   openReads = 0;
+  /** What each `state` call tells the keeper. */
+  lacksRoom = false;
   readonly #calls: KeeperCalls;
   readonly #keeper: PeerId;
   readonly #scope: ScopeId;
@@ -37,7 +39,9 @@ export class Remote {
   }
 
   async state(beginsRound = false): Promise<KeeperState> {
-    return decodeState((await this.#call({ kind: "state", beginsRound })).body);
+    const request = { kind: "state", beginsRound } as const;
+    const { body } = await this.#call(this.lacksRoom ? { ...request, lacksRoom: true } : request);
+    return decodeState(body);
   }
 
   async commits(from: number): Promise<StoredCommit[]> {

@@ -20,8 +20,14 @@ import {
 import { KeptCopy } from "./kept-copy.ts";
 import { Room } from "./quota.ts";
 
-/** `removedAt` is that of the setting when the copy was begun. */
-type Kept = { readonly copy: KeptCopy; readonly removedAt: number; checkAtMs?: number };
+type Kept = {
+  readonly copy: KeptCopy;
+  /** That of the setting when the copy was begun. */
+  readonly removedAt: number;
+  /** The holders that have data which does not fit, each with the quota when it last said so. */
+  readonly waiting: Map<PeerId, number>;
+  checkAtMs?: number;
+};
 
 export type KeptSummary = Pick<LogState, "isBroken" | "damaged"> & {
   readonly scope: ScopeId;
@@ -74,9 +80,12 @@ export class KeeperServer {
   }
 
   list(): KeptSummary[] {
-    return Array.from(this.#kept, ([scope, { copy }]) => {
+    return Array.from(this.#kept, ([scope, { copy, waiting }]) => {
       const { isBroken, damaged } = copy.state;
-      const isFull = this.#deps.quotaBytes() <= (this.#full.get(scope) ?? -1);
+      const quotas = [...waiting].flatMap(([peer, quotaBytes]) =>
+        this.#policyOf(scope)?.accessOf(peer) === "write" ? quotaBytes : [],
+      );
+      const isFull = this.#deps.quotaBytes() <= Math.max(this.#full.get(scope) ?? -1, ...quotas);
       return { scope, bytes: copy.diskBytes, isBroken, damaged, isFull };
     });
   }
@@ -116,7 +125,12 @@ export class KeeperServer {
     // With the audience of its successor, a discarded copy would pass for that one.
     if (this.#kept.get(scope)?.copy !== copy || this.#discarded().includes(scope))
       return { status: "rulesDiffer" };
-    if (request.kind === "state") return this.#state(scope, copy, room);
+    if (request.kind === "state") {
+      const { waiting } = this.#kept.get(scope)!;
+      if (request.lacksRoom) waiting.set(peer, this.#deps.quotaBytes());
+      else waiting.delete(peer);
+      return this.#state(scope, copy, room);
+    }
     if (request.kind === "append") return this.#append(peer, scope, copy, request.bytes, room);
     if (request.bytes.length > room.uploadBytes(request.isForCheckpoint)) return { status: "full" };
     await copy.put(request.bytes, peer);
@@ -219,7 +233,7 @@ export class KeeperServer {
     const { files, node } = this.#deps;
     const copy = new KeptCopy(files, `${scope}.${removedAt}`, { scope, keeper: node.scopes.self });
     await copy.load();
-    this.#kept.set(scope, { copy, removedAt });
+    this.#kept.set(scope, { copy, removedAt, waiting: new Map() });
   }
 
   /** Only `keeper rm` and `namespace rm` discard a copy. A setting that has lapsed with its author does not. */

@@ -147,6 +147,7 @@ const object = "33".repeat(32);
 
 test.for<[Request, string]>([
   [{ kind: "state", beginsRound: true }, `00 ${scope} 01`],
+  [{ kind: "state", beginsRound: false, lacksRoom: true }, `00 ${scope} 00 01`],
   [{ kind: "commits", from: 258 }, `01 ${scope} 000000000102`],
   [
     { kind: "get", object, ranges: [{ offset: 1, length: 2 }] },
