@@ -4,7 +4,7 @@
  * Query strings, strictly: every parameter known, of its type, and given once if it is no list.
  */
 import type { TArray, TObject, TSchema } from "typebox";
-import { Compile, type Validator } from "typebox/schema";
+import { Compile, Pointer, type Validator } from "typebox/schema";
 import { CoterieError } from "../core/errors.ts";
 import { durationText } from "../core/units.ts";
 import { percentDecode } from "./router.ts";
@@ -16,7 +16,7 @@ export function validate(schema: TSchema, value: unknown, where: string): void {
   const validator = validatorOf(schema);
   if (validator.Check(value)) return;
   const [, errors] = validator.Errors(value);
-  throw new CoterieError("BAD_REQUEST", validationProblem(errors, where));
+  throw new CoterieError("BAD_REQUEST", validationProblem(schema, errors, where));
 }
 
 function validatorOf(schema: TSchema): Validator {
@@ -29,7 +29,7 @@ function validatorOf(schema: TSchema): Validator {
 
 type ValidationErrors = ReturnType<Validator["Errors"]>[1];
 
-function validationProblem(errors: ValidationErrors, where: string): string {
+function validationProblem(schema: TSchema, errors: ValidationErrors, where: string): string {
   for (const error of errors) {
     const place = `${where}${error.instancePath}`;
     if (error.keyword === "additionalProperties") {
@@ -45,10 +45,30 @@ function validationProblem(errors: ValidationErrors, where: string): string {
       const bound = error.keyword === "maximum" ? "at most" : "at least";
       return `${duration} must be ${bound} ${durationText(Number(error.params.limit))}`;
     }
+    if (["type", "minimum", "maximum"].includes(error.keyword)) {
+      const wanted = numberText(Pointer.Get(schema, error.schemaPath.slice(1)) ?? {});
+      // People mistype numbers in forms and flags, where the parts of a request mean nothing.
+      const field = place.replace(/^(?:query|body)\//, "");
+      if (wanted !== undefined) return `${field} must be ${wanted}`;
+    }
     // the refusal of the unknown field itself, which the error that names it follows
     if (error.keyword !== "boolean") return `${place} ${error.message}`;
   }
   return `${where} does not match its schema`;
+}
+
+type NumberSchema = {
+  readonly type?: unknown;
+  readonly minimum?: number;
+  readonly maximum?: number;
+};
+
+/** Such as `a whole number from 1 to 100`; undefined for the schema of anything else. */
+function numberText({ type, minimum, maximum }: NumberSchema): string | undefined {
+  if (type !== "integer" && type !== "number") return undefined;
+  const kind = type === "integer" ? "a whole number" : "a number";
+  if (maximum === undefined) return minimum === undefined ? kind : `${kind} of at least ${minimum}`;
+  return `${kind} ${minimum === undefined ? "of at most" : `from ${minimum} to`} ${maximum}`;
 }
 
 function allowedValues(errors: ValidationErrors, path: string): string {

@@ -205,10 +205,10 @@ describe("lists", () => {
   });
 
   test.each([
-    ["limit=0", '"query/limit must be >= 1"'],
-    ["limit=1.5", '"query/limit must be integer"'],
-    ["limit=10001", '"query/limit must be <= 10000"'],
-    ["limit=", '"query/limit must be integer"'],
+    ["limit=0", '"limit must be a whole number from 1 to 10000"'],
+    ["limit=1.5", '"limit must be a whole number from 1 to 10000"'],
+    ["limit=10001", '"limit must be a whole number from 1 to 10000"'],
+    ["limit=", '"limit must be a whole number from 1 to 10000"'],
     ["limits=1", '"unknown query parameter \\"limits\\""'],
     ["__proto__=1", '"unknown query parameter \\"__proto__\\""'],
     ["prefix=a&prefix=b", '"the query parameter \\"prefix\\" is given twice"'],
