@@ -112,7 +112,9 @@ export function plural(count: number, one: string, many = `${one}s`): string {
 }
 
 export function sentence(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}${/[.?]$/.test(text) ? "" : "."}`;
+  // A path or a setting keeps its spelling.
+  const begun = text.replace(/^[a-z](?=[a-z]*[,:;]?(?: |$))/, (letter) => letter.toUpperCase());
+  return `${begun}${/[.?]$/.test(text) ? "" : "."}`;
 }
 
 /** Every Ed25519 peer id begins alike, so a short one shows its end. */

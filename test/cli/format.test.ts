@@ -6,6 +6,7 @@ import {
   humanDuration,
   isoTime,
   plural,
+  sentence,
   shortPeerId,
 } from "../../src/cli/format.ts";
 import { displayWidth, truncate } from "../../src/cli/table.ts";
@@ -39,6 +40,14 @@ test("figures for people are grouped and have units", () => {
   expect(humanAgo(null, 5)).toBe("never");
   expect(humanAgo(1_000, 6_500)).toBe("5.5 s ago");
   expect(shortPeerId("12D3KooWGRUaeTLvNtLh5bYk")).toBe("…NtLh5bYk");
+});
+
+test.each([
+  ["this node is alone", "This node is alone."],
+  ["config.toml is damaged", "config.toml is damaged."],
+  ["notes/plan cannot be read", "notes/plan cannot be read."],
+])("a sentence capitalizes only a plain word: %s", (text, shown) => {
+  expect(sentence(text)).toBe(shown);
 });
 
 test("a time that no Date can hold is printed as the number it is", () => {
