@@ -11,6 +11,7 @@ import {
   abortError,
   type HttpRequest,
   type HttpResponse,
+  type Parse,
   parseJsonResponse,
   type RawInput,
   refusalOf,
@@ -31,7 +32,11 @@ export type ConnectOptions = {
 };
 
 /** Pages of the daemon's own servers have a cookie instead of a token. */
-type FetchOptions = Pick<ConnectOptions, "url"> & Partial<ConnectOptions>;
+type FetchOptions = Pick<ConnectOptions, "url"> &
+  Partial<ConnectOptions> & {
+    /** Of replies; `JSON.parse` by default. */
+    readonly parse?: Parse;
+  };
 
 /** A response that has begun. */
 type Opened = {
@@ -64,7 +69,7 @@ export function createFetchClient<Routes extends Route>(
   const client: UntypedClient = {
     request: async (name, input = {}) => {
       const { bytes } = await collect(await openRequest(endpoint, name, input));
-      return parseJsonResponse(new TextDecoder().decode(bytes), JSON.parse);
+      return parseJsonResponse(new TextDecoder().decode(bytes), options.parse ?? JSON.parse);
     },
     requestBytes: async (name, input = {}) => {
       return collect(await openRequest(endpoint, name, input, { accept: valueTypes.bytes }));

@@ -3,6 +3,7 @@ import type { Client } from "../../api/client/client.ts";
 import { createFetchClient } from "../../api/client/fetch.ts";
 import { refusalOf } from "../../api/client/request.ts";
 import type { Route } from "../../api/route.ts";
+import { parseExactly } from "../../api/stored-json.ts";
 
 const storageKey = `session ${location.pathname}`;
 const tokenPattern = /^#[0-9a-f]{64}$/;
@@ -31,10 +32,11 @@ async function call<Reply>(method: string, path: string, secret = session()): Pr
   return response.json();
 }
 
-/** Calls the routes that the server of this page offers, with its session. */
+/** Calls the routes that the server of this page offers, with its session. Stored JSON values stay text, as `StoredJson`. */
 export function createPageClient<Routes extends Route>(): Client<Routes> {
   return createFetchClient({
     url: new URL(".", location.href).href,
+    parse: parseExactly,
     get token() {
       return session();
     },

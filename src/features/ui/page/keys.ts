@@ -1,4 +1,5 @@
 /** Lists the keys of a namespace with their values, whatever their type. */
+import { stringifyExactly } from "../../../api/stored-json.ts";
 import { escapeBlock } from "../../../cli/format.ts";
 import type { MemberView } from "../messages.ts";
 import { client } from "./client.ts";
@@ -20,7 +21,7 @@ export type Key = {
 export type KeyDetails = {
   readonly namespace: string;
   readonly item: Key;
-  /** False in a private namespace that this node may only read. */
+  /** False if this node may only read the namespace. */
   readonly mayWrite: boolean;
   /** Of the state: a new one means that the key may have changed. */
   readonly digest: string;
@@ -101,6 +102,6 @@ function namedKey(key: string, type: string): Key {
 }
 
 export function valueText({ value, valueBase64 }: Written): string {
-  const text = typeof value === "string" ? value : (JSON.stringify(value) ?? `${valueBase64}`);
+  const text = typeof value === "string" ? value : (valueBase64 ?? stringifyExactly(value));
   return escapeBlock(text.length > valueCharsMax ? `${text.slice(0, valueCharsMax)}...` : text);
 }
