@@ -10,6 +10,8 @@ export type NodeView = {
   readonly network: string;
   readonly version: string;
   readonly rank: MemberView["rank"];
+  /** False for an untrusted or removed member, which can neither write public keys nor create anything. */
+  readonly mayWrite: boolean;
   /** The user's home directory. */
   readonly home: string;
   /** Changes with every write. */

@@ -75,6 +75,7 @@ function nodeView(
     network: network.name,
     version,
     rank,
+    mayWrite: !state.isUntrusted && !state.isRemoved,
     home: homedir(),
     digest: stateHash(state).digest,
     namespaces: names

@@ -1,10 +1,13 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { toCoterieError } from "../../core/errors.ts";
+import { type ErrorCode, toCoterieError } from "../../core/errors.ts";
 
 export type Problem = { readonly problem?: string; readonly hint?: string | undefined };
 export type Result<Reply> = Problem & { readonly reply?: Reply };
 
 const pauseMs = 250;
+const retryMs = 1_000;
+/** These end by themselves, as when the daemon is back. */
+const passingCodes: readonly ErrorCode[] = ["NOT_RUNNING", "SHUTTING_DOWN", "UNREACHABLE"];
 const changes = new EventTarget();
 
 /** Repeats the requests of everything on the page, after the user has changed something. */
@@ -20,7 +23,7 @@ export function problemOf(thrown: unknown): Problem {
 
 /**
  * Calls `load` when `dependencies` change, on `refresh`, and with `everyMs` also that long after each reply while the page is visible.
- * The earlier reply is shown until the new one arrives.
+ * Without an answer from the daemon, it tries again. The earlier reply is shown until the new one arrives.
  */
 export function useRequest<Reply>(
   load: (signal: AbortSignal) => Promise<Reply>,
@@ -36,22 +39,24 @@ export function useRequest<Reply>(
       clearTimeout(timer);
       closed.abort();
     };
-    const poll = (): void => {
-      if (everyMs !== undefined)
-        timer = setTimeout(() => (document.hidden ? poll() : run()), everyMs);
+    const poll = (afterMs: number): void => {
+      timer = setTimeout(() => (document.hidden ? poll(afterMs) : run()), afterMs);
     };
     const run = (): void => {
       stop();
       const { signal } = (closed = new AbortController());
-      const show = (found: Result<Reply>): void => {
+      const show = (found: Result<Reply>, againMs = everyMs): void => {
         if (signal.aborted) return;
         setResult(found);
-        poll();
+        if (againMs !== undefined) poll(againMs);
       };
       beganMs.current = performance.now();
       load(signal).then(
         (reply) => show({ reply }),
-        (error: unknown) => show(problemOf(error)),
+        (error: unknown) => {
+          const isPassing = passingCodes.includes(toCoterieError(error).code);
+          show(problemOf(error), isPassing ? retryMs : everyMs);
+        },
       );
     };
     timer = setTimeout(run, Math.max(0, beganMs.current + pauseMs - performance.now()));

@@ -21,6 +21,8 @@ export function testFlows(setup: () => Setup): void {
   test("a machine is invited, told apart from its namesake, tagged and removed", async () => {
     const { page } = await signIn(setup(), "members");
     await press(page, "Invite a machine");
+    await submit(page, "Create ticket", { Machines: "two" });
+    await page.getByRole("alert").getByText("uses must be a whole number from 1 to").waitFor();
     await submit(page, "Create ticket", { Machines: "2", Tags: "room" });
     await page.getByRole("alert").getByText("write a tag as NAME=VALUE").waitFor();
     await submit(page, "Create ticket", { Tags: "room=attic" });
@@ -240,6 +242,11 @@ export function testFlows(setup: () => Setup): void {
     await submit(page, "Create", { Name: "pay" });
     await otherMay("none");
     await press(page, "Add a rule");
+    const who = page.getByRole("combobox", { name: "Who" });
+    expect(await who.inputValue()).toBe("");
+    expect(await who.getByRole("option").allInnerTexts()).not.toContain("one");
+    await submit(page, "Save");
+    expect(await page.locator("select:invalid").count()).toBe(1);
     await submit(page, "Save", { Who: "other", Access: "may read" });
     await otherMay("read");
     await press(page, "Change other");

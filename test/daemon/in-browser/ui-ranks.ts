@@ -82,7 +82,7 @@ export function testRanks(setup: () => Setup): void {
     expect(await page.getByRole("button", { name: "Restore" }).count()).toBe(0);
   });
 
-  test("a reader of a folder can compare a conflict, but not resolve it", async () => {
+  test("a reader of a folder can compare a conflict, but neither resolve it nor restore a version", async () => {
     const [owner, member] = [setup().one.daemon, setup().other.daemon];
     const path = join(setup().folder, "minutes");
     write(path, { "a.doc": "mine", "a.conflict-0123abcd.doc": "theirs" });
@@ -92,5 +92,70 @@ export function testRanks(setup: () => Setup): void {
     await press(page, "Compare a.doc");
     await page.getByRole("dialog").waitFor();
     expect(await page.getByRole("button", { name: "Keep" }).count()).toBe(0);
+    await page.keyboard.press("Escape");
+
+    write(path, { "a.doc": "later" });
+    const versions = page.getByRole("region", { name: "Earlier versions" });
+    await versions.getByText("4 B by one").waitFor();
+    expect(await buttonsIn(page, "Earlier versions")).toEqual([]);
+    await run(owner, "namespace", "allow", "@minutes", "other", "--write");
+    await expect.poll(() => buttonsIn(page, "Earlier versions"), soon).toEqual(["Restore a.doc"]);
+    await press(page, "Pause minutes");
+    await expect.poll(() => buttonsIn(page, "Earlier versions"), soon).toEqual([]);
+  });
+
+  test("an open editor is read-only while its member is a reader", async () => {
+    const [owner, member] = [setup().one.daemon, setup().other.daemon];
+    await run(owner, "namespace", "create", "@drafts", "--write", "other");
+    const target = { ns: "@drafts", key: "letter" };
+    const json = { base: "", text: "Dear" };
+    await owner.client.request("POST /v1/doc/{ns}/{key}/merge", { ...target, json });
+    await run(member, "namespace", "join", "@drafts");
+    const { page } = await signIn(setup(), "keys?ns=@drafts&key=letter", member);
+    await press(page, "Edit");
+    const area = page.getByRole("textbox", { name: "letter" });
+    const untilOwnerHas = (text: string) =>
+      expect
+        .poll(() => owner.client.request("GET /v1/doc/{ns}/{key}", target), soon)
+        .toMatchObject({ text });
+    await area.fill("Dear Ann");
+    await untilOwnerHas("Dear Ann");
+
+    await run(owner, "namespace", "allow", "@drafts", "other", "--read");
+    await page.getByRole("alert").getByText("may not change this document").waitFor();
+    await area.press("x");
+    await area.press("Control+z");
+    expect(await area.inputValue()).toBe("Dear Ann");
+    await run(owner, "namespace", "allow", "@drafts", "other", "--write");
+    await area.fill("Dear Bob");
+    await untilOwnerHas("Dear Bob");
+  });
+
+  test.for(["untrusted", "removed"])("a member that is %s is offered no writes", async (name) => {
+    const owner = setup().one.daemon;
+    await run(owner, "kv", "put", "-n", "shown", "motto", "hello");
+    const query = { untrusted: name === "untrusted" };
+    const { ticket } = await owner.client.request("POST /v1/invite", { query });
+    const words = ["--name", name, "--join", ticket];
+    const daemon = await launchDaemon({ dataDir: join(setup().folder, name), words });
+    const remove = () => run(owner, "members", "remove", daemon.info.peerId, "--yes");
+    onTestFinished(async () => {
+      if (name === "untrusted") await remove();
+      await daemon.kill();
+    });
+    const { page } = await signIn(setup(), "keys?ns=shown&key=motto", daemon);
+    await page.getByRole("row", { name: "motto hello" }).waitFor();
+    if (name === "removed") await remove();
+
+    await expect.poll(() => buttonsIn(page, "Keys"), soon).toEqual(["motto", "History"]);
+    for (const [view, title, creates] of [
+      ["Folders", "Folders", "Add a folder"],
+      ["Access", "Private namespaces", "New namespace"],
+    ] as const) {
+      await page.getByRole("link", { name: view }).press("Enter");
+      await page.getByRole("region", { name: title }).waitFor();
+      expect(await page.getByRole("main").innerText()).not.toContain(creates);
+      expect(await page.getByRole("button", { name: "Join" }).count()).toBe(0);
+    }
   });
 }

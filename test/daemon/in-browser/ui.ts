@@ -2,12 +2,14 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { until } from "../../support/daemon-process.ts";
+import { soon } from "../../support/named-daemons.ts";
 import { launchOne, type Setup } from "./setup.ts";
 import { testAccessToPage } from "./ui-access.ts";
 import { testCopies } from "./ui-copies.ts";
 import { testFlows } from "./ui-flows.ts";
-import { press, signIn } from "./ui-page.ts";
+import { press, signIn, submit } from "./ui-page.ts";
 import { testRanks } from "./ui-ranks.ts";
+import { testStatements } from "./ui-statements.ts";
 
 export function testPage(setup: () => Setup): void {
   const openPage = (view?: string) => signIn(setup(), view);
@@ -117,6 +119,43 @@ export function testPage(setup: () => Setup): void {
     await area.waitFor({ state: "detached" });
   });
 
+  test("New key makes a document, in which Ctrl-Z undoes only one's own typing", async () => {
+    const { client } = setup().other.daemon;
+    const target = { ns: "board", key: "计划" };
+    const read = () => client.request("GET /v1/doc/{ns}/{key}", target).catch(String);
+    const { page, complaints } = await openPage("keys?ns=board");
+    const area = page.getByRole("textbox", { name: target.key });
+    const bothHave = async (text: string): Promise<void> => {
+      await expect.poll(() => area.inputValue(), soon).toBe(text);
+      await expect.poll(read, soon).toMatchObject({ text });
+    };
+    const create = async (): Promise<void> => {
+      await press(page, "New key");
+      const Type = "Document, which several people can edit at once";
+      await submit(page, "Save", { Key: target.key, Value: "first\n", Type });
+    };
+    await create();
+    await bothHave("first\n");
+
+    await page.keyboard.press("Control+End");
+    await page.keyboard.insertText("mine");
+    await bothHave("first\nmine");
+    const json = { base: "first\nmine", text: "theirs\nfirst\nmine" };
+    await client.request("POST /v1/doc/{ns}/{key}/merge", { ...target, json });
+    await bothHave(json.text);
+    await page.keyboard.press("Control+z");
+    await page.keyboard.press("Control+z");
+    await bothHave("theirs\nfirst\n");
+    await page.keyboard.press("Control+Shift+z");
+    await bothHave(json.text);
+
+    await page.keyboard.press("Escape");
+    await area.waitFor({ state: "detached" });
+    await create();
+    await page.getByRole("alert").getByText("this document already exists").waitFor();
+    expect(complaints).toEqual([]);
+  });
+
   test("ages advance while the daemon has nothing to send", async () => {
     await write("aging", "1");
     const { page } = await openPage("keys?ns=board");
@@ -152,5 +191,6 @@ export function testPage(setup: () => Setup): void {
   testFlows(setup);
   testCopies(setup);
   testRanks(setup);
+  testStatements(setup);
   testAccessToPage(setup);
 }

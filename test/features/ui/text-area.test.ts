@@ -2,7 +2,11 @@
 import { expect, test } from "vitest";
 import * as Y from "yjs";
 import { hunksBetween } from "../../../src/crdt/diff/text-diff.ts";
-import { movedPosition, SharedTextArea } from "../../../src/features/ui/page/text-area.ts";
+import {
+  historyStepOf,
+  movedPosition,
+  SharedTextArea,
+} from "../../../src/features/ui/page/text-area.ts";
 
 function openArea(initial: string) {
   const text = new Y.Doc().getText();
@@ -62,7 +66,7 @@ test("an input that changes several places edits only the letters that differ", 
   const deltas: unknown[] = [];
   text.observe(({ delta }) => deltas.push(delta));
   area.selectionEnd = 20;
-  type("color one, color two", "historyUndo");
+  type("color one, color two", "insertReplacementText");
   expect(deltas).toEqual([[{ retain: 4 }, { delete: 1 }, { retain: 11 }, { delete: 1 }]]);
 });
 
@@ -83,6 +87,38 @@ test("a word that is being composed removes nothing that others insert meanwhile
   shared.show(true);
   type("one に");
   expect(text.toJSON()).toBe("zero one にnew ");
+});
+
+test("undo and redo concern only the user's own typing, also after an edit of another member", () => {
+  const { area, shared, text, type } = openArea("one\n");
+  area.selectionEnd = 8;
+  type("one\nmine");
+  text.insert(0, "theirs\n");
+  shared.show(true);
+  const seen = (["undo", "undo", "redo"] as const).map((step) => {
+    shared.revert(step);
+    expect(text.toJSON()).toBe(area.value);
+    return [area.value, area.selectionStart];
+  });
+  expect(seen).toEqual([
+    ["theirs\none\n", 11],
+    ["theirs\none\n", 11],
+    ["theirs\none\nmine", 15],
+  ]);
+});
+
+test.each([
+  [{ ctrlKey: true }, "undo"],
+  [{ metaKey: true }, "undo"],
+  [{ metaKey: true, shiftKey: true, key: "Z" }, "redo"],
+  [{ ctrlKey: true, key: "y" }, "redo"],
+  [{ ctrlKey: true, key: "я" }, "undo"],
+  [{ ctrlKey: true, key: "w" }, undefined],
+  [{ ctrlKey: true, altKey: true, key: "ż" }, undefined],
+  [{}, undefined],
+])("the key at the place of Z, with %o, means %s", (keys, step) => {
+  const plain = { ctrlKey: false, metaKey: false, altKey: false, shiftKey: false };
+  expect(historyStepOf({ ...plain, key: "z", code: "KeyZ", ...keys })).toBe(step);
 });
 
 test("a new document gets each input once", () => {

@@ -26,7 +26,7 @@ type Rule = { readonly who: string; readonly access: string };
 const levels = { read: "may read", write: "may read and write", none: "has no access" };
 
 export function AccessView(props: ViewProps): JSX.Element {
-  const { network, query } = props;
+  const { network, node, query } = props;
   const { ns } = query;
   if (ns !== undefined) return <Rules key={ns} ns={ns} {...props} />;
   const all = [...network.namespaces.values()].toSorted(byName);
@@ -37,7 +37,10 @@ export function AccessView(props: ViewProps): JSX.Element {
       ? `${name}.${id.slice(0, 8)}`
       : name;
   return (
-    <Section title="Private namespaces" actions={<Button text="New namespace" act={create} />}>
+    <Section
+      title="Private namespaces"
+      actions={node.mayWrite && <Button text="New namespace" act={create} />}
+    >
       <List empty="There are none. Every member can read and write all other namespaces.">
         {all.map((namespace) => {
           const { id, name, creator, access, copy, readyCopies } = namespace;
@@ -74,13 +77,21 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
     [node.digest],
   );
   const isManager = result.reply && network.namespaces.get(result.reply.id)?.isManager;
+  const unruled = subjectsOf(members).filter(
+    (subject) => result.reply?.rules.some(({ who }) => who === subject) === false,
+  );
   const list = (names: readonly string[]): string => names.join(", ") || "nobody";
   const copies = [...network.keepers.values()].filter(({ id }) => id === result.reply?.id);
   return (
     <>
       <Section
         title={`Access to ${ns}`}
-        actions={isManager && <Button text="Add a rule" act={() => setRule(ns, members)} />}
+        actions={
+          isManager &&
+          unruled.length > 0 && (
+            <Button text="Add a rule" act={() => setRule(ns, members, unruled)} />
+          )
+        }
       >
         <Loaded result={result}>
           {({ rules, writers, readers, managers }) => (
@@ -91,7 +102,11 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
                   return (
                     <Row key={rule.who} title={who} detail={levels[rule.access]}>
                       {isManager && (
-                        <Button text="Change" of={who} act={() => setRule(ns, members, rule)} />
+                        <Button
+                          text="Change"
+                          of={who}
+                          act={() => setRule(ns, members, [rule.who], rule)}
+                        />
                       )}
                     </Row>
                   );
@@ -125,12 +140,17 @@ function whoText(who: string, members: Members): string {
     : (members.get(who)?.name ?? who);
 }
 
-function setRule(ns: string, members: Members, rule?: Rule): void {
+function subjectsOf(members: Members): string[] {
   const sorted = [...members.values()].toSorted(byName);
   const tags = new Set(
     sorted.flatMap((member) => tagTexts(member.tags)).map((tag) => `tag:${tag}`),
   );
-  const subjects = rule ? [rule.who] : [...sorted.map(({ peerId }) => peerId), ...tags, "all"];
+  return [...sorted.map(({ peerId }) => peerId), ...tags, "all"];
+}
+
+/** A new rule proposes nobody, so that a hasty Save gives no access. */
+function setRule(ns: string, members: Members, subjects: readonly string[], rule?: Rule): void {
+  const choices = subjects.map((who): Choice => [who, whoText(who, members)]);
   const run = (fields: Fields, signal: AbortSignal): Promise<string | Form> => {
     const json = { [fields("access")]: [fields("who")] };
     const save = async (): Promise<string> => {
@@ -145,7 +165,7 @@ function setRule(ns: string, members: Members, rule?: Rule): void {
       <ChoiceField
         label="Who"
         name="who"
-        choices={subjects.map((who): Choice => [who, whoText(who, members)])}
+        choices={rule ? choices : [["", "Choose..."], ...choices]}
       />
       <ChoiceField
         label="Access"

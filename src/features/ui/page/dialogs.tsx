@@ -151,7 +151,7 @@ export function ChoiceField(
   return (
     <label>
       {props.label}
-      <select ref={select} name={props.name}>
+      <select ref={select} name={props.name} required>
         {props.choices.map(([value, text]) => (
           <option key={value} value={value}>
             {text}

@@ -3,21 +3,27 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import * as Y from "yjs";
 import { type BindingStatus, TextBinding } from "../../../yjs.ts";
 import { client } from "./client.ts";
-import { SharedTextArea } from "./text-area.ts";
+import { type HistoryStep, historyStepOf, SharedTextArea } from "./text-area.ts";
 
 export type DocumentName = { readonly namespace: string; readonly name: string };
 
-type Props = DocumentName & { readonly close: () => void };
+type Props = DocumentName & { readonly mayWrite: boolean; readonly close: () => void };
 
 /** A document as text, in a dialog that closes once everything is saved. */
-export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
+export function DocumentEditor({ namespace, name, mayWrite, close }: Props): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
   const area = useRef<HTMLTextAreaElement>(null);
   const shared = useRef<SharedTextArea>(undefined);
   const [status, setStatus] = useState<BindingStatus>();
   const [isClosing, setIsClosing] = useState(false);
-  const state = saveState(status, area.current?.value !== "");
-  const isProblem = state === "failed" || state === "deleted";
+  const state = saveState(status, area.current?.value !== "", mayWrite);
+  const isProblem = state === "failed" || state === "deleted" || state === "readOnly";
+  const isReadOnly = state === "loading" || !mayWrite;
+  const revert = (event: Event, step: HistoryStep | undefined): void => {
+    if (step === undefined) return;
+    event.preventDefault();
+    if (!isReadOnly) shared.current?.revert(step);
+  };
 
   useLayoutEffect(() => {
     dialog.current?.showModal();
@@ -73,7 +79,9 @@ export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
         autofocus
         aria-labelledby="document"
         aria-describedby="save-state"
-        readOnly={state === "loading"}
+        readOnly={isReadOnly}
+        onKeyDown={(event) => revert(event, historyStepOf(event))}
+        onBeforeInput={(event) => revert(event, stepsOfInputs[event.inputType])}
         onInput={(event) => shared.current?.typed(event.inputType)}
         onCompositionStart={() => shared.current?.compose(true)}
         onCompositionEnd={() => shared.current?.compose(false)}
@@ -94,20 +102,32 @@ export function DocumentEditor({ namespace, name, close }: Props): JSX.Element {
 
 const discardQuestion = "Discard unsaved changes?";
 
+/** As from the browser's menu. */
+const stepsOfInputs: Readonly<Record<string, HistoryStep>> = {
+  historyUndo: "undo",
+  historyRedo: "redo",
+};
+
 const texts = {
   loading: "Loading...",
   saving: "Saving...",
   saved: "Saved",
   new: "A new document. It exists once there is text.",
   deleted: "Another member deleted this document. If you change the text, it is created again.",
+  readOnly: "This node may not change this document.",
   failed: "The text stays here, and is sent again until it is saved.",
 } as const;
 
-function saveState(status: BindingStatus | undefined, hasText: boolean): keyof typeof texts {
+function saveState(
+  status: BindingStatus | undefined,
+  hasText: boolean,
+  mayWrite: boolean,
+): keyof typeof texts {
   if (status === undefined) return "loading";
   const { problem, hasUnsent, exists } = status;
   if (problem !== undefined && (hasUnsent || !exists)) return "failed";
   if (hasUnsent) return "saving";
+  if (!mayWrite) return "readOnly";
   if (exists) return "saved";
   return hasText ? "deleted" : "new";
 }

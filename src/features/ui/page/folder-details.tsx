@@ -11,6 +11,7 @@ import { restoreVersion, versionText } from "./folder-forms.tsx";
 import { Keepers } from "./keeper-panels.tsx";
 import { byName, nameOf } from "./names.ts";
 import { Button, List, Loaded, Row, Section, ShortList } from "./parts.tsx";
+import { mayEdit } from "./rights.ts";
 
 type Props = Pick<ViewProps, "members"> & { readonly folder: JoinedFolder; readonly path: string };
 
@@ -59,7 +60,8 @@ const conflictTexts = {
     "Waits for the member that has the losing version; if that is gone for good, run coterie folder keep FILE",
 };
 
-function Conflicts({ folder: { name, sends, conflicts: count } }: Props): JSX.Element {
+function Conflicts({ folder }: Props): JSX.Element {
+  const { name, conflicts: count } = folder;
   const result = useRequest(
     (signal) => client.request("GET /v1/folders/{name}/conflicts", { name, signal }),
     [count],
@@ -80,7 +82,7 @@ function Conflicts({ folder: { name, sends, conflicts: count } }: Props): JSX.El
                   <Button
                     text="Compare"
                     of={original ?? path}
-                    act={() => compareConflict(name, path, sends ? original : undefined)}
+                    act={() => compareConflict(name, path, mayEdit(folder) ? original : undefined)}
                   />
                 )}
               </Row>
@@ -146,7 +148,8 @@ function Completion({ folder, members }: Props): JSX.Element {
   );
 }
 
-function Versions({ folder: { name, revision, state }, path }: Props): JSX.Element {
+function Versions({ folder, path }: Props): JSX.Element {
+  const { name, revision, state } = folder;
   const query = { path: path.replace(/\/$/, "") };
   // the whole history is too costly to read for each step of a large transfer
   const result = useRequest(
@@ -177,9 +180,8 @@ function Versions({ folder: { name, revision, state }, path }: Props): JSX.Eleme
                   title={version.path}
                   detail={`${versionText(version)}${version.isLosing ? "; loses a conflict" : ""}`}
                 >
-                  {version.until === null ? (
-                    "current"
-                  ) : (
+                  {version.until === null && "current"}
+                  {version.until !== null && mayEdit(folder) && (
                     <Button
                       text="Restore"
                       of={version.path}

@@ -35,7 +35,10 @@ export function FoldersView({ network, node, members, query }: ViewProps): JSX.E
   const others = [...network.otherFolders.values()].toSorted(byName);
   return (
     <>
-      <Section title="Folders" actions={<Button text="Add a folder" act={() => addFolder(node)} />}>
+      <Section
+        title="Folders"
+        actions={node.mayWrite && <Button text="Add a folder" act={() => addFolder(node)} />}
+      >
         <FolderList network={network} />
       </Section>
       {others.length > 0 && (

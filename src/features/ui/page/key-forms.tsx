@@ -5,6 +5,7 @@ import { linkTo } from "./address.ts";
 import { client } from "./client.ts";
 import {
   act,
+  type Choice,
   ChoiceField,
   type Fields,
   type Form,
@@ -12,6 +13,7 @@ import {
   openForm,
   TextField,
 } from "./dialogs.tsx";
+import type { DocumentName } from "./document-editor.tsx";
 import { checkOfKey } from "./unchanged.ts";
 
 export type Target = { readonly ns: string; readonly key: string };
@@ -73,36 +75,51 @@ function createWriter(shown?: Value): (target: Target, fields: Fields) => Promis
   };
 }
 
-function valueFields(value?: Value): Form["body"] {
+const valueKinds: readonly Choice[] = [
+  ["text", "Text"],
+  ["json", "JSON"],
+];
+
+function valueFields(kinds: readonly Choice[], value?: Value): Form["body"] {
   return (
     <>
       <LinesField label="Value" name="value" value={value?.text} />
-      <ChoiceField
-        label="Type"
-        name="kind"
-        value={value?.kind}
-        choices={[
-          ["text", "Text"],
-          ["json", "JSON"],
-        ]}
-      />
+      <ChoiceField label="Type" name="kind" value={value?.kind} choices={kinds} />
     </>
   );
 }
 
-export function createKey(ns: string, prefix: string): void {
+/** Without text, it only checks the name, since a document exists once it has some. */
+async function createDocument(target: Target, text: string): Promise<string> {
+  const query = { prefix: target.key, limit: 1 };
+  const { items } = await client.request("GET /v1/doc/{ns}", { ns: target.ns, query });
+  if (items[0]?.key === target.key)
+    throw new CoterieError("CONFLICT", "this document already exists", {
+      hint: "edit it, or choose another key",
+    });
+  if (text === "") return "";
+  await client.request("POST /v1/doc/{ns}/{key}/merge", { ...target, json: { base: "", text } });
+  return `Saved ${target.key}.`;
+}
+
+/** `edit` opens a new document in the editor. */
+export function createKey(ns: string, prefix: string, edit: (name: DocumentName) => void): void {
   const write = createWriter();
   const run = async (fields: Fields): Promise<string> => {
     const target = { ns: fields("ns").trim(), key: fields("key") };
-    const notice = await write(target, fields);
+    const isDocument = fields("kind") === "doc";
+    const notice = await (isDocument
+      ? createDocument(target, fields("value").replaceAll("\r\n", "\n"))
+      : write(target, fields));
     if (target.ns !== ns || !target.key.startsWith(prefix))
       location.hash = linkTo("keys", { ns: target.ns });
+    if (isDocument) edit({ namespace: target.ns, name: target.key });
     return notice;
   };
   const body = (
     <>
       <TextField label="Key" name="key" value={prefix} />
-      {valueFields()}
+      {valueFields([...valueKinds, ["doc", "Document, which several people can edit at once"]])}
       <TextField label="Namespace" name="ns" value={ns} />
     </>
   );
@@ -120,7 +137,7 @@ export function editKey(target: Target): Promise<void> {
     }
     const write = createWriter(value);
     const action = { text: "Save", run: (fields: Fields) => write(target, fields) };
-    return { title: `Edit ${target.key}`, body: valueFields(value), action };
+    return { title: `Edit ${target.key}`, body: valueFields(valueKinds, value), action };
   });
 }
 

@@ -12,6 +12,7 @@ import { DeletedKey, HistoryButtons } from "./key-history.tsx";
 import { type Key, type KeyDetails, listKeys } from "./keys.ts";
 import { nameOf } from "./names.ts";
 import { Button, Failure, Section } from "./parts.tsx";
+import { mayWriteTo } from "./rights.ts";
 
 /** The digest does not cover private namespaces. */
 const privateEveryMs = 2_000;
@@ -29,13 +30,17 @@ export function KeysView({ network, node, members, query }: ViewProps): JSX.Elem
     prefix = "",
     key: open,
   } = query;
-  const mayWrite = !held.some(({ name, access }) => name === namespace && access !== "write");
+  const isWritable = (name: string): boolean =>
+    mayWriteTo(name, node, [...network.namespaces.values()]);
+  const mayWrite = isWritable(namespace);
   const show = (change: ViewProps["query"]): void =>
     replaceAddress("keys", { ns: namespace, prefix, ...change });
   return (
     <Section
       title="Keys"
-      actions={mayWrite && <Button text="New key" act={() => createKey(namespace, prefix)} />}
+      actions={
+        mayWrite && <Button text="New key" act={() => createKey(namespace, prefix, setEdited)} />
+      }
     >
       <div class="panel">
         <div class="filters">
@@ -64,7 +69,13 @@ export function KeysView({ network, node, members, query }: ViewProps): JSX.Elem
           edit={(name) => setEdited({ namespace, name })}
         />
       </div>
-      {edited !== undefined && <DocumentEditor {...edited} close={() => setEdited(undefined)} />}
+      {edited !== undefined && (
+        <DocumentEditor
+          {...edited}
+          mayWrite={isWritable(edited.namespace)}
+          close={() => setEdited(undefined)}
+        />
+      )}
     </Section>
   );
 }

@@ -58,7 +58,7 @@ function invite({ folders, otherFolders }: Network, { rank }: NodeView): void {
   };
   const body = (
     <>
-      <TextField label="Machines that can join" name="uses" value="1" />
+      <TextField label="Machines that can join (uses)" name="uses" value="1" />
       <ChoiceField
         label="Expires in"
         name="hours"

@@ -42,22 +42,24 @@ export function MembersView({ network, node, members }: ViewProps): JSX.Element 
         <Loaded result={invitations}>
           {(reply) => (
             <List empty="There are none.">
-              {reply.invitations.map(({ id, rank, tags, used, uses, expiresAt, invitedBy }) => (
-                <Row
-                  key={id}
-                  title={`${id.slice(0, 8)} by ${nameOf(invitedBy, members)}`}
-                  detail={[
-                    rank,
-                    ...tagTexts(tags),
-                    `${used} of ${uses} used`,
-                    `expires ${new Date(expiresAt).toLocaleString()}`,
-                  ].join(" · ")}
-                >
-                  {mayRevoke(node.rank, members.get(invitedBy)?.rank ?? null) && (
-                    <Button text="Revoke" of={id.slice(0, 8)} act={() => revokeInvitation(id)} />
-                  )}
-                </Row>
-              ))}
+              {reply.invitations
+                .filter(({ expiresAt }) => expiresAt > Date.now())
+                .map(({ id, rank, tags, used, uses, expiresAt, invitedBy }) => (
+                  <Row
+                    key={id}
+                    title={`${id.slice(0, 8)} by ${nameOf(invitedBy, members)}`}
+                    detail={[
+                      rank,
+                      ...tagTexts(tags),
+                      `${used} of ${uses} used`,
+                      `expires ${new Date(expiresAt).toLocaleString()}`,
+                    ].join(" · ")}
+                  >
+                    {mayRevoke(node.rank, members.get(invitedBy)?.rank ?? null) && (
+                      <Button text="Revoke" of={id.slice(0, 8)} act={() => revokeInvitation(id)} />
+                    )}
+                  </Row>
+                ))}
             </List>
           )}
         </Loaded>

@@ -19,7 +19,13 @@ export function SharesView({ network, node, query }: ViewProps): JSX.Element {
     return <Directory key={linkTo("", query)} {...{ share, query }} home={node.home} />;
   const empty = (
     <>
-      Nothing is shared yet. Share a file or folder with <code>coterie share add PATH</code>
+      Nothing is shared yet.
+      {node.mayWrite && (
+        <>
+          {" "}
+          Share a file or folder with <code>coterie share add PATH</code>
+        </>
+      )}
     </>
   );
   return (

@@ -1,4 +1,4 @@
-import type * as Y from "yjs";
+import * as Y from "yjs";
 import { editsOfCopy } from "../../../crdt/copy-edits.ts";
 import { growthOf, type Hunk } from "../../../crdt/diff/hunks.ts";
 import { hunksBetween } from "../../../crdt/diff/text-diff.ts";
@@ -14,10 +14,28 @@ type Area = {
   setSelectionRange(start: number, end: number, direction: "forward" | "backward" | "none"): void;
 };
 
+export type HistoryStep = "undo" | "redo";
+
+type Keys = Readonly<Record<"ctrlKey" | "metaKey" | "altKey" | "shiftKey", boolean>> & {
+  readonly key: string;
+  readonly code: string;
+};
+
+/** The step that a key press asks for. On a keyboard without Latin letters, the key's position counts. */
+export function historyStepOf(keys: Keys): HistoryStep | undefined {
+  const { ctrlKey, metaKey, altKey, shiftKey, key, code } = keys;
+  if (altKey || !(ctrlKey || metaKey)) return undefined;
+  const letter = (/^[ -~]$/.test(key) ? key : code.replace("Key", "")).toLowerCase();
+  if (letter === "z") return shiftKey ? "redo" : "undo";
+  return letter === "y" && ctrlKey ? "redo" : undefined;
+}
+
 /** Keeps a text area and the `Y.Text` of a document the same. */
 export class SharedTextArea {
   readonly #area: Area;
   readonly #text: Y.Text;
+  /** The browser's own history ends whenever the text is replaced, and would also undo the edits of others. */
+  readonly #history: Y.UndoManager;
   /** The text that the area and the document had when they were last compared. */
   #seen = "";
   #isComposing = false;
@@ -26,6 +44,7 @@ export class SharedTextArea {
   constructor(area: Area, text: Y.Text) {
     this.#area = area;
     this.#text = text;
+    this.#history = new Y.UndoManager(text, { trackedOrigins: new Set([this]) });
   }
 
   /** Makes edits of what was typed. Call it after each input, with the event's `inputType`. */
@@ -45,7 +64,20 @@ export class SharedTextArea {
     const hunks = own.flatMap((hunk) => rebased(hunk, others));
     const doc = this.#text.doc!;
     // By position, an edit of every line would take quadratic time.
-    doc.transact(() => applyEdits(this.#text, doc.clientID, editsOf(this.#text, hunks)));
+    doc.transact(() => applyEdits(this.#text, doc.clientID, editsOf(this.#text, hunks)), this);
+  }
+
+  /** Undoes or redoes the user's own typing, and puts the cursor after it. */
+  revert(step: HistoryStep): void {
+    if (this.#isComposing) return;
+    const before = this.#area.value;
+    if (this.#history[step]() === null) return;
+    this.show(true);
+    const hunks = hunksBetween(before, this.#area.value);
+    const last = hunks.at(-1);
+    if (last === undefined) return;
+    const end = last.to + hunks.reduce((sum, hunk) => sum + growthOf(hunk), 0);
+    this.#area.setSelectionRange(end, end, "none");
   }
 
   /** Call it with true while an input method composes text; replacing the text would interrupt it. */
@@ -77,7 +109,7 @@ export class SharedTextArea {
 
 /**
  * The changes of one input, after which `head` is before the cursor and `tail` after it. Typing and deleting end at the cursor, which
- * tells a typed letter from an equal one beside it. Other inputs, such as an undo, can change many places.
+ * tells a typed letter from an equal one beside it. Other inputs, such as a correction of spelling, can change many places.
  */
 function typedHunks(before: string, head: string, tail: string): readonly Hunk[] {
   const to = before.length - tail.length;
