@@ -93,7 +93,7 @@ const belowFeatures = [
     "member-calls",
     "problem",
     "first-sync",
-      "namespace-errors",
+    "namespace-errors",
     "namespace-resolver",
     "pin-namespace",
     "put-lifetime",
