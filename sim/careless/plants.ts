@@ -42,7 +42,7 @@ export const carelessPlants: Readonly<Record<string, Plant>> = {
     file: "src/state/writes/start-writer.ts",
     from: "return !this.#equalled.has(peer) &&",
     to: "return false &&",
-    found: found(/^lost, although/, 1_500),
+    found: found(/^lost, although/, 400),
   },
   /** Each member that undoes the deletion of a counter adds its count. */
   "count-restored-twice": {
