@@ -9,6 +9,7 @@ import { CoterieError } from "../core/errors.ts";
 import { suggest } from "../core/suggest.ts";
 import { expandHome } from "../host/data-dir/data-dir.ts";
 import type { CommandContext } from "./context.ts";
+import { ignoredWordProblem } from "./ignored-flags.ts";
 import { addVerbAliases, findSubcommand, spellingsOf } from "./verbs.ts";
 
 /** Gets the arguments and then the options, as `Command` declares them. Resolves with the exit code if it is not 0. */
@@ -41,6 +42,8 @@ export class Command extends Commander {
   readonly unknownOptionHints: Map<string, string> = new Map();
   /** @internal Set on the root on a terminal, where the start of a long help would scroll away. */
   prefersBriefHelp = false;
+  /** @internal The values that the command line has for each option. */
+  readonly optionTexts: Map<Option, string[]> = new Map();
   /** What the last parse found; set on the root. */
   invocation: Invocation | undefined;
   #declare: (() => Promise<(command: Command) => void>) | undefined;
@@ -62,6 +65,11 @@ export class Command extends Commander {
     if (takesPath.test(option.flags)) {
       const parse = option.parseArg?.bind(option) ?? ((path: string): unknown => path);
       option.argParser((path, previous: unknown) => parse(expandHome(path), previous));
+    }
+    if (option.required) {
+      this.on(`option:${option.name()}`, (text: string) =>
+        this.optionTexts.set(option, [...(this.optionTexts.get(option) ?? []), text]),
+      );
     }
     return super.addOption(option);
   }
@@ -111,6 +119,8 @@ export class Command extends Commander {
 
   run<Given extends readonly unknown[]>(handler: Handler<Given>): this {
     return this.action((...given: unknown[]) => {
+      const problem = ignoredWordProblem(this);
+      if (problem !== undefined) this.#refuse(problem, `leave it out; ${this.#seeHelp}`);
       const all = [...given.slice(0, -2), this.optsWithGlobals()] as unknown as Given;
       const root = this.#ancestors().at(-1) ?? this;
       root.invocation = { command: this, run: (call) => handler(call, ...all) };

@@ -9,7 +9,6 @@ import { handleClosedOutput } from "./closed-output.ts";
 import { Command } from "./command.ts";
 import { completionCommands } from "./completion.ts";
 import { CommandContext } from "./context.ts";
-import { ignoredFlagWarnings } from "./ignored-flags.ts";
 import { parseDurationOption } from "./options.ts";
 import { type Io, printError, processIo } from "./output.ts";
 import { addVerbAliases } from "./verbs.ts";
@@ -170,8 +169,6 @@ async function runProgram(
     throw error;
   }
   const call = new CommandContext(io, root.opts());
-  for (const line of root.invocation ? ignoredFlagWarnings(root.invocation.command) : [])
-    call.out.note(line);
   const disown = addOwnDataDir(() => call.dataDir);
   try {
     return (await root.invocation?.run(call)) ?? exitCodes.ok;

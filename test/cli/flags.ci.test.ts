@@ -1,12 +1,13 @@
-/** No flag is ignored: its command reads it, and warns where it has no effect. */
+/** No flag is ignored: its command reads it, and refuses it where it has no effect. */
 import { fileURLToPath } from "node:url";
 import { getCallSites } from "node:util";
 import { beforeAll, expect, test, vi } from "vitest";
 import { Command } from "../../src/cli/command.ts";
-import { ignoredFlags, ignoredFlagWarnings } from "../../src/cli/ignored-flags.ts";
+import { ignoredFlags } from "../../src/cli/ignored-flags.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
+import { codedError } from "../support/coded-error.ts";
 import { namesReadBy } from "./names-read.ts";
 
 const namesRead = new Map<Command, ReadonlySet<string>>();
@@ -71,10 +72,10 @@ test("every command prints JSON for --json, except those that relay data or serv
   expect(new Set(others)).toEqual(new Set([...raw, ...testnet.map((name) => `testnet ${name}`)]));
 });
 
-async function warningsOf(line: string): Promise<string[]> {
+async function parse(line: string): Promise<unknown> {
   const root = createProgram(commands, processIo());
   await root.parseAsync(line.split(" "), { from: "user" });
-  return ignoredFlagWarnings(root.invocation!.command);
+  return root.invocation;
 }
 
 test("the table of ignored flags names only flags that exist", () => {
@@ -82,7 +83,10 @@ test("the table of ignored flags names only flags that exist", () => {
     const command = [...namesRead.keys()].find((each) => each.path === path);
     const flags = rows.flatMap(([names]) => names.split(" "));
     expect(
-      command?.options.map(({ long }) => long),
+      [
+        ...(command?.options.map(({ long }) => long) ?? []),
+        ...(command?.registeredArguments.map((each) => `[${each.name()}]`) ?? []),
+      ],
       path,
     ).toEqual(expect.arrayContaining(flags));
   }
@@ -142,7 +146,55 @@ test.each([
     "--nemesis-interval has no effect without --nemesis",
     "maelstrom test --bin b",
   ],
-])("%s warns that %s", async (line, warning, harmless) => {
-  expect(await warningsOf(line)).toEqual([`warning: ${warning}`]);
-  expect(await warningsOf(harmless)).toEqual([]);
+  ["status --check -v", "--verbose has no effect with --check", "status -v"],
+  ["members remove a b", '"b" has no effect with remove', "members tag a b"],
+  ["invite ls a", '"a" has no effect with ls', "invite revoke a"],
+  [
+    "run --each d -d --label -- cat {}",
+    "--label has no effect with --detach",
+    "run --each d --label -- cat {}",
+  ],
+  [
+    "service expose a --tcp 1 --host-header h",
+    "--host-header has no effect without --http or --health",
+    "service expose a --tcp 1 --http --host-header h",
+  ],
+  [
+    "testnet up --no-daemon --connections 2",
+    "--connections has no effect with --no-daemon",
+    "testnet up --connections 2",
+  ],
+  [
+    "testnet partition-test --split 2-3 --kinds ring",
+    "--kinds has no effect with --split",
+    "testnet partition-test --kinds ring",
+  ],
+  [
+    "maelstrom test --latency-dist uniform",
+    "--latency-dist has no effect without --latency",
+    "maelstrom test --latency 5 --latency-dist uniform",
+  ],
+  [
+    "maelstrom test --nodes n0 --node-count 2",
+    "--nodes has no effect with --node-count",
+    "maelstrom test --nodes n0",
+  ],
+  [
+    "kv del --prefix a --prefix b",
+    "--prefix is given twice, but takes only one value",
+    "kv del --prefix a --prefix a",
+  ],
+  [
+    "kv put -n a k v --namespace=b",
+    "--namespace is given twice, but takes only one value",
+    "--timeout 1s kv put k v --timeout 2s",
+  ],
+  [
+    "testnet chaos --faults kill --faults pause",
+    "--faults is given twice, but takes only one value",
+    "sync --with a --with b",
+  ],
+])("%s is refused, since %s", async (line, problem, harmless) => {
+  expect((await codedError(() => parse(line), "USAGE")).message).toBe(problem);
+  expect(await parse(harmless)).toBeDefined();
 });

@@ -160,7 +160,7 @@ describe("the commands", () => {
     const globals = ["--data-dir", "/d", "--timeout", "1h", "--json", "--debug"];
     for (const { path, registeredArguments } of all) {
       const args = registeredArguments.map((argument) => {
-        return argument.argChoices?.[0] ?? (argument.name() === "offset" ? "-1s" : "-1");
+        return argument.argChoices?.at(-1) ?? (argument.name() === "offset" ? "-1s" : "-1");
       });
       const words = [...path.split(" "), ...args];
       for (let at = 0; at <= words.length; at++) {
@@ -182,7 +182,9 @@ describe("the commands", () => {
     for (const { command, option } of timed) {
       for (const [text, ms] of Object.entries(times)) {
         const words = [...command.path.split(" "), `${option.long}=${text}`];
-        const args = command.registeredArguments.map(({ argChoices }) => argChoices?.[0] ?? "1");
+        if (option.long === "--interval") words.push("--watch");
+        const required = command.registeredArguments.filter((argument) => argument.required);
+        const args = required.map(({ argChoices }) => argChoices?.[0] ?? "1");
         const { options } = await accepted(...words, ...args);
         expect(options[option.attributeName()], words.join(" ")).toBe(ms);
       }

@@ -24,18 +24,18 @@ describe("--json prints one document of the API's shape", () => {
 });
 
 describe("log", () => {
-  test("--lines reads --file, and says so if it reads stdin instead", async () => {
+  test("--lines reads --file, and refuses to read stdin too", async () => {
     using inputs = temporaryFolder();
     const file = join(inputs.path, "lines.txt");
     writeFileSync(file, "one\ntwo\n");
     const words = ["log", "append", "filed", "--lines", "--file", file];
     await outOf(...words);
     expect(await runPiped([...words, "-"], folder.path, "three\n")).toMatchObject({
-      code: 0,
-      err: "warning: --file has no effect when - reads stdin\n",
+      code: 2,
+      err: expect.stringContaining("--file has no effect when - reads stdin"),
     });
     const lines = (await outOf("log", "tail", "filed")).trimEnd().split("\n");
-    expect(lines.map((line) => line.split("\t")[2])).toEqual(["one", "two", "three"]);
+    expect(lines.map((line) => line.split("\t")[2])).toEqual(["one", "two"]);
     await outOf("log", "del", "filed");
   });
 
