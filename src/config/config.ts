@@ -4,6 +4,7 @@
  */
 import { impliedDefaults, renamedSettings } from "../compat/settings.ts";
 import { hidePassword } from "../core/proxy-url.ts";
+import { checkVariableNames } from "../core/misspelt-variables.ts";
 import { suggest } from "../core/suggest.ts";
 import {
   badConfig,
@@ -93,7 +94,10 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
       ...items.map(withoutPassword),
       ...deprecatedKeys.map((key) => ({ ...itemOf(key), deprecated: true as const })),
     ],
-    warnings: [...misspeltVariables(sources.env), ...deprecations(layers)],
+    warnings: [
+      ...checkVariableNames(sources.env, [...byVariable.keys(), ...otherVariables]),
+      ...deprecations(layers),
+    ],
   };
 }
 
@@ -170,20 +174,15 @@ function envLayer(env: ConfigSources["env"]): Layer {
   return layer;
 }
 
-/**
- * Warns of variables whose names are nearly right. Other variables with this prefix are no problem: Kubernetes sets some for
- * every service that is called "coterie".
- */
-function misspeltVariables(env: ConfigSources["env"]): string[] {
-  const prefix = "COTERIE_";
-  const known = [...byVariable.keys(), "COTERIE_DATA_DIR"].map((name) => name.slice(prefix.length));
-  return Object.keys(env).flatMap((name) => {
-    const word = name.slice(prefix.length);
-    if (!name.startsWith(prefix) || known.includes(word)) return [];
-    const near = suggest(word, known);
-    return near === undefined ? [] : [`${name} is ignored; did you mean ${prefix}${near}?`];
-  });
-}
+/** Variables that are no settings. Schedules set the last one, which resembles a ticket. */
+const otherVariables = [
+  "DATA_DIR",
+  "TICKET",
+  "TICKET_FILE",
+  "PASSPHRASE",
+  "PASSPHRASE_FILE",
+  "TICK",
+].map((word) => `COTERIE_${word}`);
 
 function fileLayer(file: TomlFile): Layer {
   const layer = new Map<string, LayerValue>();

@@ -14,6 +14,7 @@ import { setTomlValue, unsetTomlValue } from "../../src/config/file.ts";
 import { describeKeys } from "../../src/config/schema.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { codedError } from "../support/coded-error.ts";
+import { resolveDataDir } from "../../src/host/data-dir/data-dir.ts";
 
 const path = "/node/config.toml";
 const load = (text: string): LoadedConfig => loadConfig({ file: { path, text }, env: {} });
@@ -225,16 +226,34 @@ describe("a variable or a flag", () => {
     );
   });
 
-  test("with a misspelt name causes a warning, others with this prefix do not", () => {
-    const env = {
-      COTERIE_LOG_LEVLE: "warn",
-      COTERIE_PORT: "tcp://10.0.0.1:80",
-      COTERIE_SERVICE_HOST: "10.0.0.1",
-      COTERIE_DATA_DIR: "/node",
-    };
-    expect(loadConfig({ env }).warnings).toEqual([
-      "COTERIE_LOG_LEVLE is ignored; did you mean COTERIE_LOG_LEVEL?",
+  test.each([
+    ["COTERIE_LOG_LEVLE", "COTERIE_LOG_LEVEL"],
+    ["COTERIE_NETWORK_MDN", "COTERIE_NETWORK_MDNS"],
+    ["COTERIE_network_mdns", "COTERIE_NETWORK_MDNS"],
+    ["COTERIE_TIKCET", "COTERIE_TICKET"],
+  ])("with a misspelt name such as %s is refused", async (name, meant) => {
+    const error = await codedError(() => loadConfig({ env: { [name]: "false" } }), "BAD_CONFIG");
+    expect(error.hint).toContain(`did you mean ${meant}?`);
+  });
+
+  test("of a script, of Kubernetes or of coterie's own commands is no obstacle", () => {
+    const own =
+      "DATA_DIR TICK EVENT HOOK FENCE SCHEDULE INDEX PEERS HISTORY SEED ADDRESS TESTNET_DIR";
+    const others = "PORT SERVICE_HOST WEB_PORT METRICS_PORT DATA_DIR_B DATA_DIR2 LOG";
+    const names = `${own} ${others}`.split(" ").map((word) => [`COTERIE_${word}`, "x"]);
+    expect(
+      loadConfig({ env: { ...Object.fromEntries(names), COTERIE_LOG_LEVLE: "" } }).warnings,
+    ).toEqual([
+      "COTERIE_DATA_DIR_B is ignored; did you mean COTERIE_DATA_DIR?",
+      "COTERIE_DATA_DIR2 is ignored; did you mean COTERIE_DATA_DIR?",
+      expect.stringContaining("COTERIE_LOG is ignored"),
     ]);
+  });
+
+  test("that misspells the data directory does not select the default node", async () => {
+    const env = { COTERIE_DATADIR: "/node" };
+    await codedError(() => resolveDataDir(undefined, env), "BAD_CONFIG");
+    expect(resolveDataDir("/other", env)).toMatch(/other$/);
   });
 });
 

@@ -21,6 +21,7 @@ import {
 import { homedir, tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { CoterieError } from "../../core/errors.ts";
+import { checkVariableNames } from "../../core/misspelt-variables.ts";
 import { errnoOf, fileError } from "../files.ts";
 import { usesControlPipe } from "../platform/network/control-pipe.ts";
 import { defaultDataDir } from "../platform/files/default-data-dir.ts";
@@ -38,7 +39,9 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export function resolveDataDir(flag: string | undefined, env: Environment): string {
   const chosen = flag ?? (env["COTERIE_DATA_DIR"] || undefined);
   if (chosen === "") throw new CoterieError("USAGE", "--data-dir needs the name of a folder");
-  return chosen === undefined ? defaultDataDir(env) : resolve(expandHome(chosen));
+  if (chosen !== undefined) return resolve(expandHome(chosen));
+  checkVariableNames(env, ["COTERIE_DATA_DIR"]); // A typo must not select the default node.
+  return defaultDataDir(env);
 }
 
 /** Shells do not expand the `~` of `--data-dir=~/x`. A node that already lives in a folder named `~` stays there. */
