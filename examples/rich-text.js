@@ -17,7 +17,6 @@ export const provider = new DocProvider({
   namespace: "board",
   key: "minutes",
   doc,
-  waitForMembers: true,
 });
 provider.on("status", ({ status }) => (document.title = `Minutes (${status})`));
 

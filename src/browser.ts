@@ -1,5 +1,6 @@
 /** `coterie/browser`: web pages use a namespace of a node with a token. It imports nothing of Node. */
-import { checkOptions } from "./api/client/check-options.ts";
+import { checkArguments } from "./api/client/check-options.ts";
+import { functionOptions } from "./api/client/option-table.ts";
 import { type ConnectOptions, createFetchClient } from "./api/client/fetch.ts";
 import { withOldMethods } from "./compat/client.ts";
 import { NodeClient } from "./client/node-client.ts";
@@ -13,7 +14,11 @@ export type { Item, NodeClient, Writes } from "./client/node-client.ts";
 
 /** Sends nothing before the first call. */
 export function connect(options: ConnectOptions): NodeClient {
-  checkOptions("connect of coterie/browser", options);
+  checkArguments(
+    "connect of coterie/browser",
+    functionOptions["connect of coterie/browser"],
+    arguments,
+  );
   const isBrowser = "location" in globalThis;
   return new NodeClient(withOldMethods(createFetchClient(options, isBrowser)));
 }

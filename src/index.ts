@@ -1,7 +1,9 @@
 /// <reference types="node" preserve="true" />
 /** The library: use a running node, or run one in this process. */
-import { checkOptions } from "./api/client/check-options.ts";
+import { checkArguments, checkMethods, withCheckedArguments } from "./api/client/check-options.ts";
+import { functionOptions, noOptions, openNodeOptions } from "./api/client/option-table.ts";
 import { CoterieError } from "./core/errors.ts";
+import * as dataDirs from "./host/data-dir/data-dir.ts";
 import { requireRecentNode } from "./host/platform/runtime.ts";
 import type { NodeOptions, OpenNode } from "./daemon/node-options.ts";
 
@@ -16,7 +18,6 @@ export type * from "./client/client.ts";
 export { connect, type ConnectOptions } from "./client/connect.ts";
 export type { FollowEvent, FollowOptions } from "./client/follow.ts";
 export type { LoggedValue, ReadLogOptions } from "./client/read-log.ts";
-export { controlSocketPath, resolveDataDir } from "./host/data-dir/data-dir.ts";
 export { errorCodes, exitCodes, type ErrorCode } from "./core/errors.ts";
 export { type Item, NodeClient, type SyncOptions, type Writes } from "./client/node-client.ts";
 export type { SyncProgress } from "./features/sync/schema.ts";
@@ -24,6 +25,17 @@ export type * from "./api/schema.ts";
 export { type DaemonOptions, runDaemon } from "./compat/run-daemon.ts";
 export type * from "./compat/types.ts";
 export type { LogRecord, Member, Members, ServicesSummary, Status } from "./compat/types.ts";
+
+export const controlSocketPath = withCheckedArguments(
+  "controlSocketPath",
+  noOptions(1),
+  dataDirs.controlSocketPath,
+);
+export const resolveDataDir = withCheckedArguments(
+  "resolveDataDir",
+  noOptions(2),
+  dataDirs.resolveDataDir,
+);
 
 const firstSyncMs = 15_000;
 
@@ -33,10 +45,11 @@ const firstSyncMs = 15_000;
  * 22.19 and on 23.
  */
 export async function openNode(options: NodeOptions): Promise<OpenNode> {
-  checkOptions("openNode", options);
+  checkArguments("openNode", functionOptions.openNode, arguments);
   requireRecentNode("openNode", options.dataDir);
   const daemon = await import("./daemon/daemon.ts"); // programs that only connect need none of it
   const node = await daemon.openNode(options);
+  checkMethods(node, openNodeOptions);
   if (options.ticket !== undefined) await node.untilInSync(firstSyncMs);
   return node;
 }

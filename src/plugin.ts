@@ -1,13 +1,48 @@
 /// <reference types="node" preserve="true" />
 /** What a plugin can import as `coterie/plugin`; see docs/guides/plugins.md. */
+import { withCheckedArguments as checked } from "./api/client/check-options.ts";
+import * as client from "./api/client/client.ts";
+import { functionOptions, noOptions } from "./api/client/option-table.ts";
+import * as reply from "./api/reply.ts";
+import * as route from "./api/route.ts";
+import * as register from "./crdt/register.ts";
+
 export { Type } from "typebox";
 export type { Command } from "./cli/command.ts";
 export type { CommandContext } from "./cli/context.ts";
-export { clientFor } from "./api/client/client.ts";
-export { jsonReply } from "./api/reply.ts";
-export { defineRoute, type Route } from "./api/route.ts";
+export type { Route } from "./api/route.ts";
 export { CoterieError } from "./core/errors.ts";
 export type { Feature, FeatureContext, RunningFeature } from "./features/feature.ts";
 export type { Plugin } from "./features/plugins.ts";
 export type { Problem } from "./features/problem.ts";
-export { getRegister, listRegisters, registerEntry } from "./crdt/register.ts";
+
+export const clientFor: typeof client.clientFor = checked(
+  "clientFor",
+  noOptions(2),
+  client.clientFor,
+);
+export const jsonReply: typeof reply.jsonReply = checked(
+  "jsonReply",
+  noOptions(1),
+  reply.jsonReply,
+);
+export const defineRoute: typeof route.defineRoute = checked(
+  "defineRoute",
+  functionOptions.defineRoute,
+  route.defineRoute,
+);
+export const getRegister: typeof register.getRegister = checked(
+  "getRegister",
+  noOptions(3),
+  register.getRegister,
+);
+export const listRegisters: typeof register.listRegisters = checked(
+  "listRegisters",
+  functionOptions.listRegisters,
+  register.listRegisters,
+);
+export const registerEntry: typeof register.registerEntry = checked(
+  "registerEntry",
+  noOptions(2),
+  register.registerEntry,
+);

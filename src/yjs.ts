@@ -3,7 +3,8 @@
  * `DocProvider` shares a whole `Y.Doc`.
  */
 import type * as Y from "yjs";
-import { checkOptions } from "./api/client/check-options.ts";
+import { checkArguments, checkMethods } from "./api/client/check-options.ts";
+import { functionOptions, noOptions } from "./api/client/option-table.ts";
 import { pause } from "./api/client/pause.ts";
 import type { Client } from "./client/client.ts";
 import { type PinnedNamespace, pinNamespace } from "./features/pin-namespace.ts";
@@ -51,6 +52,10 @@ const retryMs = { first: 250, max: 2_000 };
 const collectMs = 100;
 
 export class TextBinding {
+  static {
+    checkMethods(this.prototype, { destroy: noOptions(0) });
+  }
+
   /**
    * Resolves when the text is that of the document for the first time. Rejects with `CONFLICT` if it has another provider, or if what
    * was typed until then cannot be merged.
@@ -69,7 +74,7 @@ export class TextBinding {
   #pauseMs = retryMs.first;
 
   constructor(options: TextBindingOptions) {
-    checkOptions("TextBinding", options);
+    checkArguments("TextBinding", functionOptions.TextBinding, arguments);
     this.#options = options;
     this.#copy = new EditorCopy(options.text, {
       onEdit: () => {

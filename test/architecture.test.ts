@@ -203,7 +203,6 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   "src/client/read-log.ts": [],
   "src/api/plain-value.ts": [],
   "src/api/value-json.ts": [],
-  "src/api/warning.ts": [],
   "src/api/client/check-input.ts": [],
   "src/api/client/check-options.ts": [],
   "src/api/client/option-table.ts": [],

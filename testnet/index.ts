@@ -5,7 +5,8 @@
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { checkOptions } from "../src/api/client/check-options.ts";
+import { checkArguments, checkMethods, refusal } from "../src/api/client/check-options.ts";
+import { functionOptions, testnetOptions } from "../src/api/client/option-table.ts";
 import { daemonClient } from "../src/cli/daemon-client.ts";
 import { NodeClient } from "../src/client/node-client.ts";
 import { parseDuration } from "../src/core/units.ts";
@@ -41,7 +42,7 @@ const script = fileURLToPath(new URL("../bin/coterie.js", import.meta.url));
 
 /** Starts a testnet, which ends with `await using`, by `stop`, or at the latest with this process. */
 export async function testnet(options: TestnetOptions = {}): Promise<Testnet> {
-  checkOptions("testnet", options);
+  checkArguments("testnet", functionOptions.testnet, arguments);
   const driver = new DriverClient(script);
   try {
     return new Testnet(driver, await driver.call("up", options), options);
@@ -53,6 +54,10 @@ export async function testnet(options: TestnetOptions = {}): Promise<Testnet> {
 
 /** After a program or daemon has crashed, `check`, `converge` and `chaos` throw `SCENARIO_FAILED`. */
 export class Testnet {
+  static {
+    checkMethods(this.prototype, testnetOptions);
+  }
+
   readonly #driver: DriverClient;
   readonly #dir: string;
   readonly #crashes: CrashWatch;
@@ -95,65 +100,67 @@ export class Testnet {
   }
 
   /** Waits until the running nodes, or those given, agree on all kinds of data. Throws `TIMEOUT` with what differs, by default after `"30s"`. */
-  converge(options: { readonly nodes?: Nodes; readonly timeout?: string } = {}): Promise<void> {
-    const { nodes, timeout } = checkOptions("converge", options);
+  async converge(
+    options: { readonly nodes?: Nodes; readonly timeout?: string } = {},
+  ): Promise<void> {
+    const { nodes, timeout } = options;
     const set = nodes === undefined ? [] : [setText(nodes)];
     return this.#crashes.judge(this.#run("converge", ...set, ...flagsOf({ timeout })));
   }
 
   /** Cuts groups of nodes from each other, or one way: `"0-1>2"`. Nodes in two groups are a bridge. */
-  partition(...groups: readonly Nodes[]): Promise<void> {
+  async partition(...groups: readonly Nodes[]): Promise<void> {
     return this.#run("partition", ...groups.map(setText));
   }
 
   /** Like `partition`, but daemons on loopback notice it only by timeouts, as when packets are dropped. */
-  partitionSilently(...groups: readonly Nodes[]): Promise<void> {
+  async partitionSilently(...groups: readonly Nodes[]): Promise<void> {
     return this.#run("partition", ...groups.map(setText), "--silent");
   }
 
   /** Ends the partition; `{ all: true }` ends all faults. */
-  heal(options: { all?: boolean | undefined } = {}): Promise<void> {
-    const { all = false } = checkOptions("heal", options);
+  async heal(options: { all?: boolean | undefined } = {}): Promise<void> {
+    const { all = false } = options;
     return this.#run("heal", ...(all ? ["--all"] : []));
   }
 
   /** With `power`, the nodes also lose the data that they have not flushed to disk. */
-  kill(nodes: Nodes, options: { readonly power?: boolean } = {}): Promise<void> {
-    const { power } = checkOptions("kill", options);
+  async kill(nodes: Nodes, options: { readonly power?: boolean } = {}): Promise<void> {
+    const { power } = options;
     return this.#crashes.killing(() => this.#run("kill", setText(nodes), ...flagsOf({ power })));
   }
 
-  start(nodes: Nodes): Promise<void> {
+  async start(nodes: Nodes): Promise<void> {
     return this.#run("start", setText(nodes));
   }
 
-  pause(nodes: Nodes): Promise<void> {
+  async pause(nodes: Nodes): Promise<void> {
     return this.#run("pause", setText(nodes));
   }
 
-  resume(nodes: Nodes): Promise<void> {
+  async resume(nodes: Nodes): Promise<void> {
     return this.#run("resume", setText(nodes));
   }
 
   /** As laptops sleep: processes stop, and packets are dropped. With `for`, resolves when the nodes are awake again. */
-  sleep(
+  async sleep(
     nodes: Nodes,
     options: { readonly for?: string; readonly unannounced?: boolean } = {},
   ): Promise<void> {
     return this.#run("sleep", setText(nodes), ...flagsOf(options));
   }
 
-  wake(nodes: Nodes): Promise<void> {
+  async wake(nodes: Nodes): Promise<void> {
     return this.#run("wake", setText(nodes));
   }
 
   /** Gives the nodes new addresses, as in another network. With `nat`, that network has this kind of NAT. */
-  roam(nodes: Nodes, options: { readonly nat?: NatKind } = {}): Promise<void> {
+  async roam(nodes: Nodes, options: { readonly nat?: NatKind } = {}): Promise<void> {
     return this.#run("roam", setText(nodes), ...flagsOf(options));
   }
 
   /** Slows down or breaks what the nodes send each other; without options, all is well again. */
-  link(from: Nodes, to: Nodes, options: LinkOptions = {}): Promise<void> {
+  async link(from: Nodes, to: Nodes, options: LinkOptions = {}): Promise<void> {
     const flags = flagsOf(options);
     return this.#run(
       "link",
@@ -164,17 +171,17 @@ export class Testnet {
   }
 
   /** Shifts the clock that the program sees by `"+10s"` or `"-2m"`; without an offset, it is right again. */
-  clock(nodes: Nodes, offset = "--clear"): Promise<void> {
+  async clock(nodes: Nodes, offset = "--clear"): Promise<void> {
     return this.#run("clock", setText(nodes), offset);
   }
 
   /** Runs a shell command in the network of a node, for 30 s at most. Resolves with its whole output, whatever its exit code is. */
-  exec(
+  async exec(
     node: number | string,
     command: string,
     options: { timeout?: string | undefined } = {},
   ): Promise<CommandResult> {
-    const { timeout = "30s" } = checkOptions("exec", options);
+    const { timeout = "30s" } = options;
     const { index } = this.#node(node);
     const timeoutMs = parseDuration(timeout, "timeout");
     return this.#driver.call("exec", index, command, timeoutMs);
@@ -190,15 +197,13 @@ export class Testnet {
    * contradiction, or with `strict` for a warning, and `INCONCLUSIVE` if the history proves nothing.
    */
   check(model: ModelName, options: CheckOptions = {}): HistoryVerdict {
-    checkOptions("check", options);
     this.#crashes.lookSync();
     this.#crashes.report();
     return this.#driver.callSync("check", this.#dir, model, { ...this.#checkDefaults, ...options });
   }
 
   /** Injects random faults, then ends them. Throws `SCENARIO_FAILED` or `INCONCLUSIVE` with the seed. */
-  chaos(options: ChaosOptions): Promise<void> {
-    checkOptions("chaos", options);
+  async chaos(options: ChaosOptions): Promise<void> {
     const wanted = { ...this.#checkDefaults, ...options };
     return this.#crashes.judge(this.#crashes.killing(() => this.#driver.call("chaos", wanted)));
   }
@@ -240,5 +245,7 @@ function flagsOf(
 }
 
 function setText(nodes: Nodes): string {
-  return [nodes].flat().join(",");
+  const listed = [nodes].flat();
+  if (listed.every((node) => typeof node !== "object")) return listed.join(",");
+  throw refusal("a testnet", "an object in place of nodes", 'give nodes as 0, [0, 1] or "0-2"');
 }

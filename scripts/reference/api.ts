@@ -45,7 +45,7 @@ export function apiPage(document: OpenApi): string {
     "# Control API",
     ...curlIntroduction,
     "## Conventions",
-    "`{ns}` is a namespace, which is `default` on the command line unless `--namespace` is given. Path parameters are percent-encoded. An " +
+    "`{ns}` is a namespace, which is `default` on the command line unless `--namespace` is given. Path parameters are percent-encoded. An unknown query parameter or field of a body is refused with `BAD_REQUEST`, and nothing happens. An " +
       "error has a status of 400 or above and the body `ErrorResponse`; its `code` never changes its meaning.",
     `The daemon keeps an idle connection for ${apiLimits.controlKeepAliveMs / 60_000} minutes. Give a client's pool a shorter idle timeout, so that no write races with the close. ` +
       `At ${apiLimits.controlSocketsMax} connections, a new one replaces the one that has been idle longest, or is dropped if none is idle.`,

@@ -97,7 +97,10 @@ function bodyOf({ headers, body }: HttpRequest, input: RawInput): RequestBody {
   const stream = streamed
     ? Readable.from(streamed).map((chunk: Uint8Array) => Buffer.from(chunk))
     : Readable.from(Buffer.from(body ?? ""));
-  return Object.assign(stream, { headers });
+  // As over HTTP, a route that takes no body must see that there is one.
+  const hasBody = streamed !== undefined || Boolean(body?.length);
+  const framing = hasBody && { "transfer-encoding": "chunked" };
+  return Object.assign(stream, { headers: { ...headers, ...framing } });
 }
 
 async function* chunksOf(

@@ -1,6 +1,7 @@
 /** The OpenAPI 3.1 document of a table of routes. */
 import { type TObject, type TSchema, Type } from "typebox";
 import { oldSchemas } from "../compat/openapi.ts";
+import { closedSchema } from "./closed-schema.ts";
 import { type BodySpec, defineRoute, type ResponseSpec, type Route } from "./route.ts";
 import { isStreamRoute } from "./router.ts";
 import { ErrorResponse } from "./schema.ts";
@@ -95,7 +96,7 @@ function requestBody(body: BodySpec): JsonObject {
   if (body.as === "json") {
     return {
       required: true,
-      content: { "application/json": { schema: schemaReference(body.schema) } },
+      content: { "application/json": { schema: schemaReference(closedSchema(body.schema)) } },
     };
   }
   return {
@@ -130,7 +131,7 @@ function titleOf(schema: TSchema): string | undefined {
 function titledSchemas(routes: readonly Route[]): JsonObject {
   const schemas = routes.flatMap(({ query, body, response }) => [
     ...(query === undefined ? [] : [query, ...Object.values(query.properties)]),
-    ...(body?.as === "json" ? [body.schema] : []),
+    ...(body?.as === "json" ? [closedSchema(body.schema)] : []),
     ...("schema" in response ? [response.schema] : []),
   ]);
   return Object.fromEntries(

@@ -10,7 +10,7 @@ export function plainValueBody(
   value: unknown,
   key: string,
 ): { type: string; body: Uint8Array | string } {
-  if (typeof value === "string") return { type: valueTypes.text, body: requireWellFormed(value) };
+  if (typeof value === "string") return { type: valueTypes.text, body: value };
   const bytes = bytesOf(value);
   if (bytes !== undefined) return { type: valueTypes.bytes, body: bytes };
   const body = value instanceof StoredJson ? value.text : valueJson(value, key);
@@ -102,7 +102,7 @@ export async function readBlobs(values: Fields): Promise<Fields> {
   return Object.fromEntries(read);
 }
 
-function requireWellFormed(text: string): string {
+export function requireWellFormed(text: string): string {
   if (text.isWellFormed()) return text;
   throw new CoterieError("BAD_VALUE", "the text has a lone surrogate, which UTF-8 cannot express");
 }

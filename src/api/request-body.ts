@@ -9,6 +9,7 @@ import { decodeUtf8 } from "../core/codec.ts";
 import { abortable } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { parseEnvelope, parseJson } from "../core/value.ts";
+import { closedSchema } from "./closed-schema.ts";
 import { apiLimits } from "./limits.ts";
 import type { BodySpec } from "./route.ts";
 import { validate } from "./validate.ts";
@@ -60,7 +61,9 @@ export async function readBody(
 function requireNoBody(request: RequestBody): undefined {
   const { "content-length": length, "transfer-encoding": encoding } = request.headers;
   if (encoding === undefined && (length === undefined || length === "0")) return undefined;
-  throw new CoterieError("BAD_REQUEST", "this request takes no body");
+  throw new CoterieError("BAD_REQUEST", "this request takes no body", {
+    hint: "its options, if it has any, go in the query",
+  });
 }
 
 function checkType(request: RequestBody, allowed: readonly string[]): string {
@@ -134,7 +137,7 @@ type JsonBodySpec = Extract<BodySpec, { as: "json" }>;
 
 function parseBody(bytes: Uint8Array, spec: JsonBodySpec): { value: unknown; text: string } {
   const [text, value] = parseUtf8(bytes, spec.valueDepth);
-  validate(spec.schema, value, "body");
+  validate(closedSchema(spec.schema), value, "body");
   return { value, text };
 }
 

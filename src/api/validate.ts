@@ -7,6 +7,7 @@ import type { TArray, TObject, TSchema } from "typebox";
 import { Compile, Pointer, type Validator } from "typebox/schema";
 import { CoterieError } from "../core/errors.ts";
 import { durationText } from "../core/units.ts";
+import { adviceFor } from "./client/check-options.ts";
 import { percentDecode } from "./router.ts";
 
 const validators = new WeakMap<TSchema, Validator>();
@@ -30,10 +31,19 @@ function validatorOf(schema: TSchema): Validator {
 type ValidationErrors = ReturnType<Validator["Errors"]>[1];
 
 function validationProblem(schema: TSchema, errors: ValidationErrors, where: string): string {
-  for (const error of errors) {
+  // A misspelt field also causes a missing one. In a union, a field may only belong to another variant.
+  const unknown = errors.filter(
+    ({ keyword, schemaPath }) =>
+      keyword === "additionalProperties" && !schemaPath.includes("/anyOf/"),
+  );
+  for (const error of [...unknown, ...errors]) {
     const place = `${where}${error.instancePath}`;
     if (error.keyword === "additionalProperties") {
       const [name = ""] = error.params.additionalProperties;
+      return `${place}: unknown field ${JSON.stringify(name)}`;
+    }
+    if (error.keyword === "unevaluatedProperties") {
+      const [name = ""] = error.params.unevaluatedProperties;
       return `${place}: unknown field ${JSON.stringify(name)}`;
     }
     if (error.keyword === "const") {
@@ -89,7 +99,9 @@ export function parseQuery(search: string, schema: TObject | undefined): Record<
     const [name, text] = splitParameter(part);
     const type = schema?.properties[name];
     if (type === undefined || !Object.hasOwn(schema?.properties ?? {}, name)) {
-      throw new CoterieError("BAD_REQUEST", `unknown query parameter ${JSON.stringify(name)}`);
+      throw new CoterieError("BAD_REQUEST", `unknown query parameter ${JSON.stringify(name)}`, {
+        hint: adviceFor(name, Object.keys(schema?.properties ?? {})),
+      });
     }
     if (isArraySchema(type)) {
       const items = (query[name] ??= []) as unknown[];

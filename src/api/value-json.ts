@@ -1,30 +1,49 @@
-/** Writes a program's value as JSON, and reports what `JSON.stringify` drops without a word. Runs in browsers too. */
+/** Writes a program's value as JSON, and refuses what `JSON.stringify` would drop without a word. Runs in browsers too. */
 import { CoterieError } from "../core/errors.ts";
-import { emitWarning } from "./warning.ts";
 
-/** Something that JSON does not keep. If `isWhole` is false, some or all of its content may survive. */
-type Loss = { readonly type: string; readonly isWhole: boolean };
-
-const root = "value";
-const shownPathsMax = 5;
-
-/**
- * Throws `BAD_VALUE` if nothing of the value would be stored. A lost part only causes a warning, since a program may rely on the rest.
- * `name` is the key or field that gets the value.
- */
+/** Throws `BAD_VALUE` with the path of the first part that would not be stored. `name` is the key or field that gets the value. */
 export function valueJson(value: unknown, name: string): string {
-  const { text, losses } = stringify(value);
+  const parents = new Map<unknown, readonly [parent: unknown, property: string]>();
+  function inspect(this: Record<string, unknown>, property: string, part: unknown): unknown {
+    if (typeof part === "string") return part;
+    const isObject = typeof part === "object";
+    const lost = (isObject && lostByToJson(this[property], part)) || lostType(part);
+    if (lost !== undefined) {
+      const path = pathOf(this, property);
+      throw lostValueError(
+        `${path === "value" ? "the value" : path} of ${JSON.stringify(name)}`,
+        lost,
+      );
+    }
+    if (isObject) parents.set(part, [this, property]);
+    return part;
+  }
+  function pathOf(parent: unknown, property: string): string {
+    const above = parents.get(parent);
+    return above === undefined ? "value" : pathOf(...above) + accessor(property);
+  }
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(value, inspect);
+  } catch (cause) {
+    if (cause instanceof CoterieError) throw cause;
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new CoterieError("BAD_VALUE", `the value cannot be written as JSON: ${reason}`, {
+      cause,
+    });
+  }
   if (text === undefined) throw noValueError(value);
-  const loss = losses.get(root);
-  if (loss?.isWhole) throw lostValueError(`the value of ${JSON.stringify(name)}`, loss);
-  if (losses.size > 0) warnOfLosses(name, losses);
   return text;
 }
 
-/** Throws `BAD_VALUE` for an argument such as a `Map` or a promise, whose content is not in its properties. */
-export function requireProperties(argument: object, what: string): void {
-  const loss = lossOf(argument);
-  if (loss?.isWhole) throw lostValueError(what, loss);
+/** Throws `BAD_VALUE` for an argument such as a `Map`, a promise or an array, whose content is not in named properties. */
+export function requireProperties(argument: unknown, what: string): void {
+  const isObject = typeof argument === "object" && argument !== null && !Array.isArray(argument);
+  const lost = isObject ? lostType(argument) : typeTagOf(argument);
+  if (lost === undefined) return;
+  throw new CoterieError("BAD_VALUE", `${what} must be the properties of an object (${lost})`, {
+    hint: lost === "Map" || lost === "Promise" ? hints.get(lost)! : "write { name: value }",
+  });
 }
 
 /** Returns the built-in type of a value, such as `Map`. Unlike `instanceof`, this works across frames and `vm` contexts. */
@@ -37,67 +56,48 @@ export function isBoxed(value: object): boolean {
   return ["Boolean", "Number", "String"].includes(typeTagOf(value));
 }
 
-/** Returns the JSON, and its losses by their paths. */
-function stringify(value: unknown): { text: string | undefined; losses: Map<string, Loss> } {
-  const losses = new Map<string, Loss>();
-  const paths = new Map<unknown, string>();
-  function inspect(this: Record<string, unknown>, property: string, part: unknown): unknown {
-    // `part` is the result of `toJSON`, which is null for an invalid date.
-    const isInvalidDate = part === null && typeTagOf(this[property]) === "Date";
-    const loss = isInvalidDate ? { type: "Invalid Date", isWhole: true } : lossOf(part);
-    if (loss === undefined && typeof part !== "object") return part;
-    const parent = paths.get(this);
-    const path = parent === undefined ? root : parent + accessor(property);
-    paths.set(part, path);
-    if (loss !== undefined) losses.set(path, loss);
-    return part;
-  }
-  try {
-    return { text: JSON.stringify(value, inspect), losses };
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new CoterieError("BAD_VALUE", `the value cannot be written as JSON: ${reason}`, {
-      cause,
-    });
-  }
-}
-
 function accessor(property: string): string {
   if (/^\d+$/.test(property)) return `[${property}]`;
   return /^\w+$/.test(property) ? `.${property}` : `[${JSON.stringify(property)}]`;
 }
 
-function lossOf(value: unknown): Loss | undefined {
+/** `toJSON` turns an invalid date into null, and a `Buffer` into an object that is not read back as bytes. */
+function lostByToJson(given: unknown, part: unknown): string | undefined {
+  if (given === part) return undefined;
+  if (part === null && typeTagOf(given) === "Date") return "Invalid Date";
+  return ArrayBuffer.isView(given) ? "Buffer" : undefined;
+}
+
+/** Returns the type of a value of which JSON would lose all or a part, not counting the values in it. */
+function lostType(value: unknown): string | undefined {
   switch (typeof value) {
     case "number":
-      return Number.isFinite(value) ? undefined : { type: String(value), isWhole: true };
+      return Number.isFinite(value) ? undefined : String(value);
+    case "bigint":
     case "function":
     case "symbol":
-      return { type: typeof value, isWhole: true };
+      return typeof value;
     case "object":
-      return value === null || Array.isArray(value) ? undefined : lossOfObject(value);
+      return value === null || Array.isArray(value) ? undefined : lostTypeOfObject(value);
     default:
       return undefined;
   }
 }
 
+const binaryType = /Array$|Buffer$|^(?:DataView|Blob|File)$/;
+
 /** JSON keeps only an object's own enumerable properties. */
-function lossOfObject(value: object): Loss | undefined {
-  if ("then" in value && typeof value.then === "function")
-    return { type: "Promise", isWhole: true };
+function lostTypeOfObject(value: object): string | undefined {
+  if ("then" in value && typeof value.then === "function") return "Promise";
   const prototype = Object.getPrototypeOf(value) as object | null;
   const isPlain = prototype === null || Object.getPrototypeOf(prototype) === null;
   if (isPlain) return undefined;
-  if (isBoxed(value)) return lossOf(value.valueOf());
+  if (isBoxed(value)) return lostType(value.valueOf());
   const type = typeTagOf(value);
-  if (["Map", "Set", "DataView"].includes(type)) return { type, isWhole: true };
-  if (ArrayBuffer.isView(value)) return { type, isWhole: false };
-  if (Object.keys(value).length > 0) return type === "Error" ? { type, isWhole: false } : undefined;
-  if (type !== "Object") return { type, isWhole: true };
-  // An instance without properties is either empty or has private fields. A getter or an iterator shows that it has content.
-  const members = Object.values(Object.getOwnPropertyDescriptors(prototype));
-  const isWhole = Symbol.iterator in value || members.some((member) => "get" in member);
-  return { type: value.constructor?.name || type, isWhole };
+  if (["Map", "Set", "Error", "RegExp"].includes(type) || binaryType.test(type)) return type;
+  if (Object.keys(value).length > 0) return undefined;
+  // An instance without properties may have all its content in private fields.
+  return type === "Object" ? value.constructor?.name || type : type;
 }
 
 export function noValueError(value: unknown): CoterieError {
@@ -112,25 +112,11 @@ const hints = new Map([
   ["Set", "convert it with Array.from(set)"],
 ]);
 
-function lostValueError(what: string, { type }: Loss): CoterieError {
+function lostValueError(what: string, type: string): CoterieError {
+  const otherwise = binaryType.test(type)
+    ? "give the bytes a key or a record's field of their own, or encode them as base64"
+    : "convert it to a string, an array or a plain object";
   return new CoterieError("BAD_VALUE", `JSON cannot express ${what} (${type})`, {
-    hint: hints.get(type) ?? "convert it to a string, an array or a plain object",
+    hint: hints.get(type) ?? otherwise,
   });
-}
-
-/** For each list of lost parts, the keys and fields that were reported. A loop over many keys must not flood the console. */
-const reported = new Map<string, Set<string>>();
-const reportedListsMax = 1_000;
-const reportedNamesMax = 10;
-
-function warnOfLosses(name: string, losses: ReadonlyMap<string, Loss>): void {
-  const shown = [...losses].slice(0, shownPathsMax);
-  const parts = shown.map(([path, { type }]) => `${path} (${type})`).join(", ");
-  const names = reported.get(parts) ?? new Set();
-  if (names.has(name) || names.size >= reportedNamesMax) return;
-  if (reported.size >= reportedListsMax) reported.clear();
-  reported.set(parts, names.add(name));
-  const more = losses.size > shown.length ? ` and ${losses.size - shown.length} more` : "";
-  const message = `${JSON.stringify(name)} will not be read as it was written: JSON cannot express ${parts}${more}`;
-  emitWarning(message, "COTERIE_LOST_VALUE");
 }

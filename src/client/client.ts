@@ -1,10 +1,11 @@
 /** The client of the control API, typed with all routes of the built-in features. */
-import { checkOptions } from "../api/client/check-options.ts";
+import { checkArguments } from "../api/client/check-options.ts";
 import {
   type Client as ApiClient,
   type ClientOptions,
   createClient as create,
 } from "../api/client/client.ts";
+import { functionOptions } from "../api/client/option-table.ts";
 import { type OldMethods, type ServedRoutes, withOldMethods } from "../compat/client.ts";
 
 export type { LogRecord } from "../features/admin/schema.ts";
@@ -21,5 +22,6 @@ export type RouteClient = ApiClient<ServedRoutes>;
 
 /** Talks to the daemon that listens on the socket (see `controlSocketPath`). Connects when it is first used. */
 export function createClient(socketPath: string | (() => string), options?: ClientOptions): Client {
-  return withOldMethods(create(socketPath, checkOptions("createClient", options ?? {})));
+  checkArguments("createClient", functionOptions.createClient, arguments);
+  return withOldMethods(create(socketPath, options ?? {}));
 }

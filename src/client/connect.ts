@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
-import { checkOptions } from "../api/client/check-options.ts";
+import { checkArguments } from "../api/client/check-options.ts";
+import { functionOptions } from "../api/client/option-table.ts";
 import { createClient } from "./client.ts";
 import { controlSocketPath, resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { NodeClient } from "./node-client.ts";
@@ -11,14 +12,16 @@ export type ConnectOptions = {
 
 /** Connects to the daemon that runs on this machine. A path or file URL is its `dataDir`. Throws `NOT_RUNNING` at once if there is none. */
 export async function connect(options: ConnectOptions | string | URL = {}): Promise<NodeClient> {
-  const root = resolveDataDir(dataDirOf(options), process.env);
+  const given = optionsOf(options);
+  checkArguments("connect", functionOptions.connect, [given, ...[...arguments].slice(1)]);
+  const root = resolveDataDir(given?.dataDir, process.env);
   const client = createClient(() => controlSocketPath(root)); // a daemon that starts again may choose another
   await client.request("GET /v1/id");
   return new NodeClient(client);
 }
 
-function dataDirOf(given: ConnectOptions | string | URL): string | undefined {
-  if (typeof given === "string") return given || undefined;
-  if (given instanceof URL && given.protocol === "file:") return fileURLToPath(given);
-  return checkOptions("connect", given as ConnectOptions).dataDir;
+function optionsOf(given: ConnectOptions | string | URL): ConnectOptions | undefined {
+  if (typeof given === "string") return given === "" ? undefined : { dataDir: given };
+  if (given instanceof URL && given.protocol === "file:") return { dataDir: fileURLToPath(given) };
+  return given as ConnectOptions;
 }

@@ -4,7 +4,7 @@
  * A lost connection is opened again and goes on after the last event (`GET /v1/watch/{ns}` with a cursor). If the store is
  * another one, or can no longer tell what was deleted, the cursor is refused, and a new snapshot follows.
  */
-import { adviceFor, warnOnce } from "../api/client/check-options.ts";
+import { adviceFor, refusal } from "../api/client/check-options.ts";
 import { eitherSignal } from "../api/client/either-signal.ts";
 import { pause } from "../api/client/pause.ts";
 import { readPlainFields, readPlainValue } from "../api/plain-value.ts";
@@ -17,7 +17,7 @@ import { readCounterValue } from "./counter-value.ts";
 export type FollowOptions = {
   /** Only keys that begin with it. */
   readonly prefix?: string;
-  /** Only keys of these types, such as `["register", "counter"]`. */
+  /** Only keys of these built-in types, such as `["register", "counter"]`. */
   readonly types?: readonly string[];
   /** False leaves out what logs and documents hold, which is one more request for each of their events. */
   readonly values?: boolean;
@@ -90,12 +90,11 @@ export async function* followNamespace(
 
 const builtInTypes = ["register", "multi", "record", "counter", "set", "log", "doc"];
 
-/** An unknown type is no error, since a plugin may have its own. */
-function warnOfUnknownTypes(types: readonly string[]): void {
+/** An unknown type would select nothing, and the namespace would seem empty. */
+function refuseUnknownTypes(types: readonly string[]): void {
   for (const type of types.length === 0 ? [] : types.join(",").split(",")) {
     if (builtInTypes.includes(type)) continue;
-    const problem = `follow finds no keys of the type ${JSON.stringify(type)} in "types"`;
-    warnOnce(`${problem}, unless a plugin writes them; ${adviceFor(type, builtInTypes)}`);
+    throw refusal("follow", `the type ${JSON.stringify(type)}`, adviceFor(type, builtInTypes));
   }
 }
 
@@ -114,7 +113,7 @@ class NamespaceReader {
     if (types !== undefined && !Array.isArray(types)) {
       throw new CoterieError("BAD_REQUEST", "types must be a list, such as ['record']");
     }
-    if (types !== undefined) warnOfUnknownTypes(types);
+    if (types !== undefined) refuseUnknownTypes(types);
     this.#client = client;
     this.#query = {
       ...(prefix === undefined ? {} : { prefix }),
@@ -122,7 +121,7 @@ class NamespaceReader {
     };
     this.#input = { ns: namespace, signal };
     this.#values = values;
-    this.#cursor = cursor;
+    this.#cursor = cursor ?? undefined; // Empty storage returns null.
     this.#isStale = cursor !== undefined;
   }
 

@@ -2,12 +2,7 @@
  * The client for programs: values by their keys, and everything that changes. It works over any `Client`, so this file and
  * what it imports run in browsers too.
  */
-import {
-  adviceFor,
-  checkOptions,
-  unknownOptions,
-  warnOfOption,
-} from "../api/client/check-options.ts";
+import { checkMethods, refusal, refuseUnknownOptions } from "../api/client/check-options.ts";
 import type { CallOptions } from "../api/client/client.ts";
 import { methodOptions } from "../api/client/option-table.ts";
 import { type PutOptions, sendWrite, type WriteOptions } from "../api/client/write-options.ts";
@@ -22,7 +17,7 @@ import {
   readPlainFields,
   readPlainValue,
 } from "../api/plain-value.ts";
-import { requireProperties } from "../api/value-json.ts";
+import { requireProperties, typeTagOf } from "../api/value-json.ts";
 import type { Client } from "./client.ts";
 import { CoterieError } from "../core/errors.ts";
 import { ifFound } from "../core/if-found.ts";
@@ -60,25 +55,31 @@ export type SyncOptions = SyncRequest & {
  * Reads and writes the shared state through a node. All methods reject with a `CoterieError`.
  *
  * A value is a string, bytes (a typed array, `ArrayBuffer` or `Blob`, read as `Uint8Array`), or anything else that JSON can express.
- * Others, such as a `Map`, are refused with `BAD_VALUE`, or cause a warning if they are nested. Any member of the network may have written
+ * Others, such as a `Map`, are refused with `BAD_VALUE`, also if they are nested. Any member of the network may have written
  * anything, so values that are read have type `unknown`.
  *
- * An option that a method does not take causes a warning.
+ * An option that a method does not take is refused with `BAD_REQUEST`.
  */
 export class NodeClient {
+  static {
+    checkMethods(this.prototype, methodOptions);
+  }
+
   /** Calls all routes of the node by their names. */
   readonly client: Client;
   readonly #closed: AbortSignal | undefined;
 
   /** `closed` ends all `follow` loops. */
   constructor(client: Client, closed?: AbortSignal) {
+    if (typeTagOf(closed) === "Object")
+      throw refusal("NodeClient", "options", "give them to each method");
     this.client = client;
     this.#closed = closed;
   }
 
   /** The value of a key; undefined if there is none. */
   async get(namespace: string, key: string, options: CallOptions = {}): Promise<unknown> {
-    const input = { ...checkOptions("get", options), ns: namespace, key };
+    const input = { ...options, ns: namespace, key };
     const item = await ifFound(this.client.request("GET /v1/kv/{ns}/{key}", input));
     return item && readPlainValue(item);
   }
@@ -92,13 +93,13 @@ export class NodeClient {
   ): Promise<void> {
     const content = isBlob(value) ? await readBlob(value) : value;
     const target = { ns: namespace, key, ...plainValueBody(content, key) };
-    await sendWrite(checkOptions("put", options), (input) =>
+    await sendWrite(options, (input) =>
       this.client.request("PUT /v1/kv/{ns}/{key}", { ...input, ...target }),
     );
   }
 
   async delete(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
-    await sendWrite(checkOptions("delete", options), (input) =>
+    await sendWrite(options, (input) =>
       this.client.request("DELETE /v1/kv/{ns}/{key}", { ...input, ns: namespace, key }),
     );
   }
@@ -106,8 +107,10 @@ export class NodeClient {
   /** Writes and deletes up to 128 keys at once: every member sees all of it or nothing. */
   async write(namespace: string, writes: Writes, options: PutOptions = {}): Promise<void> {
     requireProperties(writes, "the writes");
-    const allOptions = { ...optionsAmong(writes), ...checkOptions("write", options) };
+    const allOptions = optionsOfWrite(writes, options);
     const put = writes.put ?? {};
+    if (!Array.isArray(writes.delete ?? []))
+      throw refusal("write", "keys to delete that are not in an array", "give delete: [key]");
     requireProperties(put, "the keys to put");
     const values = Object.values(put).some(isBlob) ? await readBlobs(put) : put;
     const ops = [
@@ -117,7 +120,7 @@ export class NodeClient {
       })),
       ...(writes.delete ?? []).map((key) => ({ key, delete: true as const })),
     ];
-    if (ops.length === 0) return refuseBareValues(writes);
+    if (ops.length === 0) return;
     await sendWrite(allOptions, (input) => {
       const query = { ...input.query, atomic: true };
       return this.client.request("POST /v1/kv/{ns}", {
@@ -135,7 +138,7 @@ export class NodeClient {
     key: string,
     options: CallOptions = {},
   ): Promise<T | undefined> {
-    const input = { ...checkOptions("getRecord", options), ns: namespace, key };
+    const input = { ...options, ns: namespace, key };
     const record = await ifFound(this.client.request("GET /v1/record/{ns}/{key}", input));
     return record && (readPlainFields(record.fields) as T);
   }
@@ -146,7 +149,7 @@ export class NodeClient {
     namespace: string,
     options: ListOptions = {},
   ): AsyncGenerator<{ readonly key: string; readonly value: T }, void> {
-    const items = allItems(checkOptions("listRecords", options), (input): Promise<RecordList> =>
+    const items = allItems(options, (input): Promise<RecordList> =>
       this.client.request("GET /v1/record/{ns}", { ...input, ns: namespace }),
     );
     for await (const { key, fields } of items) yield { key, value: readPlainFields(fields) as T };
@@ -165,21 +168,21 @@ export class NodeClient {
     requireProperties(fields, "the fields");
     const values = Object.values(fields).some(isBlob) ? await readBlobs(fields) : fields;
     const target = { ns: namespace, key, json: plainFieldChanges(values) };
-    await sendWrite(withoutZeros(checkOptions("updateRecord", options)), (input) =>
+    await sendWrite(withoutZeros(options), (input) =>
       this.client.request("PATCH /v1/record/{ns}/{key}", { ...input, ...target }),
     );
   }
 
   /** Deletes a record, together with what others change in it at the same time. */
   async deleteRecord(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
-    await sendWrite(withoutZeros(checkOptions("deleteRecord", options)), (input) =>
+    await sendWrite(withoutZeros(options), (input) =>
       this.client.request("DELETE /v1/record/{ns}/{key}", { ...input, ns: namespace, key }),
     );
   }
 
   /** All keys that begin with `prefix`, in order. Records and other types have lists of their own. */
   async *list(namespace: string, options: ListOptions = {}): AsyncGenerator<Item, void> {
-    const items = allItems(checkOptions("list", options), (input): Promise<KvList> =>
+    const items = allItems(options, (input): Promise<KvList> =>
       this.client.request("GET /v1/kv/{ns}", { ...input, ns: namespace }),
     );
     for await (const item of items) {
@@ -194,7 +197,7 @@ export class NodeClient {
     key: string,
     options: CallOptions = {},
   ): Promise<number | bigint | undefined> {
-    const input = { ...checkOptions("getCounter", options), ns: namespace, key };
+    const input = { ...options, ns: namespace, key };
     const counter = await ifFound(this.client.request("GET /v1/counter/{ns}/{key}", input));
     return counter && readCounterValue(counter.value);
   }
@@ -210,7 +213,7 @@ export class NodeClient {
     options: CallOptions = {},
   ): Promise<number | bigint> {
     const input = {
-      ...checkOptions("addToCounter", options),
+      ...options,
       ns: namespace,
       key,
       json: { by: counterStepText(by) },
@@ -222,7 +225,7 @@ export class NodeClient {
   /** Deletes a counter, together with what others add to it at the same time. */
   async deleteCounter(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
     await this.client.request("DELETE /v1/counter/{ns}/{key}", {
-      ...checkOptions("deleteCounter", options),
+      ...options,
       ns: namespace,
       key,
     });
@@ -233,7 +236,7 @@ export class NodeClient {
     namespace: string,
     options: ListOptions = {},
   ): AsyncGenerator<{ readonly key: string; readonly value: number | bigint }, void> {
-    const items = allItems(checkOptions("listCounters", options), (input) =>
+    const items = allItems(options, (input) =>
       this.client.request("GET /v1/counter/{ns}", { ...input, ns: namespace }),
     );
     for await (const { key, value } of items) yield { key, value: readCounterValue(value) };
@@ -246,7 +249,7 @@ export class NodeClient {
     elements: string | Iterable<string>,
     options: CallOptions = {},
   ): Promise<void> {
-    const input = { ...checkOptions("addToSet", options), ns: namespace, key };
+    const input = { ...options, ns: namespace, key };
     for (const add of elementBatches(elements))
       await this.client.request("POST /v1/set/{ns}/{key}", { ...input, json: { add } });
   }
@@ -258,7 +261,7 @@ export class NodeClient {
     elements: string | Iterable<string>,
     options: CallOptions = {},
   ): Promise<void> {
-    const input = { ...checkOptions("removeFromSet", options), ns: namespace, key };
+    const input = { ...options, ns: namespace, key };
     for (const remove of elementBatches(elements))
       await this.client.request("POST /v1/set/{ns}/{key}", { ...input, json: { remove } });
   }
@@ -270,7 +273,7 @@ export class NodeClient {
     options: CallOptions = {},
   ): Promise<boolean> {
     const input = {
-      ...checkOptions("isInSet", options),
+      ...options,
       ns: namespace,
       key,
       element: requireElement(element),
@@ -285,15 +288,15 @@ export class NodeClient {
     key: string,
     options: ListOptions = {},
   ): AsyncGenerator<string, void> {
-    const items = allItems(checkOptions("listElements", options), (input) =>
+    const items = allItems(options, (input) =>
       this.client.request("GET /v1/set/{ns}/{key}", { ...input, ns: namespace, key }),
     );
     for await (const { element } of items) yield element;
   }
 
   /** The keys that begin with `prefix`, of all sets that have elements. */
-  listSets(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
-    return allItems(checkOptions("listSets", options), (input) =>
+  async *listSets(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
+    yield* allItems(options, (input) =>
       this.client.request("GET /v1/set/{ns}", { ...input, ns: namespace }),
     );
   }
@@ -307,7 +310,7 @@ export class NodeClient {
   ): Promise<void> {
     const content = isBlob(value) ? await readBlob(value) : value;
     const input = {
-      ...checkOptions("appendToLog", options),
+      ...options,
       ns: namespace,
       key,
       ...plainValueBody(content, key),
@@ -316,22 +319,26 @@ export class NodeClient {
   }
 
   /** All items of a log, or the last `limit`, with the oldest first. A missing log is empty. */
-  readLog(namespace: string, key: string, options: ReadLogOptions = {}): Promise<LoggedValue[]> {
-    return readLogItems(this.client, { ns: namespace, key }, checkOptions("readLog", options));
+  async readLog(
+    namespace: string,
+    key: string,
+    options: ReadLogOptions = {},
+  ): Promise<LoggedValue[]> {
+    return readLogItems(this.client, { ns: namespace, key }, options);
   }
 
   /** Deletes a log, together with what others append to it at the same time. */
   async deleteLog(namespace: string, key: string, options: CallOptions = {}): Promise<void> {
     await this.client.request("DELETE /v1/log/{ns}/{key}", {
-      ...checkOptions("deleteLog", options),
+      ...options,
       ns: namespace,
       key,
     });
   }
 
   /** The keys that begin with `prefix`, of all logs that have items. */
-  listLogs(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
-    return allItems(checkOptions("listLogs", options), (input) =>
+  async *listLogs(namespace: string, options: ListOptions = {}): AsyncGenerator<string, void> {
+    yield* allItems(options, (input) =>
       this.client.request("GET /v1/log/{ns}", { ...input, ns: namespace }),
     );
   }
@@ -340,8 +347,8 @@ export class NodeClient {
    * First everything that a namespace holds, then `ready`, then changes as they happen, until the loop is left. It outlasts
    * restarts of the daemon. See `FollowEvent`.
    */
-  follow(namespace: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void> {
-    return followNamespace(this.client, namespace, checkOptions("follow", options), this.#closed);
+  async *follow(namespace: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void> {
+    yield* followNamespace(this.client, namespace, options, this.#closed);
   }
 
   /**
@@ -349,7 +356,7 @@ export class NodeClient {
    * `TIMEOUT`, whose `cause` is the last progress and says who lacks what.
    */
   async sync(options: SyncOptions = {}): Promise<SyncProgress> {
-    const { signal, onProgress, ...json } = checkOptions("sync", options);
+    const { signal, onProgress, ...json } = options;
     for await (const progress of this.client.stream("POST /v1/sync", {
       json,
       ...(signal && { signal }),
@@ -370,16 +377,15 @@ export class NodeClient {
   }
 }
 
-/** Returns the options that stand beside `put` and `delete` instead of after them, and warns of anything else there. */
-function optionsAmong(writes: Writes): PutOptions {
-  const { takes } = methodOptions.write;
-  const known = ["put", "delete", ...takes];
-  const isBare = !("put" in writes || "delete" in writes); // `refuseBareValues` reports that.
-  for (const option of isBare ? [] : unknownOptions(writes, known))
-    warnOfOption("write", option, adviceFor(option, known));
-  const options = Object.entries(writes).filter(([name]) => takes.some((each) => each === name));
-  return withoutZeros(Object.fromEntries(options));
+/** Adds the options that stand beside `put` and `delete` instead of after them, and refuses anything else there. */
+function optionsOfWrite(writes: Writes, options: PutOptions): PutOptions {
+  refuseBareValues(writes);
+  const { put: _put, delete: _delete, ...beside } = writes;
+  refuseUnknownOptions("write", beside, writeParts);
+  return { ...withoutZeros(beside), ...options };
 }
+
+const writeParts = ["put", "delete", ...methodOptions.write.takes];
 
 /** Where earlier releases ignored `copies` and `ttlMs`, programs may pass 0 or null for "none", which the daemon would refuse. */
 function withoutZeros(options: PutOptions): PutOptions {

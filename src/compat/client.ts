@@ -1,6 +1,12 @@
 /** The deprecated client methods of 4c7cefb, one for each route. */
 import type { Static, TSchema } from "typebox";
+import {
+  checkMethods,
+  refuseUnknownOptions,
+  withCheckedArguments,
+} from "../api/client/check-options.ts";
 import type { CallOptions, Client, Input, Named, Output } from "../api/client/client.ts";
+import { callOptions, type OptionRow, promisedOptions } from "../api/client/option-table.ts";
 import { type UntypedClient, valueBody } from "../api/client/request.ts";
 import type { OpenapiRoute } from "../api/openapi.ts";
 import { valueTypes } from "../api/plain-value.ts";
@@ -143,15 +149,40 @@ export type OldMethods = {
   [M in keyof Irregular]: Deprecated<Parameters<Irregular[M]>, ReturnType<Irregular[M]>>;
 };
 
+function optionRow([route, part]: Row): OptionRow {
+  const after = route.split("{").length - Number(part === undefined);
+  return { after, takes: [...callOptions, ...(promisedOptions[route] ?? [])] };
+}
+
+const irregularOptions: Readonly<Record<keyof Irregular, OptionRow>> = {
+  members: optionRow(["GET /v1/members", "query"]),
+  membersWatch: optionRow(["GET /v1/members/watch", "query"]),
+  memberForget: optionRow(["POST /v1/members/forget", "json"]),
+  kvGetRaw: optionRow(["GET /v1/kv/{ns}/{key}"]),
+  kvWrite: { after: 2, takes: [...callOptions, "copies", "ttlMs", "atomic"] },
+  kvImport: { after: 2, takes: [...callOptions, "atomic"] },
+  counterAdd: optionRow(["POST /v1/counter/{ns}/{key}", "json"]),
+  explain: optionRow(["GET /v1/explain/{ns}/{key}", "query"]),
+  docState: optionRow(["GET /v1/doc/{ns}/{key}/state"]),
+  shareAddStream: { after: 2, takes: callOptions },
+  blocksImport: optionRow(["PUT /v1/blocks", "bytes"]),
+};
+
 export function withOldMethods(client: Client<ServedRoutes>): Client<ServedRoutes> & OldMethods {
   const regular = Object.entries({ request, stream, streamBytes }).flatMap(([how, rows]) => {
     const call = (client as UntypedClient)[how as keyof UntypedClient];
-    return Object.entries<Row>(rows).map(([name, row]) => [
-      name,
-      (...given: unknown[]) => call(row[0], inputOf(row, given)),
-    ]);
+    return Object.entries<Row>(rows).map(([name, row]) => {
+      const send = (given: unknown[]): unknown => call(row[0], inputOf(row, given));
+      const method =
+        how === "request"
+          ? async (...given: unknown[]) => send(given)
+          : (...given: unknown[]) => send(given);
+      return [name, withCheckedArguments(name, optionRow(row), method)];
+    });
   });
-  return Object.assign(Object.fromEntries(regular), irregularMethods(client), client);
+  const irregular = irregularMethods(client);
+  checkMethods(irregular, irregularOptions);
+  return Object.assign(Object.fromEntries(regular), irregular, client);
 }
 
 function inputOf([route, part, field]: Row, given: unknown[]): Record<string, unknown> {
@@ -175,7 +206,12 @@ function oldMember(member: Member): OldMember {
   return { ...member, status: status === "offline" ? "left" : status, tags: labels };
 }
 
-function membersQuery({ status, tag = [] }: MembersQuery): PartOf<["GET /v1/members", "query"]> {
+function membersQuery({
+  status,
+  tag = [],
+  ...others
+}: MembersQuery): PartOf<["GET /v1/members", "query"]> {
+  refuseUnknownOptions("members", others, ["status", "tag"]);
   return { label: tag, ...(status && { status: status === "left" ? "offline" : status }) };
 }
 
@@ -221,7 +257,7 @@ function irregularMethods(client: Client<ServedRoutes>) {
       });
       return { kind: headers["coterie-value-kind"] as Value["kind"], bytes };
     },
-    kvWrite(
+    async kvWrite(
       ns: string,
       ops: Readonly<BodyOf<"POST /v1/kv/{ns}">["ops"]>,
       { atomic = false, ...options }: AtomicOptions = {},
@@ -243,7 +279,7 @@ function irregularMethods(client: Client<ServedRoutes>) {
         body,
       });
     },
-    counterAdd(ns: string, key: string, by: bigint | number, options?: CallOptions) {
+    async counterAdd(ns: string, key: string, by: bigint | number, options?: CallOptions) {
       const json = { by: String(by) };
       return client.request("POST /v1/counter/{ns}/{key}", { ...options, ns, key, json });
     },

@@ -1,4 +1,5 @@
-import { checkOptions } from "../api/client/check-options.ts";
+import { checkArguments } from "../api/client/check-options.ts";
+import { functionOptions } from "../api/client/option-table.ts";
 import type { ConfigFlags } from "../config/config.ts";
 import type { ReadyInfo } from "../daemon/node-options.ts";
 import { requireRecentNode } from "../host/platform/runtime.ts";
@@ -20,7 +21,7 @@ export type DaemonOptions = {
  * @deprecated Use `openNode`, which leaves the signals and output of the process alone.
  */
 export async function runDaemon(options: DaemonOptions): Promise<number> {
-  checkOptions("runDaemon", options);
+  checkArguments("runDaemon", functionOptions.runDaemon, arguments);
   const { dataDir, flags: settings, enableFaults, lifeline = false, joinTicket: ticket } = options;
   requireRecentNode("runDaemon", dataDir);
   const { runUntilStopped } = await import("../daemon/commands/foreground.ts");

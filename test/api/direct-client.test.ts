@@ -26,7 +26,7 @@ const calls: ((client: Client) => Promise<unknown>)[] = [
   (client) => client.request("GET /v1/kv/{ns}/{key}", at),
   (client) => client.kvGetRaw(at.ns, at.key),
   (client) => client.request("GET /v1/kv/{ns}/{key}", { ...at, key: "missing" }),
-  (client) => client.request("GET /v1/kv/{ns}", { ...at, query: { limit: -1 } }),
+  (client) => client.request("GET /v1/kv/{ns}", { ns: at.ns, query: { limit: -1 } }),
   (client) => client.request("GET /v1/status", { signal: AbortSignal.abort() }),
   (client) =>
     client.request("PUT /v1/kv/{ns}/{key}", {
@@ -40,8 +40,8 @@ const calls: ((client: Client) => Promise<unknown>)[] = [
       .request("PUT /v1/kv/{ns}/{key}", { ...at, ns: "other", type: "text/plain", body: "" })
       .then(Object.keys),
   (client) =>
-    Array.fromAsync(client.stream("GET /v1/watch/{ns}", { ...at, query: { cursor: "wrong" } })),
-  (client) => text(client.streamBytes("GET /v1/export/{ns}", at)),
+    Array.fromAsync(client.stream("GET /v1/watch/{ns}", { ns: at.ns, query: { cursor: "wrong" } })),
+  (client) => text(client.streamBytes("GET /v1/export/{ns}", { ns: at.ns })),
   (client) =>
     Array.fromAsync(
       client.stream("POST /v1/import/{ns}", lines('{"key":"k","value":1}\nbroken\n')),

@@ -1,6 +1,6 @@
-/** No option of the library is ignored: it works, causes a warning, or is refused as it was in the last release. */
+/** No option of the library is ignored: it works, or is refused. unknown-options.test.ts tries every function. */
 import { pathToFileURL } from "node:url";
-import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from "vitest";
 import * as Y from "yjs";
 import {
   functionOptions,
@@ -9,11 +9,12 @@ import {
   promisedOptions,
   testnetOptions,
 } from "../../src/api/client/option-table.ts";
-import * as browser from "../../src/browser.ts";
+import type * as browser from "../../src/browser.ts";
 import * as library from "../../src/index.ts";
-import { DocProvider, TextBinding } from "../../src/yjs.ts";
+import type * as plugin from "../../src/plugin.ts";
+import { type DocProvider, TextBinding } from "../../src/yjs.ts";
 import type { CheckOptions } from "../../testnet/checkers/check.ts";
-import { Testnet, testnet } from "../../testnet/index.ts";
+import type { Testnet, testnet } from "../../testnet/index.ts";
 import { collect, type Fixture, startFixture } from "../support/api-server.ts";
 import { codedError } from "../support/coded-error.ts";
 
@@ -25,7 +26,6 @@ let fixture: Fixture;
 let node: NodeClient;
 let run = 0;
 let ns = "";
-let warnings: string[] = [];
 
 beforeAll(async () => {
   fixture = await startFixture();
@@ -34,10 +34,6 @@ beforeAll(async () => {
 afterAll(() => fixture.close());
 beforeEach(() => {
   ns = `n${++run}`;
-  warnings = [];
-  const spy = vi.spyOn(process, "emitWarning");
-  spy.mockImplementation((text) => void warnings.push(String(text)));
-  return () => spy.mockRestore();
 });
 
 /** What each method takes between the namespace and its options. */
@@ -98,9 +94,19 @@ describe("the table", () => {
       runDaemon: Last<Parameters<typeof library.runDaemon>>;
       TextBinding: Last<ConstructorParameters<typeof TextBinding>>;
       DocProvider: Last<ConstructorParameters<typeof DocProvider>>;
-    }>();
-    expectTypeOf<Taken<typeof testnetOptions>>().toEqualTypeOf<{
       testnet: Last<Parameters<typeof testnet>>;
+      defineRoute: Last<Parameters<typeof plugin.defineRoute>>;
+      listRegisters: Last<Parameters<typeof plugin.listRegisters>>;
+    }>();
+    type OfTestnet = Taken<typeof testnetOptions>;
+    expectTypeOf<{
+      [
+        Name in keyof OfTestnet as [OfTestnet[Name]] extends [never] ? never : Name
+      ]: OfTestnet[Name];
+    }>().toEqualTypeOf<{
+      sleep: Last<Parameters<Testnet["sleep"]>>;
+      roam: Last<Parameters<Testnet["roam"]>>;
+      link: Last<Parameters<Testnet["link"]>>;
       converge: Last<Parameters<Testnet["converge"]>>;
       heal: Last<Parameters<Testnet["heal"]>>;
       kill: Last<Parameters<Testnet["kill"]>>;
@@ -150,92 +156,90 @@ describe("the table", () => {
     const plain = await traceOf(method, {});
     for (const option of methodOptions[method].takes)
       expect(await traceOf(method, { [option]: samples[option] ?? 7 }), option).not.toBe(plain);
-    expect(warnings).toEqual([]);
   });
 });
 
 describe("an option without an effect", () => {
-  test.each(methods.filter((each) => each !== "sync"))("causes one warning in %s", async (name) => {
-    for (const options of [{ signl: 1, absent: undefined }, { signl: 2 }, undefined])
+  const refusalOf = async (call: () => unknown): Promise<string> => {
+    const { message, hint } = await codedError(call, "BAD_REQUEST");
+    return `${message}; ${hint}`;
+  };
+
+  test.each(methods)("is refused by %s, unless it is undefined", async (name) => {
+    expect(await refusalOf(() => callWith(node, name, { signl: 1 }))).toBe(
+      `${name} cannot take the option "signl", and did nothing; did you mean "signal"?`,
+    );
+    if (name === "sync") return; // It would wait for another member.
+    for (const options of [{ absent: undefined }, undefined, null])
       await callWith(node, name, options);
-    expect(warnings).toEqual([`${name} ignores the option "signl"; did you mean "signal"?`]);
   });
 
-  test("is refused by sync, as before", async () => {
-    const error = await codedError(() => node.sync({ copeis: 2 } as never), "BAD_REQUEST");
-    expect(error.hint).toBe('did you mean "copies"?');
+  type Loose = Record<Method, (...given: unknown[]) => Promise<unknown>>;
+  const deletion = "DELETE /v1/record/{ns}/{key}";
+  const request = (input: object): Promise<unknown> =>
+    node.client.request(deletion, { ns, key: "k", ...input });
+
+  test.each<[string, (loose: Loose) => Promise<unknown>]>([
+    [
+      '"dryRun", and did nothing; this call has no preview',
+      (on) => on.deleteRecord(ns, "k", { dryRun: true }),
+    ],
+    ['"dryRun", and did nothing; this call has no preview', () => request({ dryRun: true })],
+    [
+      '"ifAbsent", and did nothing; it takes signal, timeoutMs, copies, ttlMs',
+      (on) => on.put(ns, "k", 2, { ifAbsent: true }),
+    ],
+    ['did you mean "ttlMs"?', (on) => on.put(ns, "k", 2, { ttl: 5 })],
+    ["only put and write can give a lifetime", (on) => on.delete(ns, "k", { ttlMs: 5 })],
+    ['did you mean "delete"?', (on) => on.write(ns, { put: { k: 2 }, del: ["a"] })],
+    ["give delete: [key]", (on) => on.write(ns, { delete: "k" })],
+    ["not in an object (Number)", (on) => on.put(ns, "k", 2, 60_000)],
+    ["not in an object (Map)", (on) => on.delete(ns, "k", new Map([["copies", 1]]))],
+    ["not in an object (String)", (on) => on.addToSet(ns, "k", "a", "b")],
+    ["all options go in one object, as argument 3", (on) => on.delete(ns, "k", {}, { copies: 1 })],
+    ['"key" cannot be of type Object', (on) => on.delete(ns, { prefix: "k" })],
+    ['"key" cannot be of type Null', (on) => on.put(ns, null, 2)],
+    ['"prefix" cannot be of type Null', () => callWith(node, "list", { prefix: null })],
+    ['did you mean "record"?', () => callWith(node, "follow", { types: ["register", "records"] })],
+    ["a route's own options go in query or json", () => request({ limit: 1 })],
+    ['did you mean "copies"?', () => request({ query: { copeis: 1 } })],
+    ["a query of type URLSearchParams", () => request({ query: new URLSearchParams("copies=1") })],
+    ["takes no body", () => request({ json: { dryRun: true } })],
+    ["both json and body", () => request({ json: {}, body: "" })],
+    ['members cannot take the option "label"', () => node.client.members({ label: [] } as never)],
+    [
+      'kvDelete cannot take the option "dryRun"',
+      () => node.client.kvDelete(ns, "k", { dryRun: true } as never),
+    ],
+  ])("rejects, and changes nothing: %s", async (text, call) => {
+    await node.put(ns, "k", 1);
+    await node.updateRecord(ns, "k", { a: 1 });
+    const called = call(node as unknown as Loose);
+    expect(await refusalOf(() => called)).toContain(text);
+    expect(await collect(node.list(ns))).toEqual([{ key: "k", value: 1 }]);
+    expect(await node.getRecord(ns, "k")).toEqual({ a: 1 });
   });
 
-  test("leaves the result as it was", async () => {
-    await node.put(ns, "a", 1, { ttl: 5 } as never);
-    await node.write(ns, { put: { b: 2 }, del: ["a"] } as never);
-    expect(await collect(node.list(ns, { limit: 1 } as never))).toEqual([
-      { key: "a", value: 1 },
-      { key: "b", value: 2 },
-    ]);
-    expect(await collect(node.list(ns, "b" as never))).toHaveLength(2);
-    expect(await node.get(ns, "a", null as never)).toBe(1);
-    await node.delete(ns, "a", { ttlMs: 5 } as never);
-    expect(await node.get(ns, "a")).toBeUndefined();
-    expect(warnings).toEqual([
-      'put ignores the option "ttl"; did you mean "ttlMs"?',
-      'write ignores the option "del"; did you mean "delete"?',
-      'list ignores the option "limit"; it takes signal, timeoutMs, prefix',
-      "list ignores options that are not in an object (String); it takes signal, timeoutMs, prefix",
-      'delete ignores the option "ttlMs"; it takes signal, timeoutMs, copies',
-    ]);
+  test("is not the event that a method without parameters gets as a listener", () => {
+    const binding = new TextBinding({ node, namespace: ns, key: "k", text: new Y.Doc().getText() });
+    const destroy: (...given: unknown[]) => void = binding.destroy.bind(binding);
+    expect(() => destroy({ flush: true })).toThrow("destroy cannot take the option");
+    destroy(new Event("pagehide"), "SIGINT", 2);
   });
 
-  test("may be a type that follow does not know", async () => {
-    await callWith(node, "follow", { types: ["register", "records"] });
-    expect(warnings).toEqual([expect.stringMatching(/type "records".*did you mean "record"\?$/)]);
-  });
-
-  test("is named in the input of a route", async () => {
-    await node.client.request("GET /v1/kv/{ns}", { ns, limit: 1, qeury: {} } as never);
-    expect(warnings).toEqual([
-      `GET /v1/kv/{ns} ignores the option "limit"; a route's own options go in query or json`,
-      'GET /v1/kv/{ns} ignores the option "qeury"; did you mean "query"?',
-    ]);
-  });
-
-  test("is named by each function and constructor, and by a testnet", async () => {
-    const odd = { odd: 1 } as never;
-    const net = new Testnet({} as never, "", {});
-    const calls: Record<keyof typeof functionOptions | keyof typeof testnetOptions, () => unknown> =
-      {
-        connect: () => library.connect(odd),
-        "connect of coterie/browser": () => browser.connect(odd),
-        createClient: () => library.createClient("", odd),
-        openNode: () => library.openNode(odd),
-        runDaemon: () => library.runDaemon(odd),
-        TextBinding: () => new TextBinding(odd),
-        DocProvider: () => new DocProvider(odd),
-        testnet: () => testnet(odd),
-        converge: () => net.converge(odd),
-        heal: () => net.heal(odd),
-        kill: () => net.kill(0, odd),
-        exec: () => net.exec(0, "", odd),
-        check: () => net.check("set", odd),
-        chaos: () => net.chaos(odd),
-      };
-    // A warning that throws ends each call before it starts anything.
-    vi.mocked(process).emitWarning.mockImplementation((text) => {
-      throw new Error(String(text));
-    });
-    for (const [name, call] of Object.entries(calls))
-      await expect(async () => call()).rejects.toThrow(`${name} ignores the option "odd"`);
-    const { client } = browser.connect({ url: "", token: "" });
-    expect(() => client.request("GET /v1/id", odd)).toThrow('GET /v1/id ignores the option "odd"');
+  test("is not one that is inherited, or a cursor from empty storage", async () => {
+    const inherited = Object.create({ signal: AbortSignal.abort() }) as object;
+    await codedError(() => node.put(ns, "k", 1, inherited), "ABORTED");
+    for await (const { kind } of node.follow(ns, { cursor: null as never }))
+      if (kind === "ready") break;
   });
 
   test("is not one that the library passes to itself", async () => {
     await node.client.request("POST /v1/namespaces/{ns}", { ns: "@own", json: {} });
     const text = new Y.Doc().getText();
     const binding = new TextBinding({ node, namespace: "@own", key: "k", text });
-    await binding.synced;
+    await expect(binding.synced).resolves.toBeUndefined();
     binding.destroy();
-    expect(warnings).toEqual([]);
   });
 });
 
@@ -254,7 +258,6 @@ describe("an option that promises something", () => {
     await uncopied(() => node.write(ns, { put: { a: 1 }, copies } as never));
     await uncopied(() => client.request("PUT /v1/kv/{ns}/{key}", put));
     expect(await collect(node.list(ns))).toHaveLength(2);
-    expect(warnings).toEqual([]);
   });
 
   test("zero asks for nothing where it used to be ignored", async () => {

@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import fc from "fast-check";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { valueJson } from "../../src/api/value-json.ts";
 import { connect as connectPage } from "../../src/browser.ts";
 import { connect, type NodeClient, type OpenNode, openNode, StoredJson } from "../../src/index.ts";
@@ -12,7 +13,6 @@ import { freePort } from "../support/free-port.ts";
 const ns = "app";
 const dataDir = mkdtempSync(join(tmpdir(), "coterie-values-"));
 let nodes: { embedded: OpenNode; connected: NodeClient; browser: NodeClient };
-let warnings: string[];
 let keys = 0;
 const newKey = (): string => `k${++keys}`;
 
@@ -37,11 +37,6 @@ afterAll(async () => {
   await nodes.embedded.stop();
   rmSync(dataDir, { recursive: true });
 });
-beforeEach(() => {
-  warnings = [];
-  vi.spyOn(process, "emitWarning").mockImplementation((text) => void warnings.push(String(text)));
-});
-afterEach(() => void vi.restoreAllMocks());
 
 class Point {
   readonly x = 1;
@@ -94,6 +89,23 @@ const lost: unknown[] = [
   detached,
 ];
 
+const lostInside: unknown[] = [
+  bytes,
+  bytes.buffer,
+  Buffer.from(bytes),
+  Object.assign(new File([bytes], "logo.png"), { preview: "blob:1" }),
+  Object.assign(new Error("a"), { code: "EIO" }),
+  new (class Secret {
+    readonly #text = "a";
+    reveal(): string {
+      return this.#text;
+    }
+  })(),
+  () => 1,
+  Symbol("a"),
+  1n,
+];
+
 const writers = {
   put: (node, key, value) => node.put(ns, key, value),
   write: (node, key, value) => node.write(ns, { put: { [key]: value } }),
@@ -116,7 +128,6 @@ describe.each(["embedded", "connected", "browser"] as const)("%s", (transport) =
         await write(nodes[transport], key, written);
         expect(await read(key)).toEqual(expected);
       }
-      expect(warnings).toEqual([]);
     });
 
     test("refuses a value that would be lost whole, and keeps the old one", async () => {
@@ -127,16 +138,17 @@ describe.each(["embedded", "connected", "browser"] as const)("%s", (transport) =
       expect(await read(key)).toBe("old");
     });
 
-    test("stores the rest of a value, and names each lost part once", async () => {
+    test("refuses a value that would be lost in part, names the path, and keeps the old one", async () => {
       const key = newKey();
-      const value = { title: "a", items: [{ [key]: new Set([1]) }], "a b": bytes.buffer };
-      await write(nodes[transport], key, value);
-      await write(nodes[transport], key, value);
-      expect(await read(key)).toEqual({ title: "a", items: [{ [key]: {} }], "a b": {} });
-      expect(warnings).toEqual([
-        expect.stringContaining(`value.items[0].${key} (Set), value["a b"] (ArrayBuffer)`),
-      ]);
-      expect(warnings[0]).toContain(`"${key}`);
+      await write(nodes[transport], key, "old");
+      for (const part of [...lost, ...lostInside]) {
+        const value = { title: "a", items: [{ "a b": part }] };
+        await expect(write(nodes[transport], key, value)).rejects.toMatchObject({
+          ...refusal,
+          message: expect.stringContaining(`value.items[0]["a b"] of "${key}`),
+        });
+      }
+      expect(await read(key)).toBe("old");
     });
   });
 
@@ -167,7 +179,13 @@ describe.each(["embedded", "connected", "browser"] as const)("%s", (transport) =
 
   test("keys and fields are refused in a form that would write none of them", async () => {
     const node = nodes[transport];
-    for (const values of [new Map([["a", 1]]), Promise.resolve({ a: 1 })] as never[]) {
+    for (const values of [
+      new Map([["a", 1]]),
+      Promise.resolve({ a: 1 }),
+      [["a", 1]],
+      "text",
+      bytes,
+    ] as never[]) {
       await expect(node.write(ns, values)).rejects.toMatchObject(refusal);
       await expect(node.write(ns, { put: values })).rejects.toMatchObject(refusal);
       await expect(node.updateRecord(ns, "a", values)).rejects.toMatchObject(refusal);
@@ -192,6 +210,15 @@ describe.each(["embedded", "connected", "browser"] as const)("%s", (transport) =
       await expect(put(new Blob([bytes]).stream())).rejects.toMatchObject(refusal);
     const json = { ops: [{ key, value: new Set([1]) }] };
     await expect(client.request("POST /v1/kv/{ns}", { ns, json })).rejects.toMatchObject(refusal);
+    await expect(put("\ud800")).rejects.toMatchObject(refusal);
+    const nested = { tags: new Set([1]) };
+    for (const [route, input] of [
+      ["PUT /v1/multi/{ns}/{key}", { ns, key, json: nested }],
+      ["POST /v1/log/{ns}/{key}/lines", { ns, key, json: nested }],
+      ["POST /v1/set/{ns}/{key}", { ns, key, json: { add: new Set(["a"]) } }],
+      ["POST /v1/events/{topic}", { topic: key, json: nested }],
+    ] as const)
+      await expect(client.request(route, input as never)).rejects.toMatchObject(refusal);
     expect(await read(key)).toEqual(Uint8Array.of(1, 1));
   });
 });
@@ -207,20 +234,21 @@ test("a value may be changed as soon as the call returns", async () => {
   }
 });
 
-test("a loop over many keys gives ten warnings, and hides no other loss", () => {
-  for (let count = 0; count < 100; count++) valueJson({ ratio: NaN }, newKey());
-  expect(warnings).toHaveLength(10);
-  valueJson({ icon: bytes }, newKey());
-  expect(warnings[10]).toContain("value.icon (Uint8Array)");
-});
-
-test("a browser warns on its console", () => {
-  const warn = vi.spyOn(console, "warn").mockReturnValue();
-  vi.stubGlobal("process", undefined);
-  try {
-    valueJson({ seen: new Map() }, "page");
-  } finally {
-    vi.unstubAllGlobals();
-  }
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining("value.seen (Map)"));
+test("the path leads to a loss wherever it is, also through a shared object", () => {
+  const steps = fc.array(fc.oneof(fc.nat(3), fc.constantFrom("a", "名", "a b")));
+  fc.assert(
+    fc.property(steps, (path) => {
+      const shared = { fine: [1] };
+      const around = (inner: unknown, step: string | number): unknown =>
+        typeof step === "number"
+          ? [...Array.from({ length: step }, () => shared), inner]
+          : { shared, [step]: inner };
+      const text = path.map((step) => (step === "a" ? ".a" : `[${JSON.stringify(step)}]`)).join("");
+      expect(() => valueJson({ top: path.reduceRight(around, NaN) }, "k")).toThrow(
+        `value.top${text} of "k" (NaN)`,
+      );
+      const whole = path.reduceRight(around, 1);
+      expect(JSON.parse(valueJson(whole, "k"))).toEqual(whole);
+    }),
+  );
 });

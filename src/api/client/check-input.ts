@@ -1,50 +1,58 @@
 /** Makes sure that no part of a route's input is dropped in silence. Runs in browsers too. */
-import { suggest } from "../../core/suggest.ts";
 import type { RouteName } from "../route.ts";
-import { unknownOptions, warnOfOption } from "./check-options.ts";
-import { inputOptions, promisedOptions } from "./option-table.ts";
+import { typeTagOf } from "../value-json.ts";
+import { checkArguments, failingGenerator, refusal } from "./check-options.ts";
+import { inputOptions, type OptionRow, promisedOptions } from "./option-table.ts";
 import type { RawInput, UntypedClient } from "./request.ts";
 import { type PutOptions, writeInputOf } from "./write-options.ts";
 
 type Input = RawInput & PutOptions & { readonly dryRun?: unknown };
 
+type Call = [route: RouteName, input?: Input | undefined];
+
+/** A mistake fails the call as a refusal by the daemon would. */
 export function withCheckedInput(client: UntypedClient): UntypedClient {
   return {
-    request: (name, input) => client.request(name, checkInput(name, input)),
-    requestBytes: (name, input) => client.requestBytes(name, checkInput(name, input)),
-    stream: (name, input) => client.stream(name, checkInput(name, input)),
-    streamBytes: (name, input) => client.streamBytes(name, checkInput(name, input)),
+    request: async (...call) => client.request(call[0], checkInput(call)),
+    requestBytes: async (...call) => client.requestBytes(call[0], checkInput(call)),
+    stream: (...call) => checkedStream(call, client.stream),
+    streamBytes: (...call) => checkedStream(call, client.streamBytes),
   };
 }
 
-/** Moves the route's `promisedOptions` into `query`, and warns of whatever else has no effect. */
-function checkInput(route: RouteName, given: Input | undefined): RawInput {
-  const input = given ?? {};
-  const promised = promisedOptions[route] ?? [];
-  const parameters: string[] = route.match(/(?<=\{)\w+/g) ?? [];
-  const known = [...parameters, ...inputOptions, ...promised];
-  for (const option of unknownOptions(input, known)) {
-    if (option === "ttlMs") continue; // `toRequest` refuses it.
-    const meant = suggest(option, known);
-    const advice = meant ? `did you mean "${meant}"?` : "a route's own options go in query or json";
-    warnOfOption(route, option, advice);
+function checkedStream<Item>(
+  call: Call,
+  open: (route: RouteName, input: RawInput) => AsyncIterable<Item>,
+): AsyncIterable<Item> {
+  try {
+    return open(call[0], checkInput(call));
+  } catch (error) {
+    return failingGenerator(error);
   }
-  const moved = promised.filter((option) => input[option] !== undefined);
-  if (moved.length === 0) return input;
+}
+
+function rowOf(route: RouteName): OptionRow {
+  const parameters: string[] = route.match(/(?<=\{)\w+/g) ?? [];
+  const takes = [...parameters, ...inputOptions, ...(promisedOptions[route] ?? [])];
+  return { after: 1, takes, advice: "a route's own options go in query or json" };
+}
+
+/** Moves the route's `promisedOptions` into `query`. Throws `BAD_REQUEST` for whatever else would not reach the daemon. */
+function checkInput(call: Call): RawInput {
+  const [route, given] = call;
+  checkArguments(route, rowOf(route), call);
+  const input = given ?? {};
+  const queryType = typeTagOf(input.query ?? {});
+  if (queryType !== "Object")
+    throw refusal(route, `a query of type ${queryType}`, "give a plain object");
+  if (input.json !== undefined && input.body !== undefined)
+    throw refusal(route, "both json and body", "give one of them");
+  if (route.startsWith("GET ") && (input.json ?? input.body) !== undefined)
+    throw refusal(route, "a body", "its options go in query");
+  const promised = promisedOptions[route] ?? [];
+  if (promised.every((option) => input[option] === undefined)) return input;
   const { copies, ttlMs, dryRun, ...rest } = input;
-  const { query, ...call } = writeInputOf({
-    ...rest,
-    // Zero copies ask for nothing, and the daemon would refuse them.
-    copies: (moved.includes("copies") && copies) || undefined,
-    ttlMs: moved.includes("ttlMs") ? ttlMs : undefined,
-  });
-  return {
-    ...call,
-    ...(!moved.includes("ttlMs") && { ttlMs }),
-    query: {
-      ...rest.query,
-      ...query,
-      ...(moved.includes("dryRun") && !!dryRun && { dryRun: true }),
-    },
-  };
+  // Zero copies ask for nothing, and the daemon would refuse them.
+  const { query, ...options } = writeInputOf({ ...rest, copies: copies || undefined, ttlMs });
+  return { ...options, query: { ...rest.query, ...query, ...(!!dryRun && { dryRun: true }) } };
 }

@@ -1,68 +1,115 @@
-/** Tells a program of its options that have no effect. Runs in browsers too. */
+/** Refuses the arguments that a function of the library would otherwise ignore, before it does anything. Runs in browsers too. */
 import { CoterieError } from "../../core/errors.ts";
 import { suggest } from "../../core/suggest.ts";
 import { typeTagOf } from "../value-json.ts";
-import { emitWarning } from "../warning.ts";
-import { functionOptions, methodOptions, type OptionRow, testnetOptions } from "./option-table.ts";
+import type { OptionRow } from "./option-table.ts";
+
+type AnyFunction = (...given: never) => unknown;
 
 const refusalReasons = new Map([
-  ["ttlMs", "only plain values can have a lifetime"],
+  ["ttlMs", "only put and write can give a lifetime"],
   ["copies", "this call cannot wait for copies, but sync waits for all data of this node"],
+  ["dryRun", "this call has no preview"],
 ]);
 
-const rows = { ...methodOptions, ...functionOptions, ...testnetOptions };
-
-/** Returns the options that `name` takes, and warns of the others. Throws `BAD_REQUEST` for those that its row refuses. */
-export function checkOptions<Options extends object>(
-  name: keyof typeof rows,
-  given: Options,
-): Options {
-  const { takes, refuses = [] }: OptionRow = rows[name];
-  const type = typeTagOf(given ?? {});
-  if (type !== "Object")
-    warnOnce(`${name} ignores options that are not in an object (${type}); ${listText(takes)}`);
-  const options = (typeof given === "object" ? (given ?? {}) : {}) as Record<string, unknown>;
-  for (const option of type === "Object" ? unknownOptions(options, takes) : []) {
-    if (refuses === "all others" || refuses.includes(option)) {
-      const message = `${name} cannot take the option "${option}", and did nothing`;
-      const reason = refusalReasons.get(option);
-      throw new CoterieError("BAD_REQUEST", reason ? `${message}: ${reason}` : message, {
-        hint: adviceFor(option, takes),
-      });
-    }
-    warnOfOption(name, option, adviceFor(option, takes));
+/** Throws `BAD_REQUEST` for an unknown option, options that are not an object, or an argument after them. */
+export function checkArguments(name: string, row: OptionRow, given: ArrayLike<unknown>): void {
+  const { after, takes, advice } = row;
+  for (let at = after; at < given.length; at++) {
+    const argument = given[at];
+    if (argument === undefined || argument === null) continue;
+    const type = typeTagOf(argument);
+    const isInPlace = at === after && takes.length > 0;
+    if (type === "Object" && (isInPlace || takes.length === 0))
+      refuseUnknownOptions(name, argument, takes, advice);
+    else if (isInPlace)
+      throw refusal(name, `options that are not in an object (${type})`, listText(takes));
+    // A function without parameters may serve as a listener, which gets an event or a signal's name.
+    else if (after > 0 || takes.length > 0)
+      throw refusal(name, `argument ${at + 1} (${type})`, placeText(row));
   }
-  const taken = takes.filter((option) => options[option] !== undefined);
-  return Object.fromEntries(taken.map((option) => [option, options[option]])) as Options;
+}
+
+/** Returns `run` with `checkArguments` before it. An asynchronous function rejects instead of throwing. */
+export function withCheckedArguments<Run extends AnyFunction>(
+  name: string,
+  row: OptionRow,
+  run: Run,
+): Run {
+  const kind = typeTagOf(run);
+  function checked(this: unknown, ...given: unknown[]): unknown {
+    try {
+      checkArguments(name, row, given);
+    } catch (error) {
+      if (kind === "AsyncFunction") return Promise.reject(error);
+      if (kind === "AsyncGeneratorFunction") return failingGenerator(error);
+      throw error;
+    }
+    if (row.takes.length > 0 && given.length > row.after)
+      given[row.after] = copyOf(given[row.after] ?? {}, row.takes);
+    return Reflect.apply(run, this, given);
+  }
+  return checked as AnyFunction as Run;
+}
+
+/** Replaces the methods of an object or a prototype with checked ones. */
+export function checkMethods<Name extends string>(
+  target: Record<NoInfer<Name>, AnyFunction>,
+  rows: Readonly<Record<Name, OptionRow>>,
+): void {
+  for (const name of Object.keys(rows) as Name[])
+    target[name] = withCheckedArguments(name, rows[name], target[name]);
 }
 
 /** An option whose value is undefined counts as absent. */
-export function unknownOptions(given: object, known: readonly string[]): string[] {
-  return Object.entries(given).flatMap(([option, value]) =>
-    value === undefined || known.includes(option) ? [] : [option],
-  );
+export function refuseUnknownOptions(
+  name: string,
+  options: object,
+  known: readonly string[],
+  otherwise: string = listText(known),
+): void {
+  for (const [option, value] of Object.entries(options)) {
+    if (value === undefined || known.includes(option)) continue;
+    const hint = refusalReasons.get(option) ?? adviceFor(option, known, otherwise);
+    throw refusal(name, `the option ${JSON.stringify(option)}`, hint);
+  }
 }
 
 /** Names the near match, or else all that are known. */
-export function adviceFor(word: string, known: readonly string[]): string {
+export function adviceFor(
+  word: string,
+  known: readonly string[],
+  otherwise: string = listText(known),
+): string {
   const meant = suggest(word, known);
-  return meant === undefined ? listText(known) : `did you mean "${meant}"?`;
+  return meant === undefined ? otherwise : `did you mean "${meant}"?`;
+}
+
+export function refusal(name: string, what: string, hint: string): CoterieError {
+  return new CoterieError("BAD_REQUEST", `${name} cannot take ${what}, and did nothing`, { hint });
+}
+
+/** Also copies inherited options, which a spread would drop. */
+function copyOf(options: object, takes: readonly string[]): object {
+  const copy: Record<string, unknown> = {};
+  for (const option of takes) {
+    const value: unknown = Reflect.get(options, option);
+    if (value !== undefined) copy[option] = value;
+  }
+  return copy;
 }
 
 function listText(known: readonly string[]): string {
-  return `it takes ${known.join(", ")}`;
+  return `it takes ${known.join(", ") || "no options"}`;
 }
 
-export function warnOfOption(name: string, option: string, advice: string): void {
-  warnOnce(`${name} ignores the option ${JSON.stringify(option)}; ${advice}`);
+function placeText({ after, takes }: OptionRow): string {
+  if (takes.length > 0) return `all options go in one object, as argument ${after + 1}`;
+  return `it takes ${after} ${after === 1 ? "argument" : "arguments"}`;
 }
 
-const warned = new Set<string>();
-/** A program that passes its data as options must not fill the memory or the console. */
-const warningsMax = 1_000;
-
-export function warnOnce(message: string): void {
-  if (warned.has(message) || warned.size >= warningsMax) return;
-  warned.add(message);
-  emitWarning(message, "COTERIE_IGNORED_OPTION");
+/** Throws when it is first read. */
+// oxlint-disable-next-line require-yield
+export async function* failingGenerator(reason: unknown): AsyncGenerator<never> {
+  throw reason;
 }

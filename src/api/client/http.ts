@@ -38,6 +38,8 @@ export function openRequest(connection: Connection, sent: HttpRequest): OpenRequ
   // without a server name, the agent compiles a pattern for IPv6 addresses to find one: 7 ms of a command
   const options = { socketPath, agent, signal, method, path, headers, servername: "" };
   const request = httpRequest(options);
+  // Node would not announce the body of a DELETE, so the daemon would delete instead of refusing it.
+  if (method === "DELETE") request.useChunkedEncodingByDefault = true;
   const answered = new Promise<IncomingMessage>((resolve, reject) => {
     request.once("response", (response) => {
       // Ahead of Node, which would begin a shutdown: closing a pipe during that can crash Wine.

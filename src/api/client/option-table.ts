@@ -1,59 +1,80 @@
 /**
- * The options of everything that the library offers. test/client/options.test.ts compares these tables with the types, the methods and
- * the routes.
+ * The arguments of everything that the library offers. Whatever is not listed here is refused. test/client/options.test.ts compares
+ * these tables with the types, the methods and the routes.
  */
 import type { RouteName } from "../route.ts";
 
 export type OptionRow = {
+  /** How many arguments precede the options. */
+  readonly after: number;
   readonly takes: readonly string[];
-  /** These throw instead of causing a warning. Add none: a call that ran in a release must keep running. */
-  readonly refuses?: readonly string[] | "all others";
+  /** The hint for an option that resembles none of them, in place of their list. */
+  readonly advice?: string;
 };
 
-const call = ["signal", "timeoutMs"] as const;
-const read = { takes: call } as const;
-const list = { takes: [...call, "prefix"] } as const;
-const put = { takes: [...call, "copies", "ttlMs"] } as const;
-const recordWrite = { takes: [...call, "copies"], refuses: ["ttlMs"] } as const;
-const localWrite = { takes: call, refuses: ["copies", "ttlMs"] } as const;
+export const callOptions = ["signal", "timeoutMs"] as const;
+const list = [...callOptions, "prefix"] as const;
+const copied = [...callOptions, "copies"] as const;
+const put = [...copied, "ttlMs"] as const;
+
+/** The row of a function that has this many parameters, and no options. */
+export function noOptions(after: number): OptionRow & { readonly takes: readonly never[] } {
+  return { after, takes: [] };
+}
 
 /** The methods of `NodeClient`. */
 export const methodOptions = {
-  get: read,
-  put,
-  delete: { takes: [...call, "copies"] },
-  write: put,
-  list,
-  getRecord: read,
-  updateRecord: recordWrite,
-  deleteRecord: recordWrite,
-  listRecords: list,
-  getCounter: read,
-  addToCounter: localWrite,
-  deleteCounter: localWrite,
-  listCounters: list,
-  addToSet: localWrite,
-  removeFromSet: localWrite,
-  isInSet: read,
-  listElements: list,
-  listSets: list,
-  appendToLog: localWrite,
-  readLog: { takes: [...call, "limit", "before"] },
-  deleteLog: localWrite,
-  listLogs: list,
-  follow: { takes: ["signal", "prefix", "types", "values", "cursor"] },
-  sync: {
-    takes: [...call, "copies", "with", "all", "namespace", "folder", "onProgress"],
-    refuses: "all others",
-  },
+  get: { after: 2, takes: callOptions },
+  put: { after: 3, takes: put },
+  delete: { after: 2, takes: copied },
+  write: { after: 2, takes: put },
+  list: { after: 1, takes: list },
+  getRecord: { after: 2, takes: callOptions },
+  updateRecord: { after: 3, takes: copied },
+  deleteRecord: { after: 2, takes: copied },
+  listRecords: { after: 1, takes: list },
+  getCounter: { after: 2, takes: callOptions },
+  addToCounter: { after: 3, takes: callOptions },
+  deleteCounter: { after: 2, takes: callOptions },
+  listCounters: { after: 1, takes: list },
+  addToSet: { after: 3, takes: callOptions },
+  removeFromSet: { after: 3, takes: callOptions },
+  isInSet: { after: 3, takes: callOptions },
+  listElements: { after: 2, takes: list },
+  listSets: { after: 1, takes: list },
+  appendToLog: { after: 3, takes: callOptions },
+  readLog: { after: 2, takes: [...callOptions, "limit", "before"] },
+  deleteLog: { after: 2, takes: callOptions },
+  listLogs: { after: 1, takes: list },
+  follow: { after: 1, takes: ["signal", "prefix", "types", "values", "cursor"] },
+  sync: { after: 0, takes: [...copied, "with", "all", "namespace", "folder", "onProgress"] },
+} as const satisfies Record<string, OptionRow>;
+
+/** The methods that `openNode` adds. */
+export const openNodeOptions = {
+  drain: noOptions(1),
+  untilInSync: noOptions(1),
+  stop: noOptions(0),
+} as const satisfies Record<string, OptionRow>;
+
+/** The methods of `DocProvider`. */
+export const providerOptions = {
+  on: noOptions(2),
+  off: noOptions(2),
+  once: noOptions(2),
+  connect: noOptions(0),
+  stopWaiting: noOptions(0),
+  disconnect: noOptions(0),
+  destroy: noOptions(0),
 } as const satisfies Record<string, OptionRow>;
 
 /** Functions and constructors. */
 export const functionOptions = {
-  connect: { takes: ["dataDir"] },
-  "connect of coterie/browser": { takes: ["url", "token"] },
-  createClient: { takes: ["exactJson", "onWarning", "onWrite"] },
+  connect: { after: 0, takes: ["dataDir"] },
+  "connect of coterie/browser": { after: 0, takes: ["url", "token"] },
+  createClient: { after: 1, takes: ["exactJson", "onWarning", "onWrite"] },
   openNode: {
+    after: 0,
     takes: [
       "dataDir",
       "create",
@@ -69,16 +90,17 @@ export const functionOptions = {
       "onProgress",
     ],
   },
-  runDaemon: { takes: ["dataDir", "flags", "enableFaults", "lifeline", "joinTicket", "onReady"] },
-  TextBinding: { takes: ["node", "namespace", "key", "text", "onStatus"] },
+  runDaemon: {
+    after: 0,
+    takes: ["dataDir", "flags", "enableFaults", "lifeline", "joinTicket", "onReady"],
+  },
+  TextBinding: { after: 0, takes: ["node", "namespace", "key", "text", "onStatus"] },
   DocProvider: {
+    after: 0,
     takes: ["node", "namespace", "key", "doc", "connect", "awareness", "waitForMembers"],
   },
-} as const satisfies Record<string, OptionRow>;
-
-/** `coterie/testnet`. Its `sleep`, `roam` and `link` turn their options into flags, which the command checks. */
-export const testnetOptions = {
   testnet: {
+    after: 0,
     takes: [
       "nodes",
       "program",
@@ -90,11 +112,33 @@ export const testnetOptions = {
       "allowInconclusive",
     ],
   },
-  converge: { takes: ["nodes", "timeout"] },
-  heal: { takes: ["all"] },
-  kill: { takes: ["power"] },
-  exec: { takes: ["timeout"] },
+  defineRoute: {
+    after: 1,
+    takes: ["summary", "query", "body", "response", "whileDraining", "waitMs", "handle"],
+  },
+  listRegisters: { after: 2, takes: ["prefix", "after", "limit", "keysMax"] },
+} as const satisfies Record<string, OptionRow>;
+
+/** The methods of `Testnet`, except `partition` and `partitionSilently`, all of whose arguments are nodes. */
+export const testnetOptions = {
+  peers: noOptions(1),
+  dataDir: noOptions(1),
+  client: noOptions(1),
+  converge: { after: 0, takes: ["nodes", "timeout"] },
+  heal: { after: 0, takes: ["all"] },
+  kill: { after: 1, takes: ["power"] },
+  start: noOptions(1),
+  pause: noOptions(1),
+  resume: noOptions(1),
+  sleep: { after: 1, takes: ["for", "unannounced"] },
+  wake: noOptions(1),
+  roam: { after: 1, takes: ["nat"] },
+  link: { after: 2, takes: ["latency", "jitter", "loss", "rate", "stall", "reset"] },
+  clock: noOptions(2),
+  exec: { after: 2, takes: ["timeout"] },
+  log: noOptions(1),
   check: {
+    after: 1,
     takes: [
       "lastReads",
       "allowInconclusive",
@@ -105,6 +149,7 @@ export const testnetOptions = {
     ],
   },
   chaos: {
+    after: 0,
     takes: [
       "lastReads",
       "allowInconclusive",
@@ -121,10 +166,11 @@ export const testnetOptions = {
       "availability",
     ],
   },
+  stop: noOptions(0),
 } as const satisfies Record<string, OptionRow>;
 
 /** What the input of any route may have beside its path parameters. */
-export const inputOptions = [...call, "query", "json", "type", "body"] as const;
+export const inputOptions = [...callOptions, "query", "json", "type", "body"] as const;
 
 /** Query parameters that promise something, and therefore also work beside `query`. */
 export const promisedOptions: Readonly<

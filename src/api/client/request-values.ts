@@ -1,12 +1,12 @@
 /** Checks the values in a request before it is serialized, since the daemon cannot see what that drops. */
 import { CoterieError } from "../../core/errors.ts";
-import { bytesOf, isBlob } from "../plain-value.ts";
+import { bytesOf, isBlob, requireWellFormed } from "../plain-value.ts";
 import type { RouteName } from "../route.ts";
 import { requireProperties, typeTagOf, valueJson } from "../value-json.ts";
 
 type Operation = { readonly key?: unknown; readonly value?: unknown } | null;
 
-/** Throws or warns like `valueJson`. The daemon reports a request of the wrong shape. */
+/** Throws like `valueJson`. The daemon reports a request of the wrong shape. */
 export function checkJsonValues(route: RouteName, key: string, json: unknown): void {
   for (const [name, value] of valuesIn(route, key, json)) {
     if (value !== undefined && typeof value !== "string") valueJson(value, name);
@@ -21,20 +21,18 @@ function valuesIn(route: RouteName, key: string, json: unknown): [name: string, 
     case "PATCH /v1/record/{ns}/{key}":
       requireProperties(set ?? {}, "the fields");
       return Object.entries(set ?? {}).map(([field, value]) => [`${key}.${field}`, value]);
-    case "PUT /v1/kv/{ns}/{key}":
-    case "PUT /v1/multi/{ns}/{key}":
-    case "POST /v1/log/{ns}/{key}":
-    case "POST /v1/events/{topic}":
-      return [[key, json]];
+    case "PUT /v1/room/{ns}/{key}":
+      return []; // Presence is never stored, and y-protocols defines it as whatever JSON keeps.
     default:
-      return [];
+      return [[key, json]];
   }
 }
 
 /** Returns a body that every transport sends unchanged. Throws `BAD_VALUE` for one that a browser would send as `[object Object]`. */
 export function checkedBody(body: Uint8Array | string): Uint8Array | string {
+  if (typeof body === "string") return requireWellFormed(body);
   // Browsers send a Blob whole, and the other transports refuse it.
-  if (typeof body !== "object" || isBlob(body)) return body;
+  if (isBlob(body)) return body;
   const bytes = bytesOf(body);
   if (bytes === undefined) throw badBodyError(body);
   return bytes;

@@ -3,6 +3,7 @@ import { CoterieError, isErrorCode } from "../../core/errors.ts";
 import type { RouteName } from "../route.ts";
 import { stringifyExactly } from "../stored-json.ts";
 import { valueTypes } from "../plain-value.ts";
+import { typeTagOf } from "../value-json.ts";
 import { eitherSignal } from "./either-signal.ts";
 import { badBodyError, checkedBody, checkJsonValues } from "./request-values.ts";
 
@@ -33,9 +34,19 @@ function queryString(query: QueryValues = {}): string {
   const pairs = Object.entries(query).flatMap(([name, given]) =>
     [given]
       .flat()
-      .flatMap((value) => (value === undefined ? [] : [`${name}=${encode(String(value))}`])),
+      .flatMap((value) => (value === undefined ? [] : [`${name}=${encode(textOf(name, value))}`])),
   );
   return pairs.length === 0 ? "" : `?${pairs.join("&")}`;
+}
+
+/** Throws `BAD_REQUEST` for a value that would name the key `null` or `[object Object]`, such as options in place of a key. */
+function textOf(name: string, value: unknown): string {
+  if (typeof value === "string") return value;
+  const text = String(value);
+  if (value !== null && !text.startsWith("[object ")) return text;
+  throw new CoterieError("BAD_REQUEST", `"${name}" cannot be of type ${typeTagOf(value)}`, {
+    hint: "give a string",
+  });
 }
 
 /**
@@ -70,20 +81,19 @@ export type UntypedClient = {
 export function toRequest(name: RouteName, input: RawInput, accept?: string): HttpRequest {
   const [method = "", pattern = ""] = name.split(" ");
   const parameters = input as Readonly<Record<string, unknown>>;
-  if (parameters["ttlMs"] !== undefined) {
-    throw new CoterieError("BAD_REQUEST", "this call cannot give a lifetime; nothing was written", {
-      hint: "only put and write take the option ttlMs",
-    });
-  }
   const path = pattern.replaceAll(/\{(\w+)\}/g, (_, parameter: string) => {
-    const segment = encodeSegment(String(parameters[parameter]));
-    if (parameters[parameter] !== undefined) return segment;
+    const value = parameters[parameter];
+    if (value !== undefined) return encodeSegment(textOf(parameter, value));
     throw new CoterieError(
       "BAD_REQUEST",
       `${name} needs "${parameter}" as a property of its input`,
     );
   });
-  checkJsonValues(name, String(parameters["key"] ?? parameters["topic"]), input.json);
+  checkJsonValues(
+    name,
+    textOf("key", parameters["key"] ?? parameters["topic"] ?? name),
+    input.json,
+  );
   const type = input.json === undefined ? input.type : valueTypes.json;
   const body = input.json === undefined ? input.body : stringifyExactly(input.json);
   return {

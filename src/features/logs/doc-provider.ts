@@ -1,21 +1,16 @@
 /** A Yjs provider that keeps a whole `Y.Doc` in a log, with the conventions of y-websocket. It runs in browsers and in Node. */
 import { Awareness } from "y-protocols/awareness";
 import * as Y from "yjs";
-import { checkOptions } from "../../api/client/check-options.ts";
+import { checkArguments, checkMethods } from "../../api/client/check-options.ts";
+import { functionOptions, providerOptions } from "../../api/client/option-table.ts";
 import { pause } from "../../api/client/pause.ts";
 import type { Client } from "../../client/client.ts";
 import { type PinnedNamespace, pinNamespace } from "../pin-namespace.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { AwarenessLink } from "./awareness-link.ts";
-import {
-  type DocWait,
-  earlySyncWarning,
-  waitForAnswers,
-  waitForRest,
-  waitForUpgrade,
-} from "./doc-wait.ts";
+import { type DocWait, waitForAnswers, waitForRest, waitForUpgrade } from "./doc-wait.ts";
 import { LogMirror } from "./log-mirror.ts";
-import type { AwaitedMember, RoomEvent } from "../../api/log-schema.ts";
+import type { RoomEvent } from "../../api/log-schema.ts";
 import type { LogItemView, LogTail } from "./routes.ts";
 
 export type DocProviderOptions = {
@@ -30,8 +25,8 @@ export type DocProviderOptions = {
   /** An `Awareness` of y-protocols, if the application has its own. */
   readonly awareness?: object;
   /**
-   * If the daemon lacks the document, true delays `sync` until it arrives, or no member can have it. By default, the document counts as
-   * empty at once, with a warning on the console if a member is unreachable. False omits the warning.
+   * If the daemon lacks the document, `sync` waits until it arrives, or no member can have it. With false, the document counts as empty
+   * at once, so content that is created then can replace that of an absent member.
    */
   readonly waitForMembers?: boolean;
 };
@@ -71,6 +66,10 @@ const collectMs = 200;
 const itemsPerPage = 10_000;
 
 export class DocProvider {
+  static {
+    checkMethods(this.prototype, providerOptions);
+  }
+
   readonly doc: Y.Doc;
   readonly #options: DocProviderOptions;
   readonly #listeners = new Map<string, Set<Listener<never>>>();
@@ -85,16 +84,15 @@ export class DocProvider {
   #hasUnsent = false;
   #link: AwarenessLink | undefined;
   /** What to do if the log is empty. `wait` becomes `search` until the daemon has heard the members, even if items arrive meanwhile. */
-  #ifEmpty: "wait" | "search" | "warn" | "accept";
+  #ifEmpty: "wait" | "search" | "accept";
   #waiting: { readonly session: Session; readonly wait: DocWait } | undefined;
 
   constructor(options: DocProviderOptions) {
-    checkOptions("DocProvider", options);
+    checkArguments("DocProvider", functionOptions.DocProvider, arguments);
     this.doc = options.doc;
     this.#options = options;
     this.#awareness = options.awareness as Awareness | undefined;
-    const { waitForMembers } = options;
-    this.#ifEmpty = waitForMembers === undefined ? "warn" : waitForMembers ? "wait" : "accept";
+    this.#ifEmpty = (options.waitForMembers ?? true) ? "wait" : "accept";
     this.doc.on("update", this.#onUpdate);
     this.doc.on("destroy", this.#onDestroy);
     if (options.connect !== false) this.connect();
@@ -119,7 +117,7 @@ export class DocProvider {
     return this.#hasUnsent;
   }
 
-  /** What `waitForMembers` is waiting for, if anything. */
+  /** What `sync` is waiting for, if anything. */
   get waiting(): DocWait | undefined {
     return this.#waiting?.wait;
   }
@@ -269,8 +267,10 @@ export class DocProvider {
       target.signal.throwIfAborted();
       if (seat !== undefined) this.#takeSeat(session, seat);
       if (presence !== undefined) this.#link?.receive(presence);
-      if (awaited?.length === 0 && this.#ifEmpty === "search") await this.#endSearch(session);
-      else if (awaited !== undefined) this.#onAwaited(session, awaited);
+      if (awaited !== undefined && this.#ifEmpty === "search") {
+        if (awaited.length === 0) await this.#endSearch(session);
+        else this.#setWaiting(session, waitForAnswers(awaited));
+      }
       if (item === undefined) continue;
       if (item.followsDeletion) return this.#onDeleted();
       this.#receive(session, isOpen ? [item] : await this.#readAll(session));
@@ -283,10 +283,8 @@ export class DocProvider {
   async *#events(session: Session, isEmpty: boolean): AsyncGenerator<RoomEvent> {
     const { node, ns, key } = this.#target;
     const target = { ns, key, signal: session.lost.signal };
-    const warn = isEmpty ? ({ search: "list" } as const) : {};
-    const queries = { search: { search: "ask" }, warn, wait: {}, accept: {} } as const;
     try {
-      const query = queries[this.#ifEmpty];
+      const query = this.#ifEmpty === "search" ? ({ search: "ask" } as const) : {};
       yield* node.client.stream("GET /v1/room/{ns}/{key}", { ...target, query });
       return;
     } catch (error) {
@@ -316,15 +314,6 @@ export class DocProvider {
       onError: (error) => this.#emit("error", error),
     });
     if (this.#awareness) this.#link.attach(this.#awareness);
-  }
-
-  #onAwaited(session: Session, members: readonly AwaitedMember[]): void {
-    if (this.#ifEmpty === "search") return this.#setWaiting(session, waitForAnswers(members));
-    const away = members.filter(({ reason }) => reason === "unreachable");
-    if (this.#ifEmpty === "warn" && away.length > 0)
-      console.warn(earlySyncWarning(this.#options.key, away));
-    this.#ifEmpty = "accept";
-    this.#receive(session, []);
   }
 
   /** The end of the search can overtake items in the stream, so the log is read again. */

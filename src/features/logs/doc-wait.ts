@@ -44,7 +44,3 @@ export const waitForUpgrade: DocWait = {
   message:
     "the daemon lacks the document, and is too old to ask other members; upgrade it to 0.6.0 or later",
 };
-
-export const earlySyncWarning = (key: string, members: readonly AwaitedMember[]): string =>
-  `coterie: ${key} was reported as synced and empty, but other members may have it: ${namesOf(members)}. ` +
-  "Content that is created now can replace theirs. Use waitForMembers: true and createInitialContent.";

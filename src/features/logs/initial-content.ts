@@ -1,5 +1,7 @@
 /* oxlint-disable no-underscore-dangle -- Yjs has no other way to see deleted content, or a root of unknown type. */
 import * as Y from "yjs";
+import { checkArguments } from "../../api/client/check-options.ts";
+import { noOptions } from "../../api/client/option-table.ts";
 import { CoterieError } from "../../core/errors.ts";
 
 /** Yjs gives a contested key to the higher of two 32-bit client ids, so a small id almost always yields to ordinary edits. */
@@ -11,6 +13,7 @@ const clientIdBits = 20;
  * `fill` runs several times. Throws `BAD_REQUEST` if its results differ.
  */
 export function createInitialContent(doc: Y.Doc, fill: (draft: Y.Doc) => void): boolean {
+  checkArguments("createInitialContent", noOptions(2), arguments);
   const draftBy = (client: number): Y.Doc => {
     const draft = new Y.Doc();
     draft.clientID = client;

@@ -175,7 +175,7 @@ test("connection-close is emitted once for a failed attempt, and once for a disc
   await expect.poll(() => events).toEqual(["connection-close"]);
 });
 
-test("with waitForMembers, a log that lacks its first update does not count as empty", async () => {
+test("a log that lacks its first update does not count as empty", async () => {
   const [source, doc] = [new Y.Doc(), new Y.Doc()];
   onTestFinished(() => doc.destroy());
   const updates: Uint8Array[] = [];
@@ -187,7 +187,6 @@ test("with waitForMembers, a log that lacks its first update does not count as e
     namespace: "default",
     key: "gap",
     doc,
-    waitForMembers: true,
   });
   await expect.poll(() => provider.waiting?.reason).toBe("incomplete");
   await append("gap", updates[0]!);

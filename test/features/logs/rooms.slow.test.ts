@@ -27,7 +27,6 @@ async function group(...given: Parameters<typeof namedDaemons>) {
       namespace,
       key,
       doc,
-      waitForMembers: true,
       ...options,
     });
     provider.awareness.setLocalState({ name });
@@ -84,19 +83,11 @@ test("a member that lacks a document waits for it, and so does not erase it", as
     namespace: "default",
     key: "board",
     doc,
-    waitForMembers: true,
   });
   bob.once("sync", () => doc.getMap().has("cards") || doc.getMap().set("cards", new Y.Array()));
   await expect.poll(() => bob.synced || bob.waiting !== undefined, soon).toBe(true);
   expect(bob.synced).toBe(false);
   await untilWaitsFor(bob, "ann (unreachable)");
-
-  const warn = vi.spyOn(console, "warn").mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  const hasty = new DocProvider({ node, namespace: "default", key: "board", doc: new Y.Doc() });
-  onTestFinished(() => hasty.destroy());
-  await untilSaved(hasty);
-  await expect.poll(() => warn.mock.calls.join(), soon).toMatch(/ann.*waitForMembers/);
 
   const [patient, impatient] = [open("bob", "default", "new"), open("bob", "default", "offline")];
   impatient.doc.getText().insert(0, "typed meanwhile");
