@@ -1,7 +1,7 @@
 /** The command line: finds the command, runs it, and turns an error into one line and an exit code. */
 import { type Command as Commander, CommanderError } from "commander";
 import { explainOlderDaemon } from "../compat/older-daemon.ts";
-import { currentWords, unitWarnings } from "../compat/words.ts";
+import { currentWords } from "../compat/words.ts";
 import { CoterieError, exitCodes } from "../core/errors.ts";
 import { addOwnDataDir } from "../host/data-dir/own-files.ts";
 import { resolveDataDir } from "../host/data-dir/data-dir.ts";
@@ -45,8 +45,6 @@ export async function main(
   avoidExitDeadlock();
   writeViolationsToFile();
   const words = currentWords(given);
-  if (!hasFlag(words, "--json"))
-    for (const line of unitWarnings(given)) io.stderr.write(`${line}\n`);
   const root = createProgram(commands, io);
   handleClosedOutput(io, root);
   const run = async (): Promise<number> => {

@@ -11,9 +11,11 @@ const switches =
   --new-identity --no-mdns --origin --remove --replace --stall --verify --watch -d -f -h
   -l -w`);
 
-/** A plain number is seconds. */
-export const currentDuration = (text: string): string =>
-  /^\d+(?:\.\d+)?$/.test(text) ? `${text}s` : text;
+/** A plain number is seconds. From `doubtfulFrom` on it may mean milliseconds, so it gets no unit, and its parser refuses it. */
+export const currentDuration = (text: string, doubtfulFrom: number = 500): string =>
+  /^\d+(?:\.\d+)?$/.test(text) && Number(text) < doubtfulFrom ? `${text}s` : text;
+
+const currentDelay = (text: string): string => currentDuration(text, 1);
 
 export const currentStatus = (text: string): string => (text === "left" ? "offline" : text);
 
@@ -21,8 +23,8 @@ const optionValues: ReadonlyMap<string, (text: string) => string> = new Map([
   ["--drain", currentDuration],
   ["--for", currentDuration],
   ["--interval", currentDuration],
-  ["--jitter", currentDuration],
-  ["--latency", currentDuration],
+  ["--jitter", currentDelay],
+  ["--latency", currentDelay],
   ["--timeout", currentDuration],
   ["--status", currentStatus],
 ]);
@@ -43,25 +45,6 @@ export function currentWords(words: readonly string[]): readonly string[] {
       : word.slice(0, word.length - value.length) + respell(value);
   });
   return [...words.filter(isCommand), ...respelled, ...words.slice(end)];
-}
-
-/** Warnings about plain numbers that were probably meant as milliseconds or as a percentage. */
-export function unitWarnings(words: readonly string[]): string[] {
-  if (currentWords(words) === words) return []; // newer commands refuse plain numbers
-  if (words.includes("--maelstrom") && words.includes("--latency")) return []; // refused with advice
-  const own = words.includes("--") ? words.slice(0, words.indexOf("--")) : words;
-  return own.flatMap((word, index) => {
-    const [, option = own[index - 1] ?? "", value = word] = /^(--\w+)=(.*)$/s.exec(word) ?? [];
-    const means = `warning: ${option} ${value} means`;
-    if (["--loss", "--reset"].includes(option) && value === "1")
-      return `${means} 100%; write 1% or 100%`;
-    const isPlain =
-      optionValues.get(option) === currentDuration && currentDuration(value) !== value;
-    const doubtfulFrom = ["--latency", "--jitter"].includes(option) ? 1 : 500;
-    return isPlain && Number(value) >= doubtfulFrom
-      ? `${means} ${value} s; write ${value}ms or ${value}s`
-      : [];
-  });
 }
 
 /** The index of the next word that is neither an option nor its value. */

@@ -9,7 +9,7 @@ test.each([
   ["--timeout 30 status --interval=0.5", "status --timeout 30s --interval=0.5s"],
   ["members --status left", "members --status offline"],
   ["testnet -n 3 up", "testnet up -n 3"],
-  ["testnet link 0 1 --latency 1", "testnet link 0 1 --latency 1s"],
+  ["testnet link 0 1 --latency 0.5", "testnet link 0 1 --latency 0.5s"],
 ])("%s means %s", (old, current) => {
   expect(currentWords(old.split(" ")).join(" ")).toBe(current);
 });

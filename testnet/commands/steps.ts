@@ -4,7 +4,7 @@ import type { Command, Invocation } from "../../src/cli/command.ts";
 import { CommandContext, silent } from "../../src/cli/context.ts";
 import { createRoot } from "../../src/cli/main.ts";
 import { choiceOption, parseDurationOption } from "../../src/cli/options.ts";
-import { currentWords, unitWarnings } from "../../src/compat/words.ts";
+import { currentWords } from "../../src/compat/words.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { clock } from "./clock.ts";
 import { heal } from "./heal.ts";
@@ -165,6 +165,5 @@ export async function runStep(
   onJson?: (text: string) => unknown,
 ): Promise<number> {
   const invocation = parseStep([...words, "--dir", dir], declare);
-  for (const line of unitWarnings(["testnet", ...words])) call.out.noteUnlessJson(line);
   return (await invocation.run(silent(call, onJson))) ?? exitCodes.ok;
 }

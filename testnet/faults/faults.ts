@@ -204,6 +204,10 @@ export function parseRate(text: string): number {
 
 /** Of `0.1` or `10%`. Throws `USAGE` for 0 and for more than 1. */
 export function parseProbability(text: string): number {
+  if (text === "1")
+    throw new CoterieError("USAGE", "a probability of 1 is ambiguous", {
+      hint: "write 1% or 100%",
+    });
   const [, number = "", percent] = /^(\d{0,3}(?:\.\d{1,6})?)(%?)$/.exec(text) ?? [];
   const value = Number(number) / (percent === "%" ? 100 : 1);
   if (value > 0 && value <= 1) return value;

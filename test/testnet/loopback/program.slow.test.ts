@@ -74,7 +74,7 @@ test("a program is cut off, slowed down, reset and killed on loopback", patient,
   await net.link(0, 1, { latency: "60ms" });
   expect(await established.ask("slow")).toBeGreaterThanOrEqual(120);
   await expect.poll(() => other.ask("fast"), { timeout: 25_000 }).toBeLessThan(120);
-  await net.link(0, 1, { reset: 1 });
+  await net.link(0, 1, { reset: "100%" });
   await until("the connection is reset", () => established.socket.errored !== null);
   await net.kill(1);
   expect(await new Client(net, 0, 1).ask("nobody")).toBe("closed");

@@ -120,7 +120,7 @@ test("links are shaped for all packets", patient, async ({ skip }) => {
   await testnet.json("link", "0", "1", "--clear");
   expect(Math.min(...(await ask(testnet, "0", other, 5)).map(Number))).toBeLessThan(59);
 
-  await testnet.json("link", "0", "1", "--loss", "1");
+  await testnet.json("link", "0", "1", "--loss", "100%");
   expect(await ask(testnet, "0", other)).toEqual(["silent"]);
   await testnet.json("link", "0", "1", "--reset", "0.999");
   expect((await ask(testnet, "0", other, 1_000_000)).at(-1)).toBe("closed");
