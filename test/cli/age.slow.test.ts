@@ -122,7 +122,7 @@ test("a plugin's key matters only if no other fits", async () => {
   await expect(decrypt(file, { identity: [fileOf(plugin)] })).rejects.toThrow("plugin's key");
 });
 
-test("recipients come from files too, and mixing their kinds warns", async () => {
+test("recipients come from files too, and mixing their kinds is refused", async () => {
   const classic = await age.identityToRecipient(await age.generateX25519Identity());
   const hybrid = await age.identityToRecipient(await age.generateHybridIdentity());
   const io = terminal();
@@ -131,6 +131,6 @@ test("recipients come from files too, and mixing their kinds warns", async () =>
   await expect(from("# nobody")).rejects.toThrow("has no key");
   await expect(from(`${classic}\nage1typo`)).rejects.toThrow("line 2");
   expect(io.notes).toEqual([]);
-  await from(`${classic}\n${hybrid}`);
-  expect(io.notes.join()).toContain("no post-quantum protection");
+  await expect(from(`${classic}\n${hybrid}`)).rejects.toThrow("a classic key would undo");
+  expect(await from(hybrid)).toMatchObject({ recipients: [hybrid] });
 });

@@ -23,10 +23,13 @@ export async function addRecipients(
       keys.push(key);
     }
   }
-  // A refusal would stop the backups that are already scheduled with such keys.
   if (keys.some(isPostQuantum) && !keys.every(isPostQuantum)) {
-    io.stderr.write(
-      "warning: a classic key also opens this file, so it has no post-quantum protection; use only age1pq1 keys\n",
+    throw new CoterieError(
+      "USAGE",
+      "a classic key would undo the protection of a post-quantum key",
+      {
+        hint: "give only post-quantum keys, which begin with age1pq1, or only classic ones",
+      },
     );
   }
   return keys;
