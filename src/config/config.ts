@@ -174,7 +174,7 @@ function envLayer(env: ConfigSources["env"]): Layer {
   return layer;
 }
 
-/** Variables that are no settings. Schedules set the last one, which resembles a ticket. */
+/** Variables that are no settings. Schedules and testnets set the last two, which resemble other names. */
 const otherVariables = [
   "DATA_DIR",
   "TICKET",
@@ -182,6 +182,7 @@ const otherVariables = [
   "PASSPHRASE",
   "PASSPHRASE_FILE",
   "TICK",
+  "FOLDER",
 ].map((word) => `COTERIE_${word}`);
 
 function fileLayer(file: TomlFile): Layer {

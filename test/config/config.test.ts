@@ -238,7 +238,7 @@ describe("a variable or a flag", () => {
 
   test("of a script, of Kubernetes or of coterie's own commands is no obstacle", () => {
     const own =
-      "DATA_DIR TICK EVENT HOOK FENCE SCHEDULE INDEX PEERS HISTORY SEED ADDRESS TESTNET_DIR";
+      "DATA_DIR TICK EVENT HOOK FENCE SCHEDULE INDEX PEERS HISTORY SEED ADDRESS FOLDER TESTNET_DIR";
     const others = "PORT SERVICE_HOST WEB_PORT METRICS_PORT DATA_DIR_B DATA_DIR2 LOG";
     const names = `${own} ${others}`.split(" ").map((word) => [`COTERIE_${word}`, "x"]);
     expect(

@@ -5,6 +5,7 @@ import { stringify } from "smol-toml";
 import { expect, test } from "vitest";
 import { scriptOf } from "../../../src/host/platform/shell.ts";
 import { root } from "../../support/daemon-process.ts";
+import { wordsWithOverrides } from "../../support/overridden-flags.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { patient } from "../../support/testnet.ts";
 import { start } from "../start-command.ts";
@@ -14,7 +15,7 @@ const gossip = scriptOf([process.execPath, join(root, "examples/partition-tests/
 const short = "--net loopback --seed 1 --for 1s --rate 100 --faults partition";
 
 function run(workload: string, command: string, options = "--timeout 30s") {
-  const words = `test --maelstrom ${workload} ${short} ${options}`.split(" ");
+  const words = wordsWithOverrides(`test --maelstrom ${workload} ${short} ${options}`);
   return start([...words, "--program", command]);
 }
 

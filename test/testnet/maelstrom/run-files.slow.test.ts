@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { scriptOf } from "../../../src/host/platform/shell.ts";
 import { identify } from "../../../src/host/process/process-tree.ts";
 import { parseHistory } from "../../../testnet/checkers/history.ts";
+import { wordsWithOverrides } from "../../support/overridden-flags.ts";
 import { needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { patient } from "../../support/testnet.ts";
@@ -17,7 +18,7 @@ const read = (...path: string[]) => readFileSync(join(...path), "utf8");
 async function run(flags: string, script = program) {
   needsUnix("sh");
   const words = `test --seed 1 --time-limit 1 --rate 50 --recovery-time 0.1 ${flags} --bin /bin/sh -- -c`;
-  const { cwd, ended } = start([...words.split(" "), script], "maelstrom");
+  const { cwd, ended } = start([...wordsWithOverrides(words), script], "maelstrom");
   return { ...(await ended), cwd, latest: join(cwd, "coterie-report", "latest") };
 }
 

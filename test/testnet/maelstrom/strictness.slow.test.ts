@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { testedBuild } from "../../releases/build.ts";
+import { wordsWithOverrides } from "../../support/overridden-flags.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { patient } from "../../support/testnet.ts";
 
@@ -17,7 +18,7 @@ function maelstrom(words: readonly string[], cwd: string) {
 
 function run(flags: string, args: readonly string[], cwd = temporaryFolder()) {
   const usual = "test --seed 1 --time-limit 2 --rate 100 --recovery-time 1 --no-shrink";
-  const words = `${usual} ${flags}`.split(" ");
+  const words = wordsWithOverrides(`${usual} ${flags}`);
   return maelstrom([...words, "--bin", process.execPath, "--", ...args], cwd);
 }
 

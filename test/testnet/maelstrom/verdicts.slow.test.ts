@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { wordsWithOverrides } from "../../support/overridden-flags.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { launcher, patient } from "../../support/testnet.ts";
 import type { Bug } from "./solutions/bugs.ts";
@@ -22,7 +23,7 @@ const contention =
   "--node-count 2 --concurrency 3n --rate 200 --latency 10 --latency-dist exponential";
 
 function run(workload: string, flags: string, bug?: Bug) {
-  const words = `maelstrom test -w ${workload} ${short} ${flags}`.split(" ");
+  const words = wordsWithOverrides(`maelstrom test -w ${workload} ${short} ${flags}`);
   const program = ["--bin", process.execPath, "--", solutions, workload, ...(bug ? [bug] : [])];
   const { status, stdout, stderr } = spawnSync(process.execPath, [launcher, ...words, ...program], {
     cwd: temporaryFolder(),
