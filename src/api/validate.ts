@@ -31,12 +31,7 @@ function validatorOf(schema: TSchema): Validator {
 type ValidationErrors = ReturnType<Validator["Errors"]>[1];
 
 function validationProblem(schema: TSchema, errors: ValidationErrors, where: string): string {
-  // A misspelt field also causes a missing one. In a union, a field may only belong to another variant.
-  const unknown = errors.filter(
-    ({ keyword, schemaPath }) =>
-      keyword === "additionalProperties" && !schemaPath.includes("/anyOf/"),
-  );
-  for (const error of [...unknown, ...errors]) {
+  for (const error of [...unknownFieldErrors(errors), ...errors]) {
     const place = `${where}${error.instancePath}`;
     if (error.keyword === "additionalProperties") {
       const [name = ""] = error.params.additionalProperties;
@@ -65,6 +60,18 @@ function validationProblem(schema: TSchema, errors: ValidationErrors, where: str
     if (error.keyword !== "boolean") return `${place} ${error.message}`;
   }
   return `${where} does not match its schema`;
+}
+
+/** These come first, since a misspelt field also causes a missing one. In a union, they count only for a variant that otherwise fits. */
+function unknownFieldErrors(errors: ValidationErrors): ValidationErrors {
+  const others = errors.filter(
+    ({ keyword }) => !["additionalProperties", "boolean"].includes(keyword),
+  );
+  return errors.filter(({ keyword, schemaPath }) => {
+    if (keyword !== "additionalProperties") return false;
+    const [variant] = /^.*\/anyOf\/\d+/.exec(schemaPath) ?? [];
+    return !variant || !others.some((other) => `${other.schemaPath}/`.startsWith(`${variant}/`));
+  });
 }
 
 type NumberSchema = {

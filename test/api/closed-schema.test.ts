@@ -50,3 +50,12 @@ test("a misspelt field is named, and not the one that is therefore missing", () 
     'unknown field "votres"',
   );
 });
+
+test("in a union, the error is that of the variant which otherwise fits", () => {
+  for (const variants of [
+    [A, B],
+    [B, A],
+  ])
+    expect(() => check(Type.Union(variants), bad)).toThrow('unknown field "odd"');
+  expect(() => check(Type.Union([A, B]), { a: "1" })).toThrow("a must be a number");
+});

@@ -26,7 +26,7 @@ const Note = Type.Object({ text: Type.String(), parts: Type.Array(Type.Object({ 
 export const feature = { name: "notes", start: ({ node }) => ({ routes: [
   defineRoute("DELETE /v1/notes", {
     summary: "Delete", query: Type.Object({}), body: { as: "json", schema: Note }, response: { as: "json", schema: Type.Object({}) },
-    handle: async () => jsonReply(await node.write("${ns}", [registerEntry("${key}", undefined)])),
+    handle: () => node.write("${ns}", [registerEntry("${key}", undefined)]).then(() => jsonReply({})),
   }),
 ] }) };`;
 

@@ -185,7 +185,8 @@ const uses: Record<string, () => Promise<void>> = {
     const node = commandsOf("web");
     await node("config set web.listen 127.0.0.1:0");
     await daemonOfTest({ dataDir: at("web") });
-    const page = connect(JSON.parse(await node("token create board --namespace board --json")));
+    const { url, token } = JSON.parse(await node("token create board --namespace board --json"));
+    const page = connect({ url, token });
     await page.put("board", "1", "paint");
     expect(await node("kv get -n board 1")).toContain("paint");
     await expect(page.put("default", "1", "paint")).rejects.toMatchObject({ code: "REFUSED" });

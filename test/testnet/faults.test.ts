@@ -110,10 +110,10 @@ test.each([
 });
 
 test("a probability is a number or a percentage", async () => {
-  expect(["0.1", "10%", "0.5%", ".5", "1", "100%"].map(parseProbability)).toEqual([
+  expect(["0.1", "10%", "0.5%", ".5", "1.0", "100%"].map(parseProbability)).toEqual([
     0.1, 0.1, 0.005, 0.5, 1, 1,
   ]);
-  for (const text of ["", "%", "0", "0%", "1.1", "101%", "-1", "10 %", "x"]) {
+  for (const text of ["", "%", "0", "0%", "1", "1.1", "101%", "-1", "10 %", "x"]) {
     await codedError(() => parseProbability(text), "USAGE");
   }
 });

@@ -57,7 +57,7 @@ test("the library gives a lifetime to puts and batches, and refuses it for other
   await node.client.kvWrite("library", [{ key: "d", value: 3, ttlMs: hourMs }]);
   const item = { expiresAt: expect.any(Number) };
   expect(await Array.fromAsync(node.list("library"))).toMatchObject([item, item, item]);
-  await expect(node.updateRecord("library", "r", { f: 1 }, options)).rejects.toThrow("lifetime");
+  await expect(node.updateRecord("library", "r", { f: 1 }, options)).rejects.toThrow("ttlMs");
   expect(await node.getRecord("library", "r")).toBeUndefined();
   for (const ttlMs of [0, -1, 1.5, 1e15, Number.NaN])
     await expect(node.put("library", "bad", 1, { ttlMs })).rejects.toThrow(/ttl/);
