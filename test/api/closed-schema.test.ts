@@ -27,6 +27,11 @@ test.each<[string, TSchema, (inner: object) => unknown]>([
     Type.Intersect([Type.Union([A, Type.Null()]), B]),
     (inner) => ({ ...inner, b: 1 }),
   ],
+  [
+    "nested intersections",
+    Type.Intersect([Type.Intersect([A]), B]),
+    (inner) => ({ ...inner, b: 1 }),
+  ],
   ["a recursive type", Tree, (next) => ({ a: 1, next })],
 ])("an unknown field is refused in %s", (_, schema, around) => {
   check(schema, around(good));
@@ -36,6 +41,7 @@ test.each<[string, TSchema, (inner: object) => unknown]>([
 
 test("a schema can allow other fields, and keeps its refinements", () => {
   check(Type.Object({ a: Type.Number() }, { additionalProperties: true }), bad);
+  check(Type.Intersect([A], { unevaluatedProperties: true }), bad);
   check(Type.Object({ any: Type.Unknown() }), { any: bad });
   expect(() =>
     check(

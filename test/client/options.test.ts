@@ -197,6 +197,12 @@ describe("an option without an effect", () => {
     ["not in an object (Map)", (on) => on.delete(ns, "k", new Map([["copies", 1]]))],
     ["not in an object (String)", (on) => on.addToSet(ns, "k", "a", "b")],
     ["all options go in one object, as argument 3", (on) => on.delete(ns, "k", {}, { copies: 1 })],
+    ["all options go in one object, as argument 1", (on) => on.sync({}, 5)],
+    ["it takes 1 argument", async () => Reflect.apply(library.controlSocketPath, null, ["d", 5])],
+    [
+      'did you mean "prefix"?',
+      (on) => (on.list(ns, { prefx: "" }) as unknown as AsyncGenerator).next(),
+    ],
     ['"key" cannot be of type Object', (on) => on.delete(ns, { prefix: "k" })],
     ['"key" cannot be of type Null', (on) => on.put(ns, null, 2)],
     ['"prefix" cannot be of type Null', () => callWith(node, "list", { prefix: null })],
