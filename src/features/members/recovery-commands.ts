@@ -37,7 +37,13 @@ async function showRootKey(
   await (out.json ? out.printJson({ rootKey }) : out.printLine(rootKey));
   // The key is of use even if an older daemon or a full disk cannot note this. `sync` then asks for it again.
   await client.request("POST /v1/network/root-key/shown").catch(() => undefined);
-  if (keep || out.json || !out.tty || io.stdin.isTTY !== true) return;
+  if (keep || out.json) return;
+  if (!out.tty || io.stdin.isTTY !== true) {
+    const again = call.commandLine("network root-key");
+    return out.note(
+      `The root key stays on this machine. To delete it, run on a terminal: ${again}`,
+    );
+  }
   const answer = await readSecret(
     io,
     "Written down? Then type yes to delete it from this machine: ",

@@ -29,13 +29,16 @@ test.for<[string, flags: string[], typed: string, piped: string, isDeleted: bool
   const stdin = Object.assign(Readable.from([Buffer.from(typed)]), { isTTY: piped !== "stdin" });
   const stdout = Object.assign(new PassThrough(), { isTTY: piped !== "stdout" });
   const env = { COTERIE_DATA_DIR: fixture.folder };
-  const io = { stdin, stdout, stderr: new PassThrough(), env, script: "" } as unknown as Io;
+  const stderr = new PassThrough();
+  const io = { stdin, stdout, stderr, env, script: "" } as unknown as Io;
   expect(await main(["network", "root-key", ...flags], commands, io)).toBe(0);
   const shown = String(stdout.read());
   const key = formatRootKey(rootKey);
   if (flags.includes("--json")) expect(JSON.parse(shown)).toEqual({ rootKey: key });
   else expect(shown).toBe(`${key}\n`);
   expect(existsSync(path)).toBe(!isDeleted);
+  const isUnasked = !isDeleted && flags.length === 0;
+  expect(String(stderr.read()).includes("stays on this machine")).toBe(isUnasked);
 });
 
 test("a root key that came while the question was open is not deleted", async () => {
