@@ -10,7 +10,7 @@ import { type Column, timeColumn } from "../../../cli/table.ts";
 import { limitAdvice } from "./limit-advice.ts";
 import { outputGaps, printStreams } from "./print-job.ts";
 import { sayWhyWaiting } from "./waiter.ts";
-import { awaitedAttempt, type ResultPart } from "../submitter/job.ts";
+import { awaitedAttempt, outcomeAttempt, type ResultPart } from "../submitter/job.ts";
 import type { JobView } from "../submitter/routes.ts";
 
 const idShown = 8;
@@ -72,12 +72,22 @@ function columns(now: number, nameOf: NameOf): readonly Column<JobView>[] {
     timeColumn("SUBMITTED", ({ submittedAt }) => submittedAt),
     {
       title: "TOOK",
-      plain: ({ endedAt, submittedAt }) => String((endedAt ?? now) - submittedAt),
-      human: ({ endedAt, submittedAt }) => humanDuration((endedAt ?? now) - submittedAt),
+      plain: (job) => String(tookMs(job, now) ?? 0),
+      human: (job) => {
+        const ms = tookMs(job, now);
+        return ms === undefined ? "-" : humanDuration(ms);
+      },
       right: true,
     },
     { title: "COMMAND", plain: ({ spec }) => spec.command.map(quote).join(" "), widthMax: 48 },
   ];
+}
+
+/** Since the attempt that counts began, so without the time in the queue. Undefined if there is none. */
+function tookMs(job: JobView, now: number): number | undefined {
+  const attempt = job.state === "succeeded" ? outcomeAttempt(job) : job.attempts.at(-1);
+  if (attempt === undefined || job.state === "queued") return undefined;
+  return Math.max(0, (job.endedAt ?? now) - attempt.startedAt);
 }
 
 function whereText({ attempts }: JobView, nameOf: NameOf): string {
