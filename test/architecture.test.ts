@@ -46,6 +46,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/host/data-dir/data-dir.ts",
     "src/host/data-dir/guard.ts",
     "src/host/data-dir/own-files.ts",
+    "src/host/data-dir/synced-folder.ts",
   ],
   "src/migrations/": [
     ...state,
@@ -99,6 +100,7 @@ const belowFeatures = [
     "put-lifetime",
     "refused-routes",
     "reporting",
+    "user-tree",
   ].map((name) => `src/features/${name}.ts`),
   ...state,
   ...[

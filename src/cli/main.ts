@@ -11,6 +11,7 @@ import { completionCommands } from "./completion.ts";
 import { CommandContext } from "./context.ts";
 import { parseDurationOption } from "./options.ts";
 import { type Io, printError, processIo } from "./output.ts";
+import { checkSecretOutput } from "./secret-output.ts";
 import { addVerbAliases } from "./verbs.ts";
 import { writeViolationsToFile } from "./violations-file.ts";
 import { avoidExitDeadlock } from "../host/platform/garbage-collector.ts";
@@ -169,6 +170,7 @@ async function runProgram(
   const call = new CommandContext(io, root.opts());
   const disown = addOwnDataDir(() => call.dataDir);
   try {
+    if (root.invocation) await checkSecretOutput(root.invocation.command, io);
     return (await root.invocation?.run(call)) ?? exitCodes.ok;
   } catch (thrown) {
     const error = call.errorToReport(thrown);

@@ -92,10 +92,12 @@ test("jobs neither get nor return nor overwrite a data directory", async ({ skip
   fs.symlinkSync(others("identity.key"), join(path, "soft-key"));
   const lend = (...words: string[]) => runPiped(["lend", "--to", "one", ...words], others());
   await lend("--unsandboxed", "one", "--when", "always");
-  const listed = await cli("run", "--in", path, "--", "ls", "home/");
+  const listed = await cli("run", "--links", "follow", "--in", path, "--", "ls", "home/");
   expect(listed).toMatchObject({ code: 0, out: "notes\n" });
   expect(leftOut(listed.err)).toEqual(["hard-lock", "hard-store", "node", "soft-key", "soft-node"]);
-  expect(await cli("run", "--each", path, "--", "cat", "{}")).toMatchObject({ code: 0 });
+  expect(await cli("run", "--links", "follow", "--each", path, "--", "cat", "{}")).toMatchObject({
+    code: 0,
+  });
   const made = await cli("run", "--", "sh", "-c", "mkdir node && touch node/lock node/lock.pid");
   expect(made).toMatchObject({ code: 0, err: expect.stringContaining('left out "node"') });
   const script = "mkdir node && echo lost >node/identity.key";

@@ -1,4 +1,5 @@
 /** Runs the command line in this process: as if on a terminal of 80x24, or as if piped. */
+import { open } from "node:fs/promises";
 import { Readable, Writable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 import { main } from "../../src/cli/main.ts";
@@ -48,8 +49,8 @@ async function runHere(
   folder: string,
   isTTY: boolean,
   typed?: Typed,
+  stdout = new Screen(isTTY),
 ): Promise<Outcome> {
-  const stdout = new Screen(isTTY);
   const stderr = new Screen(isTTY);
   const env = { COTERIE_DATA_DIR: folder };
   const stdin =
@@ -77,4 +78,17 @@ export function runPiped(
   input?: string,
 ): Promise<Outcome> {
   return runHere(words, folder, false, input);
+}
+
+/** As `coterie WORDS >>FILE`. */
+export async function runRedirected(
+  words: readonly string[],
+  folder: string,
+  file: string,
+): Promise<Outcome> {
+  await using opened = await open(file, "a");
+  const stdout = Object.assign(new Screen(false), { fd: opened.fd });
+  const outcome = await runHere(words, folder, false, undefined, stdout);
+  await opened.writeFile(outcome.out);
+  return outcome;
 }

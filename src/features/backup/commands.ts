@@ -42,7 +42,7 @@ const keepMax = 10_000;
 export function backupCommand(command: Command): void {
   withDecryptOptions(withEncryptOptions(command))
     .description(
-      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless it is encrypted or the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete. The command names what it lacks, such as the contents of folders and shares.\n\nWith --verify, an existing file is checked instead, by restoring it into a temporary directory. This needs no daemon. A new backup has to pass that check before it replaces or removes an earlier one.\n\nWith --to, the backup is written to a directory under a generated name, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
+      "The running daemon writes its state at the moment the backup ends; writes continue meanwhile. The file contains the node's keys and the network's secret: unless it is encrypted or the node has a passphrase, anyone who has it can act as this node. Only you can read it, and it appears under its name only when it is complete. In a synchronized folder it must be encrypted. The command names what it lacks, such as the contents of folders and shares.\n\nWith --verify, an existing file is checked instead, by restoring it into a temporary directory. This needs no daemon. A new backup has to pass that check before it replaces or removes an earlier one.\n\nWith --to, the backup is written to a directory under a generated name, and is verified there. --every repeats that as the schedule `backup`, which `coterie schedule ls` shows.",
     )
     .argument("[file]", "where to write; - is stdout")
     .option("--verify", "check an existing backup and show what it contains")
@@ -205,9 +205,9 @@ async function writeFile(
 
 /** A node that lacks data, as after a repair, must not overwrite its last whole backup. Later backups leave that copy alone. */
 async function keepSynced({ out }: CommandContext, file: string): Promise<void> {
-  const kept = `${file}.synced`;
-  if (!existsSync(kept))
-    await link(await followLinks(file), kept).catch(() => copyFile(file, kept));
+  const real = await followLinks(file); // A link to it may be in a synchronized folder.
+  const kept = `${real}.synced`;
+  if (!existsSync(kept)) await link(real, kept).catch(() => copyFile(real, kept));
   out.noteUnlessJson(
     `this node has yet to get data from other members, so an earlier backup stays as ${kept}; delete it once the node has synced`,
   );

@@ -3,16 +3,19 @@ import { readdirSync, rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { CoterieError } from "../../core/errors.ts";
+import { refuseSecretAt } from "../../host/data-dir/synced-folder.ts";
 import { fileError, unlessFailing } from "../../host/files.ts";
 import { identify } from "../../host/process/process-tree.ts";
 
 const namePattern = /^coterie-unpacked-(\d+)-\w{6}$/;
+const tempAdvice = "set TMPDIR, or TEMP on Windows, to a folder";
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Also removed if the process exits or is told to end. What a killed process has left is removed by the next call. */
 export async function scratchFolder(
   parent: string,
 ): Promise<Disposable & { readonly path: string }> {
+  refuseSecretAt(parent, { what: "an unpacked backup", otherWay: `${tempAdvice} elsewhere` });
   removeLeftovers(parent);
   const prefix = join(parent, `coterie-unpacked-${process.pid}-`);
   const path = await mkdtemp(prefix).catch((error: unknown) => {
@@ -41,8 +44,10 @@ export function explainFull(parent: string, cause: unknown): never {
 }
 
 function withAdvice(cause: CoterieError): CoterieError {
-  const hint = "set TMPDIR, or TEMP on Windows, to a folder on another disk";
-  return new CoterieError(cause.code, cause.message, { hint, cause });
+  return new CoterieError(cause.code, cause.message, {
+    hint: `${tempAdvice} on another disk`,
+    cause,
+  });
 }
 
 function removeLeftovers(parent: string): void {

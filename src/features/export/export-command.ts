@@ -14,10 +14,11 @@ import type { CommandContext } from "../../cli/context.ts";
 import { humanBytes, plural } from "../../cli/format.ts";
 import { openOutputFile, stdoutSink } from "../../cli/output-file.ts";
 import { type Output, ProgressLine } from "../../cli/output.ts";
+import { privateExport, refuseSecretOutput } from "../../cli/secret-output.ts";
 import { stopSignals } from "../../cli/stop-signals.ts";
-import { decodeUtf8 } from "../../core/codec.ts";
+import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { abortable, raceSignal } from "../../core/concurrency.ts";
-import { CoterieError } from "../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
 import type { ExportEnd } from "./format.ts";
 import { exportLimits } from "./limits.ts";
@@ -27,7 +28,7 @@ import { selectionOf } from "./selection.ts";
 export function exportCommand(command: Command): void {
   withDecryptOptions(withEncryptOptions(withSelectionOptions(command)))
     .description(
-      "Writes keys of all types, from every namespace that this node may read, for `coterie import` in this network or another. Private namespaces are included, in clear text unless you give --recipient or --encrypt. Only you can read the file, and it appears under its name only when it is complete. Membership, shares and synced folders are left out, and named on stderr.\n\nWith --from-backup, it reads a backup instead. This needs no daemon, no network and not the node's passphrase. An encrypted backup is unpacked in clear text into the temporary directory meanwhile.",
+      "Writes keys of all types, from every namespace that this node may read, for `coterie import` in this network or another. Private namespaces are included, in clear text unless you give --recipient or --encrypt, which a file in a synchronized folder then needs. Only you can read the file, and it appears under its name only when it is complete. Membership, shares and synced folders are left out, and named on stderr.\n\nWith --from-backup, it reads a backup instead. This needs no daemon, no network and not the node's passphrase. An encrypted backup is unpacked in clear text into the temporary directory meanwhile.",
     )
     .argument("[file]", "where to write; - or nothing is stdout")
     .option("--from-backup <backup>", "read this file, written by coterie backup")
@@ -55,13 +56,17 @@ async function exportState(
       hint: "name a file for the encrypted export",
     });
   const encryption = await encryptionOf(call.io, options);
+  const refusal = encryption
+    ? undefined
+    : await refuseSecretOutput(call.io, file, privateExport).catch(toCoterieError);
   const progress = new ProgressLine(call.io.stderr);
   const output = file === undefined ? stdoutSink(call.out) : await openOutputFile(file, 0o600);
   const sink = encryption?.wrap(output) ?? output;
   const stop = stopSignals(); // so that the unpacked backup and the partial file are removed
   let written: Written;
   try {
-    const chunks = await exportChunks(call, options, progress, stop);
+    const all = await exportChunks(call, options, progress, stop);
+    const chunks = refusal === undefined ? all : onlyPublic(all, refusal);
     const isOnScreen = file === undefined && call.out.tty;
     written = await copyExport(chunks, async (chunk, soFar) => {
       if (isOnScreen) progress.clear();
@@ -111,6 +116,23 @@ async function exportChunks(
     hasWarned = true;
     progress.show(() => `reading ${humanBytes(bytes)} of ${humanBytes(of)}`);
   });
+}
+
+/** Passes on whole lines, and throws the refusal before the first one of a private namespace. */
+async function* onlyPublic(
+  chunks: AsyncIterable<Uint8Array>,
+  refusal: CoterieError,
+): AsyncGenerator<Uint8Array> {
+  const splitter = new LineSplitter(exportLimits.lineBytesMax);
+  for await (const chunk of chunks) {
+    let text = "";
+    for (const line of splitter.push(chunk)) {
+      const entry = decodeUtf8(line!);
+      if (entry.startsWith('{"namespace":"@')) throw refusal;
+      text += `${entry}\n`;
+    }
+    yield encodeUtf8(text);
+  }
 }
 
 /** Resolves only if the export is complete. */

@@ -11,8 +11,9 @@ import { writeChunksToFile } from "../../cli/output-file.ts";
 import { showProgress } from "../../cli/stream-progress.ts";
 import type { Column } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
-import { leftOutWarning } from "../../host/data-dir/guard.ts";
+import type { LinkAction } from "../user-tree.ts";
 import { pinNotes, removalNotes, unpinNotes } from "./confirmations.ts";
+import { leftOutNotes } from "./left-out.ts";
 import { pinColumns, pinText } from "./pins/pin-text.ts";
 import type { AddedShare, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
 import { serveCommand } from "./serve-command.ts";
@@ -41,12 +42,13 @@ export function shareCommands(share: Command): void {
     .command("add")
     .summary("share a file or directory")
     .description(
-      "The CID is the one that other IPFS software computes with the profile unixfs-v1-2025. All files of a directory are added, including hidden ones, except for nodes' data directories; modes and times are not kept. Symbolic links are never followed; one that points outside the directory is refused unless --links says otherwise.",
+      "The CID is the one that other IPFS software computes with the profile unixfs-v1-2025. All files of a directory are added, including hidden ones, except for nodes' data directories, a synchronized folder's .coterie, and what such a folder ignores. Modes and times are not kept. A symbolic link that points outside the directory is refused unless --links says otherwise.",
     )
     .argument("<path>", "file or directory; - is stdin and needs --name")
     .option("--name <name>", "name of the share (the file's own name)")
     .option("--copies <n|min..max>", "how many members keep a copy (as before, or 2..3)")
-    .addOption(linksOption())
+    .addOption(linksOption("follow"))
+    .option("--include-ignored", "also add what a synchronized folder ignores")
     .option("--replace", "replace the share with this name, if you have its latest version")
     .option("--force", "replace it even if others have changed it since you got it")
     .examples(
@@ -151,22 +153,23 @@ export function shareCommands(share: Command): void {
 
 const shareOrCid = "a share, or the CID of a file or directory";
 
-function linksOption(): Option {
+function linksOption(...more: readonly string[]): Option {
   const help = "symbolic links that point outside the directory (refuse)";
-  return choiceOption("--links <action>", help, ["refuse", "keep", "skip"]);
+  return choiceOption("--links <action>", help, ["refuse", "keep", "skip", ...more]);
 }
 
 type AddOptions = {
   readonly name?: string;
   readonly copies?: string;
-  readonly links?: OutsideLinks;
+  readonly links?: LinkAction;
+  readonly includeIgnored?: boolean;
   readonly replace?: boolean;
   readonly force?: boolean;
 };
 
 async function add(call: CommandContext, path: string, options: AddOptions): Promise<void> {
   const { client, out, io } = call;
-  const { name, links = "refuse", replace = false, force = false } = options;
+  const { name, links = "refuse", includeIgnored, replace = false, force = false } = options;
   const query = { ...parseCopies(options.copies), replace, force };
   if (path === "-" && name === undefined) {
     throw new CoterieError("USAGE", "a share from stdin needs a name", { hint: "add --name NAME" });
@@ -179,10 +182,16 @@ async function add(call: CommandContext, path: string, options: AddOptions): Pro
           query: { ...query, name: name ?? "" },
         })
       : client.stream("POST /v1/shares", {
-          query: { ...query, path: resolve(path), links, ...(name === undefined ? {} : { name }) },
+          query: {
+            ...query,
+            path: resolve(path),
+            links,
+            ...(includeIgnored && { includeIgnored }),
+            ...(name === undefined ? {} : { name }),
+          },
         });
   const share: AddedShare = await showProgress(call, progress);
-  for (const each of share.leftOut ?? []) out.noteUnlessJson(leftOutWarning(each));
+  for (const note of leftOutNotes(share)) out.noteUnlessJson(note);
   await (out.json
     ? out.printJson(share)
     : out.printWrapped(`${share.root}  ${escapeText(share.name)}`));

@@ -1,5 +1,6 @@
 /** Files and folders without names, for other features, such as the inputs and results of jobs. */
 import { CoterieError } from "../../core/errors.ts";
+import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import type { Content, ContentStore } from "../content-store.ts";
 import { addPath } from "./dag/add.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
@@ -20,13 +21,22 @@ export function createContentStore(deps: FilesDeps, files: Files): ContentStore 
       return { cid: root.toString(), bytes };
     },
     holders: (cid) => [...shares.holders(cid)],
-    async add(path, signal, { followsLinks = false, ...options } = {}): Promise<Content> {
+    async add(
+      path,
+      signal,
+      { followsLinks, onIgnored, onLeftOut, ...options } = {},
+    ): Promise<Content> {
       const session = blocks.session();
       try {
         const writer = new BlockWriter(blocks, hasher);
         const { cid } = await addPath(writer, path, {
+          links: followsLinks ? "follow" : "skip",
           ...options,
-          outsideLinks: followsLinks ? "follow" : "skip",
+          onLeftOut: (each, why) => {
+            if (why === "ignored") onIgnored?.(each);
+            else if (onLeftOut !== undefined) onLeftOut(each);
+            else refuseDataDir("read", each);
+          },
           skipsSpecialFiles: true,
           signal,
           onRead: () => undefined,

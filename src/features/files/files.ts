@@ -9,6 +9,7 @@ import { normalizeName } from "../../core/names.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../core/ports.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
+import type { TreeOptions } from "../user-tree.ts";
 import { addPath, fileBytesUnder } from "./dag/add.ts";
 import { type AllocationCandidates, presentMembers } from "./copies/allocation.ts";
 import type { Announcer } from "./copies/announcer.ts";
@@ -22,6 +23,7 @@ import type { DropProof } from "./copies/drop-copy.ts";
 import { earlierVersionsOf, isReadable, withEarlierVersion } from "./copies/earlier-versions.ts";
 import { checkPathFree, extract } from "./dag/extract.ts";
 import { type HeldVersions, isRetained } from "./copies/held-versions.ts";
+import { addLeftOut, type LeftOutPaths } from "./left-out.ts";
 import { fileLimits } from "./limits.ts";
 import { damagedCopyError, type LocalCopies } from "./copies/local-copies.ts";
 import { OnlineDag } from "./online-dag.ts";
@@ -108,23 +110,24 @@ export class Files {
   }
 
   /** Shares the file or folder at an absolute path of this host. */
-  add(path: string, options: AddOptions & { links: OutsideLinks }, signal: AbortSignal) {
+  add(path: string, options: AddOptions & Omit<TreeOptions, "isWorkplace">, signal: AbortSignal) {
     return this.#progress(signal, async (progress, inner) => {
-      const size = fileBytesUnder(path, inner).then((bytes) => (progress.total = bytes));
+      const size = fileBytesUnder(path, options, inner).then((bytes) => (progress.total = bytes));
       size.catch(() => undefined); // addPath reports the problem
-      const leftOut: string[] = [];
+      const leftOut: LeftOutPaths = {};
       const share = await this.#addShare(options, inner, async (writer) => {
         let hasPrivateFiles = false;
         const added = await addPath(writer, path, {
-          outsideLinks: options.links,
+          links: options.links,
+          includeIgnored: options.includeIgnored,
           signal: inner,
           onRead: (bytes) => void (progress.bytes += bytes),
-          onLeftOut: (each) => void leftOut.push(each),
+          onLeftOut: (each, why) => addLeftOut(leftOut, each, why),
           onPrivate: () => void (hasPrivateFiles = true),
         });
         return { ...added, hasPrivateFiles };
       });
-      return { ...share, ...(leftOut.length > 0 && { leftOut }) };
+      return { ...share, ...leftOut };
     });
   }
 

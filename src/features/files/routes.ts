@@ -15,6 +15,7 @@ import {
   FilesUsage,
   GetResult,
   ImportResult,
+  includeIgnored,
   OutsideLinks,
   PinResult,
   progressSchema,
@@ -57,7 +58,16 @@ const GetQuery = Type.Object(
   { additionalProperties: false },
 );
 const AddQuery = Type.Object(
-  { ...pathProperties, ...shareProperties },
+  {
+    ...pathProperties,
+    links: Type.Optional(
+      Type.Union([...OutsideLinks.anyOf, Type.Literal("follow")], {
+        description: "what to do with symbolic links that lead out of the folder",
+      }),
+    ),
+    includeIgnored,
+    ...shareProperties,
+  },
   { additionalProperties: false },
 );
 const AddStreamQuery = Type.Object(
@@ -107,7 +117,11 @@ function shareRoutes(files: () => Files) {
       query: AddQuery,
       response: { as: "events", schema: progressSchema(AddedShare) },
       handle: ({ query, signal }) => {
-        const options = { ...addOptions(query), links: query.links ?? "refuse" };
+        const options = {
+          ...addOptions(query),
+          links: query.links,
+          includeIgnored: query.includeIgnored,
+        };
         return progressReply(files().add(absolutePath(query.path), options, signal));
       },
     }),

@@ -26,13 +26,25 @@ export const Share = Type.Object(
 );
 export type Share = Static<typeof Share>;
 
-export const LeftOut = Type.Optional(
-  Type.Array(Type.String(), {
-    description: "paths that were left out because they are part of a node's data directory",
-  }),
+export const includeIgnored = Type.Optional(
+  Type.Boolean({ description: "also send what a synchronized folder ignores" }),
 );
+
+export const leftOutProperties = {
+  leftOut: Type.Optional(
+    Type.Array(Type.String(), {
+      description: "paths that were left out: parts of a data directory or of a folder's .coterie",
+    }),
+  ),
+  ignored: Type.Optional(
+    Type.Object(
+      { count: Count, paths: Type.Array(Type.String(), { description: "the first few" }) },
+      { description: "paths that were left out because a synchronized folder ignores them" },
+    ),
+  ),
+};
 export const AddedShare = Type.Object(
-  { ...Share.properties, leftOut: LeftOut },
+  { ...Share.properties, ...leftOutProperties },
   { title: "AddedShare" },
 );
 export type AddedShare = Static<typeof AddedShare>;

@@ -17,6 +17,10 @@ export const jobLimits = {
   /** Threads count as processes. */
   processesMax: 512,
   inputsMax: 64,
+  /** How long `run` waits for data on an open standard input before it submits. A program in a pipeline needs time to start. */
+  pipelineWaitMs: 2_000,
+  /** The same for a socket, which a parent process writes at once or never. */
+  socketWaitMs: 50,
   retriesMax: 10,
   retriesDefault: 3,
   /** Of one job, apart from those that failed. */

@@ -31,6 +31,7 @@ import {
   makePrivate,
   othersMayRead,
 } from "../platform/files/private-files.ts";
+import { refuseSecretAt } from "./synced-folder.ts";
 import { quote } from "../platform/shell.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -170,10 +171,11 @@ export function dataDirPaths(root: string): DataDirPaths {
 
 /**
  * Creates the folder, or checks that an existing one belongs to the user and is closed to others. An empty one is closed.
- * Throws `BAD_DATA_DIR` with the command that fixes it.
+ * Throws `BAD_DATA_DIR` with the command that fixes it, or `BAD_FILE` for a new one in a synchronized folder.
  */
 export function prepareDataDir(root: string): void {
   try {
+    if (isNewDataDir(root)) refuseSecretAt(root, { what: "a node's data directory" });
     mkdirSync(root, { recursive: true, mode: 0o700 });
     const { uid, mode } = statSync(root);
     if (!isOwnedByUser(uid)) {
@@ -196,6 +198,12 @@ export function prepareDataDir(root: string): void {
   } catch (error) {
     throw fileError("use", root, error);
   }
+}
+
+/** One that is already in a synchronized folder keeps working, with the node that it prepares for a join. Folders leave both out. */
+function isNewDataDir(root: string): boolean {
+  if (root === dataDirPaths(dirname(root)).joining) return false;
+  return !existsSync(root) || readdirSync(root).length === 0;
 }
 
 /** Where modes say nothing, the folder is closed at each start, unless it is in use for something else. */

@@ -12,6 +12,7 @@ import { resolveLinks, unlessFailing } from "../files.ts";
 import { hostLimits } from "../limits.ts";
 import { damagedStorePrefix, dataDirPaths } from "./data-dir.ts";
 import { OwnFiles } from "./own-files.ts";
+import { hasFolderStateName, isFolderTop, isInFolderState } from "./synced-folder.ts";
 
 export const dataDirReason = "it is part of a node's data directory, which holds private keys";
 
@@ -89,14 +90,24 @@ export class DataDirGuard {
   }
 }
 
-/** Throws `BAD_FILE` if the path leads to or into a data directory. */
+/** Throws `BAD_FILE` if the path leads to or into a data directory, or a folder's `.coterie`. */
 export function refuseDataDir(verb: string, path: string): void {
   if (new DataDirGuard().covers(path)) throw dataDirError(verb, path);
+  refuseFolderState(verb, path);
 }
 
-/** Guards one file that the user names. Throws `BAD_FILE` if it is, or would be, a node's own. */
+/** Guards one file that the user names. Throws `BAD_FILE` if it is, or would be, a node's or a folder's own. */
 export function refuseNodeFile(verb: string, path: string): void {
   if (new DataDirGuard().belongsToNode(path)) throw dataDirError(verb, path);
+  refuseFolderState(verb, path);
+}
+
+function refuseFolderState(verb: string, path: string): void {
+  if (!realPathsOf(path).some(isInFolderState)) return;
+  const reason = "it is part of a synchronized folder's .coterie, which holds its deleted files";
+  throw new CoterieError("BAD_FILE", `cannot ${verb} ${quotePath(path)}: ${reason}`, {
+    hint: "choose a path outside it; to get an earlier version of a file, run: coterie folder restore PATH",
+  });
 }
 
 /** `link/..` means one thing to the system, and another once it is joined to a name. */
@@ -118,16 +129,13 @@ export function dataDirError(verb: string, path: string): CoterieError {
   });
 }
 
-export function leftOutWarning(path: string): string {
-  return `warning: left out ${quotePath(path)}: ${dataDirReason}`;
-}
-
-/** Searches the upper levels of a tree for a data directory. */
+/** Searches the upper levels of a tree for a data directory, or a folder's `.coterie`. */
 export async function findDataDir(top: string): Promise<string | undefined> {
   const guard = new DataDirGuard();
   const queue = [top];
   for (const path of queue) {
-    if (guard.excludes(path)) return path;
+    if (guard.excludes(path) || (hasFolderStateName(path) && isFolderTop(dirname(path))))
+      return path;
     // what this user cannot list, the user's jobs cannot either
     for (const entry of await fs.promises.readdir(path, { withFileTypes: true }).catch(() => [])) {
       const hasRoom = queue.length < hostLimits.searchedDirectoriesMax;

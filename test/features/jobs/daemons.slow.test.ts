@@ -144,12 +144,14 @@ test("inputs may be symbolic links, and results keep their executable bit", asyn
   symlinkSync("../real/data", join(links, "file"));
   symlinkSync(real, join(links, "folder"));
   symlinkSync("/no/such/file", join(links, "broken"));
-  const each = await run("--each", links, "--", "cat", "{}");
+  const each = await run("--links", "follow", "--each", links, "--", "cat", "{}");
   expect(each).toMatchObject({ code: 0, out: "linked\n", err: expect.stringContaining("broken") });
 
   const script = `cat links/file links/folder/data | tee text >tool; : >empty; seq 300000 >large
     chmod +x tool empty large; ln -s ${real} outside`;
-  expect(await run("--in", links, "--out", out, "--", "sh", "-c", script)).toMatchObject({
+  expect(
+    await run("--links", "follow", "--in", links, "--out", out, "--", "sh", "-c", script),
+  ).toMatchObject({
     code: 0,
   });
   expect(readFileSync(join(out, "tool"), "utf8")).toBe("linked\nlinked\n");
@@ -157,7 +159,9 @@ test("inputs may be symbolic links, and results keep their executable bit", asyn
   expect(Object.fromEntries(bits)).toEqual({ empty: 0o100, large: 0o100, text: 0, tool: 0o100 });
 
   symlinkSync("..", join(links, "loop"));
-  expect((await run("--in", links, "--", "true")).err).toContain("a folder that contains it");
+  expect((await run("--links", "follow", "--in", links, "--", "true")).err).toContain(
+    "a folder that contains it",
+  );
 });
 
 test("a result waits for a submitter that was killed", async () => {

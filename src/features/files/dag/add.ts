@@ -1,7 +1,7 @@
 /**
  * Adds a file or folder to the block store. Names and content are kept exactly. Anything that cannot be kept (a device, a
  * name that is not UTF-8, a symbolic link out of the folder, a file that changes while it is read) fails the whole operation
- * with an error that names the path, so a share is never silently incomplete. Data directories are left out, and reported.
+ * with an error that names the path, so a share is never silently incomplete. What `UserTree` withholds is left out, and reported.
  */
 import { constants } from "node:fs";
 import { type FileHandle, lstat, open, opendir, readlink, realpath, stat } from "node:fs/promises";
@@ -10,12 +10,12 @@ import PQueue from "p-queue";
 import { decodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { Hasher } from "../../../core/ports.ts";
-import { dataDirError, DataDirGuard } from "../../../host/data-dir/guard.ts";
+import { refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { errnoOf, pathError } from "../../../host/files.ts";
+import { type TreeOptions, UserTree, type Withheld } from "../../user-tree.ts";
 import { BlockWriter } from "../blocks/block-writer.ts";
 import { discardingBlocks } from "../blocks/cid.ts";
 import { fileLimits } from "../limits.ts";
-import type { OutsideLinks } from "../schemas.ts";
 import {
   buildFile,
   buildFolder,
@@ -29,18 +29,15 @@ import type { BigIntStats } from "node:fs";
 import { isWindows } from "../../../host/platform/os.ts";
 import { fileNameProblem, portableLinkTarget } from "../../../host/platform/files/file-names.ts";
 
-export type AddPathOptions = {
-  /** `follow` adds the target in place of the link, and leaves out links without a target. */
-  readonly outsideLinks: OutsideLinks | "follow";
+/** Following links leaves out those without a target. */
+export type AddPathOptions = TreeOptions & {
   readonly keepsExecutableBits?: boolean;
   /** Keeps the modes and modification times of files. */
   readonly keepsMetadata?: boolean;
   /** Leaves out sockets, pipes and devices instead of refusing the folder. */
   readonly skipsSpecialFiles?: true;
-  /** The daemon chose the path, which may be inside its data directory. */
-  readonly isWorkplace?: boolean;
-  /** Called for each data directory, or link into one, that is left out. Without it, they are refused. */
-  readonly onLeftOut?: (path: string) => void;
+  /** Called for each path that is left out. Without it, such a path is refused. */
+  readonly onLeftOut?: (path: string, why: Withheld) => void;
   /** Called for each file or folder that only its owner may use. */
   readonly onPrivate?: () => void;
   readonly signal: AbortSignal;
@@ -59,57 +56,70 @@ export async function addPath(
   const facts = await stat(path).catch((error: unknown) => {
     throw pathError("add", path, error, "BAD_FILE");
   });
-  const guard = new DataDirGuard();
-  if (options.isWorkplace ? guard.excludes(path) : guard.covers(path))
-    throw dataDirError("add", path);
+  const tree = new UserTree(path, options);
   const name = basename(resolve(path));
-  const importer = new PathImporter(writer, options);
-  if (facts.isDirectory()) return { ...(await importer.folder(path, 0)), name, kind: "folder" };
+  const importer = new PathImporter(writer, tree, options);
+  if (facts.isDirectory())
+    return { ...(await importer.folder({ path, real: tree.top }, 0)), name, kind: "folder" };
   return { ...(await importer.file(path, constants.O_RDONLY)), name, kind: "file" };
 }
 
-/** Returns the root that a file or folder would have as a share, without storing anything. */
+/** Returns the root that a file or folder would have as a share, without storing anything. It leaves nothing out. */
 export async function rootOfPath(
   path: string,
   hasher: Hasher,
   signal: AbortSignal,
   onPrivate: () => void,
 ): Promise<string> {
-  const options = { outsideLinks: "keep", signal, onPrivate, onRead: () => undefined } as const;
+  const options = {
+    links: "keep",
+    includeIgnored: true,
+    signal,
+    onPrivate,
+    onRead: () => undefined,
+  } as const;
   return (await addPath(new BlockWriter(discardingBlocks, hasher), path, options)).cid.toString();
 }
 
 /** Total size of the files at a path in bytes, to show progress. */
-export async function fileBytesUnder(path: string, signal: AbortSignal): Promise<number> {
+export async function fileBytesUnder(
+  path: string,
+  options: TreeOptions,
+  signal: AbortSignal,
+): Promise<number> {
   const facts = await stat(path);
   if (!facts.isDirectory()) return facts.size;
   let bytes = 0;
-  const guard = new DataDirGuard();
-  const folders = [path];
+  const tree = new UserTree(path, options);
+  const folders = [tree.top];
   for (const folder of folders) {
-    if (guard.excludes(folder)) continue;
     for await (const entry of await opendir(folder)) {
       signal.throwIfAborted();
-      if (entry.isDirectory()) folders.push(join(folder, entry.name));
-      else if (entry.isFile()) bytes += (await lstat(join(folder, entry.name))).size;
+      const inner = join(folder, entry.name);
+      if (entry.isDirectory() && !tree.withholds(inner, "folder")) folders.push(inner);
+      else if (entry.isFile() && !tree.ignores(inner, false)) bytes += (await lstat(inner)).size;
     }
   }
   return bytes;
 }
 
+/** `path` is how the user knows it, and `real` has no symbolic links. */
+type Place = { readonly path: string; readonly real: string };
+
 class PathImporter {
   readonly #writer: BlockWriter;
   readonly #options: AddPathOptions;
-  readonly #guard = new DataDirGuard();
+  readonly #tree: UserTree;
   readonly #files = new PQueue({ concurrency: fileLimits.filesAtOnce });
 
-  constructor(writer: BlockWriter, options: AddPathOptions) {
+  constructor(writer: BlockWriter, tree: UserTree, options: AddPathOptions) {
     this.#writer = writer;
+    this.#tree = tree;
     this.#options = options;
   }
 
   /** `base` is the depth of the last link that was followed. */
-  async folder(path: string, depth: number, base = 0): Promise<BuiltNode> {
+  async folder({ path, real }: Place, depth: number, base = 0): Promise<BuiltNode> {
     if (depth >= fileLimits.dagDepthMax / 2) throw badFile(path, "folders are nested too deep");
     const facts = await stat(path, { bigint: true }).catch(() => undefined); // listFolder reports the problem
     if (facts !== undefined) this.#notePrivacy(facts);
@@ -119,10 +129,12 @@ class PathImporter {
       for (const { name, kind } of await listFolder(path)) {
         this.#options.signal.throwIfAborted();
         const inner = join(path, name);
-        if (kind !== "link" && this.#guard.excludes(inner)) {
-          this.#leaveOut(inner);
+        const place = { path: inner, real: join(real, name) };
+        const why = this.#tree.withholds(place.real, kind);
+        if (why !== undefined) {
+          this.#leaveOut(inner, why);
         } else if (kind === "folder") {
-          entries.push({ name, ...(await this.folder(inner, depth + 1, base)) });
+          entries.push({ name, ...(await this.folder(place, depth + 1, base)) });
         } else if (kind === "link") {
           const built = await this.#link(inner, depth, base);
           if (built !== undefined) entries.push({ name, ...built });
@@ -214,21 +226,19 @@ class PathImporter {
         throw pathError("add", path, error, "BAD_FILE");
       },
     );
-    if (!linkStaysInside(target, depth - base) && this.#options.outsideLinks !== "keep") {
-      if (this.#options.outsideLinks === "follow") return this.#follow(path, depth + 1);
-      if (this.#options.outsideLinks === "skip") return undefined;
-      const where = quotePath(target);
-      throw badFile(path, `it is a symbolic link out of the folder, to ${where}`, {
-        hint: "leave such links out with --links skip, or keep them as they are with --links keep",
-      });
-    }
-    return buildSymlink(this.#writer, target);
+    if (linkStaysInside(target, depth - base)) return buildSymlink(this.#writer, target);
+    const action = this.#tree.actionFor(path, target);
+    if (action === "follow") return this.#follow(path, depth + 1);
+    return action === "keep" ? buildSymlink(this.#writer, target) : undefined;
   }
 
-  #leaveOut(path: string): undefined {
+  #leaveOut(path: string, why: Withheld): undefined {
     const { onLeftOut } = this.#options;
-    if (onLeftOut === undefined) throw dataDirError("read", path);
-    onLeftOut(path);
+    if (onLeftOut === undefined) {
+      refuseDataDir("read", path);
+      throw badFile(path, "it may be the .coterie of a synchronized folder");
+    }
+    onLeftOut(path, why);
   }
 
   async #follow(link: string, depth: number): Promise<BuiltNode | undefined> {
@@ -236,15 +246,16 @@ class PathImporter {
       if (errnoOf(error) !== "ENOENT") throw pathError("add", link, error, "BAD_FILE");
     });
     if (target === undefined) return undefined;
-    if (this.#guard.coversReal(target)) return this.#leaveOut(link);
     const facts = await stat(target);
+    const why = this.#tree.withholdsTarget(target, facts.isDirectory());
+    if (why !== undefined) return this.#leaveOut(link, why);
     if (!facts.isDirectory()) return facts.isFile() ? this.file(target) : undefined;
     if (join(await realpath(dirname(link)), sep).startsWith(join(target, sep))) {
       throw badFile(link, "it is a symbolic link to a folder that contains it", {
         hint: "remove it",
       });
     }
-    return this.folder(link, depth, depth);
+    return this.folder({ path: link, real: target }, depth, depth);
   }
 }
 

@@ -1,13 +1,13 @@
 /** A job's key says what it computes: it is the hash of its command and of the content of its inputs. Limits and file times are no part of it. */
 import { createHash } from "node:crypto";
-import { createReadStream, realpathSync } from "node:fs";
-import { readdir, realpath, stat } from "node:fs/promises";
+import { createReadStream, type Dirent, realpathSync, statSync } from "node:fs";
+import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import type { Client } from "../../../client/client.ts";
-import { DataDirGuard } from "../../../host/data-dir/guard.ts";
-import { errnoOf, pathError } from "../../../host/files.ts";
+import { errnoOf, pathError, unlessFailing } from "../../../host/files.ts";
+import { UserTree } from "../../user-tree.ts";
 import type { JobRequest } from "../submitter/submit.ts";
-import { isCid } from "./job-requests.ts";
+import { type InputChoices, isCid } from "./job-requests.ts";
 
 export function hashOf(value: unknown): string {
   return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 32);
@@ -40,15 +40,14 @@ export async function keysOf(
   client: Client,
   requests: readonly JobRequest[],
   own: OwnResults,
+  choices: InputChoices,
 ): Promise<(string | undefined)[]> {
-  const guard = new DataDirGuard();
   const known = new Map<string, string>();
   const hashOfInput = async (input: NonNullable<JobRequest["inputs"]>[number]): Promise<string> => {
-    if ("path" in input)
-      return hashOf([
-        input.name ?? basename(input.path),
-        await describe(input.path, guard, own, []),
-      ]);
+    if ("path" in input) {
+      const tree = new UserTree(input.path, choices);
+      return hashOf([input.name ?? basename(input.path), await describe(tree.top, tree, own, [])]);
+    }
     if (isCid(input.share)) return input.share;
     const { shares } = await client.request("GET /v1/shares/{name}", { name: input.share });
     return hashOf([input.share, shares.map(({ root }) => root)]);
@@ -66,29 +65,43 @@ export async function keysOf(
   return keys;
 }
 
-/** It follows links, as the daemon does. What that leaves out or refuses is described as null, and a subfolder of results as undefined. */
+/** Takes a real path. What the daemon would refuse is described as null, and a subfolder of results as undefined. */
 async function describe(
   path: string,
-  guard: DataDirGuard,
+  tree: UserTree,
   own: OwnResults,
   above: readonly string[],
 ): Promise<unknown> {
   try {
     const found = await stat(path);
-    if (guard.covers(path)) return null;
     if (found.isFile()) return [await hashOfFile(path), found.mode & 0o100];
-    const real = await realpath(path);
-    if (!found.isDirectory() || above.includes(real)) return null;
+    if (!found.isDirectory() || above.includes(path)) return null;
     const entries: unknown[] = [];
-    const names = (await readdir(path)).toSorted();
-    for (const name of names.filter((each) => !own.isResult(join(real, each)))) {
-      const entry = await describe(join(path, name), guard, own, [...above, real]);
+    const all = await readdir(path, { withFileTypes: true });
+    const sent = all.flatMap((entry) => {
+      const source = sourceOf(join(path, entry.name), entry, tree);
+      return source === undefined ? [] : { name: entry.name, source };
+    });
+    for (const { name, source } of sent.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+      if (own.isResult(join(path, name))) continue;
+      const entry = source && (await describe(source, tree, own, [...above, path]));
       if (entry !== undefined) entries.push([name, entry]);
     }
-    const hasOnlyResults = names.length > 0 && entries.length === 0;
-    return hasOnlyResults && real !== own.folder ? undefined : hashOf(entries);
+    const hasOnlyResults = sent.length > 0 && entries.length === 0;
+    return hasOnlyResults && path !== own.folder ? undefined : hashOf(entries);
   } catch (error) {
-    if (errnoOf(error) === "ENOENT" || errnoOf(error) === "ELOOP") return null;
+    if (errnoOf(error) === "ENOENT") return null;
     throw pathError("read", path, error, "BAD_FILE");
   }
+}
+
+/** The real path of what the job finds at an entry. Null for a broken link, and undefined if the entry is left out. */
+function sourceOf(path: string, entry: Dirent, tree: UserTree): string | null | undefined {
+  const kind = entry.isDirectory() ? "folder" : "file";
+  if (!entry.isSymbolicLink()) return tree.withholds(path, kind) ? undefined : path;
+  if (tree.withholds(path, "link")) return undefined;
+  const target = unlessFailing(() => realpathSync.native(path));
+  if (target === undefined) return null;
+  if (!tree.contains(target) && tree.actionFor(path, target) === "skip") return undefined;
+  return tree.withholdsTarget(target, statSync(target).isDirectory()) ? undefined : target;
 }

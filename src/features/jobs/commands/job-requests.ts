@@ -6,13 +6,16 @@ import { join, resolve } from "node:path";
 import type { CommandContext } from "../../../cli/context.ts";
 import { humanBytes } from "../../../cli/format.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../../core/errors.ts";
-import { DataDirGuard, leftOutWarning, refuseDataDir } from "../../../host/data-dir/guard.ts";
-import { pathError } from "../../../host/files.ts";
+import { pathError, resolveLinks } from "../../../host/files.ts";
+import { addLeftOut, leftOutNotes, type LeftOutPaths } from "../../files/left-out.ts";
+import { UserTree } from "../../user-tree.ts";
 import { stdinName } from "../protocol.ts";
-import type { JobRequest } from "../submitter/submit.ts";
+import type { JobRequest, SubmitRequest } from "../submitter/submit.ts";
 import { commandFor, hasPlaceholder } from "./placeholders.ts";
 
-export type RequestOptions = {
+export type InputChoices = Pick<SubmitRequest, "links" | "includeIgnored">;
+
+export type RequestOptions = InputChoices & {
   readonly on?: string;
   readonly in?: readonly string[];
   readonly each?: string;
@@ -96,6 +99,41 @@ function whySkipped(entry: Dirent, path: string): string | undefined {
   return fileManagerFiles.test(entry.name) ? "files of file managers" : undefined;
 }
 
+/** The names of the files of `--each` that get a job. It says which others there are. */
+async function filesOf(
+  { out }: CommandContext,
+  each: string,
+  choices: InputChoices,
+): Promise<string[]> {
+  const tree = new UserTree(each, choices);
+  const entries = await readdir(each, { withFileTypes: true }).catch((error: unknown) => {
+    throw pathError("read", each, error, "BAD_FILE");
+  });
+  const names: string[] = [];
+  const skipped: Record<string, string[]> = {};
+  const leftOut: LeftOutPaths = {};
+  for (const entry of entries) {
+    const [path, real] = [join(each, entry.name), join(tree.top, entry.name)];
+    const why = whySkipped(entry, path);
+    if (why !== undefined) {
+      (skipped[why] ??= []).push(path);
+      continue;
+    }
+    let withheld = tree.withholds(real, entry.isSymbolicLink() ? "link" : "file");
+    if (withheld === undefined && entry.isSymbolicLink()) {
+      const target = resolveLinks(real);
+      if (!tree.contains(target) && tree.actionFor(path, target) === "skip") continue;
+      withheld = tree.withholdsTarget(target, false);
+    }
+    if (withheld === undefined) names.push(entry.name);
+    else addLeftOut(leftOut, path, withheld);
+  }
+  for (const note of leftOutNotes(leftOut)) out.note(note);
+  for (const [why, paths] of Object.entries(skipped))
+    out.note(`warning: skipping ${why}: ${pathsText(paths)}`);
+  return names;
+}
+
 /** `refused` counts the files that got no job. Each has been named. */
 type Requests = { readonly requests: JobRequest[]; readonly refused: number };
 
@@ -103,7 +141,16 @@ type Requests = { readonly requests: JobRequest[]; readonly refused: number };
 export async function requestsOf(
   call: CommandContext,
   words: readonly string[],
-  { cpus, each, in: inputs = [], memory, on, retries, stdin }: RequestOptions & StdinPath,
+  {
+    cpus,
+    each,
+    in: inputs = [],
+    memory,
+    on,
+    retries,
+    stdin,
+    ...choices
+  }: RequestOptions & StdinPath,
 ): Promise<Requests> {
   const { timeout } = call.options;
   const common = {
@@ -118,22 +165,7 @@ export async function requestsOf(
   if (!words.some(hasPlaceholder)) {
     throw new CoterieError("USAGE", "with --each, the command needs {} for the name of the file");
   }
-  refuseDataDir("read", each);
-  const entries = await readdir(each, { withFileTypes: true }).catch((error: unknown) => {
-    throw pathError("read", each, error, "BAD_FILE");
-  });
-  const guard = new DataDirGuard();
-  const names: string[] = [];
-  const skipped: Record<string, string[]> = {};
-  for (const entry of entries) {
-    const path = join(each, entry.name);
-    const why = whySkipped(entry, path);
-    if (!entry.isDirectory() && guard.covers(path)) call.out.note(leftOutWarning(path));
-    else if (why === undefined) names.push(entry.name);
-    else (skipped[why] ??= []).push(path);
-  }
-  for (const [why, paths] of Object.entries(skipped))
-    call.out.note(`warning: skipping ${why}: ${pathsText(paths)}`);
+  const names = await filesOf(call, each, choices);
   if (names.length === 0) throw new CoterieError("BAD_REQUEST", `there are no files in ${each}`);
   const requests: JobRequest[] = [];
   const refusals: CoterieError[] = [];

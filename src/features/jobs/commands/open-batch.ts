@@ -7,7 +7,7 @@ import type { JobRequest } from "../submitter/submit.ts";
 import { Batch } from "./batch.ts";
 import { BatchRecord } from "./batch-record.ts";
 import { hashOf, keysOf, taskOf } from "./job-keys.ts";
-import { pathsText } from "./job-requests.ts";
+import { type InputChoices, pathsText } from "./job-requests.ts";
 import { recogniseInputs, recogniseResults } from "./moved-folders.ts";
 
 type BatchOptions = {
@@ -15,12 +15,13 @@ type BatchOptions = {
   readonly target: BatchRecord | undefined;
   readonly resume: boolean;
   readonly nowMs: number;
+  readonly choices: InputChoices;
 };
 
 export async function openBatch(
   { client, dataDir, out }: CommandContext,
   all: readonly JobRequest[],
-  { each, target, resume, nowMs }: BatchOptions,
+  { each, target, resume, nowMs, choices }: BatchOptions,
 ): Promise<Batch> {
   const source =
     target?.folder === realpathSync(each) ? target : await BatchRecord.open(dataDir, each, nowMs);
@@ -38,7 +39,7 @@ export async function openBatch(
     !resume || target === undefined || !isBesideItsInput(name!, tasks.get(name!)!, source, target);
   const candidates = all.filter(isInput);
   // A file that cannot be read matches no earlier result. Its job is submitted, and fails by itself.
-  const found = (await keysOf(client, candidates, { folder, isResult })).map(
+  const found = (await keysOf(client, candidates, { folder, isResult }, choices)).map(
     (key, index) => key ?? hashOf([nowMs, index]),
   );
   const keys = new Map(candidates.map(({ name }, index) => [name!, found[index]!]));

@@ -7,6 +7,7 @@ import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, plural } from "../../../cli/format.ts";
 import {
+  choiceOption,
   collectOption,
   countTo,
   parseBytesOption,
@@ -15,14 +16,16 @@ import {
 import { ProgressLine } from "../../../cli/output.ts";
 import { stopSignals } from "../../../cli/stop-signals.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
-import { leftOutWarning, refuseDataDir } from "../../../host/data-dir/guard.ts";
+import { refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { quote } from "../../../host/platform/shell.ts";
+import { leftOutNotes } from "../../files/left-out.ts";
 import { jobLimits } from "../limits.ts";
+import { stdinName } from "../protocol.ts";
 import { BatchRecord } from "./batch-record.ts";
-import { inputWarnings } from "./input-warnings.ts";
-import { type RequestOptions, requestsOf, saveStdin } from "./job-requests.ts";
+import { type InputChoices, type RequestOptions, requestsOf, saveStdin } from "./job-requests.ts";
 import { openBatch } from "./open-batch.ts";
 import { type OutFolder, removeLeftovers } from "./place-files.ts";
+import { checkNamedFiles, watchUnsentStdin } from "./unsent-input.ts";
 import { batchExitCode, type Delivery, Waiter } from "./waiter.ts";
 import type { JobView } from "../submitter/routes.ts";
 import type { JobRequest } from "../submitter/submit.ts";
@@ -32,6 +35,14 @@ export function runCommand(command: Command): void {
     .argument("<command...>", "the program and its arguments, after --")
     .option("--on <member>", "a name, a peer id, tag:KEY, tag:KEY=VALUE, or any (any)")
     .option("--in <path|cid>", "read-only input; - is stdin (repeatable)", collectOption)
+    .addOption(
+      choiceOption("--links <action>", "symbolic links out of an input directory (refuse)", [
+        "refuse",
+        "skip",
+        "follow",
+      ]),
+    )
+    .option("--include-ignored", "also send what a synchronized folder ignores")
     .option("--out <dir>", "where to put the files that it writes")
     .option("--replace", "replace files of the same names in that directory")
     .option("--each <dir>", "run the command once for each file of this directory")
@@ -44,7 +55,7 @@ export function runCommand(command: Command): void {
     .option("--retries <n>", "retries on other members after a failure (3)", parseCountOption)
     .option("-d, --detach", "print the id of the job, and do not wait for it")
     .description(
-      "Runs a program on a member whose owner allows it with coterie lend. It runs in an empty directory and without network. Files and directories given by --in are in that directory, and can only be read. --timeout limits how long the program runs (10m). With --each, {} is the name of the file and {.} the same without its extension. The exit code is that of the program. Ctrl-C cancels it. With --resume, the same command continues a batch that was interrupted or detached, and collects what has finished meanwhile.",
+      "Runs a program on a member whose owner allows it with coterie lend. It runs in an empty directory and without network. Files and directories given by --in are in that directory, and can only be read. Piped input needs --in -. --timeout limits how long the program runs (10m). With --each, {} is the name of the file and {.} the same without its extension. The exit code is that of the program. Ctrl-C cancels it. With --resume, the same command continues a batch that was interrupted or detached, and collects what has finished meanwhile.",
     )
     .examples(
       "coterie run --in report.csv -- sort report.csv",
@@ -70,19 +81,21 @@ async function run(
   options: RunOptions,
 ): Promise<number> {
   checkOptions(options);
-  await using stdin = await saveStdin(call, options.in ?? []);
+  const { in: inputs = [] } = options;
+  checkNamedFiles(words, inputs);
+  using watch = inputs.includes(stdinName) ? undefined : await watchUnsentStdin(call.io);
+  const unsent = watch?.signal;
+  await using stdin = await saveStdin(call, inputs);
   const { requests, refused } = await requestsOf(call, words, { ...options, stdin: stdin.path });
-  const { fd } = call.io.stdin as { readonly fd?: number };
-  for (const warning of inputWarnings(words, options.in ?? [], fd))
-    call.out.noteUnlessJson(`warning: ${warning}`);
   const folder = await openOutFolder(call, options); // before anything runs
   if (options.each === undefined)
-    return await runJobs(call, requests, { ...options, folder, batch: undefined });
+    return await runJobs(call, requests, { ...options, folder, batch: undefined, unsent });
   const batch = await openBatch(call, requests, {
     each: options.each,
     target: folder?.record,
     resume: options.resume === true,
     nowMs: Date.now(),
+    choices: options,
   });
   const resume = resumeWords(call, words, options);
   const adviseAppending = (): void => {
@@ -91,15 +104,19 @@ async function run(
         "--resume prints only the remaining output; append it to a file with >>",
       );
   };
-  const code = await runJobs(call, batch.requests, { ...options, folder, batch, refused }).catch(
-    (cause: unknown) => {
-      const { code: reason, message, hint } = toCoterieError(call.errorToReport(cause));
-      adviseAppending();
-      throw new CoterieError(reason, message, {
-        hint: `${hint ? `${hint}; then ` : ""}continue with: coterie run ${resume}`,
-      });
-    },
-  );
+  const code = await runJobs(call, batch.requests, {
+    ...options,
+    folder,
+    batch,
+    refused,
+    unsent,
+  }).catch((cause: unknown) => {
+    const { code: reason, message, hint } = toCoterieError(call.errorToReport(cause));
+    adviseAppending();
+    throw new CoterieError(reason, message, {
+      hint: `${hint ? `${hint}; then ` : ""}continue with: coterie run ${resume}`,
+    });
+  });
   const isOpen = code !== exitCodes.ok || options.detach === true;
   if (isOpen) adviseAppending();
   // It is one line, so that it can be copied.
@@ -147,6 +164,7 @@ function resumeWords(call: CommandContext, words: readonly string[], options: Ru
     each: options.each,
     out: options.out,
     on: options.on,
+    links: options.links,
     cpus: options.cpus,
     memory: options.memory && `${options.memory}B`,
     retries: options.retries,
@@ -155,6 +173,7 @@ function resumeWords(call: CommandContext, words: readonly string[], options: Ru
   const flags = {
     replace: options.replace,
     label: options.label,
+    "include-ignored": options.includeIgnored,
     "keep-order": options.keepOrder,
     "only-failed": options.onlyFailed,
   };
@@ -171,10 +190,10 @@ function resumeWords(call: CommandContext, words: readonly string[], options: Ru
 async function runJobs(
   call: CommandContext,
   all: readonly JobRequest[],
-  options: RunOptions & Delivery,
+  options: RunOptions & Delivery & { readonly unsent: AbortSignal | undefined },
 ): Promise<number> {
   const { client, out } = call;
-  const { batch } = options;
+  const { batch, unsent } = options;
   const { earlier, requests } =
     batch && options.resume
       ? await batch.remaining(client, options.onlyFailed)
@@ -188,7 +207,7 @@ async function runJobs(
     out.noteUnlessJson(
       `the output of ${plural(doneBefore, "finished job")} is not printed again; append to a file with >>, or leave out --resume`,
     );
-  const stopped = stopSignals();
+  const stopped = AbortSignal.any(unsent ? [stopSignals(), unsent] : [stopSignals()]);
   const group = randomBytes(16).toString("hex");
   const cancel = async (others: readonly JobView[] = []): Promise<void> => {
     let { cancelled } = await client.request("DELETE /v1/job-groups/{group}", { group });
@@ -201,9 +220,10 @@ async function runJobs(
   const jobs = [...earlier];
   batch?.onSubmitting(group, requests);
   try {
-    for await (const job of submit(call, { group, requests }, stopped)) jobs.push(job);
+    for await (const job of submit(call, { ...options, group, requests }, stopped)) jobs.push(job);
   } catch (error) {
     await cancel();
+    unsent?.throwIfAborted();
     if (stopped.aborted) return Number(stopped.reason);
     throw error;
   }
@@ -229,24 +249,36 @@ async function runJobs(
   });
   if (!stopped.aborted && !waiter.isPointless) return waiter.finish(doneBefore);
   await cancel(waiter.unfinished());
+  unsent?.throwIfAborted();
   return stopped.aborted ? Number(stopped.reason) : closedOutputCode;
 }
 
-type Submission = { readonly group: string; readonly requests: readonly JobRequest[] };
+type Submission = InputChoices & {
+  readonly group: string;
+  readonly requests: readonly JobRequest[];
+};
 
 async function* submit(
   { client, io, out }: CommandContext,
-  { group, requests }: Submission,
+  { group, requests, links, includeIgnored }: Submission,
   signal: AbortSignal,
 ): AsyncGenerator<JobView, void> {
   const progress = new ProgressLine(io.stderr);
   let count = 0;
   try {
     for (let at = 0; at < requests.length; at += jobLimits.submittedMax) {
-      const json = { group, jobs: requests.slice(at, at + jobLimits.submittedMax) };
+      const jobs = requests.slice(at, at + jobLimits.submittedMax);
+      const json = {
+        group,
+        jobs,
+        ...(links && { links }),
+        ...(includeIgnored && { includeIgnored }),
+      };
       for await (const job of client.stream("POST /v1/jobs", { json, signal })) {
-        if (job.leftOut !== undefined) progress.clear();
-        for (const path of job.leftOut ?? []) out.note(leftOutWarning(path));
+        for (const note of leftOutNotes(job)) {
+          progress.clear();
+          out.note(note);
+        }
         yield job;
         count++;
         if (requests.length > 1)

@@ -2,7 +2,7 @@ import { type Static, Type } from "typebox";
 import { eventStream, jsonReply } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { LeftOut } from "../../files/schemas.ts";
+import { leftOutProperties } from "../../files/schemas.ts";
 import { Attempt, Job, ResultParts } from "./job.ts";
 import { readJobOutput } from "./job-output.ts";
 import type { Jobs, JobsDeps } from "./jobs.ts";
@@ -26,7 +26,7 @@ export const JobView = Type.Object(
 );
 export type JobView = Static<typeof JobView>;
 const SubmittedJob = Type.Object(
-  { ...JobView.properties, leftOut: LeftOut },
+  { ...JobView.properties, ...leftOutProperties },
   { title: "SubmittedJob" },
 );
 export const JobList = Type.Object(

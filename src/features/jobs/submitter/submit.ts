@@ -9,6 +9,8 @@ import { parseByteSize } from "../../../core/units.ts";
 import { allowRuleText, resolveAllowRule } from "../../../membership/access.ts";
 import type { FeatureContext } from "../../feature.ts";
 import type { Content } from "../../content-store.ts";
+import { addLeftOut, type LeftOutPaths } from "../../files/left-out.ts";
+import { includeIgnored } from "../../files/schemas.ts";
 import { type Job, Retries } from "./job.ts";
 import type { JobsDeps } from "./jobs.ts";
 import { jobLimits } from "../limits.ts";
@@ -52,6 +54,12 @@ export const SubmitRequest = Type.Object(
   {
     jobs: Type.Array(JobRequest, { minItems: 1, maxItems: jobLimits.submittedMax }),
     group: Type.Optional({ ...Id, description: "that of earlier jobs, to follow them together" }),
+    links: Type.Optional(
+      Type.Enum(["refuse", "skip", "follow"], {
+        description: "what to do with symbolic links that lead out of an input directory (refuse)",
+      }),
+    ),
+    includeIgnored,
   },
   { title: "SubmitRequest", additionalProperties: false },
 );
@@ -68,11 +76,10 @@ type Input = NonNullable<JobRequest["inputs"]>[number];
  */
 export async function* submitJobs(
   deps: SubmitDeps,
-  { group = toHex(deps.random.bytes(16)), jobs }: SubmitRequest,
+  { group = toHex(deps.random.bytes(16)), jobs, links = "refuse", ...choices }: SubmitRequest,
   signal: AbortSignal,
-): AsyncGenerator<Job & { readonly leftOut?: string[] }, void> {
-  const leftOut: string[] = [];
-  const onLeftOut = (path: string): void => void leftOut.push(path);
+): AsyncGenerator<Job & LeftOutPaths, void> {
+  let leftOut: LeftOutPaths = {};
   const stored = new Map<string, Promise<Content>>();
   const targets = jobs.map(({ on = "any" }) => targetOf(on, deps));
   const ownPaths = ownPathsOf(jobs);
@@ -81,9 +88,11 @@ export async function* submitJobs(
       throw new CoterieError("BAD_REQUEST", `${quotePath(path)} is not an absolute path`);
     }
     const content = await deps.content.add(path, signal, {
-      followsLinks: true,
+      links,
+      includeIgnored: choices.includeIgnored,
       keepsMetadata: true,
-      onLeftOut,
+      onLeftOut: (each) => addLeftOut(leftOut, each, "private"),
+      onIgnored: (each) => addLeftOut(leftOut, each, "ignored"),
     });
     deps.uses.add([content]);
     return content;
@@ -132,8 +141,10 @@ export async function* submitJobs(
         made.push(await jobFor(request, targets[at + index]!));
       signal.throwIfAborted();
       await deps.add(made);
-      for (const job of made)
-        yield leftOut.length > 0 ? { ...job, leftOut: leftOut.splice(0) } : job;
+      for (const job of made) {
+        yield { ...job, ...leftOut };
+        leftOut = {};
+      }
     }
   } finally {
     // the jobs have their own uses by now; what only a refused job needed is released
@@ -170,6 +181,11 @@ async function isFaultOfFile(
 }
 
 function targetOf(on: string, { members }: Pick<FeatureContext, "members">): string {
+  if (on === "all") {
+    throw new CoterieError("BAD_REQUEST", "a job runs on one member, not on all", {
+      hint: "use --on any, or submit one job for each member with --on NAME",
+    });
+  }
   return on === "any" ? on : allowRuleText(resolveAllowRule(on, { members }));
 }
 

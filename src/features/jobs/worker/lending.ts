@@ -5,6 +5,7 @@ import { type Static, Type } from "typebox";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { findDataDir, refuseDataDir } from "../../../host/data-dir/guard.ts";
+import { refuseSecretAt } from "../../../host/data-dir/synced-folder.ts";
 import { errnoOf, pathError, resolveLinks } from "../../../host/files.ts";
 import { lendingRefusal } from "../../../host/platform/refusals.ts";
 import {
@@ -132,7 +133,7 @@ export class Lending {
       const hasOwn = own.startsWith(join(resolveLinks(folder), sep));
       const found = hasOwn ? own : await findDataDir(folder);
       if (found === undefined) continue;
-      const message = `cannot let jobs read ${quotePath(folder)}: it contains the data directory ${quotePath(found)}`;
+      const message = `cannot let jobs read ${quotePath(folder)}: it contains ${quotePath(found)}, a data directory or a synchronized folder's history`;
       throw new CoterieError("BAD_FILE", message, {
         hint: "give --programs a folder that has only programs",
       });
@@ -142,6 +143,7 @@ export class Lending {
   /** Only the folder itself: those above it are missing if a disk is not mounted. */
   async #makeFolder({ folder }: LendingSettings): Promise<void> {
     if (folder === undefined) return;
+    refuseSecretAt(folder, { what: "the files of other members' jobs" });
     await mkdir(folder, { mode: 0o700 }).catch((error: unknown) => {
       if (errnoOf(error) !== "EEXIST") throw pathError("create", folder, error, "BAD_FILE");
     });

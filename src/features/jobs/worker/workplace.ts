@@ -6,7 +6,7 @@ import { appendFile, mkdir, open, readdir, rm, symlink } from "node:fs/promises"
 import { join, relative } from "node:path";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId } from "../../../core/ports.ts";
-import { leftOutWarning } from "../../../host/data-dir/guard.ts";
+import { leftOutNotes } from "../../files/left-out.ts";
 import { errnoOf } from "../../../host/files.ts";
 import type { Content, ContentStore } from "../../content-store.ts";
 import type { Executor, ExecutorReport, JobExit, JobToRun } from "../executors/executor.ts";
@@ -181,7 +181,7 @@ async function collect(
     reason ?? (exitCode === 0 ? null : await exitText(exitCode, join(folder, "stderr")));
   let warnings = "";
   const onLeftOut = (path: string): void => {
-    warnings += `${leftOutWarning(relative(join(folder, "work"), path))}\n`;
+    warnings += `${leftOutNotes({ leftOut: [relative(join(folder, "work"), path)] }).join("")}\n`;
   };
   const add = async (path: string): Promise<Content | null> => {
     try {

@@ -19,7 +19,7 @@ import { hasher } from "../hasher-of-test.ts";
 export const { signal } = new AbortController();
 
 export function addOptions(options: Partial<AddPathOptions> = {}): AddPathOptions {
-  return { outsideLinks: "refuse", signal, onRead: () => undefined, ...options };
+  return { signal, onRead: () => undefined, ...options };
 }
 
 export function readerOf(blocks: BlockStore): ReadBlock {

@@ -224,10 +224,10 @@ describe("adding is refused, with the path, for", () => {
       symlinkSync(target, join(source, "link"));
       const error = await codedError(() => add(blocks, source), "BAD_FILE");
       expect(error.message).toContain(join(source, "link"));
-      const skipped = await add(blocks, source, { outsideLinks: "skip" });
+      const skipped = await add(blocks, source, { links: "skip" });
       await get(blocks, skipped.cid, join(folder, "out"));
       expect(readdirSync(join(folder, "out"))).toEqual(["file"]);
-      const kept = await add(blocks, source, { outsideLinks: "keep" });
+      const kept = await add(blocks, source, { links: "keep" });
       const refused = await codedError(
         () => get(blocks, kept.cid, join(folder, "kept")),
         "BAD_DAG",
