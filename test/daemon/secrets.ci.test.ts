@@ -81,6 +81,13 @@ const verdicts = /^(?:sync|doctor|status)/;
 
 /** These are refused because of what they would send or write. */
 const refused = [
+  "kv put -n pay SECRET-key SECRET-forgotten",
+  "kv import -n pay ./private/keys.jsonl",
+  "record set -n pay record field=SECRET-forgotten",
+  "counter add -n pay SECRET-counter",
+  "set add -n pay set SECRET-forgotten",
+  "log append -n pay log SECRET-forgotten",
+  "doc edit -n pay doc ./private/text",
   ...["kv get", "kv history", "explain", "trace"].map((name) => `${name} ${pay} SECRET-key`),
   ...["kv", "record", "counter", "set", "log", "doc"].flatMap((type) => [
     `${type} ls ${pay}`,
@@ -148,7 +155,7 @@ const notRun = {
   "writes only to the data directory, or to the members of one namespace": `
     passphrase set, passphrase remove, repair, downgrade, join, leave, network recover, namespace join, namespace deny, namespace drain,
     namespace recover, namespace purge, namespace rm, namespace undo, folder keep, folder compact, folder leave, keeper recover`,
-  "is the user's explicit grant": "namespace allow, folder confirm, service expose",
+  "is the user's explicit grant": "namespace allow, folder confirm, service expose, service accept",
   "works on a network of its own": `
     testnet up, testnet ls, testnet status, testnet partition, testnet heal, testnet link, testnet clock, testnet kill, testnet start,
     testnet pause, testnet resume, testnet sleep, testnet wake, testnet roam, testnet converge, testnet ui, testnet test, testnet chaos,
@@ -266,7 +273,9 @@ test("no command hands a secret to a member without access", { timeout: 300_000 
     const { err } = await carelessly(line);
     expect
       .soft(err, line)
-      .toMatch(/^coterie: .*(?:synchronized folder|data directory|link out of|overlaps)/m);
+      .toMatch(
+        /^coterie: .*(?:synchronized folder|data directory|link out of|overlaps|private @pay)/m,
+      );
   }
   expect(await output("owner", "schedule run copy")).toContain("exit");
 

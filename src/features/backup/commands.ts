@@ -30,6 +30,7 @@ import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import type { StateHash } from "../../state/storage/fingerprints.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
+import { quote } from "../../host/platform/shell.ts";
 import { findLosses, printLosses } from "../losses/farewell.ts";
 import type { Loss } from "../losses/loss-schema.ts";
 import { withLosses } from "../losses/losses.ts";
@@ -237,6 +238,8 @@ async function backupToFolder(
 ): Promise<void> {
   const { client, out } = call;
   const { peerId: peer } = await client.request("GET /v1/id");
+  const recipients = encryption?.recipients ?? [];
+  if (every !== undefined) await refuseOtherSchedule(call, folder, recipients);
   let report: BackupReport | undefined;
   const write = async (file: string): Promise<BackupReport> => {
     await writeFile(call, file, encryption);
@@ -251,9 +254,7 @@ async function backupToFolder(
     write,
   });
   const nextRunAt =
-    every === undefined
-      ? null
-      : await repeat(call, folder, { keep, every }, encryption?.recipients ?? []);
+    every === undefined ? null : await repeat(call, folder, { keep, every }, recipients);
   const losses = await warnOfOmissions(call);
   if (out.json) return out.printJson(withLosses({ ...report, file, removed, nextRunAt }, losses));
   await printBackupReport(call, `${file} is complete and valid`, report!);
@@ -264,18 +265,37 @@ async function backupToFolder(
   warnOfSecrets(call, file, encryption);
 }
 
+/** Replacing the schedule may change how often it runs and what it keeps, but must not end other backups or their encryption. */
+async function refuseOtherSchedule(
+  { client }: CommandContext,
+  folder: string,
+  recipients: readonly string[],
+): Promise<void> {
+  const { schedules } = await client.request("GET /v1/schedules");
+  const earlier = schedules.find(({ name }) => name === "backup")?.command;
+  if (earlier === undefined) return;
+  // The paths of Node and Coterie change with upgrades.
+  const [, , verb, flag, to] = earlier;
+  const isSame = verb === "backup" && flag === "--to" && to === folder;
+  if (isSame && (recipients.length > 0 || !earlier.includes("--recipient"))) return;
+  const message = `the schedule backup already runs another command: ${earlier.map(quote).join(" ")}`;
+  throw new CoterieError("CONFLICT", message, {
+    hint: isSame
+      ? "add --recipient, or first run: coterie schedule rm backup"
+      : "to keep both, use coterie schedule add with another name; to replace it, first run: coterie schedule rm backup",
+  });
+}
+
 /** Lets the daemon run this command again and again; resolves with the next time. */
 async function repeat(
-  { client, io, out, options: { timeout } }: CommandContext,
+  { client, io, options: { timeout } }: CommandContext,
   folder: string,
   { keep, every }: { readonly keep: number | undefined; readonly every: number },
   recipients: readonly string[],
 ): Promise<number | null> {
   const words = ["--to", folder, ...(keep === undefined ? [] : ["--keep", String(keep)])];
   for (const recipient of recipients) words.push("--recipient", recipient);
-  const { schedules } = await client.request("GET /v1/schedules");
-  const earlier = schedules.find(({ name }) => name === "backup")?.command;
-  const { nextRunAt, command } = await client.request("PUT /v1/schedules/{name}", {
+  const { nextRunAt } = await client.request("PUT /v1/schedules/{name}", {
     name: "backup",
     json: {
       when: { everyMs: every },
@@ -285,9 +305,6 @@ async function repeat(
       ...(timeout === undefined ? {} : { timeoutMs: timeout }),
     },
   });
-  // The paths of Node and Coterie change with upgrades.
-  if (earlier !== undefined && earlier.slice(2).join(" ") !== command.slice(2).join(" "))
-    out.note(`warning: replaced the schedule backup, which ran: ${earlier.join(" ")}`);
   return nextRunAt;
 }
 

@@ -89,6 +89,7 @@ async function add(
     ...(council === undefined ? {} : { council }),
     ...(withoutMajority === undefined ? {} : { withoutMajority }),
   };
+  if (council !== undefined) await refuseUnknownCouncil(call, council);
   const before = await readForNote(call, () => client.request("GET /v1/schedules"));
   const added = await client.request("PUT /v1/schedules/{name}", {
     name,
@@ -102,12 +103,6 @@ async function add(
     .join(" ");
   if (earlier !== undefined && earlier !== added.command.map(quote).join(" "))
     out.note(`replaced the schedule that ran: ${earlier}`);
-  if (council !== undefined) {
-    const { councils } = await client.request("GET /v1/councils");
-    if (councils.every((one) => one.name !== council)) {
-      out.note(`warning: there is no council named ${council} yet, so nothing will run`);
-    }
-  }
   noteWarnings(call, [added]);
   const zone = localZone();
   if (zone !== undefined && options.cron !== undefined && options.tz === undefined)
@@ -116,6 +111,15 @@ async function add(
   out.note(
     `next run: ${nextText(added)}${local}; remove it with: ${call.commandLine(`schedule rm ${name}`)}`,
   );
+}
+
+async function refuseUnknownCouncil({ client }: CommandContext, council: string): Promise<void> {
+  const { councils } = await client.request("GET /v1/councils");
+  if (councils.some(({ name }) => name === council)) return;
+  const message = `there is no council named ${JSON.stringify(council)}, so nothing would run`;
+  throw new CoterieError("NOT_FOUND", message, {
+    hint: `create it with: coterie council create ${quote(council)} --voters A,B,C`,
+  });
 }
 
 /** Undefined if it is UTC, or has no name. */

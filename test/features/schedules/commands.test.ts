@@ -10,6 +10,7 @@ import { nodeCommand } from "../../support/fake-programs.ts";
 const { folder, here, outOf, expectJson } = featureCommands();
 
 test("--json prints one document of the API's shape", async () => {
+  await outOf("council", "create", "main", "--voters", "falcon", "--json");
   const options = ["--cron", "30 2 * * *", "--tz", "Europe/Berlin", "--council", "main"];
   const out = await outOf("schedule", "add", "j", ...options, "--json", "--", ...nodeCommand("0"));
   const schedule: unknown = JSON.parse(out);

@@ -1,4 +1,5 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, test } from "vitest";
 import { runPiped } from "../../support/cli-terminal.ts";
 import { nodeCommand } from "../../support/fake-programs.ts";
@@ -24,11 +25,30 @@ test("a restore with a new identity says that the schedules will run there too",
   expect(err).not.toContain("hooks");
 });
 
-test("backup --every names the schedule that it replaces", async () => {
+test("backup --every ends neither another schedule nor its encryption", async () => {
   const { node, at } = await nodeOfTest();
   await node.run("schedule add backup --every 1d --", ...nodeCommand("'mine'"));
-  mkdirSync(at("backups"));
-  const backUp = async () => (await node.attempt("backup --every 1d --to", at("backups"))).err;
-  expect(await backUp()).toMatch(/replaced the schedule backup, which ran: .*'mine'/);
-  expect(await backUp()).not.toContain("replaced");
+  for (const name of ["first", "second"]) mkdirSync(at(name));
+  const backUp = (to: string, ...more: string[]) =>
+    node.attempt("backup --every 1d --to", at(to), ...more);
+  const refused = { code: 1, err: expect.stringContaining("schedule rm backup") };
+  expect(await backUp("first")).toMatchObject(refused);
+  expect(readdirSync(at("first"))).toEqual([]);
+  await node.run("schedule rm backup");
+  const key = await identityToRecipient(await generateIdentity());
+  for (const more of [[], ["--keep", "3"], ["--recipient", key]])
+    expect(await backUp("first", ...more)).toMatchObject({ code: 0 });
+  expect(await backUp("first")).toMatchObject(refused);
+  expect(await backUp("second", "--recipient", key)).toMatchObject(refused);
+});
+
+test("a schedule for an unknown council is refused, and replaces nothing", async () => {
+  const { node } = await nodeOfTest();
+  await node.run("schedule add report --every 1d --", ...nodeCommand("'mine'"));
+  const { code, err } = await node.attempt(
+    "schedule add report --every 1d --council main --",
+    ...nodeCommand("0"),
+  );
+  expect([code, err]).toEqual([1, expect.stringContaining("council create main")]);
+  expect((await node.attempt("schedule ls")).out).toContain("mine");
 });
