@@ -24,7 +24,8 @@ const keyOutputs: Readonly<
 };
 
 /** The commands with `--namespace` that print none of its data. Any other one is taken to, including those of plugins. */
-const printsNoData = /^(?:sync|on change|\w+ (?:put|set|unset|add|append|import|del|rm))$/;
+const printsNoData =
+  /^(?:sync|on change|kv (?:put|import)|record (?:set|unset|rm)|set (?:add|rm)|log append|(?:kv|counter|log|doc) del)$/;
 
 /** The index of the argument that names the output file. */
 const fileArguments: Readonly<Record<string, number>> = { "kv export": 0, "doc edit": 1 };

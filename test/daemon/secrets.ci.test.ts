@@ -32,7 +32,6 @@ const succeeding = [
   `record unset ${pay} record other`,
   `record set ${pay} spare field=SECRET-spare`,
   `record rm ${pay} spare`,
-  `counter add ${pay} SECRET-counter`,
   `counter del ${pay} SECRET-counter`,
   `set add ${pay} set SECRET-element SECRET-other`,
   `set rm ${pay} set SECRET-other`,
@@ -97,6 +96,7 @@ const refused = [
   `kv watch ${pay} --from-start --timeout 5s`,
   `doc watch ${pay} --from-start --timeout 5s`,
   `record get ${pay} record`,
+  `counter add ${pay} SECRET-counter`, // It prints the total.
   `counter get ${pay} SECRET-counter`,
   `set has ${pay} set SECRET-element`,
   `log tail ${pay} log`,
@@ -239,6 +239,7 @@ test("no command hands a secret to a member without access", { timeout: 300_000 
   for (const name of ["network.json", "identity.key"])
     fs.cpSync(at(`owner/${name}`), at(`nested/node/${name}`));
   await run("owner", "namespace create @pay");
+  await run("owner", `counter add ${pay} SECRET-counter`);
   await run("owner", "folder add --write friend", at("vault"));
   await run("owner", "folder add", at("open"));
   await joinFolder(daemons.get("guest")!, "open", at("guests/open"));
