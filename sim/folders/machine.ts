@@ -32,6 +32,7 @@ export type MachineOptions = {
   readonly platform?: Platform;
   readonly mayWrite?: boolean;
   readonly only?: readonly string[];
+  readonly followsGit?: boolean;
   /** Whether it takes part in audits. */
   readonly audits?: boolean;
 };
@@ -69,6 +70,9 @@ export class Machine {
   /** How long each read of a chunk keeps the disk busy. */
   readMs = 0;
   historyCap: number | undefined;
+  /** What the next engine takes for the folder's setting, and for the path of its directory. */
+  followsGit: boolean;
+  root = "/notes";
   /** False while its writes cannot have reached anyone, see unshared-writes.ts. */
   isShared = true;
   running: Running | undefined;
@@ -91,6 +95,7 @@ export class Machine {
     this.name = name;
     this.#world = world;
     this.#only = options.only ?? [];
+    this.followsGit = options.followsGit ?? false;
     this.#audits = options.audits ?? false;
     this.mayWrite = options.mayWrite ?? true;
     this.#identity = identityFromSeed(world.prng.bytes(32));
@@ -154,6 +159,8 @@ export class Machine {
       source: sourceOf(this),
       mayWrite: this.mayWrite,
       only: this.#only,
+      followsGit: this.followsGit,
+      root: this.root,
       mergeable: new Patterns("*.md"),
       historyCap: () => this.historyCap,
       hasCaughtUp: () => this.#world.hasCaughtUp(this),

@@ -170,7 +170,8 @@ export const problemRegistry = {
   },
   FOLDER_PATTERN_MISTAKEN: {
     severity: "warning",
-    meaning: "An ignore pattern does not match what it seems to mean, so those files may be sent.",
+    meaning:
+      "An ignore pattern seems mistaken. Unless it is an exception, its corrected form applies too.",
     fix: "Rewrite the pattern as `coterie folder status NAME` suggests.",
   },
   FOLDER_PAUSED: {

@@ -12,7 +12,9 @@ async function networkWith(count: number, value: string) {
   writeFileSync(file, `${lines.join("\n")}\n`);
   await net.run("ann", "kv import", file);
   const joining = async (host: string, name: string): Promise<string[]> => {
-    const { ticket } = JSON.parse(await net.run(host, host === "ann" ? "--json invite --admin" : "--json invite"));
+    const { ticket } = JSON.parse(
+      await net.run(host, host === "ann" ? "--json invite --admin" : "--json invite"),
+    );
     return ["--name", name, "--join", ticket];
   };
   const attempt = (name: string, line: string) => runPiped(line.split(" "), join(net.folder, name));

@@ -6,7 +6,7 @@ import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 export function downgradeCommand(command: Command): void {
   command
     .description(
-      "Names the settings that the release cannot read, and the keepers that it would ignore. While the daemon runs, it also names the untrusted members. 0.3.0 and later releases need nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
+      "Names the settings that the release cannot read, and the keepers and .gitignore files that it would ignore. While the daemon runs, it also names the untrusted members. 0.3.0 and later releases need nothing else.\n\nFor 0.2.0 it converts the stores, so the daemon must be stopped. Keeps the data, with private namespaces, folders and history. If it is interrupted, run it again. Starting this version migrates the stores again.\n\n0.2.0 reads only the .coterieignore at the top of a folder, so copy other ignore patterns there first.",
     )
     .argument("<release>", "the release to return to, from 0.2.0 to 0.8.0")
     .examples("coterie downgrade 0.2.0")
@@ -16,7 +16,8 @@ export function downgradeCommand(command: Command): void {
 async function downgrade(call: CommandContext, release: string): Promise<void> {
   const { dataDir, out } = call;
   const { downgradeNode } = await import("../../migrations/downgrade.ts");
-  const { historyTraps, keeperTraps, nodeTraps, scopeTraps } = await import("./downgrade-traps.ts");
+  const { gitTraps, historyTraps, keeperTraps, nodeTraps, scopeTraps } =
+    await import("./downgrade-traps.ts");
   const paths = dataDirPaths(dataDir);
   const traps: string[] = [];
   const converted = await downgradeNode(dataDir, release, (scope, store) => {
@@ -27,7 +28,8 @@ async function downgrade(call: CommandContext, release: string): Promise<void> {
     release === "0.8.0"
       ? []
       : [...nodeTraps(paths, release), ...(await keeperTraps(call, paths, release))];
-  const warnings = [...new Set([...traps, ...historyTraps(paths, release), ...ofNode])];
+  const ofGit = await gitTraps(paths, release);
+  const warnings = [...new Set([...traps, ...ofGit, ...historyTraps(paths, release), ...ofNode])];
   if (out.json) return out.printJson({ release, converted, warnings });
   for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
   const first = warnings.length > 0 ? "deal with the warnings, " : "";

@@ -13,7 +13,7 @@ import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { isLocked } from "../../host/data-dir/lock.ts";
 import { ifPresent } from "../../host/files.ts";
 import { isWeb } from "../../host/net/addresses.ts";
-import { folderTraps } from "../../features/folders/downgrade-traps.ts";
+import { folderTraps, gitignoreTraps } from "../../features/folders/downgrade-traps.ts";
 import type { FolderSettings } from "../../features/folders/schema.ts";
 
 export function nodeTraps(paths: DataDirPaths, release: string): string[] {
@@ -39,6 +39,14 @@ export function historyTraps({ config }: DataDirPaths, release: string): string[
 /** The traps of the folder that is bound to a private namespace, if one is. */
 export function scopeTraps(paths: DataDirPaths, scope: string, store: Store): string[] {
   return checked("a folder's ignored files", boundFolderTraps(paths.folders, scope, store));
+}
+
+export async function gitTraps({ folders }: DataDirPaths, release: string): Promise<string[]> {
+  try {
+    return await Array.fromAsync(gitignoreTraps(foldersIn(folders), release));
+  } catch (error) {
+    return [uncheckedText("the folders", error)];
+  }
 }
 
 /** No release up to 0.7.0 knows keepers or untrusted members. Of a stopped node, only what its files show is found. */
@@ -100,9 +108,11 @@ const uncheckedText = (subject: string, error: unknown): string =>
 
 const textOf = (path: string): string => ifPresent(() => decodeTextFile(readFileSync(path)), "");
 
+const foldersIn = (path: string): FolderSettings[] =>
+  (JSON.parse(textOf(path) || "{}") as { folders?: FolderSettings[] }).folders ?? [];
+
 function* boundFolderTraps(path: string, scope: string, store: Store): Generator<string> {
-  const { folders = [] } = JSON.parse(textOf(path) || "{}") as { folders?: FolderSettings[] };
-  for (const folder of folders) if (folder.id === scope) yield* folderTraps(folder, store);
+  for (const folder of foldersIn(path)) if (folder.id === scope) yield* folderTraps(folder, store);
 }
 
 function* settingTraps(path: string, release: string): Generator<string> {

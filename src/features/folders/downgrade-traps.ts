@@ -4,8 +4,9 @@ import { join } from "node:path";
 import type { Store } from "../../core/ports.ts";
 import { decodeTextFile } from "../../core/text-file.ts";
 import { ifPresent } from "../../host/files.ts";
+import { directoriesWith } from "./find-below.ts";
 import { firstDefaults, IgnoreRules, isIgnoreFile, Patterns } from "./model/ignore-rules.ts";
-import { childOf, ignoreFile, isReserved } from "./model/paths.ts";
+import { childOf, gitignoreFile, ignoreFile, isReserved } from "./model/paths.ts";
 import { stignoreFile } from "./model/stignore.ts";
 import type { FolderSettings } from "./schema.ts";
 import { folderTables, JsonTable } from "./store/json-table.ts";
@@ -42,6 +43,18 @@ export function* folderTraps(settings: FolderSettings, store: Store): Generator<
   if (unread.length > 0)
     yield `0.2.0 does not read ${listOf(unread)}, and would send the files named there; copy the patterns to ${top}`;
   if (exposed.length > 0) yield `0.2.0 would send ${listOf(exposed)}; add patterns to ${top}`;
+}
+
+/** No release up to 0.8.0 reads `.gitignore`. It holds the files that are ignored now, since it finds their rules among the former ones. */
+export async function* gitignoreTraps(
+  folders: readonly FolderSettings[],
+  release: string,
+): AsyncGenerator<string> {
+  for (const { path, gitignore, receiveOnly } of folders) {
+    if (gitignore !== true || receiveOnly === true) continue;
+    if ((await directoriesWith(gitignoreFile, path).next()).done === true) continue;
+    yield `${release} does not read ${gitignoreFile}, and may send such files that are created later; copy the patterns to ${join(path, ignoreFile)}`;
+  }
 }
 
 function listOf(paths: readonly string[]): string {

@@ -21,6 +21,10 @@ export const folderLimits = {
   wildcardCharsMax: 65_536,
   /** The patterns of `.stignore`, or of all subdirectories, when they are spelled out for the top of the folder. */
   ruleTextCharsMax: 1 * MiB,
+  /** All `.gitignore` files together. Each has the limits on patterns to itself. */
+  gitignoreCharsMax: 64 * MiB,
+  /** The forms that are tried to correct one mistaken pattern. */
+  correctionsMax: 64,
   /** Files that `.stignore` includes, and the length of its patterns. */
   includesMax: 64,
   stignoreLineCharsMax: 1 * KiB,
@@ -56,6 +60,8 @@ export const folderLimits = {
   postponedMsMax: 300_000,
   /** Each restart shortens that delay by this much, so short sessions cannot put the checks off for ever. */
   restartCountsMs: 60_000,
+  /** Of a new folder, when it is searched for the folders of other nodes. */
+  searchedDirectoriesMax: 100_000,
   /** A request for a scan ends after the directory in which it has seen this many names. */
   scannedNames: 4_096,
   /** A directory's packed stat data is rebuilt once this share of it is outdated. */

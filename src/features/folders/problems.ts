@@ -105,10 +105,10 @@ function* problemsWhileRunning(
     );
   }
   for (const { file, pattern, fix } of engine.patternMistakes(settings.path)) {
-    const message = `the pattern \`${pattern}\` in ${file} does not match what it seems to mean`;
+    const message = `the pattern \`${pattern}\` in ${file} seems mistaken${pattern.includes("!") ? "" : ", so its likely meaning applies too"}`;
     yield {
       ...warning("FOLDER_PATTERN_MISTAKEN", message, fix),
-      messageFor: () => "an ignore pattern does not match what it seems to mean",
+      messageFor: () => "an ignore pattern seems mistaken",
     };
   }
   const conflicts = countConflicts(folder);

@@ -29,6 +29,9 @@ export const AddRequest = Type.Object(
         description: "patterns of the text files whose edits are merged; *.md and *.txt by default",
       }),
     ),
+    gitignore: Type.Optional(
+      Type.Boolean({ description: "leave out what .gitignore files name; true by default" }),
+    ),
   },
   { title: "FolderAdd", additionalProperties: false },
 );
@@ -49,12 +52,13 @@ export const JoinRequest = Type.Object(
 );
 export type JoinRequest = Static<typeof JoinRequest>;
 
-/** An entry of `folders.json`. `isNew` lasts until the index knows the directory. */
+/** An entry of `folders.json`. `isNew` lasts until the index knows the directory. `gitignore` is a copy of the folder's setting. */
 export const FolderSettings = Type.Object({
   ...localSettings,
   id: Type.String({ pattern: "^[0-9a-f]{64}$" }),
   paused: Type.Optional(Type.Boolean()),
   isNew: Type.Optional(Type.Boolean()),
+  gitignore: Type.Optional(Type.Boolean()),
 });
 export type FolderSettings = Static<typeof FolderSettings>;
 
@@ -185,6 +189,7 @@ export const FolderDetails = Type.Object(
         description: "how much of this node's files each of the others has; null if it cannot say",
       }),
     ),
+    gitignore: Type.Optional(Type.Boolean({ description: "true if .gitignore files apply" })),
     creator: Type.String(),
     writers: Type.Array(Type.String()),
     readers: Type.Array(Type.String()),

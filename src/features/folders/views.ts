@@ -97,6 +97,7 @@ export async function detailsOf(context: FeatureContext, folder: Folder): Promis
     ...joined,
     members,
     ...access,
+    gitignore: folder.followsGit,
     problemList: problemListOf(folder, folderLimits.listedMax),
   };
 }

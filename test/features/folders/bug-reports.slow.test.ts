@@ -4,6 +4,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { configure } from "../../daemon/shared-files.ts";
+import { coterieJson } from "../../support/coterie-command.ts";
 import { needsOrdinaryUser, needsSymlinks } from "../../support/skipping.ts";
 import {
   detailsOf,
@@ -113,12 +114,13 @@ test("syncthing#1837 and mutagen#114: ignored files in a deleted directory cause
   expect(treeOf(a)).toEqual({});
 });
 
-test("syncthing#816: a file is synchronized once its pattern is removed", async () => {
+test("syncthing#816: a file is synchronized once its pattern is removed, and that is confirmed", async () => {
   const { name, a, b, both } = await sharedFolder(pair, { ".coterieignore": "x\ny\n" });
   write(a, { x: "x" });
   await settled(pair.one, name);
   expect(treeOf(b)["x"]).toBeUndefined();
   write(a, { ".coterieignore": "y\n" });
+  await coterieJson(["folder", "confirm", name, "--unignored"], pair.one.info);
   await both({ ".coterieignore": "y\n", x: "x" });
 });
 

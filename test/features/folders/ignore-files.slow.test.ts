@@ -16,6 +16,7 @@ describe.each([".coterieignore", "d/.coterieignore", ".stignore"])("what %s name
     ["vanishes", (ann: Machine) => remove(ann, file)],
     ["is renamed", (ann: Machine) => move(ann, file, `${file}.old`)],
     ["is emptied", (ann: Machine) => save(ann, file, "")],
+    ["is edited", (ann: Machine) => save(ann, file, "other\n")],
   ])("waits for confirmation when it %s", async (_how, lift) => {
     const { world, ann, bob, settle } = await group(start);
     lift(ann);
@@ -28,16 +29,13 @@ describe.each([".coterieignore", "d/.coterieignore", ".stignore"])("what %s name
     expect(having(bob, "secret")).toEqual(["d/.env"]);
   });
 
-  test("is ignored again when it returns, and sent when the user edits it out", async () => {
+  test("is ignored again when it returns", async () => {
     const { ann, bob, settle } = await group(start);
     remove(ann, file);
     await settle();
     save(ann, file, ".env\n");
     await settle();
     expect([having(bob, "secret"), problemsOf(ann)]).toEqual([[], {}]);
-    save(ann, file, "other\n");
-    await settle();
-    expect(having(bob, "secret")).toEqual(["d/.env"]);
   });
 
   test("is not sent on joining again without it", async () => {
@@ -130,7 +128,7 @@ describe("a directory of Syncthing", () => {
 
   test.each([
     ["linux", "#escape=|\ntax|[2020|]\na||b", ["tax2"], ["tax[2020]/a", "a|b", "tax|2"]],
-    ["linux", "work\\private", ["work/private/a"], ["workprivate"]],
+    ["linux", "work\\private", ["work/a"], ["work/private/a", "workprivate"]],
     ["windows", "work\\private\n|{a|}\n\\top", ["a"], ["work/private/a", "{a}", "top"]],
     ["windows", "#escape=\\\na\\[1]", ["a/1"], ["a[1]"]],
     // earlier releases ignored these

@@ -263,7 +263,8 @@ describe("after a directory was ignored", () => {
     save(ann, ".coterieignore", text),
     settle()
   );
-  const confirm = ({ bob, settle }: Group) => (void bob.running!.engine.confirm(), settle());
+  const confirm = ({ ann, bob, settle }: Group) =>
+    Promise.all([ann.running!.engine.confirm(), bob.running!.engine.confirm(), settle()]);
 
   test.each(["d/", "d/*", "/d/**"])("by %s, what was done in it is sent", async (pattern) => {
     const all = await group(files);

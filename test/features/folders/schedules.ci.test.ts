@@ -627,7 +627,7 @@ describe("ignore rules", () => {
     expect(Object.values(treeOf(ann))).not.toContain("secret");
     expect([treeOf(bob)[".env"], problemsOf(bob)]).toEqual([
       "secret",
-      { ".env": expect.stringContaining("stopped ignoring") },
+      { ".env": expect.stringContaining("it was ignored until") },
     ]);
     void bob.running!.engine.confirm();
     await settle();

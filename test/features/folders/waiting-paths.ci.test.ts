@@ -19,7 +19,9 @@ async function unconfirmed(rule: string) {
     await all.settle();
   }
   expect(problemsOf(all.bob)).toHaveProperty(["d/x"]);
-  const confirm = () => Promise.all([all.bob.running!.engine.confirm(), all.settle()]);
+  const confirm = (machine = all.bob) =>
+    Promise.all([machine.running!.engine.confirm(), all.settle()]);
+  await confirm(all.ann);
   return { ...all, confirm };
 }
 
@@ -50,7 +52,7 @@ test("a file that is removed during the first look after its rule has gone stays
   };
   save(ann, ".coterieignore", "other");
   await settle();
-  await Promise.all([bob.running!.engine.confirm(), settle()]);
+  await Promise.all([engine.confirm(), bob.running!.engine.confirm(), settle()]);
   expect(trees().map(Object.keys)).toEqual([[".coterieignore"], [".coterieignore"]]);
 });
 
@@ -61,6 +63,7 @@ test("a file that is ignored once more can again be removed to free space", asyn
   remove(bob, "d/x");
   save(ann, ".coterieignore", "other");
   await settle();
+  await confirm(ann);
   await confirm();
   expect(trees()).toMatchObject([{ "d/x": "old" }, { "d/x": "old" }]);
 });

@@ -29,7 +29,16 @@ export type AuditedEngine = Condition & Pending & PathProgress & Hints;
 
 export type AuditDeps = Pick<
   EngineDeps,
-  "clock" | "self" | "state" | "index" | "disk" | "writeBack" | "only" | "chunkBytes"
+  | "clock"
+  | "self"
+  | "state"
+  | "index"
+  | "disk"
+  | "writeBack"
+  | "only"
+  | "chunkBytes"
+  | "followsGit"
+  | "root"
 > & {
   /** Undefined while the folder is paused, or its namespace cannot be used. */
   engine(): AuditedEngine | undefined;

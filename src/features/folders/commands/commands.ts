@@ -46,7 +46,7 @@ export function folderCommands(folder: Command): void {
     .command("add")
     .summary("synchronize a directory as a new folder")
     .description(
-      "Without --write and --read, every member may join and write, including future ones. Change access later with `coterie namespace allow` and `deny`.",
+      "Without --write and --read, every member may join and write, including future ones. Change access later with `coterie namespace allow` and `deny`.\n\nFiles that a .gitignore or .coterieignore in the directory names stay on their machine.",
     )
     .argument("<directory>", "an existing directory")
     .option("--name <name>", "the folder's name in the network (the directory's name)")
@@ -57,6 +57,7 @@ export function folderCommands(folder: Command): void {
       "text files whose concurrent edits are merged (*.md,*.txt)",
       collectList,
     )
+    .option("--no-gitignore", "also synchronize what .gitignore files name")
     .examples(
       "coterie folder add ~/notes",
       "coterie folder add ~/notes --write ann,tag:home --read bob",

@@ -25,7 +25,10 @@ export async function confirm(
     ...(unignored && { unignored }),
     ...(rejoin && { rejoin }),
   };
-  const { name } = await findFolder(call, given);
+  const { name, state } = await findFolder(call, given);
+  // The daemon may not have read an ignore file that was saved a moment ago, and would hold its files after the approval.
+  if (unignored === true && state !== "stopped")
+    await call.client.request("GET /v1/folders/{name}/paths", { name, query: { scan: true } });
   const query = wouldAsk(call, yes) ? await ask(call, name, chosen) : chosen;
   await follow(call, await call.client.request("POST /v1/folders/{name}/confirm", { name, query }));
 }

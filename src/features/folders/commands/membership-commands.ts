@@ -10,6 +10,8 @@ import { expandHome } from "../../../host/data-dir/data-dir.ts";
 import { printNotes, warnOrAsk, wouldAsk } from "../../losses/farewell.ts";
 import type { Loss } from "../../losses/loss-schema.ts";
 import { unchecked } from "../../losses/losses.ts";
+import { directoriesWith } from "../find-below.ts";
+import { gitignoreFile, ignoreFile } from "../model/paths.ts";
 import type { FolderDetails } from "../schema.ts";
 import { nextStepText } from "../summary-text.ts";
 import { findFolder } from "./find-folder.ts";
@@ -20,6 +22,7 @@ type AddOptions = {
   readonly write?: string[];
   readonly read?: string[];
   readonly merge?: string[];
+  readonly gitignore?: boolean;
 };
 
 export async function add(
@@ -28,11 +31,12 @@ export async function add(
   options: AddOptions,
 ): Promise<void> {
   const path = directoryOf(directory);
-  const { name = nameFor(path), write = [], read = [], merge } = options;
+  const { name = nameFor(path), write = [], read = [], merge, gitignore = true } = options;
   const folder = await call.client.request("POST /v1/folders/{name}", {
     name,
-    json: { path, write, read, ...(merge && { merge }) },
+    json: { path, write, read, ...(merge && { merge }), ...(!gitignore && { gitignore }) },
   });
+  await noteGitignore(call, folder);
   if (write.length + read.length === 0) {
     call.out.noteUnlessJson("Every member can join and change this folder, including future ones.");
   }
@@ -43,6 +47,19 @@ export async function add(
     );
   }
   await follow(call, folder);
+}
+
+async function noteGitignore(call: CommandContext, folder: FolderDetails): Promise<void> {
+  if (folder.gitignore !== true || call.out.json) return;
+  if ((await directoriesWith(gitignoreFile, folder.path).next()).done === true) return;
+  const command = (verb: string, flag: string): string =>
+    call.commandLine(`folder ${verb} ${quote(folder.name)} ${flag}`);
+  call.out.note(
+    `What ${gitignoreFile} names is left out. List it with: ${command("status", "--all")}`,
+  );
+  call.out.note(
+    `To include a path, add a line such as !build/ to ${ignoreFile}, and run: ${command("confirm", "--unignored")}`,
+  );
 }
 
 function directoryOf(given: string): string {
@@ -100,6 +117,7 @@ export async function join(
   });
   const creator = (await requestNames(call))(folder.creatorId, folder.creator);
   out.noteUnlessJson(`Joined ${folder.name}, created by ${creator}.`);
+  await noteGitignore(call, folder);
   await follow(call, folder);
 }
 

@@ -57,13 +57,14 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
   const deletions = new Deletions(deps, backlog, wake);
   const isInDoubt = (path: string): boolean =>
     deletions.paths.has(path) || backlog.problems.has(path) || delaysDatabase(backlog, path);
+  const ruleFiles = new RuleFiles({ ...deps, backlog, observer, rules });
   const shared = {
     ...deps,
     awaited,
     backlog,
     observer,
     uncovered,
-    ruleFiles: new RuleFiles({ ...deps, backlog, observer, rules }),
+    ruleFiles,
     marker: new Marker(deps),
     liveCache: new LiveCache(deps.state),
     journal: new Journal(deps),
@@ -80,6 +81,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
       isMissing: (path) => deletions.isMissing(path),
       doubts: () => [...deletions.paths, ...backlog.problems.keys()],
       onListed: (path): void => shelf.onListed(path),
+      onScanned: (directory, changed) => ruleFiles.onScanned(directory, changed),
       wake,
     }),
   };

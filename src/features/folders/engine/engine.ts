@@ -5,8 +5,6 @@
  */
 import { BackgroundTask } from "../../../core/background-task.ts";
 import { toCoterieError } from "../../../core/errors.ts";
-import { isIgnoreFile } from "../model/ignore-rules.ts";
-import { ignoreFile } from "../model/paths.ts";
 import { isOpen, type Phase } from "../model/phase.ts";
 import type { ConfirmQuery } from "../schema.ts";
 import type { BaseChange } from "../store/folder-index.ts";
@@ -163,17 +161,29 @@ export class Engine extends EngineStatus {
     await this.#passes.stop(toCoterieError(new Error("the folder has stopped")));
     this.#opened.resolve();
     for (const request of this.#requests.splice(0)) await request();
-    if (isOpen(this.phase)) postponeChecks(this.#parts);
+    if (isOpen(this.phase)) {
+      postponeChecks(this.#parts);
+      this.#saveRules();
+    }
     await this.#parts.journal.stop(isOpen(this.phase));
     for (const unsubscribe of this.#subscriptions) unsubscribe();
   }
 
+  /** The store may be closed already. */
+  #saveRules(): void {
+    const { log, rules } = this.#parts;
+    try {
+      rules.save();
+    } catch (error) {
+      log.debug("could not save a folder's rules", { reason: toCoterieError(error).message });
+    }
+  }
+
   #onBase(change: BaseChange): void {
-    const { backlog, journal, rules } = this.#parts;
+    const { journal, ruleFiles, rules } = this.#parts;
     rules.onBase(change);
     journal.onBase(change);
-    // the scanner drops notifications of what has arrived, but its rules have yet to be read
-    if (change.path !== ignoreFile && isIgnoreFile(change.path)) backlog.add(change.path);
+    ruleFiles.onBase(change);
   }
 
   /** After sleep the wall clock is ahead of the monotonic one, and notifications may have been lost. */

@@ -42,7 +42,7 @@ type ExaminerDeps = OperationDeps & {
 };
 
 const readersEdit = "it was changed here, and this node only receives";
-const noLongerIgnored = "another member has stopped ignoring it, or an ignore file is gone";
+const noLongerIgnored = "it was ignored until an ignore file changed";
 const entryMissing =
   "an unreachable writer may have deleted it; `coterie folder confirm --rejoin` sends it anyway";
 
@@ -130,7 +130,8 @@ export class Examiner {
     const parents = new Set(possible.map(parentOf));
     const above = [...new Set(parents.values().flatMap(upFrom))].toSorted();
     const found = await this.#inspect([...possible, ...above, ...governing]);
-    await ruleFiles.refresh(governing, found.slice(possible.length + above.length));
+    const gone = new Set(above.filter((_, at) => found[possible.length + at]!.kind === "absent"));
+    await ruleFiles.refresh(governing, found.slice(possible.length + above.length), gone);
     this.#noteDirectories(above, found.slice(possible.length));
     const missing = possible.filter((_, at) => found[at]!.kind === "absent");
     this.#retryHeldIn(new Set(missing));

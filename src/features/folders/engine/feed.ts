@@ -9,7 +9,7 @@ import { isConflictCopy, parentOf } from "../model/paths.ts";
 import { contendersOf, type Version } from "../model/planner.ts";
 import { covers } from "../model/vector.ts";
 import type { ConflictKind, FolderIndex } from "../store/folder-index.ts";
-import { isPathKey, liveVersions, withCollectedDeletion } from "../store/versions.ts";
+import { isPathKey, liveVersions, pathsBelow, withCollectedDeletion } from "../store/versions.ts";
 import { type Backlog, savesMax } from "./backlog.ts";
 import type { LiveCache } from "./live-cache.ts";
 import type { EngineDeps } from "./parts.ts";
@@ -51,6 +51,19 @@ export class Feed {
     this.#revision = 0n;
     this.#ownAfter = this.#deps.state.revision();
     this.#deps.index.update({ revision: "0" });
+  }
+
+  /** As `rewind`, for the paths below one directory. If the folder stops before they are examined, the next start reads all. */
+  async revisit(directory: string): Promise<void> {
+    const { clock, index, state } = this.#deps;
+    const breathe = createYielder(clock);
+    index.update({ revision: "0" });
+    for (let after: string | undefined; ; await breathe()) {
+      const paths = [...pathsBelow(state, directory, after).take(folderLimits.batchPaths)];
+      if (paths.length === 0) return;
+      for (const path of paths) this.#mark(path, liveVersions(state, path));
+      after = paths.at(-1);
+    }
   }
 
   /** Call it when the disk reflects all that was read, so that the next start continues from here. */

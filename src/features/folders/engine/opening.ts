@@ -25,6 +25,7 @@ export async function isRolledBack({ disk, journal, marker }: Parts): Promise<bo
 export async function resumeWork(parts: Parts): Promise<void> {
   const { applier, backlog, disk, feed, marker, observer, ruleFiles, scanner } = parts;
   await probeCase(parts);
+  parts.rules.resume();
   await parts.uncovered.open();
   for (const path of [...ruleFiles.paths, ...parts.index.rot.distrusted]) backlog.add(path);
   observer.hasModes = await disk.hasModes(marker.name);

@@ -43,6 +43,10 @@ export type EngineDeps = {
   readonly source: BlockSource;
   readonly mayWrite: boolean;
   readonly only: readonly string[];
+  /** @internal True if `.gitignore` files apply. */
+  readonly followsGit?: boolean;
+  /** @internal The folder's directory, to correct patterns that spell it out. */
+  readonly root?: string;
   /** The files whose concurrent edits are merged. */
   readonly mergeable: Patterns;
   readonly chunkBytes: number;

@@ -1,19 +1,16 @@
 /** The work of one pass over an open folder: first the ignore file, then a batch of other paths. */
 import { folderLimits } from "../limits.ts";
 import { hasSameBytes } from "../model/content.ts";
-import type { IgnoreRules } from "../model/ignore-rules.ts";
-import { ignoreFile } from "../model/paths.ts";
+import { ignoreFile, parentOf } from "../model/paths.ts";
 import { needsFirstScan } from "../model/phase.ts";
 import type { Parts } from "./assemble.ts";
+import { upFrom } from "./uncovered.ts";
 
 export class Pass {
   readonly #parts: Parts;
-  /** The rules by which the last full scan began. */
-  #scannedBy: IgnoreRules;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#scannedBy = parts.rules.current;
   }
 
   /** Returns false while the ignore file may be about to change, so old rules send nothing. */
@@ -21,7 +18,7 @@ export class Pass {
     const { backlog, deletions, examiner, index, mayWrite, rules } = this.#parts;
     const [task] = await examiner.examine([ignoreFile]);
     rules.reload();
-    this.#followRules();
+    await this.#followRules();
     if (task === undefined) return false;
     const [{ content }, base] = [task.seen, index.base(ignoreFile)];
     const problem = rules.problemOf(task.seen);
@@ -50,7 +47,7 @@ export class Pass {
     await scanner.step();
     const paths = backlog.next(folderLimits.batchPaths).filter((path) => path !== ignoreFile);
     if (paths.length > 0) await examiner.examine(paths);
-    this.#followRules();
+    await this.#followRules();
     downloads.start();
     await history.maintain();
     if (backlog.readyCount > 0 || scanner.isScanning || feed.isBehind) return wake();
@@ -59,13 +56,23 @@ export class Pass {
     if (observer.bytesLeft === 0) await this.#onCaughtUp();
   }
 
-  #followRules(): void {
-    const { feed, rules, scanner } = this.#parts;
-    if (rules.current === this.#scannedBy) return;
-    this.#scannedBy = rules.current;
-    feed.rewind();
-    scanner.scanAll();
-    retryUnconfirmed(this.#parts);
+  /** Looks again at all that the changed rules govern. */
+  async #followRules(): Promise<void> {
+    const { backlog, feed, rules, scanner } = this.#parts;
+    const changed = new Set(rules.takeChanged());
+    if (changed.size === 0) return;
+    if (changed.has("")) {
+      feed.rewind();
+      scanner.scanAll();
+      return retryUnconfirmed(this.#parts);
+    }
+    const isGoverned = (path: string): boolean =>
+      upFrom(parentOf(path)).some((above) => changed.has(above));
+    for (const path of backlog.problems.keys()) if (isGoverned(path)) backlog.add(path);
+    for (const directory of changed.values().filter((each) => !isGoverned(each))) {
+      scanner.scanBelow(directory);
+      await feed.revisit(directory);
+    }
   }
 
   async #onCaughtUp(): Promise<void> {
@@ -77,6 +84,7 @@ export class Pass {
     feed.onQuiet();
     const kinds = new Set(backlog.problems.values().map(({ kind }) => kind));
     if (!kinds.has("unconfirmed") && deletions.heldFiles === 0) rules.forgetFormer();
+    rules.save();
     kinds.delete("local");
     if (kinds.size === 0 && downloads.size === 0) feed.save();
     const { scanner, uncovered } = this.#parts;

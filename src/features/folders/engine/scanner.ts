@@ -25,6 +25,7 @@ type ScannerDeps = EngineDeps & {
   doubts(): Iterable<string>;
   /** Called for a path without a base that a scan finds and no rule ignores. */
   onListed(path: string): void;
+  onScanned(directory: string, changed: Comparison["children"]): void;
   wake(): void;
 };
 
@@ -108,6 +109,13 @@ export class Scanner {
     this.add("", "");
   }
 
+  /** Scans a directory with all that is below it, if it exists and is not ignored. */
+  scanBelow(directory: string): void {
+    this.#appeared.set(directory, Infinity);
+    this.#notified.add(directory);
+    this.#deps.wake();
+  }
+
   /** Call it every minute. */
   tick(): void {
     const { scanMs, unwatchedScanMs } = folderLimits;
@@ -154,7 +162,9 @@ export class Scanner {
       const present: { path: string }[] = [];
       for (const [directory, at] of this.#queue.entries().take(directoriesPerRequest)) {
         this.#queue.delete(directory);
-        if (at === undefined) await this.#addChildren(directory, breathe);
+        // The rules may have changed since it was queued.
+        if (at === undefined || rules().ignores(directory, true))
+          await this.#addChildren(directory, breathe);
         else {
           this.#watch(directory, at);
           present.push({ path: directory });
@@ -267,6 +277,7 @@ export class Scanner {
       this.#problems.set(directory, [[directory, { kind: "error", reason: problem, cause }]]);
       return this.#deps.wake(); // the next pass notices if the whole disk is gone
     }
+    this.#deps.onScanned(directory, children);
     const impossible = twins.map((name) => [childOf(directory, name), twinReason] as const);
     for (const [path, found] of children) {
       await breathe();

@@ -40,7 +40,13 @@ export class GlobMatcher {
   matches(path: string, isDirectory: boolean): boolean {
     if (path === "") return false;
     const { bits, isMatched } = this.#enter(parentOf(path));
-    return isMatched || this.#decide(path, isDirectory, this.#read(bits, nameOf(path)));
+    return isMatched || this.#decide(path, isDirectory, this.#read(bits, nameOf(path))) === true;
+  }
+
+  /** What the last rule that fits the path itself says, whatever holds for its directories. */
+  verdictOf(path: string, isDirectory: boolean): boolean | undefined {
+    const { bits } = this.#enter(parentOf(path));
+    return this.#decide(path, isDirectory, this.#read(bits, nameOf(path)));
   }
 
   #addWildcards(rule: Rule): void {
@@ -68,10 +74,12 @@ export class GlobMatcher {
     const known = this.#directories.get(path);
     if (known !== undefined) return known;
     const parent = this.#enter(parentOf(path));
-    if (parent.isMatched) return parent;
     const read = this.#read(parent.bits, nameOf(path));
     const bits = ((read << 1n) & this.#mask(slash)) | (parent.bits & this.#mask("**/"));
-    const directory = { bits, isMatched: this.#decide(path, true, read) };
+    const directory = {
+      bits,
+      isMatched: parent.isMatched || this.#decide(path, true, read) === true,
+    };
     this.#directories.set(path, directory);
     return directory;
   }
@@ -85,7 +93,7 @@ export class GlobMatcher {
     return bits;
   }
 
-  #decide(path: string, isDirectory: boolean, bits: bigint): boolean {
+  #decide(path: string, isDirectory: boolean, bits: bigint): boolean | undefined {
     const ends = bits & this.#mask(isDirectory ? "end" : "fileEnd");
     const keys = [nameOf(path), `/${path}`];
     if (isDirectory) keys.push(`${nameOf(path)}/`, `/${path}/`);
@@ -95,6 +103,7 @@ export class GlobMatcher {
       if (rule !== undefined && rule.order > (plain?.order ?? -1)) plain = rule;
     }
     if (plain !== undefined && ends >> BigInt(plain.nextBit) === 0n) return !plain.isNegated;
+    if (ends === 0n) return undefined;
     const negated = ends & this.#mask("negatedEnd");
     return (ends ^ negated) > negated; // the last rule has the highest bit
   }

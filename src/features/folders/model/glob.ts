@@ -30,6 +30,10 @@ const namedRanges = new Map(
   }),
 );
 
+/** A glob that matches this path. */
+export const escapeGlob = (path: string): string =>
+  path.replaceAll(/[*?[\\]/g, "\\$&").replaceAll(/[\r\n\ufffd]/g, "?");
+
 export function parseRule(line: string): Rule {
   let end = line.length;
   while (line[end - 1] === " ") end--;

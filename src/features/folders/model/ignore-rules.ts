@@ -1,10 +1,12 @@
+import QuickLRU from "quick-lru";
 import { folderLimits } from "../limits.ts";
 import { hashOf } from "./content.ts";
 import { GlobMatcher, isPlain } from "./glob-matcher.ts";
 import { parseRule, type Rule } from "./glob.ts";
-import { ignoreFile, isReserved, nameOf, parentOf } from "./paths.ts";
+import { gitignoreFile, ignoreFile, isReserved, nameOf, parentOf } from "./paths.ts";
 
 export const isIgnoreFile = (path: string): boolean => nameOf(path) === ignoreFile;
+export const isGitignore = (path: string): boolean => nameOf(path) === gitignoreFile;
 
 /** The name of Finder's file for a directory's icon ends with a carriage return. */
 const finderIcon = "Icon[[:cntrl:]]";
@@ -77,60 +79,154 @@ function parseRules(text: string): Rule[] | string {
 export class Patterns {
   /** Why the text is refused, if it is. None of its patterns apply then. */
   readonly problem: string | undefined;
-  readonly #matcher: GlobMatcher;
+  /** @internal */
+  readonly matcher: GlobMatcher;
 
-  constructor(text: string, builtIn: readonly string[] = []) {
+  constructor(text: string, builtIn: readonly string[] = [], spell = (glob: string) => glob) {
     const rules = parseRules(text);
     const isRefused = typeof rules === "string";
     this.problem = isRefused ? rules : undefined;
-    this.#matcher = new GlobMatcher(builtIn.map(parseRule).concat(isRefused ? [] : rules));
+    const all = builtIn.map(parseRule).concat(isRefused ? [] : rules);
+    this.matcher = new GlobMatcher(all.map((rule) => ({ ...rule, glob: spell(rule.glob) })));
   }
 
   matches(path: string, isDirectory = false): boolean {
-    return this.#matcher.matches(path, isDirectory);
+    return this.matcher.matches(path, isDirectory);
   }
 }
 
-/** Which paths this node leaves alone. */
-export class IgnoreRules {
-  /** Of all ignore files. */
+const asBytes = (text: string): string =>
+  /[^\0-\x7f]/.test(text) ? Buffer.from(text).toString("latin1") : text;
+
+type Reading = {
+  readonly foldsCase: boolean;
+  /** As in git, where `?` stands for one byte of a character. */
+  readonly matchesBytes?: boolean;
+  readonly builtIn?: readonly string[];
+};
+
+/** @internal Patterns as one disk reads them. */
+export class RuleSet {
   readonly text: string;
-  readonly #patterns: Patterns;
+  readonly foldsCase: boolean;
+  readonly problem: string | undefined;
+  readonly #matcher: GlobMatcher;
+  readonly #spell: (path: string) => string;
+
+  constructor(text: string, { foldsCase, matchesBytes = false, builtIn = [] }: Reading) {
+    const encode = matchesBytes ? asBytes : (same: string): string => same;
+    const { matcher, problem } = foldsCase
+      ? new Patterns(foldPattern(text), builtIn.map(foldPattern), encode)
+      : new Patterns(text, builtIn, encode);
+    this.text = text;
+    this.foldsCase = foldsCase;
+    this.problem = problem;
+    this.#matcher = matcher;
+    this.#spell = foldsCase ? (path) => encode(foldCase(path)) : encode;
+  }
+
+  /** True if the path's last pattern ignores it, false if that is an exception, and undefined if it has none. */
+  verdictOf(path: string, isDirectory: boolean): boolean | undefined {
+    return this.#matcher.verdictOf(this.#spell(path), isDirectory);
+  }
+}
+
+/** @internal The versions of each directory's `.gitignore`. A path is ignored if some choice among them ignores it. */
+export type Gitignores = ReadonlyMap<
+  string,
+  readonly (Pick<RuleSet, "verdictOf"> & { readonly id: string })[]
+>;
+
+/** `above` are the directories whose `.gitignore` applies in it, the nearest first. */
+type Directory = { readonly isIgnored: boolean; readonly above: readonly string[] };
+
+/**
+ * Which paths this node leaves alone. Everything in an ignored directory is ignored. Otherwise the folder's own patterns decide, and
+ * where none fits, the nearest `.gitignore` in which one does.
+ */
+export class IgnoreRules {
+  /** Of all ignore files, without those of git. */
+  readonly text: string;
+  readonly #own: RuleSet;
   readonly #only: readonly string[];
-  readonly #foldsCase: boolean;
+  readonly #gitignores: Gitignores | undefined;
+  readonly #directories = new QuickLRU<string, Directory>({ maxSize: 512 });
   #id: string | undefined;
 
   /** Unless `only` is empty, everything outside its paths is ignored. */
-  constructor(text: string, only: readonly string[] = [], foldsCase = false) {
-    this.text = text;
-    this.#patterns = foldsCase
-      ? new Patterns(foldPattern(text), defaultPatterns.map(foldPattern))
-      : new Patterns(text, defaultPatterns);
-    this.#foldsCase = foldsCase;
+  constructor(text: string, only?: readonly string[], foldsCase?: boolean);
+  /** @internal */
+  constructor(like: IgnoreRules, only: readonly string[], foldsCase: boolean, git?: Gitignores);
+  constructor(
+    own: string | IgnoreRules,
+    only: readonly string[] = [],
+    foldsCase = false,
+    gitignores?: Gitignores,
+  ) {
+    this.#own =
+      typeof own === "string"
+        ? new RuleSet(own, { foldsCase, builtIn: defaultPatterns })
+        : own.#own;
+    this.text = this.#own.text;
     this.#only = only;
+    this.#gitignores = gitignores;
   }
 
-  /** @internal Rules with the same id ignore the same paths. */
-  get id(): string {
+  /** @internal The same patterns with these files of git. Undefined is for a folder that does not follow git. */
+  withGit(gitignores: Gitignores | undefined): IgnoreRules {
+    return new IgnoreRules(this, this.#only, this.#own.foldsCase, gitignores);
+  }
+
+  /** @internal Rules with the same id ignore the same children of the directory. */
+  idIn(directory: string): string {
     this.#id ??= hashOf(
-      JSON.stringify([defaultPatterns, this.text, this.#only, this.#foldsCase]),
+      JSON.stringify([defaultPatterns, this.text, this.#only, this.#own.foldsCase]),
     ).slice(0, 16);
-    return this.#id;
+    const ofGit = this.#enter(directory).above.map((at) => [
+      at,
+      this.#gitignores?.get(at)?.map(({ id }) => id),
+    ]);
+    return ofGit.length === 0 ? this.#id : hashOf(JSON.stringify([this.#id, ofGit])).slice(0, 16);
   }
 
   /** Why the ignore file is refused, if it is. Nothing may be sent by these rules then. */
   get problem(): string | undefined {
-    return this.#patterns.problem;
+    return this.#own.problem;
   }
 
   ignores(path: string, isDirectory: boolean): boolean {
-    if (isIgnoreFile(path)) return path !== ignoreFile && this.ignores(parentOf(path), true);
+    if (path === "") return false;
+    if (isIgnoreFile(path)) return this.ignores(parentOf(path), true);
+    const needed = this.#gitignores !== undefined && isGitignore(path) ? parentOf(path) : path;
     const isWanted = (wanted: string): boolean =>
-      `${path}/`.startsWith(`${wanted}/`) || wanted.startsWith(`${path}/`);
-    if (this.#only.length > 0 && !this.#only.some(isWanted)) return true;
-    return (
-      isReserved(path) ||
-      this.#patterns.matches(this.#foldsCase ? foldCase(path) : path, isDirectory)
-    );
+      `${needed}/`.startsWith(`${wanted}/`) || wanted.startsWith(`${needed}/`);
+    if (this.#only.length > 0 && needed !== "" && !this.#only.some(isWanted)) return true;
+    return isReserved(path) || this.#matches(path, isDirectory);
+  }
+
+  #matches(path: string, isDirectory: boolean): boolean {
+    const { isIgnored, above } = this.#enter(parentOf(path));
+    const own = isIgnored || this.#own.verdictOf(path, isDirectory);
+    if (own !== undefined) return own;
+    for (const directory of above) {
+      const below = directory === "" ? path : path.slice(directory.length + 1);
+      const versions = this.#gitignores?.get(directory) ?? [];
+      const verdicts = versions.map((each) => each.verdictOf(below, isDirectory));
+      if (verdicts.includes(true)) return true;
+      if (!verdicts.includes(undefined)) return false;
+    }
+    return false;
+  }
+
+  #enter(path: string): Directory {
+    const known = this.#directories.get(path);
+    if (known !== undefined) return known;
+    const above = path === "" ? [] : this.#enter(parentOf(path)).above;
+    const directory = {
+      isIgnored: path !== "" && this.#matches(path, true),
+      above: this.#gitignores?.has(path) ? [path, ...above] : above,
+    };
+    this.#directories.set(path, directory);
+    return directory;
   }
 }

@@ -4,6 +4,7 @@ import { fileNameProblem } from "../../../host/platform/files/file-names.ts";
 import { folderLimits } from "../limits.ts";
 
 export const ignoreFile = ".coterieignore";
+export const gitignoreFile = ".gitignore";
 /** In each folder; it holds the marker, downloads and history. */
 export const ownDirectory = ".coterie";
 

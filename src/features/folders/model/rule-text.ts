@@ -1,8 +1,9 @@
 /** Rewrites the patterns of `.stignore` and of ignore files in subdirectories as patterns for the top of the folder. */
 import { folderLimits } from "../limits.ts";
-import { parseRule } from "./glob.ts";
+import { escapeGlob, parseRule } from "./glob.ts";
 import { defaultPatterns, isIgnoreFile, patternsIn, rulesProblem } from "./ignore-rules.ts";
 import { parentOf } from "./paths.ts";
+import { correctionsOf, syncthingCorrectionsOf } from "./pattern-mistakes.ts";
 import { readingsOf, readStignore, translateStignore } from "./stignore.ts";
 
 /** What goes before and after the top ignore file, since later patterns overrule earlier ones. */
@@ -10,21 +11,25 @@ export type RuleText = { readonly before: string; readonly after: string };
 
 export const noRuleText: RuleText = { before: "", after: "" };
 
-/** `texts` are by path. Returns why they are refused, if they are. */
+/** `texts` are by path, and `root` is the folder's directory. Returns why they are refused, if they are. */
 export function ruleTextOf(
   texts: ReadonlyMap<string, string>,
   isWindows: boolean,
+  root = "",
 ): RuleText | string {
   const { includesMax, stignoreLineCharsMax } = folderLimits;
   const { files, lines } = readStignore((path) => texts.get(path) ?? "", isWindows);
-  const patterns = lines.flatMap(readingsOf);
   if (files.size > includesMax + 1) return `includes over ${includesMax} files; combine them`;
-  if (patterns.some(({ length }) => length > stignoreLineCharsMax))
+  if (lines.flatMap(readingsOf).some(({ length }) => length > stignoreLineCharsMax))
     return `has a pattern of over ${stignoreLineCharsMax} characters; split it`;
+  const patterns = lines.flatMap((line) => [
+    ...readingsOf(line),
+    ...syncthingCorrectionsOf(line, root),
+  ]);
   const nested = [...texts.keys()].filter(isIgnoreFile).toSorted((a, b) => a.length - b.length);
   const translated = joinLines(translateStignore(patterns));
   const after = joinLines(
-    nested.values().flatMap((path) => patternsBelow(parentOf(path), texts.get(path)!)),
+    nested.values().flatMap((path) => correctedBelow(parentOf(path), texts.get(path)!, root)),
   );
   if (translated === undefined || after === undefined)
     return "has over 1 MiB of patterns when they are spelled out; remove some";
@@ -33,8 +38,26 @@ export function ruleTextOf(
   return rulesProblem(before + after) ?? { before, after };
 }
 
+/** The top ignore file, with each mistaken pattern followed by its corrections. A text without mistakes stays as it is. */
+export function correctedText(text: string, root: string): string {
+  if (rulesProblem(text) !== undefined) return text;
+  const lines = Array.from(patternsIn(text), (line) => [
+    line,
+    ...correctionsOf(line, { root, directory: "" }).map(({ glob }) => glob),
+  ]);
+  return lines.some(({ length }) => length > 1) ? lines.flat().join("\n") : text;
+}
+
+function* correctedBelow(directory: string, text: string, root: string): Generator<string> {
+  for (const line of patternsIn(text)) {
+    yield* patternsBelow(directory, line);
+    for (const { glob, isFromTop } of correctionsOf(line, { root, directory }))
+      yield* isFromTop ? [glob] : patternsBelow(directory, glob);
+  }
+}
+
 export function patternsBelow(directory: string, text: string): IteratorObject<string> {
-  const escaped = directory.replaceAll(/[*?[\\]/g, "\\$&").replaceAll(/[\r\n\ufffd]/g, "?");
+  const escaped = escapeGlob(directory);
   return patternsIn(text)
     .map(parseRule)
     .filter(({ glob }) => glob !== "")
@@ -50,7 +73,7 @@ export function patternsBelow(directory: string, text: string): IteratorObject<s
 }
 
 /** Undefined if it gets too long. It stops at one pattern more than `rulesProblem` allows. */
-function joinLines(lines: IteratorObject<string>): string | undefined {
+export function joinLines(lines: IteratorObject<string>): string | undefined {
   let text = "";
   for (const line of lines.take(folderLimits.patternsMax + 1)) {
     text += `\n${line}`;

@@ -84,7 +84,7 @@ export function* translateStignore(patterns: readonly string[]): Generator<strin
 
 export const flagsOf = (pattern: string): string => /^(?:!|\(\?[id]\)){0,3}/.exec(pattern)![0];
 
-const inAnyCase = (glob: string): string =>
+export const inAnyCase = (glob: string): string =>
   glob.replaceAll(/\\.|\[(!?)([^[\]]*)\]|\p{L}/gu, (all, not = "", members: string = all) => {
     const [lower, upper] = [members.toLowerCase(), members.toUpperCase()];
     return all.startsWith("\\") || lower === upper ? all : `[${not}${lower}${upper}]`;

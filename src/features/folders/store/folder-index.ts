@@ -98,6 +98,7 @@ export type BaseChange = Placement & {
 };
 
 const ruleFilePrefix = "ruleFile\0";
+const formerGitignorePrefix = "formerGitignore\0";
 const baseKey = (path: string): string => `${parentOf(path)}\0${nameOf(path)}`;
 const historyKey = (path: string, id: number): string => `${path}\0${`${id}`.padStart(15, "0")}`;
 const textBytesOf = (blocks: readonly HeldBlock[]): number =>
@@ -171,13 +172,24 @@ export class FolderIndex {
     return this.#epoch;
   }
 
-  /** Ignore rules that have vanished, or that others have replaced. Local files that these ignore are not sent without confirmation. */
+  /** Ignore rules that were in force earlier. Local files that these ignore are not sent without confirmation. */
   get formerRules(): readonly string[] {
     return (this.#meta.get("formerRules") as string[] | undefined) ?? [];
   }
 
   set formerRules(texts: readonly string[]) {
     this.#meta.set("formerRules", [...new Set(texts)]);
+  }
+
+  /** @internal The same for each directory's `.gitignore`. */
+  *formerGitignores(): Generator<[directory: string, texts: string[]]> {
+    for (const [key, texts] of this.#meta.entries(formerGitignorePrefix))
+      yield [key.slice(formerGitignorePrefix.length), texts as string[]];
+  }
+
+  /** @internal */
+  setFormerGitignores(directory: string, texts: readonly string[] | undefined): void {
+    this.#meta.set(formerGitignorePrefix + directory, texts);
   }
 
   *ruleFiles(): Generator<[path: string, file: RuleFile]> {

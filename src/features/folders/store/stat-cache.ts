@@ -54,7 +54,7 @@ export class StatCache {
     breathe: () => Promise<void>,
     mayMiss = false,
   ): Promise<KnownStats> {
-    const stamp = `${format} ${this.#index.epoch} ${rules.id}`;
+    const stamp = `${format} ${this.#index.epoch} ${rules.idIn(directory)}`;
     const build = (): Promise<KnownStats> => this.#build(directory, stamp, rules, breathe);
     return (
       this.#load(directory, stamp, mayMiss) ??

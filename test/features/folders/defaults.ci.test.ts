@@ -1,0 +1,47 @@
+/** What the commands of real daemons say and refuse, if no option is given. */
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { namedDaemons, soon } from "../../support/named-daemons.ts";
+import { treeOf, write } from "./folder-of-test.ts";
+
+const repository = {
+  "app/.gitignore": ".env\nbuild/\n",
+  "app/.env": "secret",
+  "app/build/out": "out",
+  "app/main": "main",
+};
+const tracked = { app: "/", "app/.gitignore": ".env\nbuild/\n", "app/main": "main" };
+
+test("add leaves out what .gitignore names, and its hints list and include that", async () => {
+  const { folder, output, run, untilPrints } = await namedDaemons(["ann", "bob"]);
+  const [a, b] = [join(folder, "code"), join(folder, "copy")];
+  write(a, repository);
+  write(b, { "app/.env": "of bob", "app/.gitignore": repository["app/.gitignore"] });
+  expect(await output("ann", "folder add", a)).toMatch(
+    /\.gitignore names is left out[^]*status code --all[^]*!build\/ to \.coterieignore[^]*confirm code --unignored/,
+  );
+  await untilPrints("bob", "folder ls", "code");
+  expect(await output("bob", "folder join code --yes", b)).toContain("names is left out");
+  expect(await output("ann", "sync --folder code")).toContain("app/.env, app/build/ (ignored)");
+  await run("bob", "sync --folder code");
+  expect(treeOf(b)).toEqual({ ...tracked, "app/.env": "of bob" });
+  expect(await run("ann", "folder status code --all")).toMatch(/ignored +app\/\.env/);
+
+  write(a, { ".coterieignore": "!build/\n" });
+  await run("ann", "folder confirm code --unignored");
+  await expect.poll(() => treeOf(b)["app/build/out"], soon).toBe("out");
+  expect([treeOf(a)["app/.env"], treeOf(b)["app/.env"]]).toEqual(["secret", "of bob"]);
+  expect(await output("ann", "folder add --no-gitignore", a)).toContain("already has the folder");
+  expect(await output("ann", "downgrade 0.8.0")).toContain("0.8.0 does not read .gitignore");
+});
+
+test("--no-gitignore sends it all, and repeating the command without it changes nothing", async () => {
+  const { folder, output, run, untilPrints } = await namedDaemons(["ann", "bob"]);
+  const [a, b] = [join(folder, "code"), join(folder, "copy")];
+  write(a, repository);
+  for (const line of ["folder add --no-gitignore", "folder add"])
+    expect(await output("ann", line, a)).not.toMatch(/left out|error/);
+  await untilPrints("bob", "folder ls", "code");
+  await run("bob", "folder join code", b);
+  await expect.poll(() => treeOf(b), soon).toEqual(treeOf(a));
+});
