@@ -5,6 +5,7 @@ import { isAbsolute, join } from "node:path";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import { pathError, resolveLinks } from "../../host/files.ts";
+import { refuseClaimed } from "./claims.ts";
 import { pathWithin } from "./locate.ts";
 import { IgnoreRules } from "./model/ignore-rules.ts";
 import { ownDirectory } from "./model/paths.ts";
@@ -15,7 +16,8 @@ export type Occupied = { readonly path: string; readonly what: string };
 /** Returns its real path. Throws `BAD_REQUEST`, `BAD_FILE` or `CONFLICT`. */
 export async function checkDirectory(
   given: string,
-  occupied: readonly Occupied[],
+  dataDir: string,
+  folders: readonly Occupied[],
   creates: boolean,
 ): Promise<string> {
   if (!isAbsolute(given) || given.includes("\0")) {
@@ -23,7 +25,8 @@ export async function checkDirectory(
   }
   try {
     const path = resolveLinks(given);
-    for (const other of occupied) {
+    const own = { path: dataDir, what: "the data directory, which has this node's keys" };
+    for (const other of [own, ...folders]) {
       const real = resolveLinks(other.path);
       if (pathWithin(real, path) === undefined && pathWithin(path, real) === undefined) continue;
       throw new CoterieError("CONFLICT", `${quotePath(path)} overlaps ${other.what}`, {
@@ -31,6 +34,7 @@ export async function checkDirectory(
       });
     }
     refuseDataDir("synchronize", path);
+    await refuseClaimed(path, dataDir);
     if (creates && !existsSync(path)) await mkdir(path, { recursive: true });
     if (!(await stat(path)).isDirectory()) {
       const hint = "synchronize the directory that it is in, or run: coterie share add";

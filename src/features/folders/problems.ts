@@ -42,7 +42,7 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
     const rejoin = `to merge what is in ${quote(settings.path)} now with the other members' files, run: ${command("confirm")} --rejoin`;
     const advice = cause.message.includes("not permitted") ? filePrivacyAdvice : undefined;
     const fix =
-      (cause instanceof UnknownDirectory ? rejoin : (advice ?? cause.hint)) ??
+      (cause instanceof UnknownDirectory ? (cause.hint ?? rejoin) : (advice ?? cause.hint)) ??
       "it is retried every minute";
     const isFilling = held !== undefined && held.access !== "none" && !held.current.isReady;
     return yield isFilling

@@ -136,7 +136,7 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       response,
       handle: async ({ params, query }) => {
         const folder = folders.get(params.name);
-        await folder.requireEngine().confirm(query);
+        await folder.confirm(query);
         return details(folder);
       },
     }),

@@ -77,6 +77,7 @@ export class Lifecycle {
   /** Resolves with false if the folder needs another writer's entries first. */
   async #open(): Promise<boolean> {
     const { index, log, shelf, stopped } = this.#parts;
+    this.#parts.beforeOpen?.();
     const cause = pendingJoin(this.#phase);
     if (cause !== undefined) await this.#join(cause);
     if (await isRolledBack(this.#parts)) {
@@ -84,6 +85,7 @@ export class Lifecycle {
       this.#phase = { name: "joining", cause: "rollback" };
       await this.#join("rollback");
     }
+    await this.#parts.onOpened?.();
     if (needsFirstScan(index.meta) && !(await shelf.awaitEntries(stopped))) return false;
     await resumeWork(this.#parts);
     return true;

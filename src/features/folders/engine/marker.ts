@@ -10,8 +10,8 @@ import type { EngineDeps } from "./parts.ts";
 
 /** Nothing is synchronized until the cause is gone, or the user agrees to join again. */
 export class UnknownDirectory extends CoterieError {
-  constructor(message: string) {
-    super("CONFLICT", message);
+  constructor(message: string, options?: { readonly hint: string }) {
+    super("CONFLICT", message, options);
   }
 }
 

@@ -59,6 +59,10 @@ export type EngineDeps = {
   openWatcher(listener: WatchListener): Watcher;
   /** Called once the index knows the directory. */
   onJoined(): void;
+  /** @internal Throws `UnknownDirectory` if the directory must be left alone. */
+  beforeOpen?(): void;
+  /** @internal Called whenever the marker has proved the directory to be this node's. */
+  onOpened?(): Promise<void>;
   onFailure?(): void;
   /** Called after each pass, even one that fails. */
   onPass?(): void;
