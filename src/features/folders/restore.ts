@@ -1,18 +1,23 @@
 /** Lists the versions that this node has had or that lose a conflict, and puts them back. */
 import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
+import type { HeldScope } from "../../scopes/held-scope.ts";
 import type { FeatureContext } from "../feature.ts";
+import { historyDirectory } from "./disk/folder-disk.ts";
 import { shortId, versionView } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
 import { type FolderStores, losersAt, losersBelow } from "./losing-versions.ts";
-import type { Content } from "./model/content.ts";
+import { absent, type Content, isSameContent } from "./model/content.ts";
 import { pastBelow, planRestore, type RestorePlan } from "./restore-plan.ts";
 import type { FileHistory, RestoreProgress, RestoreRequest } from "./schema.ts";
 import type { FolderIndex } from "./store/folder-index.ts";
 
 type Context = Pick<FeatureContext, "clock">;
-type Target = Pick<Folder, "name" | "requireEngine"> & { open(): FolderStores };
+type Target = Pick<Folder, "name" | "requireEngine"> & {
+  readonly held?: Pick<HeldScope, "access"> | undefined;
+  open(): FolderStores;
+};
 type Events = AsyncGenerator<RestoreProgress, void>;
 
 const progressMs = 100;
@@ -61,7 +66,7 @@ export async function historyOf(
   return { versions: [current, ...others] };
 }
 
-/** The events end when each version is on the disk or has a problem. Fails with `NOT_FOUND` if there is nothing to restore. */
+/** The events end when each version is on the disk or has a problem. Fails with `NOT_FOUND` if there is nothing to restore, and `REFUSED` for a reader. */
 export async function restore(
   context: Context,
   folder: Target,
@@ -117,7 +122,8 @@ async function planOf(
     const loser = losers.find(({ content }) => shortId(content)?.startsWith(id));
     if (loser !== undefined) plan.versions.set(top, loser.content);
   }
-  if (plan.versions.size > 0) return plan;
+  if (plan.versions.size > 0)
+    return folder.held?.access === "read" ? forReader(folder, plan) : plan;
   if (plan.leftOut.size === 0) {
     const message = `nothing to restore: this node knows no such earlier version of ${quotePath(request.path || folder.name)}`;
     throw new CoterieError("NOT_FOUND", message, {
@@ -130,6 +136,21 @@ async function planOf(
   if (named.length < plan.leftOut.size) named.push(`and ${plan.leftOut.size - named.length} more`);
   throw new CoterieError("NOT_FOUND", `nothing to restore; left out: ${named.join(", ")}`, {
     hint: "to restore such a file anyway, give its own path, or a time with --at",
+  });
+}
+
+/** A reader may only undo its own changes. An earlier version would wait on its disk, and replace everyone's file once it may write. */
+function forReader(folder: Target, { versions, leftOut }: RestorePlan): RestorePlan {
+  const { index } = folder.open();
+  const reason = `this node may only read ${folder.name}, so it cannot restore an earlier version`;
+  for (const [path, content] of versions) {
+    if (isSameContent(index.base(path)?.content ?? absent, content)) continue;
+    versions.delete(path);
+    if (content.kind !== "directory") leftOut.set(path, reason);
+  }
+  if (versions.size > 0) return { versions, leftOut };
+  throw new CoterieError("REFUSED", reason, {
+    hint: `restore it on a member that may write, or copy it from the folder's ${historyDirectory}`,
   });
 }
 

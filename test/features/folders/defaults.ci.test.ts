@@ -1,6 +1,8 @@
 /** What the commands of real daemons say and refuse, if no option is given. */
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { runPiped } from "../../support/cli-terminal.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { treeOf, write } from "./folder-of-test.ts";
 
@@ -44,4 +46,27 @@ test("--no-gitignore sends it all, and repeating the command without it changes 
   await untilPrints("bob", "folder ls", "code");
   await run("bob", "folder join code", b);
   await expect.poll(() => treeOf(b), soon).toEqual(treeOf(a));
+});
+
+test("a reader can undo its own changes, but cannot restore an earlier version", async () => {
+  const { folder, run, untilPrints } = await namedDaemons(["ann", "bob"]);
+  const [a, b] = [join(folder, "notes"), join(folder, "copy")];
+  write(a, { plan: "old", gone: "gone" });
+  await run("ann", "folder add --read bob", a);
+  await untilPrints("bob", "folder ls", "notes");
+  await run("bob", "folder join notes", b);
+  await expect.poll(() => treeOf(b), soon).toEqual(treeOf(a));
+  write(a, { plan: "new" });
+  rmSync(join(a, "gone"));
+  await expect.poll(() => treeOf(b), soon).toEqual({ plan: "new" });
+
+  for (const path of [join(b, "plan"), join(b, "gone"), b]) {
+    const { code, err } = await runPiped(["folder", "restore", path], join(folder, "bob"));
+    expect([code > 0, err]).toEqual([true, expect.stringContaining("may only read notes")]);
+  }
+  expect(treeOf(b)).toEqual({ plan: "new" });
+  write(b, { plan: "of bob" });
+  await untilPrints("bob", "folder status notes", "only receives");
+  await run("bob", "folder restore", b);
+  expect(treeOf(b)).toEqual({ plan: "new" });
 });
