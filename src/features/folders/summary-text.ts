@@ -64,13 +64,14 @@ function unconnectedText(folder: JoinedFolder): string {
  * letters, digits and hyphens, so it needs no quotes.
  */
 export function nextStepText(
-  { name, otherMembers, state }: JoinedFolder,
+  { isOpen, name, otherMembers, state }: JoinedFolder,
   runnable = (text: string): string => text,
 ): string | undefined {
   if (otherMembers === undefined || otherMembers === "joined" || state === "stopped")
     return undefined;
   const join = `on another machine, run: coterie folder join ${name} DIRECTORY`;
-  if (otherMembers === "none")
+  // The members that an open folder leaves out are untrusted or denied on purpose.
+  if (otherMembers === "none" || (otherMembers === "noAccess" && isOpen))
     return `${runnable("create a ticket with: coterie invite")}; then ${join}`;
   if (otherMembers !== "noAccess") return join;
   return runnable(`a manager can give access with: coterie namespace allow ${name} MEMBER --write`);

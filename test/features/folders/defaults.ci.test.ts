@@ -70,3 +70,17 @@ test("a reader can undo its own changes, but cannot restore an earlier version",
   await run("bob", "folder restore", b);
   expect(treeOf(b)).toEqual({ plan: "new" });
 });
+
+test("beside an untrusted member, the next step of an open folder is an invitation", async () => {
+  const { folder, output, run, start, untilPrints } = await namedDaemons(["ann"]);
+  const { ticket } = JSON.parse(await run("ann", "--json invite --untrusted")) as {
+    ticket: string;
+  };
+  await start("vps", ["--name", "vps", "--join", ticket]);
+  await untilPrints("ann", "members", "vps");
+  write(join(folder, "notes"), { plan: "plan" });
+  const text = await output("ann", "folder add", join(folder, "notes"));
+  expect(text).toContain("Every trusted member can join");
+  expect(text).toContain("create a ticket with");
+  expect(text).not.toContain("a manager can give access");
+});

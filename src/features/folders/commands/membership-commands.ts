@@ -38,7 +38,8 @@ export async function add(
   });
   await noteGitignore(call, folder);
   if (write.length + read.length === 0) {
-    call.out.noteUnlessJson("Every member can join and change this folder, including future ones.");
+    const who = folder.otherMembers === "noAccess" ? "Every trusted member" : "Every member";
+    call.out.noteUnlessJson(`${who} can join and change this folder, including future ones.`);
   }
   // A terminal shows the next step with the folder's status, but piped output may go unread.
   if (!call.out.tty || nextStepText(folder) === undefined) {
