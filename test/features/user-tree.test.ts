@@ -89,6 +89,21 @@ test("ignore files mean nothing outside a folder, and .git can be ignored by nam
   expect((await share("notes")).sent).not.toContain(".git/logs/HEAD");
 });
 
+test(".gitignore applies unless the folder's node says that it does not", async () => {
+  const { share, top } = await home();
+  write(top, { "notes/.gitignore": "b.*" });
+  const isSent = async () => (await share("notes")).sent.includes("b.tmp");
+  expect(await isSent()).toBe(false);
+  for (const gitignore of [true, undefined]) {
+    const folders = [{ name: "notes", path: join(top, "notes"), gitignore }];
+    write(top, {
+      "notes/.coterie/node": `${join(top, "node")}\n`,
+      "node/folders.json": JSON.stringify({ folders }),
+    });
+    expect(await isSent()).toBe(gitignore === undefined);
+  }
+});
+
 test("rules that cannot be read stop the share, since they may name anything", async () => {
   const { share, top } = await home();
   write(top, { "notes/文档/.coterieignore": Buffer.from([0xff, 0x0a]) });

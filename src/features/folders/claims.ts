@@ -32,20 +32,31 @@ export async function claim(directory: string, dataDir: string): Promise<void> {
   await writeFile(claimFile(directory), `${dataDir}\n`, { mode: 0o600 });
 }
 
-/** The claim of another running node on this very directory, which is a real path. */
-export function claimOn(path: string, ownDataDir: string): Claim | undefined {
-  if (!existsSync(join(path, ownDirectory))) return undefined;
+/** The folder at a real path, as the node that the directory names lists it. Undefined if that list is unreadable or lacks it. */
+export function listedFolder(path: string): (Claim & { readonly gitignore?: boolean }) | undefined {
   try {
     // Releases up to 0.8.0 name no node, and most nodes are in the default place.
     const dataDir = claimantOf(path) ?? resolveDataDir(undefined, process.env);
-    if (resolveLinks(dataDir) === resolveLinks(ownDataDir)) return undefined;
     const { folders } = JSON.parse(readFileSync(dataDirPaths(dataDir).folders, "utf8")) as {
       folders: Omit<Claim, "dataDir">[];
     };
     const folder = folders.find((each) => resolveLinks(each.path) === path);
-    return folder && isLocked(dataDir) ? { dataDir, name: folder.name, path } : undefined;
+    return folder && { ...folder, dataDir, path };
   } catch {
-    return undefined; // A node without a readable list or lock runs no folder.
+    return undefined;
+  }
+}
+
+/** The claim of another running node on this very directory, which is a real path. */
+export function claimOn(path: string, ownDataDir: string): Claim | undefined {
+  const folder = existsSync(join(path, ownDirectory)) ? listedFolder(path) : undefined;
+  if (folder === undefined) return undefined;
+  const { dataDir, name } = folder;
+  try {
+    const isOwn = resolveLinks(dataDir) === resolveLinks(ownDataDir);
+    return !isOwn && isLocked(dataDir) ? { dataDir, name, path } : undefined;
+  } catch {
+    return undefined; // A node without a readable lock runs no folder.
   }
 }
 
