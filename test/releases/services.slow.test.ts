@@ -48,6 +48,7 @@ test("a forward keeps the providers that it had on 0.8.0, and sees that one refu
   await expose("pi", "--allow all --weight 2");
   await expect.poll(answers, soon).toEqual(["nas", "pi"]);
 
+  expect(await output("desk", "downgrade 0.8.0")).toContain("would forward db to every member");
   await restart(old);
   await expect.poll(answers, soon).toEqual(["nas", "pi"]);
 }, 180_000);

@@ -16,20 +16,21 @@ export function downgradeCommand(command: Command): void {
 async function downgrade(call: CommandContext, release: string): Promise<void> {
   const { dataDir, out } = call;
   const { downgradeNode } = await import("../../migrations/downgrade.ts");
-  const { gitTraps, historyTraps, keeperTraps, nodeTraps, scopeTraps } =
+  const { gitTraps, historyTraps, keeperTraps, nodeTraps, poolTraps, scopeTraps } =
     await import("./downgrade-traps.ts");
   const paths = dataDirPaths(dataDir);
   const traps: string[] = [];
   const converted = await downgradeNode(dataDir, release, (scope, store) => {
     for (const trap of scopeTraps(paths, scope, store)) traps.push(trap);
   });
-  // 0.8.0 knows the hooks, the keepers and all other settings of this version.
+  // 0.8.0 knows the hooks, the keepers and the settings that these check.
   const ofNode =
     release === "0.8.0"
       ? []
       : [...nodeTraps(paths, release), ...(await keeperTraps(call, paths, release))];
   const ofGit = await gitTraps(paths, release);
-  const warnings = [...new Set([...traps, ...ofGit, ...historyTraps(paths, release), ...ofNode])];
+  const ofLatest = [...ofGit, ...historyTraps(paths, release), ...poolTraps(paths, release)];
+  const warnings = [...new Set([...traps, ...ofLatest, ...ofNode])];
   if (out.json) return out.printJson({ release, converted, warnings });
   for (const warning of warnings) out.note(`warning: ${escapeText(warning)}`);
   const first = warnings.length > 0 ? "deal with the warnings, " : "";

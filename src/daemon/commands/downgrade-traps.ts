@@ -15,6 +15,7 @@ import { ifPresent } from "../../host/files.ts";
 import { isWeb } from "../../host/net/addresses.ts";
 import { folderTraps, gitignoreTraps } from "../../features/folders/downgrade-traps.ts";
 import type { FolderSettings } from "../../features/folders/schema.ts";
+import type { ServicesFile } from "../../features/services/local-services.ts";
 
 export function nodeTraps(paths: DataDirPaths, release: string): string[] {
   const ofHooks = checked("the hooks", hookTraps(paths.hooks, release));
@@ -34,6 +35,23 @@ export function historyTraps({ config }: DataDirPaths, release: string): string[
       yield `${release} cannot read folders.history = auto; run: coterie config unset folders.history`;
   }
   return checked("the settings", traps());
+}
+
+/** No release up to 0.8.0 keeps a name with its providers, or announces a pool other than by a weight. */
+export function poolTraps({ services }: DataDirPaths, release: string): string[] {
+  function* traps(): Generator<string> {
+    const file = JSON.parse(textOf(services) || "{}") as Partial<ServicesFile>;
+    const { exposures = [], forwards = [], bindings = {} } = file;
+    for (const { name, peer } of forwards) {
+      if (peer === undefined && bindings[name]?.length)
+        yield `${release} would forward ${name} to every member that exposes it; remove the forward, and add one to ${name}@MEMBER`;
+    }
+    for (const { name, pool, weight } of exposures) {
+      if (pool && weight === 1)
+        yield `${release} ignores --pool, so newer members may stop using this provider of ${name}; expose it with --weight 2`;
+    }
+  }
+  return checked("the services", traps());
 }
 
 /** The traps of the folder that is bound to a private namespace, if one is. */

@@ -75,6 +75,7 @@ const ServicesFile = Type.Object({
   shares: Type.Optional(Type.Array(Type.String(), { maxItems: serviceLimits.servedSharesMax })),
   bindings: Type.Optional(Type.Record(Type.String(), Type.Array(Type.String()))),
 });
+export type ServicesFile = Static<typeof ServicesFile>;
 
 /** Rejects with a coded error when any part of the file is invalid, because a part could expose more than intended. */
 export async function readLocalServices(path: string): Promise<LocalServices> {
@@ -96,7 +97,7 @@ export async function writeLocalServices(
   path: string,
   { exposed, forwards, shares, bindings = {} }: LocalServices,
 ): Promise<void> {
-  const file: Static<typeof ServicesFile> = {
+  const file: ServicesFile = {
     version: 1,
     exposures: exposed.map((service) => ({
       name: service.name,
