@@ -35,6 +35,16 @@ export function testStatements(setup: () => Setup): void {
     expect(await page.evaluate(`${style}.textTransform`)).toBe("none");
   });
 
+  test("a forwarded service without a provider is down", async () => {
+    const { client } = setup().one.daemon;
+    const name = "nowhere";
+    await client.request("POST /v1/services/{name}/forwards", { name, json: { listen: "0" } });
+    const { page } = await signIn(setup());
+    const row = page.getByRole("region", { name: "Services" }).getByRole("listitem");
+    await row.filter({ hasText: name }).getByText("down").waitFor();
+    await client.request("DELETE /v1/services/{name}/forwards", { name });
+  });
+
   test("an invitation leaves the list when it expires", async () => {
     const { client } = setup().one.daemon;
     const query = { expiresMs: 600_000 };

@@ -23,7 +23,7 @@ export function ServicePanel({
                 <small>{plural(providers, "provider")}</small>
               </span>
               <span class={`status ${healthy === 0 ? "failed" : "alive"}`}>
-                {healthy === providers ? "up" : healthy === 0 ? "down" : `${healthy} up`}
+                {healthy === 0 ? "down" : healthy === providers ? "up" : `${healthy} up`}
               </span>
             </li>
           ))}
