@@ -14,7 +14,7 @@ type ProblemDescription = {
 const stopDuplicate =
   "Stop the duplicate, and let that machine join with a ticket and an empty data directory.";
 const exportAndPurge =
-  "Save the copy with `coterie kv export`, then delete it with `coterie namespace purge`. `coterie status` shows the arguments.";
+  "Save the copy with `coterie export`, then delete it with `coterie namespace purge`. `coterie status` shows the arguments.";
 const raiseKeeperQuota =
   "make sure that the disk has room, and run `coterie config set keeper.quota SIZE`, then `coterie config reload`.";
 const repairFile = "Repair or remove the file that the message names, then restart the daemon.";

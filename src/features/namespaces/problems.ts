@@ -65,7 +65,7 @@ function* problemsOfCopy(
 ): Generator<Problem> {
   const name = `@${policy.genesis.name}`;
   const exportAndPurge = (shown: string): string =>
-    `save it with: coterie kv export -n ${quote(shown)}; delete it with: coterie namespace purge ${quote(shown)} --force`;
+    `save it with: coterie export -n ${quote(shown)} ${shown.slice(1)}.jsonl; delete it with: coterie namespace purge ${quote(shown)} --force`;
   const frozen = frozenNames(held, policy);
   if (policy.removal !== undefined) {
     const reason = context.node.scopes.remover.obstacleOf(held.id);
@@ -89,7 +89,7 @@ function* problemsOfCopy(
     yield warning(
       "NAMESPACE_ACCESS_LOST",
       `this node has lost access to ${name} (${accessCause(context, policy)}), and keeps its copy as ${frozen.at(-1)}`,
-      (policy.sharding && stranded(context, policy)?.hint) ?? exportAndPurge(name),
+      (policy.sharding && stranded(context, policy)?.hint) ?? exportAndPurge(frozen.at(-1)!),
     );
     return;
   }

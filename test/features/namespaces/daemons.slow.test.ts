@@ -182,6 +182,10 @@ test("a member that is denied stops receiving, and keeps its copy for export", a
   expect([out.includes("later"), out.includes("after")]).toEqual([true, false]);
   expect((await run(bob, `counter get -n @pay.old-1 ${secret}`)).out).toBe("2\n");
   expect((await run(bob, "doctor")).out).toContain("lost access to @pay");
+  const { problems } = await bob.client.request("GET /v1/health");
+  const { fix = "" } = problems.find(({ code }) => code === "NAMESPACE_ACCESS_LOST")!;
+  const [, save = ""] = /save it with: coterie (.*) \S+\.jsonl;/.exec(fix) ?? [];
+  expect((await run(bob, save.replaceAll("'", ""))).out).toContain('"@pay","type":"counter"');
   expect((await run(bob, "namespace purge @pay")).err).toContain("--force");
   await ok(bob, "namespace purge @pay --force");
   expect(filesWith(bob, secret)).toEqual([]);
