@@ -12,7 +12,7 @@ import { patient } from "../../support/testnet.ts";
 import { start } from "../start-command.ts";
 
 const echo = scriptOf([process.execPath, join(import.meta.dirname, "program.ts")]);
-const initOk = `'{"dest":"c2","body":{"type":"init_ok","in_reply_to":1}}'`;
+const initOk = `'{"src":"n0","dest":"c2","body":{"type":"init_ok","in_reply_to":1}}'`;
 const initialize = `read -r line; echo ${initOk}`;
 
 function run(script: string, flags = "--time-limit 60") {
@@ -45,12 +45,12 @@ test.each([
   [`cat >/dev/null; echo ${initOk}`, /must flush stdout after each message/],
   [`printf ${initOk}; sleep 600`, /must end each message with a newline/],
   [
-    `echo '{"dest":"seq_kv","body":{}}'; sleep 600`,
+    `echo '{"src":"n0","dest":"seq_kv","body":{}}'; sleep 600`,
     /"seq_kv", which is no node, client or service/,
   ],
   ["cat /dev/zero", /a line of over 64 MiB/],
   [
-    `yes '{"dest":"n0","body":{"a":"'$(printf %09000d 0 | tr 0 x)'"}}'`,
+    `yes '{"src":"n0","dest":"n0","body":{"a":"'$(printf %09000d 0 | tr 0 x)'"}}'`,
     /flood the network.*n0 has sent/,
   ],
   ["sleep 600 & exit 3", /n0 exited unexpectedly with exit code 3/],
@@ -73,7 +73,7 @@ test("a program that stops answering fails", patient, async () => {
 });
 
 test("a program's text stays text in the report and the terminal", patient, async () => {
-  const markup = `'{"dest":"n0","body":{"type":"</svg><script>"}}'`;
+  const markup = `'{"src":"n0","dest":"n0","body":{"type":"</svg><script>"}}'`;
   const { said, seed } = await run(`echo ${markup}; printf '<script>\\033[2J\\n'; sleep 600`).ended;
   const page = readFileSync(`${seed}.html`, "utf8");
   expect(page).toMatch(/<text [^>]*>&lt;\/svg&gt;&lt;script&gt;</);
