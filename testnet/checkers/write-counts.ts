@@ -87,7 +87,10 @@ export function countWrites(
   const recent = new Set(all.slice(readsFrom).filter(isAnswer).map(clientOf));
   const isOpenQuestion = ({ fate, operation }: CountedWrite): boolean =>
     fate === "undecided" && operation.startedAt < bounds.writesUntil;
-  const isAgreed = recent.size > 0 && readers.isSubsetOf(recent) && !writes.some(isOpenQuestion);
+  const isAgreed =
+    recent.size > 0 &&
+    [...readers].every((client) => recent.has(client)) &&
+    !writes.some(isOpenQuestion);
   return { counts: countsOf(writes), writes, isAgreed };
 }
 

@@ -100,9 +100,8 @@ export class Connector {
     let failure: CoterieError | undefined;
     while (clock.monotonicMs() < untilMs) {
       bindings.use(service);
-      const untried = new Set(bindings.providers(service).map(({ peer }) => peer)).difference(
-        tried,
-      );
+      const peers = bindings.providers(service).map(({ peer }) => peer);
+      const untried = new Set(peers.filter((peer) => !tried.has(peer)));
       const peer =
         service.peer === undefined
           ? balancer.pick(options, { has: (each) => !untried.has(each) }, clock.monotonicMs())
