@@ -67,9 +67,13 @@ export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, C
     ],
   ],
   "service forward": [["--policy", withFlag("--remove")]],
-  "share add": [["--links", withStdinAt(0)]],
+  "share add": [["--links --include-ignored", withStdinAt(0)]],
   run: [
     ["--replace", withoutFlag("--out")],
+    [
+      "--links --include-ignored",
+      ({ flags }) => !flags.has("--in") && !flags.has("--each") && "without --in or --each",
+    ],
     ["--label --keep-order", withFlag("--detach")],
   ],
   "testnet up": [["--connections", withFlag("--no-daemon")]],
