@@ -17,6 +17,7 @@ import { BlockReader } from "./block-reader.ts";
 import { Checkpoint } from "./checkpoint.ts";
 import { Garbage } from "./garbage.ts";
 import { Ledger, type Position } from "./ledger.ts";
+import { nextStep } from "./next-step.ts";
 import { mayAppend, Outdated, type Parts } from "./parts.ts";
 import { Remote } from "./remote.ts";
 import { type Recovery, RemoteLog } from "./remote-log.ts";
@@ -64,7 +65,7 @@ export type ExchangeStatus = {
 
 /** Each restart means that another writer has made progress. */
 const restartsMax = 8;
-/** So few batches are tried again in every round. */
+/** A backlog of this many batches costs little, so every round tries it again. */
 const cheapBacklog = 16;
 const busyFolderMs = 1_000;
 const catchUpPollMs = 20;
@@ -207,15 +208,9 @@ export class Exchange {
     this.#began = { atMs: clock.monotonicMs(), ...remote.traffic };
     const requests = this.#requests.splice(0);
     const options: RoundOptions = Object.assign({}, ...requests.map((each) => each.options));
-    this.#log.recovery = options.recovery;
-    const progress = { isRead: false };
     const { incidents } = this.#log;
-    const outcome = await this.#attempt(options, progress).then(
-      () => ({ isRead: true, lack: this.#backlog.lack, failure: undefined }),
-      (error: unknown) => this.#failed(error, progress.isRead),
-    );
+    const outcome = await this.#attempt(options);
     await this.#reportRoom(outcome);
-    this.#log.recovery = undefined;
     this.#activity = undefined;
     this.#outcome = outcome;
     for (const { resolve } of requests) resolve(outcome);
@@ -254,20 +249,24 @@ export class Exchange {
     return { isRead, lack: { ...this.#backlog.lack, ...failure }, failure };
   }
 
-  async #attempt(options: RoundOptions, progress: { isRead: boolean }): Promise<void> {
-    if (!this.#isConnected) throw new Obstacle(because("keeperOffline"));
+  /** Starts over whenever another writer replaces the log. */
+  async #attempt(options: RoundOptions): Promise<Outcome> {
+    if (!this.#isConnected) return this.#failed(new Obstacle(because("keeperOffline")), false);
     this.#parts.metrics.count("keepers.rounds");
-    for (let restarts = 0, { verifies = false } = options; ; restarts++) {
+    let reached: "start" | "read" | "verified" = "start";
+    for (let restarts = 0; ; restarts++) {
       try {
         this.#activity = "reading";
-        await this.#log.read(true);
+        await this.#log.beginRound(options.recovery);
         this.#noteFilled(options.recovery !== undefined);
-        progress.isRead = true;
-        if (verifies) await this.#readBack();
-        verifies = false;
-        return await this.#write(options);
+        if (reached === "start") reached = "read";
+        if (reached === "read" && options.verifies) await this.#readBack();
+        reached = "verified";
+        await this.#write(options);
+        return { isRead: true, lack: this.#backlog.lack, failure: undefined };
       } catch (error) {
-        if (!(error instanceof Outdated) || restarts === restartsMax) throw error;
+        if (!(error instanceof Outdated) || restarts === restartsMax)
+          return this.#failed(error, reached !== "start");
       }
     }
   }
@@ -298,11 +297,18 @@ export class Exchange {
     const { clock, ledger } = this.#parts;
     const isDamaged = this.#isDamaged();
     if (isDamaged) this.#log.report("damaged");
-    const isOutdated =
-      !this.isResealed || ledger.position.isStale || this.#appender.hasMissedDeletion;
-    const isDue = isDamaged || isOutdated || (verifies && ledger.hasLost);
-    if (isDue && ledger.position.number > 0 && mayAppend(this.#parts)) await this.#checkpoint();
-    else if (isDamaged) throw new Obstacle(because("sealedDamaged"));
+    const step = nextStep({
+      mayAppend: mayAppend(this.#parts),
+      isEmpty: ledger.position.number === 0,
+      isDamaged,
+      isOutdated:
+        !this.isResealed ||
+        ledger.position.isStale ||
+        this.#appender.hasMissedDeletion ||
+        (verifies === true && ledger.hasLost),
+    });
+    if (step === "giveUp") throw new Obstacle(because("sealedDamaged"));
+    if (step === "checkpoint") await this.#checkpoint();
     const beganMs = clock.monotonicMs();
     const retries = isUrgent || beganMs >= this.#retryAtMs || this.#backlog.size <= cheapBacklog;
     if (retries) this.#backlog.retry();

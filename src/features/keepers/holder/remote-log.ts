@@ -29,6 +29,7 @@ import type { BlockReader } from "./block-reader.ts";
 import type { Draft } from "./draft.ts";
 import { type Fact, factOf, type Incident } from "./ledger.ts";
 import { collectedOf, Outdated, type Parts } from "./parts.ts";
+import { compare } from "./verdict.ts";
 
 /** What `keeper recover` allows: commits of former writers count, and these seeds open commits too. */
 export type Recovery = {
@@ -37,7 +38,6 @@ export type Recovery = {
 };
 
 export class RemoteLog {
-  recovery: Recovery | undefined;
   /** The losses that were noticed since the start. */
   incidents = 0;
   /** The signer of the commit that stops all rounds. */
@@ -45,6 +45,8 @@ export class RemoteLog {
   readonly #parts: Parts;
   readonly #blocks: BlockReader;
   #kept: KeeperState | undefined;
+  /** That of the round in progress. */
+  #recovery: Recovery | undefined;
   /** The ledger's basis as of `#kept`. By now a manager may have discarded that copy. */
   #basis = "";
   /** The ledger's epoch at the last report, so that one loss is reported once. */
@@ -68,6 +70,12 @@ export class RemoteLog {
   get audience(): string {
     const { place, policy } = this.#parts;
     return audienceOf(policy(), place.keeper);
+  }
+
+  /** As `read`. The recovery applies until the next round begins. */
+  beginRound(recovery: Recovery | undefined): Promise<void> {
+    this.#recovery = recovery;
+    return this.read(true);
   }
 
   /** Reads all commits that the ledger lacks. */
@@ -172,22 +180,15 @@ export class RemoteLog {
     return { audience, sealed };
   }
 
-  async #align({ first, last, lastHash }: KeeperState): Promise<void> {
+  async #align(kept: KeeperState): Promise<void> {
     const { ledger, place, policy, sync } = this.#parts;
-    const known = ledger.position;
     this.#basis = `${toHex(sync.copy.state.storeId)} ${policy().keeperRemovedAt(place.keeper)}`;
-    if (known.basis !== this.#basis) {
-      if (known.basis !== "") ledger.update({ incident: undefined });
-      return this.#restart(first);
-    }
-    const isSameLog = first === known.first;
-    const isBehind = last < known.number || (last === known.number && lastHash !== known.hash);
-    if (isBehind || (!isSameLog && first <= known.number)) {
-      this.report(last < known.number ? "rolledBack" : "damaged");
-      return this.#restart(first);
-    }
-    if (!isSameLog || (known.partial !== undefined && last === known.number))
-      await this.#restart(first);
+    const verdict = compare(ledger.position, this.#basis, kept);
+    if (verdict === "continues") return;
+    if (verdict === "rolledBack" || verdict === "damaged") this.report(verdict);
+    if (verdict === "foreign" && ledger.position.basis !== "")
+      ledger.update({ incident: undefined });
+    return this.#restart(kept.first);
   }
 
   async #restart(first: number, collected = collectedOf(this.#parts)): Promise<void> {
@@ -269,8 +270,8 @@ export class RemoteLog {
   #senderOf({ signer }: SignedCommit): PeerId {
     const { identity, sync } = this.#parts;
     if (sync.mayWrite(signer)) return signer;
-    this.recovery?.formerWriters.add(signer);
-    if (this.recovery !== undefined) return identity.peer;
+    this.#recovery?.formerWriters.add(signer);
+    if (this.#recovery !== undefined) return identity.peer;
     this.formerWriter = signer;
     throw new Obstacle(because("formerWriter"));
   }
@@ -304,7 +305,7 @@ export class RemoteLog {
   async *#records(commit: SignedCommit): AsyncGenerator<LogRecord, void> {
     const { envelopes, identity } = this.#parts;
     const plain = await envelopes.open(
-      [identity.seed, ...(this.recovery?.seeds ?? [])],
+      [identity.seed, ...(this.#recovery?.seeds ?? [])],
       commit.sealed,
     );
     if (plain === undefined && commit.audience !== this.audience)
