@@ -14,6 +14,9 @@ import { Member, type Role, type Surroundings } from "./member.ts";
 import { Oracle } from "./oracle.ts";
 
 export const gracePeriodMs = 3_600_000;
+export const ampleBytes = 10_000_000;
+export const turnMs = 12_000;
+export const { signal } = new AbortController();
 
 export abstract class Group extends World<Outcome> {
   protected readonly members: Member[] = [];
@@ -134,6 +137,7 @@ export abstract class Group extends World<Outcome> {
 
   #onKeeperChange(keeper: Member): void {
     if (this.hostile.has(keeper)) return;
+    if (keeper.quotaBytes < ampleBytes) this.oracle.mayCut.add(keeper);
     this.oracle.checkLog(keeper);
     // The file with the time of its last check does not count.
     if (keeper.disk.bytes > keeper.quotaBytes + 6)

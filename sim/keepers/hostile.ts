@@ -6,6 +6,7 @@ import { registerEntry } from "../../src/crdt/register.ts";
 import { audienceOf, encodeCommit, idOf } from "../../src/features/keepers/format/commit.ts";
 import { writeRecord } from "../../src/features/keepers/format/records.ts";
 import { decodeRequest, encodeResponse } from "../../src/features/keepers/protocol.ts";
+import { spareOf, withoutSpareSuffix } from "../../src/features/keepers/server/spares.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { State } from "../../src/state/state.ts";
 import { rootKey } from "../../test/trust/fixture.ts";
@@ -14,6 +15,13 @@ import { SimDisk } from "../machine/sim-disk.ts";
 import { sealEnvelope } from "./envelopes.ts";
 import type { Files } from "./keeper-disk.ts";
 import type { Member } from "./member.ts";
+
+export function flipBit(bytes: Uint8Array, prng: Prng): Uint8Array {
+  const at = prng.below(bytes.length);
+  return Uint8Array.from(bytes, (byte, index) =>
+    index === at ? byte ^ (1 << prng.below(8)) : byte,
+  );
+}
 
 export class Hostility {
   /** The share of its answers that are lies. */
@@ -51,9 +59,17 @@ export class Hostility {
       disk.files = new Map([...disk.files, ...earlier.entries().filter(() => prng.chance(0.5))]);
     else if (kind === "forges") this.#forge();
     else if (path === undefined) return "waits";
-    else if (kind === "drops") disk.files.delete(path);
-    else disk.files.set(path, this.#flip(disk.files.get(path)!));
+    else this.#harm(path, kind === "drops");
     return kind;
+  }
+
+  /** Its spare usually goes too, since nothing would happen otherwise. */
+  #harm(path: string, drops: boolean): void {
+    const [{ files }, name] = [this.#keeper.disk, withoutSpareSuffix(path)];
+    for (const each of this.#prng.chance(0.8) ? [name, spareOf(name)] : [path]) {
+      if (drops) files.delete(each);
+      else if (files.has(each)) files.set(each, flipBit(files.get(each)!, this.#prng));
+    }
   }
 
   async answer(request: Uint8Array, honest: () => Promise<Uint8Array>): Promise<Uint8Array> {
@@ -68,21 +84,14 @@ export class Hostility {
     this.#answers.set(kind, [...earlier.slice(-20), response]);
     if (lie === "denies")
       return encodeResponse({ status: prng.pick(["outdated", "full"] as const) });
-    return lie === "garbles" ? this.#flip(response) : response;
-  }
-
-  #flip(bytes: Uint8Array): Uint8Array {
-    const at = this.#prng.below(bytes.length);
-    return Uint8Array.from(bytes, (byte, index) =>
-      index === at ? byte ^ (1 << this.#prng.below(8)) : byte,
-    );
+    return lie === "garbles" ? flipBit(response, prng) : response;
   }
 
   /** Appends a commit of its own that is right in every other way. */
   #forge(): void {
     const { disk, node, policy } = this.#keeper;
     const last = [...disk.files.keys()]
-      .filter((path) => path.includes("/commit-"))
+      .filter((path) => /\/commit-\d+$/.test(path))
       .toSorted()
       .at(-1);
     if (last === undefined || policy === undefined) return;

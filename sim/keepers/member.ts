@@ -19,6 +19,8 @@ import type { KeepersDeps } from "../../src/features/keepers/deps.ts";
 import type { Envelopes } from "../../src/features/keepers/format/envelopes.ts";
 import { Keepers } from "../../src/features/keepers/keepers.ts";
 import type { KeeperSizes } from "../../src/features/keepers/limits.ts";
+import type { RemovalContext } from "../../src/features/keepers/manage.ts";
+import { sealedCopiesOf } from "../../src/features/keepers/sealed-copies.ts";
 import { withKeepers } from "../../src/features/keepers/sealed-data.ts";
 import type { HeldScope } from "../../src/scopes/held-scope.ts";
 import type { Policy } from "../../src/scopes/policy.ts";
@@ -116,6 +118,19 @@ export class Member implements Drive {
 
   get policy(): Policy | undefined {
     return this.node.process?.node.scopes.policies.get(this.#world.scope());
+  }
+
+  /** What the commands for keepers need of a daemon. */
+  get context(): RemovalContext {
+    const [process, keepers] = [this.node.process!, this.keepers!];
+    const features = new Map([["keepers", { sealedCopies: sealedCopiesOf(process, keepers) }]]);
+    const daemon = { features: () => features };
+    return {
+      ...process,
+      members: process.node.members,
+      keepers,
+      daemon,
+    } as unknown as RemovalContext;
   }
 
   beforeCall(): void {}

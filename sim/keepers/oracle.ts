@@ -27,11 +27,20 @@ const markers = /secret|(?:t\d{4}\n){2}/;
 const blockOverheadBytes = 28;
 
 export class Oracle {
+  /** The keepers that have been short of room. */
+  readonly mayCut = new Set<Member>();
+  /** As the owner has set it for all keepers. */
+  historyMs = 0;
+  /** Returns the tokens of which one must be current if this one was, or undefined if a user has given the file up. */
+  heirsOf: (token: string) => readonly string[] | undefined = () => undefined;
+  readonly #confirmedTokens = new Map<Member, Set<string>>();
   readonly #report: (violation: string) => void;
   readonly #scope: () => string;
   /** All entries that any copy has had, by hash. */
   readonly #entries = new Map<string, VersionedEntry>();
   readonly #confirmed = new Map<Member, Map<string, Item>>();
+  /** The confirmed contents that a log has had. One that was replaced during a `sync` may never get there. */
+  readonly #sealed = new Set<string>();
   readonly #hashes = new Set<string>();
   /** The latest horizon that any copy has had. */
   #horizon = 0n;
@@ -100,6 +109,8 @@ export class Oracle {
     const sealed = new Set(
       witness.items.flatMap(({ file }) => tokensOf((file && witness.contentOf(file)) ?? "")),
     );
+    const current = this.#currentTokens(witness);
+    this.#confirmedTokens.set(keeper, current.union(this.#confirmedTokens.get(keeper) ?? current));
     for (const token of tokens)
       if (isWanted(token) && !sealed.has(token))
         this.#report(`5: sync succeeded, and ${keeper.name} lacks ${token}`);
@@ -108,6 +119,9 @@ export class Oracle {
   /** A manager has discarded the keeper's copy. */
   forget(keeper: Member): void {
     this.#confirmed.delete(keeper);
+    this.#confirmedTokens.delete(keeper);
+    for (const each of this.#sealed)
+      if (each.startsWith(`${keeper.name} `)) this.#sealed.delete(each);
   }
 
   /** Call it after each change on an honest keeper's disk. */
@@ -120,6 +134,11 @@ export class Oracle {
         report(`has ${entry.key} without its blocks`);
     for (const item of this.#confirmed.get(keeper)?.values() ?? [])
       if (!this.#isCovered(witness.items, item)) report(`has lost the confirmed ${keyOf(item)}`);
+    const current = this.#currentTokens(witness);
+    for (const token of this.#confirmedTokens.get(keeper) ?? [])
+      if (this.heirsOf(token)?.some((each) => current.has(each)) === false)
+        report(`has no current version of the file that had ${token}`);
+    this.#checkHistory(keeper, witness);
     const vector = witness.vectors.findLast(({ spans }) => spans.length > 0);
     const vouches = vouchingOf(witness.vectors.flatMap(({ spans }) => spans));
     const before = witness.items.slice(0, vector?.items);
@@ -128,6 +147,31 @@ export class Oracle {
         this.#report(`3: the log on ${keeper.name} vouches for ${keyOf(known)}, and lacks it`);
     }
     return witness;
+  }
+
+  #currentTokens(witness: Witness): Set<string> {
+    return new Set(
+      witness.live.flatMap(({ file }) => tokensOf((file && witness.contentOf(file)) ?? "")),
+    );
+  }
+
+  /** Each confirmed version stays for the period, unless the keeper was short of room and says so. */
+  #checkHistory(keeper: Member, witness: Witness): void {
+    const isCut = (witness.history?.cut.atMs ?? 0) > 0;
+    if (isCut && !this.mayCut.has(keeper))
+      this.#report(`9: the history on ${keeper.name} is cut without need`);
+    const listed = [...witness.items.flatMap(({ version }) => version ?? []), ...witness.past];
+    for (const { entry, file, version } of isCut
+      ? []
+      : (this.#confirmed.get(keeper)?.values() ?? [])) {
+      if (file === undefined || keeper.node.wallMs() - version!.atMs >= this.historyMs) continue;
+      const isListed = listed.some(({ content }) => hasSameBytes(content, file));
+      const wasSealed = this.#sealed.has(`${keeper.name} ${file.hash}`);
+      if (isListed && witness.contentOf(file, true) !== undefined)
+        this.#sealed.add(`${keeper.name} ${file.hash}`);
+      else if (wasSealed)
+        this.#report(`9: the history on ${keeper.name} has lost a version of ${entry.key}`);
+    }
   }
 
   witnessOf(keeper: Member): Witness {
@@ -178,8 +222,24 @@ export class Oracle {
     const blocks = files.reduce((sum, { size }) => sum + 2 * Math.ceil(size / chunkBytes) - 1, 0);
     const entryBytes = bundles.reduce((sum, { length }) => sum + length, blocks * blockRefBytes);
     const bound =
-      2 * blocks * (chunkBytes + blockOverheadBytes) + 3 * entryBytes + 2 * sizes.garbageBytesMin;
+      2 * blocks * (chunkBytes + blockOverheadBytes) +
+      6 * entryBytes +
+      4 * sizes.garbageBytesMin +
+      this.#historyBytes(keeper);
     if (keeper.disk.bytes > bound)
       this.#report(`6: ${keeper.name} stores ${keeper.disk.bytes} bytes, more than ${bound}`);
+  }
+
+  /** Each earlier version may keep the packs at its two ends, and have a section of its own. */
+  #historyBytes(keeper: Member): number {
+    const witness = this.witnessOf(keeper);
+    const live = new Set(witness.live);
+    const replaced = witness.items.flatMap((item) => (live.has(item) ? [] : (item.version ?? [])));
+    return (this.historyMs > 0 ? [...replaced, ...witness.past] : []).reduce((sum, { content }) => {
+      const blocks = content.kind === "file" ? 2 * Math.ceil(content.size / chunkBytes) : 0;
+      return (
+        sum + blocks * (chunkBytes + blockOverheadBytes + 4 * blockRefBytes) + 4 * sizes.packBytes
+      );
+    }, 0);
   }
 }

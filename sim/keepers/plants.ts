@@ -43,6 +43,41 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     to: "void this.#files\n        .write(this.name, commitName",
     found: found(1, /^(2: .* has lost the confirmed|5: sync succeeded)/),
   },
+  /** A deletion enters the log while the file that it has moved to is held back. */
+  "half-a-move": {
+    file: "src/features/keepers/holder/moves.ts",
+    from: "return held && (",
+    to: "return undefined && (",
+    found: found(1, /^2: .* has no current version/),
+  },
+  /** `keeper rm` takes a laptop with a part of the folder for a source of all files. */
+  "partial-holder-counts": {
+    file: "src/features/losses/sealed-losses.ts",
+    from: "if (files.length > 0)",
+    to: "if (false)",
+    found: found(1, /^8: keeper rm does not warn/),
+  },
+  /** A writer replaces a damaged log that it has never read. */
+  "unread-log-replaced": {
+    file: "src/features/keepers/holder/remote-log.ts",
+    from: 'known !== "unread") ledger.update({ damage });',
+    to: 'known !== "unread") ledger.update({ damage: "repairable" });',
+    found: found(1, /^recovery: it has deleted an intact file/),
+  },
+  /** The commits of a writer that was once a keeper count as damage. */
+  "former-keeper-as-damage": {
+    file: "src/features/keepers/holder/remote-log.ts",
+    from: "signer === place.keeper ||",
+    to: "(policy().keeperSetting(signer) && !sync.mayWrite(signer)) ||",
+    found: found(1, /^(recovery: one damaged file|4: .* takes an honest keeper)/),
+  },
+  /** A checkpoint leaves out the versions that were replaced. */
+  "history-dropped": {
+    file: "src/features/keepers/holder/history-writer.ts",
+    from: "[...ledger.paths.past(), dropped]",
+    to: "[dropped]",
+    found: found(1, /^9: .* has lost a version/),
+  },
   /** Commits stay sealed to a member that was denied. */
   "sealed-to-denied": {
     file: "src/features/keepers/holder/remote-log.ts",

@@ -1,13 +1,15 @@
 /**
  * One run of a folder or private namespace with one or two keepers. Laptops wake, write, sync, crash and lose their access. Then the faults
  * stop, and three turns for each laptop must make all equal. Finally all laptops are destroyed, and the root key must recover everything.
+ * Some runs end in a disaster instead, without that calm (disaster.ts).
  */
 import { toCoterieError } from "../../src/core/errors.ts";
 import { ifFound } from "../../src/core/if-found.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { authorBytes, peerIdOf } from "../../src/core/ids.ts";
 import type { Item } from "../../src/features/keepers/holder/items.ts";
-import { recoverFromKeepers } from "../../src/features/keepers/manage.ts";
+import { keeperLimits } from "../../src/features/keepers/limits.ts";
+import { removeKeeper } from "../../src/features/keepers/manage.ts";
 import { removeMember } from "../../src/features/members/ranks.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import type { PolicyWrite } from "../../src/scopes/policies.ts";
@@ -15,28 +17,24 @@ import { type Access, keeperPrefix, rulePrefix } from "../../src/scopes/policy.t
 import { noteConfirmation } from "../../src/state/deletions/confirmations.ts";
 import { timestampMax } from "../../src/state/hybrid-clock.ts";
 import { lastBatchNumber } from "../../src/state/storage/batch-log.ts";
-import { rootKey } from "../../test/trust/fixture.ts";
 import { tokensOf } from "../folders/ledger.ts";
 import { treeOf } from "../folders/user.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
-import { gracePeriodMs, Group } from "./group.ts";
+import { Recovering } from "./disaster.ts";
+import { ampleBytes, gracePeriodMs, signal, turnMs } from "./group.ts";
 import { Hostility } from "./hostile.ts";
 import type { Member, Role } from "./member.ts";
 import { liveItems } from "./oracle.ts";
-import { fileHashOf, isOrReplaces, keyOf } from "./witness.ts";
+import { isOrReplaces, keyOf } from "./witness.ts";
 import { Workload } from "./workload.ts";
 
 type Facts = { readonly values: readonly string[]; readonly files: readonly string[] };
-
-const ampleBytes = 10_000_000;
-const turnMs = 12_000;
-const { signal } = new AbortController();
 
 export function simulateKeepers(seed: number, { print }: SimulationOptions = {}): Promise<Outcome> {
   return new KeeperSimulation(seed, print).run();
 }
 
-class KeeperSimulation extends Group {
+class KeeperSimulation extends Recovering {
   readonly #workload = new Workload(this.prng.fork("users"), (data) => this.oracle.onContent(data));
   /** As the owner has set it. */
   readonly #access = new Map<Member, Access>();
@@ -63,9 +61,9 @@ class KeeperSimulation extends Group {
       this.#step();
       await this.pass(prng.pick([0, 20, 300, 1_000, 3_000]));
     }
-    await this.#heal();
-    if (this.model.violations.length === 0) this.#checkEqual();
-    if (this.model.violations.length === 0) await this.#recover();
+    const honest = this.keepers.find((keeper) => !this.hostile.has(keeper));
+    if (honest !== undefined && prng.chance(0.4)) await this.surviveDisaster(honest);
+    else await this.#calmDown();
     for (const member of this.members) this.shutDown(member, "kill");
     const { happened } = this;
     return {
@@ -77,8 +75,16 @@ class KeeperSimulation extends Group {
     };
   }
 
+  async #calmDown(): Promise<void> {
+    await this.#heal();
+    if (this.model.violations.length === 0) this.#checkEqual();
+    if (this.model.violations.length === 0) await this.#recover();
+  }
+
   async #found(): Promise<void> {
-    const { prng } = this;
+    const { oracle, prng } = this;
+    oracle.historyMs = this.isFolder ? prng.pick([0, 20_000, keeperLimits.historyMs]) : 0;
+    oracle.heirsOf = (token) => this.#workload.heirsOf(token);
     const roles: Role[] = ["laptop", "laptop", "laptop", "partial", "released"];
     this.add("laptop");
     for (let left = 1 + prng.below(3); left > 0; left--)
@@ -101,7 +107,12 @@ class KeeperSimulation extends Group {
         name: rulePrefix + peer,
         fields: { access },
       })),
-      ...this.keepers.map(({ peer }) => ({ name: keeperPrefix + peer, fields: { on: true } })),
+      ...this.keepers.map(({ peer }) => ({
+        name: keeperPrefix + peer,
+        fields: { on: true, historyMs: oracle.historyMs },
+      })),
+      // This one was a keeper before it got access.
+      { name: keeperPrefix + this.laptops[1]!.peer, fields: { on: false } },
     ];
     this.separate(this.laptops, this.#meeting !== "sometimes");
     for (const laptop of this.#meeting === "never" ? this.laptops.slice(1) : [])
@@ -119,12 +130,13 @@ class KeeperSimulation extends Group {
     const roll = laptop === undefined ? 0 : prng.below(100);
     if (roll < 12) this.#wake(prng.pick(this.laptops));
     else if (roll < 15) this.shutDown(laptop!, "power cut");
+    else if (roll < 19) laptop!.machine.isMetered = !laptop!.machine.isMetered;
     else if (roll < 62) for (let left = prng.pick([1, 1, 4]); left > 0; left--) this.#act(laptop!);
     else if (roll < 76) void this.#sync(laptop!, keeper);
     else if (roll < 79) this.crash(prng.pick([laptop!, keeper]));
     else if (roll < 88) this.#strike(keeper);
     else if (roll < 92) this.#changeAccess();
-    else if (roll < 93) this.#replaceCopy(keeper);
+    else if (roll < 93) void this.#replaceCopy(keeper);
     else if (roll < 96) this.#passYears(laptop!);
     else if (this.#meeting === "sometimes") this.separate(this.laptops, prng.chance(0.6));
   }
@@ -216,10 +228,15 @@ class KeeperSimulation extends Group {
       );
   }
 
-  /** As `keeper rm` and `keeper add`. */
-  #replaceCopy(keeper: Member): void {
-    const { node } = this.#owner;
-    if (node.process === undefined) return;
+  /** As `keeper rm` and `keeper add`. The user gives up the history and a damaged part, but stops at a warning of anything else. */
+  async #replaceCopy(keeper: Member): Promise<void> {
+    const { node, policy } = this.#owner;
+    if (policy?.keepers().includes(keeper.peer) !== true) return;
+    const { losses } = await removeKeeper(this.#owner.context, policy, keeper.peer, {
+      dryRun: true,
+      signal,
+    });
+    if (losses.some(({ message }) => !/earlier versions|damaged part/.test(message))) return;
     node.note(`REPLACES the copy on ${keeper.name}`);
     this.count("copies replaced");
     this.oracle.forget(keeper);
@@ -230,7 +247,7 @@ class KeeperSimulation extends Group {
   #setKeeper(keeper: Member): Promise<void> {
     return this.#manage({
       name: keeperPrefix + keeper.peer,
-      fields: { on: true, removedAt: this.#copyName(keeper) },
+      fields: { on: true, removedAt: this.#copyName(keeper), historyMs: this.oracle.historyMs },
     });
   }
 
@@ -256,6 +273,7 @@ class KeeperSimulation extends Group {
     this.chances = { crash: 0, loss: 0 };
     await this.pass(2_500);
     this.#meeting = "never";
+    for (const { machine } of this.laptops) machine.isMetered = false;
     for (const keeper of this.keepers) {
       keeper.quotaBytes = ampleBytes;
       if (!this.hostile.has(keeper)) continue;
@@ -279,27 +297,24 @@ class KeeperSimulation extends Group {
       "thrown: the owner cannot write",
     );
     for (const laptop of this.#demoted) this.#workload.giveUpEditsOf(laptop);
-    for (let round = 0; round < 3; round++)
+    for (let round = 0; round < 4; round++)
       for (const laptop of this.#holders) await this.#turn(laptop, round);
-    await this.#turn(this.#owner, 3);
-    const beyondRepair = this.keepers.filter((keeper) => this.#isBeyondRepair(keeper));
-    for (const keeper of beyondRepair) this.#replaceCopy(keeper);
-    if (beyondRepair.length > 0) await this.#turn(this.#owner, 4);
+    await this.#turn(this.#owner, 4);
   }
 
-  /** True if a hostile keeper has lost only content that no writer has. `status` then advises to discard its copy. */
-  #isBeyondRepair(keeper: Member): boolean {
-    if (!this.hostile.has(keeper)) return false;
-    const log = this.oracle.witnessOf(keeper);
-    const lost = log.live.filter(({ file }) => file && log.contentOf(file) === undefined);
-    const held = this.laptops
-      .filter((laptop) => this.#access.get(laptop) === "write")
-      .flatMap((laptop) => Object.values(treeOf(laptop)))
-      .map((data) => fileHashOf(Buffer.from(data, "latin1")));
-    return (
-      lost.length > 0 &&
-      lost.every((item) => this.#isByDemoted(item) && !held.includes(item.file!.hash))
-    );
+  /** By now each writer has had its turn, so the owner follows the last advice of `status`. */
+  async #giveUpDamage(): Promise<void> {
+    for (const { place, status, survey } of this.#owner.keepers!.exchanges()) {
+      const keeper = this.keepers.find(({ peer }) => peer === place.keeper)!;
+      const cure = async (): Promise<void> => {
+        if (status.damage === "unread") return this.#replaceCopy(keeper);
+        const live = liveItems(this.#owner.held!.current);
+        for (const path of status.hasLostBlocks ? await survey.lostFiles() : [])
+          if (live.some((item) => item.entry.key === path && this.#isByDemoted(item)))
+            this.#keep(this.#owner, path);
+      };
+      await this.runUntilDone(cure(), 120_000, "4: a cure never ends");
+    }
   }
 
   /** The laptop wakes alone, and its user follows the advice of `status`. One without keepers needs the owner beside it. */
@@ -334,6 +349,7 @@ class KeeperSimulation extends Group {
     }
     await this.pass(turnMs / 2);
     this.#keepOwn(laptop);
+    if (laptop === this.#owner && round > 0) await this.#giveUpDamage();
     await this.pass(turnMs / 2);
     this.#facts.set(laptop, this.#factsOf(laptop));
   }
@@ -360,15 +376,20 @@ class KeeperSimulation extends Group {
   }
 
   /** The content of a version may have gone with a member that was denied. */
-  #keepOwn({ folder, node }: Member): void {
+  #keepOwn(laptop: Member): void {
+    const { folder } = laptop;
     if (!folder?.parts.mayWrite) return;
     const isOrphan = (path: string): boolean =>
       liveItems(folder.copy).some((item) => item.entry.key === path && this.#isByDemoted(item));
     for (const [path, { kind }] of folder.engine.problems()) {
-      if (kind !== "waiting" || !isOrphan(path)) continue;
-      node.note(`KEEPS ${path}`);
-      void folder.engine.keep(path);
+      if (kind === "waiting" && isOrphan(path)) this.#keep(laptop, path);
     }
+  }
+
+  #keep({ folder, node }: Member, path: string): void {
+    node.note(`KEEPS ${path}`);
+    this.#workload.endAll();
+    void folder!.engine.keep(path);
   }
 
   #isByDemoted({ writer }: Item): boolean {
@@ -426,21 +447,9 @@ class KeeperSimulation extends Group {
     const sync = this.#sync(this.#owner, keeper).then((result) => void (isSynced = result));
     await this.runUntilDone(sync, 120_000, "5: sync never ends");
     if (!isSynced) return this.report("5: sync fails without any fault");
-    for (const member of this.members) this.shutDown(member, "power cut");
-    keeper.node.start();
-    const heir = this.add("laptop", true);
-    heir.joins = false;
-    heir.node.start();
-    await this.pass(turnMs / 2);
-    const { keepers, node, policy } = heir;
-    const context = { ...node.process!, keepers: keepers! };
-    await this.runUntilDone(
-      recoverFromKeepers(context, policy!, [rootKey.seed], signal).then(() => undefined),
-      120_000,
-      "recovery: it never ends",
-    );
-    heir.joins = true;
-    await this.pass(turnMs);
+    const heir = await this.heirBeside(keeper);
+    const result = await this.recoverOn(heir);
+    if (typeof result === "string") return this.report(`recovery: ${result}`);
     this.count("recoveries");
     this.#compare(heir, this.#factsOf(heir), "recovery");
   }

@@ -1,6 +1,8 @@
 /** Reads a keeper's disk with only the root key. It shares the formats with the product, and none of its decisions. */
 import { bytesKey } from "../../src/core/codec.ts";
 import { hashOf, levelSizes, parseHashList } from "../../src/features/folders/model/content.ts";
+import type { Version } from "../../src/features/folders/model/planner.ts";
+import { versionOf } from "../../src/features/folders/store/versions.ts";
 import { openBlock } from "../../src/features/keepers/format/blocks.ts";
 import {
   decodeCommit,
@@ -8,6 +10,7 @@ import {
   type Place,
   type SignedCommit,
 } from "../../src/features/keepers/format/commit.ts";
+import type { History } from "../../src/features/keepers/format/history.ts";
 import {
   type BlockRef,
   decodeRecords,
@@ -44,18 +47,26 @@ export class Witness {
   readonly items: Item[] = [];
   /** The spans of each version vector, and how many of the items precede it. */
   readonly vectors: { readonly spans: readonly WriterStamp[]; readonly items: number }[] = [];
-  readonly #blocks = new Map<string, BlockRef>();
+  /** The versions in the sections of the history. */
+  readonly past: Version[] = [];
+  history: History | undefined;
+  /** The commits of the current log, and the objects that they name. */
+  readonly #needed = new Set<string>();
+  readonly #copy: string;
+  #blocks = new Map<string, BlockRef>();
+  readonly #pastBlocks = new Map<string, BlockRef>();
   readonly #files = new Map<string, Uint8Array>();
 
   constructor(place: Place, files: Files, copy: string) {
+    this.#copy = copy;
     for (const [path, bytes] of files)
       if (path.startsWith(`${copy}/`)) this.#files.set(path.split("/")[1]!, bytes);
     const stored = [...this.#files]
-      .filter(([name]) => name.startsWith("commit-"))
+      .filter(([name]) => /^commit-\d+$/.test(name))
       .toSorted(([a], [b]) => (a < b ? -1 : 1));
-    const log = stored.map(([, bytes]) => {
+    const log = stored.map(([name, bytes]) => {
       if (!commits.has(bytes)) commits.set(bytes, decodeCommit(place, bytes));
-      return { ...(commits.get(bytes) as SignedCommit), hash: idOf(bytes) };
+      return { ...(commits.get(bytes) as SignedCommit), hash: idOf(bytes), name };
     });
     const current = log.slice(
       Math.max(
@@ -63,11 +74,24 @@ export class Witness {
         log.findLastIndex(({ isCheckpoint }) => isCheckpoint),
       ),
     );
-    for (const [at, { previous, isCheckpoint, sealed }] of current.entries()) {
+    for (const [
+      at,
+      { previous, isCheckpoint, name, packs = [], sealed, segments = [] },
+    ] of current.entries()) {
+      for (const each of [name, ...packs, ...segments]) this.#needed.add(each);
       if (at === 0 ? !isCheckpoint : previous !== current[at - 1]!.hash)
         this.defects.push("its chain is broken");
       this.#read(sealed && openEnvelope([rootKey.publicKey], sealed));
     }
+  }
+
+  /** The objects that have blocks of the current log. */
+  get packs(): Set<string> {
+    return new Set(this.#blocks.values().map(({ object }) => object));
+  }
+
+  needs(path: string): boolean {
+    return path.startsWith(`${this.#copy}/`) && this.#needed.has(path.split("/")[1]!);
   }
 
   get live(): Item[] {
@@ -77,11 +101,16 @@ export class Witness {
     );
   }
 
-  /** Returns undefined if a block is missing. */
-  contentOf({ hash, size }: { readonly hash: string; readonly size: number }): string | undefined {
+  /** Returns undefined if a block is missing. Those of the history count only `withPast`. */
+  contentOf(
+    { hash, size }: { readonly hash: string; readonly size: number },
+    withPast = false,
+  ): string | undefined {
     let [hashes, bytes] = [[hash], Buffer.alloc(0)];
     for (const _ of levelSizes(size, chunkBytes)) {
-      const blocks = hashes.map((each) => this.#open(this.#blocks.get(each)));
+      const blocks = hashes.map((each) =>
+        this.#open(this.#blocks.get(each) ?? (withPast ? this.#pastBlocks.get(each) : undefined)),
+      );
       if (blocks.includes(undefined)) return undefined;
       bytes = Buffer.concat(blocks as Uint8Array[]);
       hashes = parseHashList(bytes);
@@ -108,6 +137,17 @@ export class Witness {
       this.vectors.push({ spans: record.vector?.spans ?? [], items: this.items.length });
     else if (record.kind === "segment")
       for (const block of record.blocks) this.#read(this.#open(block));
+    else if (record.kind === "past") this.past.push(versionOf(record.entry));
+    else if (record.kind === "history") this.#takeHistory(record.history);
     else for (const block of record.blocks) this.#blocks.set(block.hash, block);
+  }
+
+  #takeHistory(history: History): void {
+    this.history ??= history;
+    const live = new Map(this.#blocks);
+    for (const { sealed } of history.sections)
+      this.#read(openEnvelope([rootKey.publicKey], sealed));
+    for (const [hash, ref] of this.#blocks) if (!live.has(hash)) this.#pastBlocks.set(hash, ref);
+    this.#blocks = live;
   }
 }

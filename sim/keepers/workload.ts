@@ -16,12 +16,20 @@ import type { Member } from "./member.ts";
 
 const paths = ["secret-a", "secret-b", "secret-c", "secret-dir/a", "secret-dir/b", "secret-dir/c"];
 
+const tokenOf = (number: number): string => `t${String(number).padStart(4, "0")}`;
+
 export class Workload {
   /** The tokens of the files that no user has overwritten or deleted. */
   readonly wanted = new Set<string>();
   readonly #prng: Prng;
   readonly #onContent: (data: string) => void;
   readonly #touched = new Map<Member, string[]>();
+  /** The token that each has replaced in its file. */
+  readonly #parents = new Map<string, string>();
+  /** The tokens whose file a user has deleted, or has moved before putting another one in its place. */
+  readonly #ended = new Set<string>();
+  /** The tokens that were moved away from each path. */
+  readonly #movedFrom = new Map<string, string[]>();
   #tokens = 0;
 
   constructor(prng: Prng, onContent: (data: string) => void) {
@@ -41,18 +49,51 @@ export class Workload {
     const isNew = files.size === 0 || (free.length > 0 && prng.chance(0.3));
     const path = prng.pick(isNew ? free : [...files.keys()]);
     const roll = isNew ? 9 : prng.below(10);
-    if (roll < 2 && free.length > 0) {
-      const to = prng.pick(free);
-      this.#touch(laptop, files.get(path)!);
+    if (isNew) this.#reuse(path);
+    if (roll < 3 && free.length > 0) {
+      const [to, data] = [prng.pick(free), files.get(path)!];
+      this.#touch(laptop, data);
+      this.#reuse(to);
+      this.#movedFrom.set(path, [...(this.#movedFrom.get(path) ?? []), tokensOf(data)[0]!]);
       move(laptop, path, to);
-      return `moves ${path} to ${to}`;
+      return `moves ${path} to ${to}${roll === 0 ? `, and ${this.#save(laptop, to, data)}` : ""}`;
     }
-    this.#giveUp(files.get(path) ?? "");
-    if (roll < 4) {
-      remove(laptop, path);
-      return `removes ${path}`;
-    }
-    const token = `t${String(this.#tokens++).padStart(4, "0")}`;
+    if (roll > 4) return this.#save(laptop, path, files.get(path) ?? "");
+    this.#giveUp(files.get(path)!);
+    this.#end(tokensOf(files.get(path)!)[0]!);
+    remove(laptop, path);
+    return `removes ${path}`;
+  }
+
+  /** See `Oracle.heirsOf`. */
+  heirsOf(token: string): string[] | undefined {
+    if (this.#ended.has(token)) return undefined;
+    const children = [...this.#parents].flatMap(([child, parent]) =>
+      parent === token ? child : [],
+    );
+    return [token, ...children.flatMap((child) => this.heirsOf(child) ?? [])];
+  }
+
+  /** A user has put this machine's version in the place of all others. */
+  endAll(): void {
+    for (let at = 0; at < this.#tokens; at++) this.#end(tokenOf(at));
+  }
+
+  #end(token: string | undefined): void {
+    for (let each = token; each !== undefined; each = this.#parents.get(each))
+      this.#ended.add(each);
+  }
+
+  /** The keeper then sees a replacement, and only its history has the file that was moved. */
+  #reuse(path: string): void {
+    for (const token of this.#movedFrom.get(path) ?? []) this.#end(token);
+  }
+
+  #save(laptop: Member, path: string, before: string): string {
+    const prng = this.#prng;
+    this.#giveUp(before);
+    const token = tokenOf(this.#tokens++);
+    if (before !== "") this.#parents.set(token, tokensOf(before)[0]!);
     const length = prng.pick([2, 2, 2, 12, 40, 150]);
     // The lines of one kind of file repeat, so that its chunks do.
     const isUniform = prng.chance(0.3);
@@ -69,8 +110,7 @@ export class Workload {
 
   /** The writers refuse what a laptop had not sent when it lost the right to write. What it had confirmed is checked in the log. */
   giveUpEditsOf(laptop: Member): void {
-    for (const data of [...(this.#touched.get(laptop) ?? []), ...Object.values(treeOf(laptop))])
-      this.#giveUp(data);
+    for (const data of this.#touched.get(laptop) ?? []) this.#giveUp(data);
   }
 
   #touch(laptop: Member, data: string): void {

@@ -25,6 +25,7 @@ const lasting: readonly ReasonCode[] = [
   "unignored",
   "unknownDirectory",
   "unlisted",
+  "unreadable",
   "unsupported",
 ];
 

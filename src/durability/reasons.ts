@@ -6,6 +6,8 @@ const keeperTexts = {
   notSealed: "the keeper's copy is not sealed to this node yet",
   formerWriter: "the keeper has changes by a member that may no longer write",
   sealedDamaged: "the keeper's copy is damaged",
+  unreadable: "a part of the keeper's list of changes cannot be read",
+  moveWaits: "a deletion waits for the file that it may have moved to",
   laterFormat: "the keeper's copy was written by a later version",
   tooManyReaders: "more than 64 members have access",
   entriesRefused: "this node cannot take the keeper's entries yet",

@@ -96,6 +96,16 @@ export type SealedCopies = {
     keeper: PeerId,
     options: { readonly withinMs: number; readonly withFiles: boolean },
   ): Promise<string | undefined>;
+  /** What the keeper has that this node does not, as of the last reading. */
+  onlyThere(scope: string, keeper: PeerId): Promise<OnlySealed>;
+};
+
+export type OnlySealed = {
+  /** The paths of current files. */
+  readonly files: readonly string[];
+  readonly hasHistory: boolean;
+  /** True if a damaged part of the log may have further changes. */
+  readonly isUnreadable: boolean;
 };
 
 export type Holding = {

@@ -251,7 +251,13 @@ export const problemRegistry = {
     severity: "warning",
     meaning:
       "A keeper has lost or damaged part of a sealed copy. Writers send that part again if they have it, but the warning stays until the copy is verified.",
-    fix: "Check the keeper's disk. Run `coterie keeper verify NAME` on a writer that has all the data, and on each machine that warns. If no writer has the lost data, remove the keeper and add it again.",
+    fix: "Check the keeper's disk. Run `coterie keeper verify NAME` on a writer that has all the data, and on each machine that warns. If no writer has a file that it names, give that up with `coterie folder keep PATH`. If a part of the list of changes cannot be read, see the [guide](../guides/keepers.md#if-the-copy-is-damaged).",
+  },
+  KEEPER_HISTORY_CUT: {
+    severity: "warning",
+    meaning:
+      "A keeper has dropped earlier versions of a folder's files to make room for current ones, or a writer on 0.8.0 may drop them.",
+    fix: "Give the keeper room for twice what it stores, shorten the history with `coterie keeper add NAME MEMBER --history TIME`, or upgrade that writer.",
   },
   KEEPER_FORMER_WRITER: {
     severity: "warning",

@@ -54,5 +54,5 @@ export async function namedDaemons(
   }
   const details = (name: string, ns: string) =>
     daemons.get(name)!.client.request("GET /v1/namespaces/{ns}", { ns });
-  return { folder, daemons, start, stop, run, output, untilPrints, details };
+  return { folder, daemons, start, stop, attempt, run, output, untilPrints, details };
 }

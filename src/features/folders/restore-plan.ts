@@ -2,8 +2,9 @@
 import { type Content, hasSameBytes, isSameContent } from "./model/content.ts";
 import { shortId } from "./explain.ts";
 import { folderLimits } from "./limits.ts";
-import { isConflictCopy, originalOf, parentOf } from "./model/paths.ts";
+import { isAtOrBelow, isConflictCopy, originalOf, parentOf } from "./model/paths.ts";
 import type { RestoreRequest } from "./schema.ts";
+import type { SealedVersion } from "./sealed-past.ts";
 import type { Base, FolderIndex, PastVersion } from "./store/folder-index.ts";
 
 export type RestorePlan = {
@@ -13,9 +14,7 @@ export type RestorePlan = {
 };
 
 type Breathe = () => Promise<void>;
-
-const isAtOrBelow = (path: string, top: string): boolean =>
-  top === "" || `${path}/`.startsWith(`${top}/`);
+type Earlier = PastVersion | SealedVersion;
 
 function* parentsOf(path: string): Generator<string> {
   for (let parent = parentOf(path); parent !== ""; parent = parentOf(parent)) yield parent;
@@ -46,6 +45,7 @@ export async function planRestore(
   missing: ReadonlySet<string>,
   request: RestoreRequest,
   breathe: Breathe = async () => undefined,
+  sealed: readonly SealedVersion[] = [],
 ): Promise<RestorePlan> {
   const { path: top, at, id } = request;
   const plan: RestorePlan = { versions: new Map(), leftOut: new Map() };
@@ -57,11 +57,18 @@ export async function planRestore(
   }
   const deleted = new Map<string, PastVersion>();
   const hasUnpublished = plan.versions.size > 0;
-  for (const [path, list] of await pastBelow(index, top, breathe)) {
+  const [own, kept] = [
+    await pastBelow(index, top, breathe),
+    Map.groupBy(sealed, ({ path }) => path),
+  ];
+  for (const path of [...new Set([...own.keys(), ...kept.keys()])].toSorted()) {
     await breathe();
     if (plan.versions.has(path)) continue;
-    const current = index.base(path)?.content;
-    const past = list.findLast((each) => isRequested(request, path, each, current));
+    const base = index.base(path);
+    const current = base?.content;
+    // What this node had itself comes first.
+    const list: Earlier[] = [...(kept.get(path) ?? []), ...(own.get(path) ?? [])];
+    const past = list.findLast((each) => isRequested(request, path, each, base));
     if (past === undefined) continue;
     if (current && !missing.has(path) && isSameContent(current, past.content)) continue;
     // A missing file's deletion may have been published meanwhile.
@@ -76,13 +83,17 @@ export async function planRestore(
 function isRequested(
   { path: top, at, id }: RestoreRequest,
   path: string,
-  past: PastVersion,
-  current: Content | undefined,
+  past: Earlier,
+  base: Base | undefined,
 ): boolean {
+  const current = base?.content;
+  const isSealed = "isGone" in past;
   if (id !== undefined) return path === top && shortId(past.content)?.startsWith(id) === true;
-  if (at !== undefined) return past.id <= at && at < past.untilMs;
-  if (past.stat === undefined || past.isDamaged) return false;
-  if (current === undefined) return true;
+  if (at !== undefined)
+    return past.id <= at && at < past.untilMs && !(isSealed && base && base.id <= at);
+  if (!isSealed && (past.stat === undefined || past.isDamaged)) return false;
+  // A file that is still to be downloaded is not a deleted one.
+  if (current === undefined) return !isSealed || past.isGone || path === top;
   if (path === top) return !hasSameBytes(past.content, current);
   return current.kind === "directory" && past.content.kind !== "directory";
 }
@@ -127,7 +138,7 @@ async function addDeleted(
 
 /**
  * Returns a function that finds where a deleted file is now. Equal content proves nothing, so the new version must also name the old
- * path, and have its inode and modification time. In doubt, the file counts as deleted.
+ * path, and have its modification time and, if it was ever on this disk, its inode. In doubt, the file counts as deleted.
  */
 function renameFinder(index: FolderIndex): (path: string, past: PastVersion) => string | undefined {
   type Heirs = Map<string, [path: string, base: Base]>;
@@ -142,7 +153,10 @@ function renameFinder(index: FolderIndex): (path: string, past: PastVersion) => 
   return (path, { content, id, mtimeMs, stat }) => {
     if (content.kind !== "file") return undefined;
     const [newPath, heir] = (byHash.get(content.hash) ?? heirsOf(content.hash)).get(path) ?? [];
-    if (heir === undefined || heir.id <= id || heir.stat?.ino !== stat!.ino) return undefined;
-    return [mtimeMs, Math.floor(stat!.mtimeMs)].includes(heir.mtimeMs) ? newPath : undefined;
+    if (heir === undefined || heir.id <= id || (stat && heir.stat?.ino !== stat.ino))
+      return undefined;
+    return [mtimeMs, Math.floor(stat?.mtimeMs ?? mtimeMs)].includes(heir.mtimeMs)
+      ? newPath
+      : undefined;
   };
 }

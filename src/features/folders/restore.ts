@@ -1,4 +1,4 @@
-/** Lists the versions that this node has had or that lose a conflict, and puts them back. */
+/** Lists the versions that this node or its keepers have had or that lose a conflict, and puts them back. */
 import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import type { HeldScope } from "../../scopes/held-scope.ts";
@@ -8,9 +8,10 @@ import { shortId, versionView } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
 import { type FolderStores, losersAt, losersBelow } from "./losing-versions.ts";
-import { absent, type Content, isSameContent } from "./model/content.ts";
+import { absent, bytesId, type Content, isSameContent } from "./model/content.ts";
 import { pastBelow, planRestore, type RestorePlan } from "./restore-plan.ts";
 import type { FileHistory, RestoreProgress, RestoreRequest } from "./schema.ts";
+import { type KeepersPast, keepersPast } from "./sealed-past.ts";
 import type { FolderIndex } from "./store/folder-index.ts";
 
 type Context = Pick<FeatureContext, "clock">;
@@ -44,18 +45,26 @@ export async function historyOf(
       const view = versionView(context, version);
       return { ...view, path, from, until, isStored: hasBlocks(content), isLosing: true };
     });
-  const past = [...(await pastBelow(index, top, breathe))]
-    .flatMap(([path, list]) => list.map((version) => ({ path, version })))
-    .filter(({ version }) => version.content.kind !== "directory")
-    .toSorted((a, b) => b.version.untilMs - a.version.untilMs)
+  const { versions: sealed, ...gap } = await keepersPast(folder, top, breathe);
+  const own = [...(await pastBelow(index, top, breathe))].flatMap(([path, list]) =>
+    list.map((version) => ({ ...version, path })),
+  );
+  const nameOf = ({ atMs, content, path }: (typeof own)[number]): string =>
+    `${atMs} ${bytesId(content)} ${path}`;
+  const onKeeper = new Map(sealed.map((version) => [nameOf(version), version]));
+  const ownNames = new Set(own.map(nameOf));
+  const past = [...own, ...onKeeper.values().filter((version) => !ownNames.has(nameOf(version)))]
+    .filter(({ content }) => content.kind !== "directory")
+    .toSorted((a, b) => b.untilMs - a.untilMs)
     .slice(0, folderLimits.listedMax - losing.length)
-    .map(({ path, version }) => {
-      const { content, file, id, untilMs } = version;
+    .map((version) => {
+      const { content, file, id: from, path, untilMs: until } = version;
       const isStored = file !== undefined || hasBlocks(content);
-      return { ...versionView(context, version), path, from: id, until: untilMs, isStored };
+      const place = onKeeper.has(nameOf(version)) && { isOnKeeper: true };
+      return { ...versionView(context, version), path, from, until, isStored, ...place };
     });
   const others = [...losing, ...past];
-  if (base === undefined || base.content.kind === "directory") return { versions: others };
+  if (base === undefined || base.content.kind === "directory") return { versions: others, ...gap };
   const current = {
     ...versionView(context, base),
     path: top,
@@ -63,7 +72,7 @@ export async function historyOf(
     until: null,
     isStored: true,
   };
-  return { versions: [current, ...others] };
+  return { versions: [current, ...others], ...gap };
 }
 
 /** The events end when each version is on the disk or has a problem. Fails with `NOT_FOUND` if there is nothing to restore, and `REFUSED` for a reader. */
@@ -72,9 +81,13 @@ export async function restore(
   folder: Target,
   request: RestoreRequest,
   signal: AbortSignal,
+  readSealed: () => Promise<KeepersPast> = async () => ({ versions: [] }),
 ): Promise<Events> {
-  const begin = async (): Promise<Events> =>
-    carryOut(context, folder, request, await planOf(context, folder, request), signal);
+  const begin = async (): Promise<Events> => {
+    const sealed = await readSealed();
+    const plan = await planOf(context, folder, request, sealed);
+    return carryOut(context, folder, request, { ...plan, unlisted: sealed.unlisted }, signal);
+  };
   const engine = folder.requireEngine();
   if (!mayBeDirectory(folder.open().index, request.path)) return begin();
   // A restore that follows `rm -r` at once would otherwise cover only the deletions noticed so far.
@@ -112,11 +125,12 @@ async function planOf(
   { clock }: Context,
   folder: Target,
   request: RestoreRequest,
+  sealed: KeepersPast,
 ): Promise<RestorePlan> {
   const { missing } = folder.requireEngine();
   const { path: top, id } = request;
   const breathe = createYielder(clock);
-  const plan = await planRestore(folder.open().index, missing, request, breathe);
+  const plan = await planRestore(folder.open().index, missing, request, breathe, sealed.versions);
   if (plan.versions.size === 0 && id !== undefined) {
     const losers = await losersAt(folder.open(), top, breathe);
     const loser = losers.find(({ content }) => shortId(content)?.startsWith(id));
@@ -127,7 +141,7 @@ async function planOf(
   if (plan.leftOut.size === 0) {
     const message = `nothing to restore: this node knows no such earlier version of ${quotePath(request.path || folder.name)}`;
     throw new CoterieError("NOT_FOUND", message, {
-      hint: "list them with: coterie folder history PATH",
+      hint: sealed.unlisted ?? "list them with: coterie folder history PATH",
     });
   }
   const named = [...plan.leftOut]
@@ -158,7 +172,7 @@ async function* carryOut(
   { clock }: Context,
   folder: Target,
   request: RestoreRequest,
-  { versions, leftOut }: RestorePlan,
+  { versions, leftOut, unlisted }: RestorePlan & { readonly unlisted: string | undefined },
   signal: AbortSignal,
 ): Events {
   const engine = folder.requireEngine();
@@ -183,7 +197,12 @@ async function* carryOut(
         const failed = open.map((path) => {
           return { path, reason: problemOf(path) ?? "a directory with files is in its way" };
         });
-        return yield { ...progress, failed, ...leftOutView(leftOut) };
+        return yield {
+          ...progress,
+          failed,
+          ...leftOutView(leftOut),
+          ...(unlisted && { unlisted }),
+        };
       }
       yield progress;
     }

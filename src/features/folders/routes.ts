@@ -2,6 +2,7 @@ import { type TBoolean, type TOptional, Type } from "typebox";
 import { eventStream, jsonReply } from "../../api/reply.ts";
 import { defineRoute, type Reply } from "../../api/route.ts";
 import { Ok } from "../../api/schema.ts";
+import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import { DiskMeter } from "../../host/disk/disk-meter.ts";
 import type { FeatureContext } from "../feature.ts";
@@ -21,6 +22,7 @@ import { recentChanges } from "./recent-changes.ts";
 import { resolveConflict } from "./resolve.ts";
 import { historyOf, restore } from "./restore.ts";
 import * as schema from "./schema.ts";
+import { keepersPast } from "./sealed-past.ts";
 import { verifyFolder } from "./verify.ts";
 import { detailsOf, listOf, pathsOf } from "./views.ts";
 
@@ -203,7 +205,10 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       response: { as: "events", schema: schema.RestoreProgress },
       handle: async ({ params, body: { value }, signal }) => {
         const request = { ...value, path: checkPath(value.path) };
-        const events = await restore(context, folders.get(params.name), request, signal);
+        const folder = folders.get(params.name);
+        const events = await restore(context, folder, request, signal, () =>
+          keepersPast(folder, request.path, createYielder(context.clock)),
+        );
         return eventStream(events, (event) => ({ data: JSON.stringify(event) }));
       },
     }),
@@ -217,6 +222,11 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
           throw new CoterieError("REFUSED", `this node only receives ${folder.name}`);
         if ((await explain(context, folder, path)).versions.length === 0) {
           throw new CoterieError("NOT_FOUND", `no member has published ${quotePath(path)}`);
+        }
+        if (folder.requireEngine().isIgnored(path)) {
+          throw new CoterieError("CONFLICT", `this node does not synchronize ${quotePath(path)}`, {
+            hint: "run this on a member that does, or leave the folder here, and join it again with a further --only for that path",
+          });
         }
         await folder.requireEngine().keep(path);
         return jsonReply({ ok: true });

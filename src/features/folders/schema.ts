@@ -230,15 +230,24 @@ export const Explanation = Type.Object(
 );
 export type Explanation = Static<typeof Explanation>;
 
+const unlisted = Type.Optional(
+  Type.String({ description: "why a keeper may have further versions" }),
+);
+
 export const FileHistory = Type.Object(
   {
     versions: Type.Array(
       Type.Object({
         ...version,
         path: Type.String(),
-        from: Type.Number({ description: "since when this node had it, Unix ms" }),
+        from: Type.Number({
+          description: "since when this node had it, or else when it was published; Unix ms",
+        }),
         until: Type.Union([Time, Type.Null()], { description: "null for the current one" }),
         isStored: Type.Boolean({ description: "false if it would be fetched from another member" }),
+        isOnKeeper: Type.Optional(
+          Type.Boolean({ description: "true if a keeper's history has it" }),
+        ),
         isLosing: Type.Optional(
           Type.Boolean({
             description:
@@ -248,6 +257,7 @@ export const FileHistory = Type.Object(
       }),
       { description: "the latest 1,000: the current one, losing ones, and then the latest first" },
     ),
+    unlisted,
   },
   { title: "FolderHistory" },
 );
@@ -329,7 +339,9 @@ export type ResolveRequest = Static<typeof ResolveRequest>;
 export const RestoreRequest = Type.Object(
   {
     path: PathInFolder,
-    at: Type.Optional(Type.Number({ description: "as this node had it then, Unix ms" })),
+    at: Type.Optional(
+      Type.Number({ description: "as this node, or else a keeper, had it then; Unix ms" }),
+    ),
     id: Type.Optional(Type.String({ minLength: 1, description: "of a version in its history" })),
   },
   { title: "FolderRestore", additionalProperties: false },
@@ -352,6 +364,7 @@ export const RestoreProgress = Type.Object(
       }),
     ),
     leftOutTotal: Type.Optional(Type.Integer({ description: "the length of leftOut" })),
+    unlisted,
   },
   { title: "FolderRestoreProgress" },
 );

@@ -2,10 +2,17 @@
 import type { ScopeId } from "../../scopes/genesis.ts";
 import type { SealedCopy } from "../sync/schema.ts";
 import type { Engine } from "./engine/engine.ts";
-import { readLocalBlocks } from "./engine/local-blocks.ts";
+import { locateBlock, readLocalBlocks } from "./engine/local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
-import { type Content, hasSameBytes } from "./model/content.ts";
+import { type Content, type FileContent, hasSameBytes } from "./model/content.ts";
+import type { Version } from "./model/planner.ts";
 import { liveVersions } from "./store/versions.ts";
+
+export type SealedPast = {
+  readonly versions: readonly (Version & { readonly path: string; readonly untilMs: number })[];
+  /** Why a keeper may have further ones. */
+  readonly gap: "locked" | "damaged" | "offline" | undefined;
+};
 
 /** The keepers of this node's folders. */
 export type SealedSource = {
@@ -17,6 +24,8 @@ export type SealedSource = {
     take: (blocks: readonly FetchedBlock[]) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void>;
+  /** The earlier versions in their histories. */
+  past(scope: ScopeId): Promise<SealedPast>;
   /** Called when a folder has started, and so has blocks to offer. */
   onContents(scope: ScopeId): void;
 };
@@ -28,7 +37,11 @@ export type SealedViews = (scope: ScopeId) => SealedCopy[];
 export type FolderContents = {
   /** Resolves with the verified blocks, and undefined for each that the folder lacks. */
   read(hashes: readonly string[]): Promise<(Uint8Array | undefined)[]>;
+  /** True if the directory or its history has this file. */
+  has(file: FileContent): boolean;
   isIdle(): boolean;
+  /** True while it lists directories or hashes files, and so may be about to find new ones. */
+  isScanning(): boolean;
   /** False if the directory has nothing at the path, or has another of its live versions. */
   dependsOn(path: string, version: Content): boolean;
   isIgnored(path: string): boolean;
@@ -42,7 +55,9 @@ export function folderContents(
 ): FolderContents {
   return {
     read: (hashes) => readLocalBlocks(parts, hashes),
+    has: ({ hash }) => locateBlock(parts, hash) !== undefined,
     isIdle: () => engine.progress.phase === "idle",
+    isScanning: () => engine.progress.phase === "scanning",
     dependsOn: (path, version) => {
       const own = parts.index.base(path)?.content;
       if (own === undefined || hasSameBytes(own, version)) return own !== undefined;

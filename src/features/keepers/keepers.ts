@@ -2,10 +2,13 @@
 import { Alarm } from "../../core/alarm.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { ScopeId } from "../../scopes/genesis.ts";
-import type { SealedSource } from "../folders/sealed-copies.ts";
+import { decodeEntry } from "../../state/format/entry.ts";
+import type { SealedPast, SealedSource } from "../folders/sealed-copies.ts";
+import { versionOf } from "../folders/store/versions.ts";
 import type { KeepersDeps } from "./deps.ts";
 import { audienceOf } from "./format/commit.ts";
 import { Exchange } from "./holder/exchange.ts";
+import { historyMsOf } from "./holder/parts.ts";
 import { keeperLimits } from "./limits.ts";
 import { decodeRequest, encodeResponse } from "./protocol.ts";
 import { KeeperServer } from "./server/keeper-server.ts";
@@ -69,13 +72,26 @@ export class Keepers implements SealedSource {
 
   async fetch(...[scope, missing, take, signal]: Parameters<SealedSource["fetch"]>): Promise<void> {
     const failures: unknown[] = [];
-    for (const { blocks } of this.#reachable(scope)) {
-      await blocks
-        .fetch([...missing], take, signal)
+    for (const { blocks, past } of this.#reachable(scope)) {
+      await past
+        .refresh()
+        .then(() => blocks.fetch([...missing], take, signal, (hash) => past.find(hash)))
         .catch((error: unknown) => failures.push(error));
       signal.throwIfAborted();
     }
     if (missing.size > 0 && failures.length > 0) throw failures[0];
+  }
+
+  async past(scope: ScopeId): Promise<SealedPast> {
+    const listings = await Promise.all(this.exchanges(scope).map(({ past }) => past.list()));
+    const versions = listings.flatMap(({ entries }) =>
+      entries.map((each) => ({
+        ...versionOf(each),
+        path: decodeEntry(each.encoded).key,
+        untilMs: each.untilMs,
+      })),
+    );
+    return { versions, gap: listings.find(({ gap }) => gap)?.gap };
   }
 
   onContents(scope: ScopeId): void {
@@ -96,7 +112,7 @@ export class Keepers implements SealedSource {
           this.#begin(key, new Exchange(this.#deps, { scope, keeper }, sync));
         const running = this.#running.get(key)!;
         const isConnected = node.members.isConnected(keeper);
-        const view = `${isConnected} ${sync.copy.isReady} ${audienceOf(policy!, keeper)}`;
+        const view = `${isConnected} ${sync.copy.isReady} ${audienceOf(policy!, keeper)} ${historyMsOf(policy!, keeper)}`;
         if (running.view !== view) running.exchange.wake(0, true);
         if (running.view !== view && isConnected) this.#deps.contentsOf(scope)?.onNewBlocks();
         running.view = view;

@@ -59,6 +59,14 @@ export const keeperLimits = {
   countMsPerEntry: 40,
   countMsMin: 5_000,
   countMsMax: 3_600_000,
+  /** How long a folder's earlier versions stay by default, and how long their keys stay in memory after a listing. */
+  historyMs: 30 * 86_400_000,
+  openHistoryMs: 600_000,
+  /** The pause between two counts of an unchanged copy that has history. */
+  expiryCountMs: 86_400_000,
+  /** A deletion that follows a held file within this time may be the other half of a move. */
+  moveMs: 600_000,
+  moveMsIfFull: 3_000,
   /** How often a keeper reads all that it stores. */
   scrubMs: 30 * 86_400_000,
   /** Free disk space that sealed copies leave for the keeper's own state. */

@@ -90,17 +90,31 @@ export async function addKeeper(
   context: KeeperContext,
   policy: Policy,
   member: string,
-  signal: AbortSignal,
+  { historyMs, signal }: { readonly historyMs?: number | undefined; readonly signal: AbortSignal },
 ): Promise<void> {
   const { clock, keepers, node } = context;
   checkManager(context, policy);
   const peer = findMember(context, member);
   checkCanKeep(context, policy, peer);
+  if (historyMs && !policy.inForce.has("folder")) {
+    throw new CoterieError(
+      "BAD_REQUEST",
+      `${keptName(policy)} is no folder, so a keeper has no history of it`,
+      {
+        hint: "leave out --history",
+      },
+    );
+  }
   await node.scopes.policies.write([
     {
       scope: policy.id,
       name: keeperPrefix + peer,
-      fields: { on: true, removedAt: policy.keeperRemovedAt(peer) },
+      fields: {
+        ...policy.keeperSetting(peer)?.fields,
+        on: true,
+        removedAt: policy.keeperRemovedAt(peer),
+        ...(historyMs !== undefined && { historyMs }),
+      },
     },
     // Earlier releases know only this.
     { scope: policy.id, name: rulePrefix + peer, fields: { access: "none" } },
@@ -135,7 +149,11 @@ export async function removeKeeper(
   if (!dryRun) {
     const removedAt = Math.max(Math.floor(clock.wallMs()), policy.keeperRemovedAt(peer) + 1);
     await node.scopes.policies.write([
-      { scope: policy.id, name: keeperPrefix + peer, fields: { on: false, removedAt } },
+      {
+        scope: policy.id,
+        name: keeperPrefix + peer,
+        fields: { ...policy.keeperSetting(peer)?.fields, on: false, removedAt },
+      },
     ]);
     keepers.update();
   }
@@ -190,8 +208,9 @@ export async function verifyKeepers(
       signal,
     );
     const { hasLostBlocks, incident } = exchange.status;
-    const isWhole = isNothing(lack) && !hasLostBlocks;
     const isChecked = isRead && (failure === undefined || failure.code !== undefined);
+    const lostFiles = isChecked ? await exchange.survey.lostFiles() : [];
+    const isWhole = isNothing(lack) && !hasLostBlocks && lostFiles.length === 0;
     if (isWhole) exchange.dismissIncident();
     const verdict = !isChecked
       ? "unchecked"
@@ -200,7 +219,7 @@ export async function verifyKeepers(
         : incident === before
           ? "intact"
           : "repaired";
-    results.push({ ...copyOf(context, policy, exchange.place.keeper), verdict });
+    results.push({ ...copyOf(context, policy, exchange.place.keeper), lostFiles, verdict });
   }
   return { keepers: results };
 }
@@ -235,26 +254,47 @@ export async function recoverFromKeepers(
     if (!read.isRead || !(exchange.sync.isFilled || exchange.sync.copy.isReady)) return read;
     while (!exchange.sync.copy.isReady && keepers.exchanges(policy.id).includes(exchange))
       await clock.sleep(pollMs, signal);
-    return patiently(context, exchange, { recovery }, signal);
+    const outcome = await patiently(context, exchange, { recovery, probes: true }, signal);
+    await exchange.past.unlock(seeds);
+    return outcome;
   };
   const exchanges = keepers.exchanges(policy.id);
   const outcomes = await Promise.all(exchanges.map(recover));
   if (!outcomes.some(({ isRead }) => isRead) || !scopes.get(policy.id)?.sync.copy.isReady)
     throw notRecovered(context, policy, exchanges[0]!, outcomes[0]!);
   const formerWriters = Array.from(recovery.formerWriters, (peer) => memberName(context, peer));
-  return { keepers: listCopies(context, policy), formerWriters };
+  const read = exchanges.filter((_, at) => outcomes[at]!.isRead);
+  const [lostFiles = [], ...others] = await Promise.all(
+    read.map(({ survey }) => survey.lostFiles()),
+  );
+  const lostOnAll = others.reduce(
+    (lost, each) => lost.intersection(new Set(each)),
+    new Set(lostFiles),
+  );
+  return {
+    keepers: listCopies(context, policy),
+    formerWriters,
+    lostFiles: [...lostOnAll],
+    isUnreadable: read.some(({ status }) => status.damage === "unread"),
+  };
 }
 
 function notRecovered(
   context: KeeperContext,
   policy: Policy,
-  { place }: Exchange,
+  { place, status }: Exchange,
   { failure }: Outcome,
 ): CoterieError {
   const [name, keeper] = [keptName(policy), memberName(context, place.keeper)];
   const message = `cannot recover ${name} from ${keeper}: ${failure?.reason ?? "its copy is empty"}`;
   if (failure === undefined)
     return new CoterieError("NOT_FOUND", message, { hint: "restore a member's backup instead" });
+  if (failure.code === "formerWriter") {
+    const signer = quote(memberName(context, status.formerWriter!));
+    return new CoterieError("REFUSED", message, {
+      hint: `it is untrusted; to take its changes anyway, first run: coterie namespace allow ${quote(`@${policy.genesis.name}`)} ${signer} --write`,
+    });
+  }
   if (failure.code !== "notSealed")
     return new CoterieError("UNREACHABLE", message, {
       hint: "see the cause with: coterie status; then try again",

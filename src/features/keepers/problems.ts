@@ -1,16 +1,22 @@
 /** What `status` warns of, on holders and on keepers. An offline keeper, or work in flight, is no problem. */
 import { humanAgo, humanBytes } from "../../cli/format.ts";
+import type { PeerId } from "../../core/ports.ts";
 import type { KeeperReasonCode } from "../../durability/reasons.ts";
 import { quote } from "../../host/platform/shell.ts";
+import { runsVersionBefore } from "../../membership/versions.ts";
 import type { Policy } from "../../scopes/policy.ts";
 import { distinctName, keptName } from "../namespace-errors.ts";
 import { failure, type Problem, published, warning, type WarningCode } from "../problem.ts";
 import { keeperFixes, quotaFix, repairFix } from "../sync/keeper-fixes.ts";
-import { onThisMachine } from "../sync/text.ts";
+import { namesText, onThisMachine } from "../sync/text.ts";
 import { activityOf, fullText } from "./status-text.ts";
 import type { Exchange } from "./holder/exchange.ts";
+import type { ExchangeStatus } from "./holder/exchange-status.ts";
+import { historyMsOf } from "./holder/parts.ts";
 import { keeperLimits } from "./limits.ts";
 import { keptCopies, type ViewContext } from "./kept.ts";
+
+const diskFix = "free up space on the disk of the data directory";
 
 export function problemsOf(context: ViewContext): Problem[] {
   const ofExchanges = context.keepers.exchanges().flatMap((exchange) => {
@@ -38,10 +44,11 @@ export function* exchangeProblems(
   policy: Policy,
   { place, status }: Exchange,
 ): Generator<Problem, void> {
-  const { failure: failed, formerWriter, hasLostBlocks, incident, phase } = status;
+  const { damage, failure: failed, formerWriter, hasLostBlocks, incident, phase } = status;
   const name = keptName(policy);
   const problem = (code: WarningCode, reason: KeeperReasonCode, message: string): Problem =>
     warning(code, message, keeperFixes(name, distinctName(context, place.keeper))[reason]);
+  const roomFix = `on ${distinctName(context, place.keeper)}, ${status.isDiskBound ? diskFix : quotaFix}`;
   if (formerWriter !== undefined) {
     const message = `it has changes by ${distinctName(context, formerWriter)}, who may no longer write, so nothing is exchanged`;
     yield problem("KEEPER_FORMER_WRITER", "formerWriter", message);
@@ -59,9 +66,13 @@ export function* exchangeProblems(
     phase !== "checkpoint" &&
     !activityOf(status)
   ) {
-    yield problem("KEEPER_FULL", "keeperFull", fullText(status));
+    yield warning("KEEPER_FULL", fullText(status), roomFix);
   }
-  if (hasLostBlocks || failed?.code === "sealedDamaged") {
+  if (damage === "unread") {
+    const message =
+      "a part of its list of changes cannot be read, so files may be missing or outdated here";
+    yield problem("KEEPER_DAMAGED", "unreadable", message);
+  } else if (hasLostBlocks || failed?.code === "sealedDamaged") {
     yield problem("KEEPER_DAMAGED", "sealedDamaged", "its copy is damaged");
   } else if (incident !== undefined) {
     const noticed = `noticed ${humanAgo(incident.at, context.clock.wallMs())}`;
@@ -70,6 +81,38 @@ export function* exchangeProblems(
       ? warning("KEEPER_ROLLED_BACK", `its copy was rolled back (${noticed})`, fix)
       : warning("KEEPER_DAMAGED", `its copy was damaged (${noticed})`, fix);
   }
+  yield* historyProblems(context, policy, place.keeper, status, roomFix);
+}
+
+function* historyProblems(
+  context: ViewContext,
+  policy: Policy,
+  keeper: PeerId,
+  { cut, freeBytes = 0, usedBytes = 0 }: ExchangeStatus,
+  roomFix: string,
+): Generator<Problem, void> {
+  const [periodMs, nowMs] = [historyMsOf(policy, keeper), context.clock.wallMs()];
+  if (periodMs === 0) return;
+  // What was dropped cannot return, so the warning ends once there is room for more.
+  if (cut !== undefined && cut.atMs > nowMs - periodMs && freeBytes < usedBytes + cut.bytes) {
+    const message = `its history is cut short for lack of room: it lacks versions that were replaced up to ${humanAgo(cut.atMs, nowMs)}`;
+    yield warning("KEEPER_HISTORY_CUT", message, roomFix);
+  }
+  const old = policy
+    .holders()
+    .filter(
+      (peer) =>
+        policy.accessOf(peer) === "write" &&
+        runsVersionBefore(context.node.members, peer, "0.9.0") &&
+        !runsVersionBefore(context.node.members, peer, "0.8.0"),
+    );
+  if (old.length === 0) return;
+  const names = namesText(old.map((peer) => distinctName(context, peer)));
+  yield warning(
+    "KEEPER_HISTORY_CUT",
+    `its history is cut short whenever a writer on 0.8.0 compacts it: ${names}`,
+    `on ${names}, upgrade Coterie`,
+  );
 }
 
 /** Those of this node as a keeper. With `only`, those that concern that copy. */
@@ -82,11 +125,11 @@ export function ownProblems(context: ViewContext, only?: Pick<Policy, "id">): Pr
       warning(
         "SEALED_COPY_DAMAGED",
         `the sealed copy of ${name} is damaged on this disk`,
-        `${repairFix(name)}; and check the keeper's disk`,
+        `${repairFix(name)}; and check the keeper's disk. Damage in the history stays until that expires`,
       ),
     );
   if (copies.length === 0) return [];
-  const { quotaBytes } = context.keepers.server;
+  const { isDiskBound, quotaBytes } = context.keepers.server;
   const usedBytes = all.reduce((sum, { bytes }) => sum + bytes, 0);
   if (quotaBytes === 0) {
     const message = "this node is a keeper, but its keeper.quota is 0";
@@ -96,7 +139,10 @@ export function ownProblems(context: ViewContext, only?: Pick<Policy, "id">): Pr
     ];
   }
   if (usedBytes < quotaBytes && !copies.some(({ isFull }) => isFull)) return damaged;
-  const message = `this keeper has no room for what members would send: sealed data takes ${humanBytes(usedBytes)}, and keeper.quota is ${humanBytes(quotaBytes)}`;
-  const fix = `${onThisMachine}${quotaFix}; the disk needs room too`;
+  const bound = isDiskBound
+    ? `the disk is full, apart from ${humanBytes(keeperLimits.headroomBytes)} that stay free`
+    : `keeper.quota is ${humanBytes(quotaBytes)}`;
+  const message = `this keeper has no room for what members would send: sealed data takes ${humanBytes(usedBytes)}, and ${bound}`;
+  const fix = onThisMachine + (isDiskBound ? diskFix : quotaFix);
   return [published(failure("SEALED_QUOTA_FULL", message, fix)), ...damaged];
 }

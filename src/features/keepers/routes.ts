@@ -27,6 +27,20 @@ const RecoveryRequest = Type.Object(
   { title: "KeeperRecoveryRequest", additionalProperties: false },
 );
 
+const AdditionQuery = Type.Object(
+  {
+    historyMs: Type.Optional(
+      Type.Integer({
+        minimum: 0,
+        maximum: 2 ** 43,
+        description:
+          "how long a folder's earlier versions stay; 30 days at first, and then as last set",
+      }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
 const RemovalQuery = Type.Object(
   { dryRun: Type.Optional(Type.Boolean({ description: "only say what would be lost" })) },
   { additionalProperties: false },
@@ -43,10 +57,11 @@ export function keeperRoutes(context: RemovalContext & Pick<FeatureContext, "ide
     }),
     defineRoute("PUT /v1/keepers/{name}/members/{member}", {
       summary: "Keep a sealed copy of a folder or private namespace on a member",
+      query: AdditionQuery,
       response: { as: "json", schema: KeeperAddition },
-      handle: async ({ params, signal }) => {
+      handle: async ({ params, query: { historyMs }, signal }) => {
         const policy = policyOf(params.name);
-        await addKeeper(context, policy, params.member, signal);
+        await addKeeper(context, policy, params.member, { historyMs, signal });
         const added = findMember(context, params.member);
         return jsonReply({ keepers: listCopies(context, policy), added });
       },

@@ -12,11 +12,16 @@ export const KeeperAddition = Type.Object(
   { title: "KeeperAddition" },
 );
 
+const lostFiles = Type.Array(Type.String(), {
+  description: "the paths whose current versions it cannot give back",
+});
+
 export const KeeperVerification = Type.Object(
   {
     keepers: Type.Array(
       Type.Object({
         ...SealedCopy.properties,
+        lostFiles,
         verdict: Type.Union(
           [
             Type.Literal("intact"),
@@ -36,6 +41,13 @@ export type KeeperVerification = Static<typeof KeeperVerification>;
 export const KeeperRecovery = Type.Object(
   {
     ...KeeperList.properties,
+    lostFiles: Type.Array(Type.String(), {
+      description: "the paths whose current versions no keeper can give back",
+    }),
+    isUnreadable: Type.Boolean({
+      description:
+        "true if a part of a list of changes cannot be read, so that unknown changes are missing",
+    }),
     formerWriters: Type.Array(Type.String(), {
       description: "members whose changes were taken although they may no longer write",
     }),

@@ -26,6 +26,14 @@ export function sealedCopiesOf(deps: Deps, keepers: Keepers): SealedCopies {
       const exchange = exchangeOf(scope, keeper);
       return exchange ? read(deps, exchange, options) : "this node does not sync with it";
     },
+    onlyThere: async (scope, keeper) => {
+      const exchange = exchangeOf(scope, keeper);
+      return {
+        files: (await exchange?.survey.filesOnlyThere()) ?? [],
+        hasHistory: exchange?.past.hasVersions === true,
+        isUnreadable: exchange?.status.damage === "unread",
+      };
+    },
   };
 }
 

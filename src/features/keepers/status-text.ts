@@ -1,7 +1,8 @@
 /** Reads an exchange's status for users. */
+import { humanBytes } from "../../cli/format.ts";
 import { roundText } from "../sync/keeper-text.ts";
-import type { ExchangeStatus } from "./holder/exchange.ts";
-import { keeperSizes } from "./limits.ts";
+import type { ExchangeStatus } from "./holder/exchange-status.ts";
+import { keeperLimits, keeperSizes } from "./limits.ts";
 
 const longRoundMs = 1_000;
 
@@ -31,6 +32,8 @@ export function obstacleOf(status: ExchangeStatus): string | undefined {
 }
 
 /** A keeper does not tell its quota. If it has no room even for an empty copy, that is probably still the default. */
-export function fullText({ freeBytes, usedBytes }: ExchangeStatus): string {
+export function fullText({ freeBytes, isDiskBound, usedBytes }: ExchangeStatus): string {
+  if (isDiskBound)
+    return `its disk is full, apart from the ${humanBytes(keeperLimits.headroomBytes)} that it keeps free`;
   return usedBytes === 0 && freeBytes === 0 ? "its keeper.quota is 0 or used up" : "it is full";
 }

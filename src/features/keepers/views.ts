@@ -8,6 +8,7 @@ import { distinctName, keptName } from "../namespace-errors.ts";
 import type { SealedCopy } from "../sync/schema.ts";
 import { obstacleOf } from "./status-text.ts";
 import { readersOf } from "./format/commit.ts";
+import { historyMsOf } from "./holder/parts.ts";
 import { byName, keptCopies, type ViewContext } from "./kept.ts";
 import { exchangeProblems, ownProblems } from "./problems.ts";
 import type { KeepersSummary } from "./schema.ts";
@@ -16,7 +17,8 @@ export function copyOf(context: ViewContext, policy: Policy, peer: PeerId): Seal
   const { admission, keepers, node } = context;
   const exchange = keepers.exchanges(policy.id).find(({ place }) => place.keeper === peer);
   const { status } = exchange ?? {};
-  const { lack, latest } = status ?? {};
+  const { cut, lack, latest } = status ?? {};
+  const historyMs = historyMsOf(policy, peer);
   const isSelf = peer === node.scopes.self;
   const own = isSelf ? keptCopies(context).find(({ scope }) => scope === policy.id) : undefined;
   const [problem] = exchange
@@ -39,6 +41,9 @@ export function copyOf(context: ViewContext, policy: Policy, peer: PeerId): Seal
     unsentItems: lack?.items ?? 0,
     unsentBytes: lack?.bytes ?? 0,
     latest: latest ? { writer: distinctName(context, latest.signer), at: latest.at } : null,
+    historyMs,
+    historyCutAt:
+      cut !== undefined && cut.atMs > context.clock.wallMs() - historyMs ? cut.atMs : null,
     problem: problem?.message ?? (status && !isOffline ? obstacleOf(status) : undefined) ?? null,
     fix: problem?.fix ?? null,
   };

@@ -1,8 +1,10 @@
 /** What a farewell means for the sealed copies on keepers. Such a copy is of use only to a member that can open it, or with the root key. */
+import { plural } from "../../cli/format.ts";
+import { quotePath } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Access, Policy } from "../../scopes/policy.ts";
-import type { SealedCopies } from "../feature.ts";
+import type { OnlySealed, SealedCopies } from "../feature.ts";
 import { keptName } from "../namespace-errors.ts";
 import { type LossContext, peersText, scopeNamed } from "./holder-losses.ts";
 import { farewellLimits } from "./limits.ts";
@@ -20,7 +22,9 @@ const noKeepers: SealedCopies = {
   keptHere: () => [],
   isResealed: () => false,
   read: async () => "this node does not run keepers",
+  onlyThere: async () => ({ files: [], hasHistory: false, isUnreadable: false }),
 };
+const examplesMax = 3;
 
 function sealedCopies({ daemon }: LossContext): SealedCopies {
   const [found = noKeepers] = daemon
@@ -42,7 +46,7 @@ export function keptHere(context: LossContext): Policy[] {
   return context.node.scopes.policies.all().filter(({ id }) => ids.includes(id));
 }
 
-/** The members besides `keeper` from which all of the data could come again. A folder's list of files is not enough. */
+/** The members besides `keeper` that may have all of the data. A folder's list of files is not enough, and a holder may have only a part. */
 export function otherSources(policy: Policy, keeper: PeerId): PeerId[] {
   const holders = readyHolders(policy).filter((peer) => !policy.listOnly.has(peer));
   return [...holders, ...policy.keepers()].filter((peer) => peer !== keeper);
@@ -76,7 +80,39 @@ export async function readBeforeDiscard(
   withinMs: number = farewellLimits.keeperReadMs,
 ): Promise<Loss[]> {
   const unread = await sealedCopies(context).read(policy.id, keeper, { withinMs, withFiles: true });
-  return discardLosses(context, policy, keeper, unread);
+  const losses = discardLosses(context, policy, keeper, unread);
+  if (losses[0]?.risk === "lastCopy") return losses;
+  const only = await sealedCopies(context).onlyThere(policy.id, keeper);
+  return [...uniqueLosses(context, policy, keeper, only), ...losses];
+}
+
+/** The loss of what this node does not have, although it is up to date. */
+function* uniqueLosses(
+  context: LossContext,
+  policy: Policy,
+  keeper: PeerId,
+  { files, hasHistory, isUnreadable }: OnlySealed,
+): Generator<Loss> {
+  const [data, copy] = [scopeNamed(policy), `the sealed copy on ${peersText(context, [keeper])}`];
+  const others = otherSources(policy, keeper).filter((peer) => peer !== context.node.scopes.self);
+  const risk = others.length === 0 ? "lastCopy" : "unconfirmed";
+  if (files.length > 0) {
+    const examples = files.slice(0, examplesMax).map(quotePath).join(", ");
+    const where = others.length === 0 ? "no other member has" : "this node does not have";
+    yield lossOf(
+      data,
+      risk,
+      `${copy} has ${plural(files.length, "file")} that ${where}, such as ${examples}`,
+    );
+  }
+  if (isUnreadable)
+    yield lossOf(data, risk, `${copy} has a damaged part, whose changes this node has never read`);
+  if (hasHistory)
+    yield lossOf(
+      data,
+      "unconfirmed",
+      `${copy} has earlier versions of files, which members may not have`,
+    );
 }
 
 /**

@@ -94,6 +94,13 @@ export const SealedCopy = Type.Object(
       Type.Object({ writer: Type.String(), at: Type.Integer() }),
       "who made the last commit, and when this node read it, in Unix ms",
     ),
+    historyMs: Type.Integer({
+      description: "how long it keeps a folder's earlier versions; 0 if not at all",
+    }),
+    historyCutAt: nullable(
+      Type.Integer(),
+      "versions that were replaced up to then were dropped early for room; Unix ms",
+    ),
     problem: nullable(Type.String(), "what is wrong, or why changes are held back"),
     fix: nullable(Type.String(), "what to do, if `coterie status` warns of the problem"),
   },

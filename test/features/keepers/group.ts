@@ -15,7 +15,8 @@ export async function keeperGroup(
 ) {
   const group = await namedDaemons(laptops, builds);
   const { daemons, folder, run, start, untilPrints } = group;
-  await run(laptops[0]!, "network root-key"); // `sync` counts a sealed copy only afterwards.
+  // `sync` counts a sealed copy only afterwards.
+  const rootKey = await run(laptops[0]!, "network root-key");
   const { ticket } = await daemons
     .get(laptops[0]!)!
     .client.request("POST /v1/invite", { query: { untrusted: true, allowOlder: true } });
@@ -34,7 +35,7 @@ export async function keeperGroup(
   const notesOf = (name: string): string => join(folder, `${name}-notes`);
   /** The paths of the keeper's commits and objects. */
   const sealedFiles = (): string[] => filesUnder(join(folder, "vps", "sealed"));
-  return { ...group, copiesOn, untilSettled, notesOf, sealedFiles };
+  return { ...group, copiesOn, untilSettled, notesOf, rootKey, sealedFiles };
 }
 
 export function filesUnder(directory: string): string[] {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { durabilityLimits } from "../../../src/durability/limits.ts";
 import { because } from "../../../src/durability/reasons.ts";
-import type { ExchangeStatus } from "../../../src/features/keepers/holder/exchange.ts";
+import type { ExchangeStatus } from "../../../src/features/keepers/holder/exchange-status.ts";
 import { activityOf } from "../../../src/features/keepers/status-text.ts";
 import { Group } from "../../durability/group.ts";
 

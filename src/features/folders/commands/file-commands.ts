@@ -74,7 +74,10 @@ const historyColumns = (nameOf: NameOf): Column<HistoryRow>[] => [
     human: ({ size }) => (size === null ? "-" : humanBytes(size)),
     right: true,
   },
-  { title: "STORED", plain: ({ isStored }) => (isStored ? "here" : "not here") },
+  {
+    title: "STORED",
+    plain: ({ isOnKeeper, isStored }) => (isStored ? "here" : isOnKeeper ? "keeper" : "not here"),
+  },
   { title: "PATH", plain: ({ path }) => path },
 ];
 
@@ -82,6 +85,7 @@ export async function history(call: CommandContext, given: string): Promise<void
   const { client, out } = call;
   const found = await client.request("GET /v1/folders/{name}/history", await findPath(call, given));
   if (out.json) return out.printJson(found);
+  if (found.unlisted !== undefined) out.note(`note: ${call.runnable(found.unlisted)}`);
   if (found.versions.length === 0) return out.noteOnTerminal("no earlier versions");
   return out.printTable(historyColumns(await requestNames(call)), found.versions);
 }
@@ -110,6 +114,7 @@ export async function restore(
     const unlisted = total - restored - failed.length;
     if (unlisted > 0) out.noteUnlessJson(`not restored: ${plural(unlisted, "more file")}`);
     printLeftOut(call, event);
+    if (event.unlisted !== undefined) out.noteUnlessJson(`note: ${call.runnable(event.unlisted)}`);
     if (failed.length > 0) {
       out.noteUnlessJson(
         "Run this again when the other members are online, or choose a version that is stored here.",

@@ -74,3 +74,6 @@ export function originalOf(copy: string): string {
 
 export const isConflictCopy = (path: string): boolean =>
   /\.conflict-[0-9a-f]{8}(?:-\d+)?(?:\.[^./]+)?$/.test(path);
+
+export const isAtOrBelow = (path: string, top: string): boolean =>
+  top === "" || `${path}/`.startsWith(`${top}/`);

@@ -6,6 +6,14 @@ import type { SealedVector } from "../../../scopes/scope-deletions.ts";
 import type { WriterStamp } from "../../../state/write.ts";
 import { blockKeyBytes } from "./blocks.ts";
 import { readId } from "./commit.ts";
+import {
+  decodeHistory,
+  decodePast,
+  encodeHistory,
+  encodePast,
+  type History,
+  type PastEntry,
+} from "./history.ts";
 
 /** Where a sealed block is, and its key. `hash` is that of its plaintext. */
 export type BlockRef = {
@@ -25,10 +33,15 @@ export type LogRecord =
    */
   | { readonly kind: "pack" | "lost" | "segment"; readonly blocks: readonly BlockRef[] }
   /** The writer had nothing more to send. It adds its vector if it held nothing back either. */
-  | { readonly kind: "end"; readonly vector: SealedVector | undefined };
+  | { readonly kind: "end"; readonly vector: SealedVector | undefined }
+  /** Only in the sections of a history. */
+  | { readonly kind: "past"; readonly entry: PastEntry }
+  /** Only as the last record of a checkpoint. */
+  | { readonly kind: "history"; readonly history: History };
 
 /** A record begins with its index here. A zero begins the padding. */
-const kinds = [undefined, "bundle", "pack", "lost", "segment", "end"] as const;
+const kinds = [undefined, "bundle", "pack", "lost", "segment", "end", "past"] as const;
+const historyVersion = 1;
 
 /** What a block adds to a record. */
 export const blockRefBytes = 72;
@@ -69,12 +82,17 @@ function decodeVector(bytes: Uint8Array): SealedVector {
 
 function bodyOf(record: LogRecord): Uint8Array {
   if (record.kind === "bundle") return record.bundle;
+  if (record.kind === "past") return encodePast(record.entry);
+  if (record.kind === "history") return encodeHistory(record.history);
   if (record.kind !== "end") return encodeBlocks(record.blocks);
   return record.vector === undefined ? new Uint8Array(0) : encodeVector(record.vector);
 }
 
 export function writeRecord(out: BinaryWriter, record: LogRecord): void {
-  out.u8(kinds.indexOf(record.kind)).prefixed(bodyOf(record));
+  // 0.8.0 takes an unknown kind for damage, so the history follows the zero at which it stops.
+  if (record.kind === "history") out.u8(0).u8(historyVersion);
+  else out.u8(kinds.indexOf(record.kind));
+  out.prefixed(bodyOf(record));
 }
 
 /** Throws `BAD_FORMAT`. */
@@ -85,8 +103,11 @@ export function decodeRecords(bytes: Uint8Array): LogRecord[] {
     const kind = kinds[number] ?? badFormat("a record of unknown kind");
     const body = reader.prefixed(bytes.length);
     if (kind === "bundle") records.push({ kind, bundle: body });
+    else if (kind === "past") records.push({ kind, entry: decodePast(body) });
     else if (kind !== "end") records.push({ kind, blocks: decodeBlocks(body) });
     else records.push({ kind, vector: body.length === 0 ? undefined : decodeVector(body) });
   }
+  if (reader.remaining > 0 && reader.u8() === historyVersion)
+    records.push({ kind: "history", history: decodeHistory(reader.prefixed(bytes.length)) });
   return records;
 }

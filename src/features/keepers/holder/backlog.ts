@@ -5,6 +5,7 @@ import type { RawBatchRecord } from "../../../state/change-feed.ts";
 import { timestampMs } from "../../../state/hybrid-clock.ts";
 import type { BlockReader } from "./block-reader.ts";
 import { Batch, type Item } from "./items.ts";
+import { type Destination, destinationOf, Destinations, type Half, sourceOf } from "./moves.ts";
 import type { Parts } from "./parts.ts";
 
 /** An entry that is not in the log, and why. Without a reason, it is simply not its turn yet. */
@@ -12,6 +13,10 @@ export type Unsent = {
   readonly item: Item;
   readonly why?: Reason | undefined;
   readonly doneBytes?: number;
+  /** Set for a deletion that has the reason of its destination. */
+  readonly waitsForMove?: true;
+  /** The room that it lacks on the keeper, in all. */
+  readonly wantedBytes?: number | undefined;
 };
 
 type Waiting = {
@@ -22,7 +27,12 @@ type Waiting = {
   state: "due" | "held";
   readonly foundMs: number;
   readonly hasRemovals: boolean;
-  readonly lacksRoom: boolean;
+  readonly obstacle: Reason | undefined;
+  /** The least that one of its entries wants, or Infinity. */
+  readonly wantedBytes: number;
+  /** Its files that the log lacks, and its deletions that are held back. */
+  readonly destinations: readonly Destination[];
+  readonly sources: readonly Half[];
 };
 
 /** A batch whose turn has come. Its large files wait for a later turn, unless `takesLarge`. */
@@ -64,8 +74,40 @@ export class Backlog {
     return this.#waiting.values().some(({ hasRemovals }) => hasRemovals);
   }
 
+  /** Why entries wait that this node could send. Those whose content it lacks may wait for ever. */
+  get waitsToSend(): Reason | undefined {
+    return this.#waiting.values().find(({ obstacle }) => obstacle)?.obstacle;
+  }
+
   get lacksRoom(): boolean {
-    return this.#waiting.values().some(({ lacksRoom }) => lacksRoom);
+    return this.wantedBytes > 0;
+  }
+
+  /** The room for the smallest entry that does not fit, or 0. */
+  get wantedBytes(): number {
+    const least = this.#waiting
+      .values()
+      .reduce((bytes, each) => Math.min(bytes, each.wantedBytes), Infinity);
+    return least === Infinity ? 0 : least;
+  }
+
+  /** The files that the log lacks, once `left` has replaced the batches with those numbers. */
+  destinations(left: ReadonlyMap<number, readonly Unsent[]> = new Map()): Destinations {
+    const others = [...this.#waiting].flatMap(([number, each]) =>
+      left.has(number) ? [] : each.destinations,
+    );
+    return new Destinations([...others, ...this.#destinationsOf([...left.values()].flat())]);
+  }
+
+  /** Makes the deletions due whose destinations have been sent. Returns true if there are any. */
+  releaseMoves(): boolean {
+    const held = [...this.#waiting.values()].filter(({ sources }) => sources.length > 0);
+    const destinations = held.length > 0 ? this.destinations() : undefined;
+    const free = held.filter(({ sources }) =>
+      sources.some((each) => !destinations!.obstacleOf(each)),
+    );
+    for (const waiting of free) waiting.state = "due";
+    return free.length > 0;
   }
 
   /** All batches up to this number are in the log. */
@@ -83,7 +125,7 @@ export class Backlog {
       [this.#epoch, this.#scanned] = [ledger.epoch, ledger.position.cursor];
     }
     this.#checksBlocks =
-      ledger.position.isBroken || ledger.hadLost || this.#recheckedEpoch === ledger.epoch;
+      ledger.position.damage !== "none" || ledger.hadLost || this.#recheckedEpoch === ledger.epoch;
     return sync.copy.state.batchRecordsAfter(this.#scanned, sliceBytes);
   }
 
@@ -129,8 +171,15 @@ export class Backlog {
       rank: small.length > 0 ? sum : afterSmallFiles + sum,
       state: due.length > 0 ? "due" : "held",
       foundMs: this.#waiting.get(number)?.foundMs ?? clock.monotonicMs(),
+      obstacle: left.find(({ why }) => why?.code !== "noContent" && why?.code !== "sealedDamaged")
+        ?.why,
       hasRemovals: left.some(({ item }) => item.isRemoval),
-      lacksRoom: left.some(({ why }) => why?.code === "keeperFull"),
+      wantedBytes: left.reduce(
+        (least, each) => Math.min(least, each.wantedBytes ?? Infinity),
+        Infinity,
+      ),
+      destinations: this.#destinationsOf(left),
+      sources: left.flatMap(({ item, waitsForMove }) => (waitsForMove ? sourceOf(item)! : [])),
     });
   }
 
@@ -158,12 +207,19 @@ export class Backlog {
       }));
   }
 
+  #destinationsOf(left: readonly Unsent[]): Destination[] {
+    const { ledger } = this.#parts;
+    return left.flatMap(
+      ({ item, why }) => (!ledger.hasEntry(item.hash) && destinationOf(item, why)) || [],
+    );
+  }
+
   /** A version whose content this node has never had is not its data, unless it has replaced a file that is. */
   #lackOf(left: readonly Unsent[]): Lack {
     const contents = this.#parts.contents();
     const own = left.filter(
       ({ item: { entry, file }, why }) =>
-        why?.code !== "noContent" || contents?.dependsOn(entry.key, file!) !== false,
+        why?.code !== "noContent" || !file || contents?.dependsOn(entry.key, file) !== false,
     );
     const lack = sumOf(
       own.map(({ item, why, doneBytes = 0 }) => ({

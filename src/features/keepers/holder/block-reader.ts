@@ -1,4 +1,5 @@
 /** Reads blocks from the keeper, or from the folder, and remembers which objects have failed. */
+import { CoterieError } from "../../../core/errors.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import type { FetchedBlock } from "../../folders/engine/parts.ts";
 import {
@@ -10,13 +11,26 @@ import {
 } from "../../folders/model/content.ts";
 import { openBlock } from "../format/blocks.ts";
 import { idOf } from "../format/commit.ts";
-import type { BlockRef } from "../format/records.ts";
+import { type BlockRef, decodeRecords, type LogRecord } from "../format/records.ts";
 import { keeperLimits } from "../limits.ts";
 import type { Range } from "../protocol.ts";
 import type { Parts } from "./parts.ts";
 
 /** A file's hash lists and chunks. Unless `isWhole`, a list is nowhere to be found, and what it names is left out. */
 export type FileBlocks = { readonly blocks: readonly Block[]; readonly isWhole: boolean };
+
+export const sizeOfAll = (blocks: readonly BlockRef[]): number =>
+  blocks.reduce((sum, { length }) => sum + length, 0);
+
+/** Returns a single undefined for what cannot be read. */
+function decode(plain: Uint8Array | undefined): (LogRecord | undefined)[] {
+  try {
+    if (plain !== undefined) return decodeRecords(plain);
+  } catch (error) {
+    if (!(error instanceof CoterieError) || error.code !== "BAD_FORMAT") throw error;
+  }
+  return [undefined];
+}
 
 /** Returns the runs of pages that contain the blocks. */
 export function pagesOf(refs: readonly BlockRef[], pageBytes: number): Range[] {
@@ -43,7 +57,7 @@ export class BlockReader {
   readonly #parts: Parts;
   readonly #onDamage: () => void;
   /** Valid for one epoch of the ledger. */
-  #failed = { epoch: 0, objects: new Set<string>() };
+  #failed = { epoch: 0, objects: new Set<string>(), blocks: new Set<string>() };
 
   constructor(parts: Parts, onDamage: () => void) {
     this.#parts = parts;
@@ -52,7 +66,34 @@ export class BlockReader {
 
   /** The objects that did not have a block which the ledger expects there. */
   get failedObjects(): ReadonlySet<string> {
-    return this.#failed.epoch === this.#parts.ledger.epoch ? this.#failed.objects : new Set();
+    return this.#failures.objects;
+  }
+
+  /** True if the last read of this block has failed. */
+  hasFailed(hash: string): boolean {
+    return this.#failures.blocks.has(`${this.#parts.ledger.find(hash)?.object} ${hash}`);
+  }
+
+  noteFailed(object: string): void {
+    const { objects } = this.#failures;
+    if (objects.has(object)) return;
+    objects.add(object);
+    this.#onDamage();
+  }
+
+  get #failures() {
+    const { epoch } = this.#parts.ledger;
+    if (this.#failed.epoch !== epoch)
+      this.#failed = { epoch, objects: new Set(), blocks: new Set() };
+    return this.#failed;
+  }
+
+  /** Yields the records of an envelope and of its segments, and undefined for each part that is damaged. */
+  async *recordsIn(plain: Uint8Array | undefined): AsyncGenerator<LogRecord | undefined, void> {
+    for (const record of decode(plain)) {
+      if (record?.kind !== "segment") yield record;
+      else for (const block of record.blocks) yield* decode((await this.read([block]))[0]);
+    }
   }
 
   /** The blocks must be in one object. Resolves with undefined for each that is damaged. */
@@ -67,15 +108,11 @@ export class BlockReader {
       const bytes = openBlock({ key, sealed: pages.subarray(at, at + length) });
       return bytes !== undefined && idOf(bytes) === hash ? bytes : undefined;
     });
-    // A checkpoint may have deleted the object since its blocks were looked up.
-    const isDamaged = refs.some(
-      ({ hash }, at) => !blocks[at] && ledger.find(hash)?.object === object,
-    );
-    if (isDamaged && !this.failedObjects.has(object)) {
-      const { epoch } = ledger;
-      if (this.#failed.epoch !== epoch) this.#failed = { epoch, objects: new Set() };
-      this.#failed.objects.add(object);
-      this.#onDamage();
+    for (const [at, { hash }] of refs.entries()) {
+      // A checkpoint may have deleted the object since its blocks were looked up.
+      const isDamaged = !blocks[at] && ledger.find(hash)?.object === object;
+      this.#failures.blocks[isDamaged ? "add" : "delete"](`${object} ${hash}`);
+      if (isDamaged) this.noteFailed(object);
     }
     return blocks;
   }
@@ -85,8 +122,10 @@ export class BlockReader {
     hashes: Iterable<string>,
     take: (blocks: readonly FetchedBlock[]) => Promise<void>,
     signal?: AbortSignal,
+    findElsewhere?: (hash: string) => BlockRef | undefined,
   ): Promise<void> {
-    const refs = [...hashes].flatMap((hash) => this.#parts.ledger.find(hash) ?? []);
+    const { ledger } = this.#parts;
+    const refs = [...hashes].flatMap((hash) => ledger.find(hash) ?? findElsewhere?.(hash) ?? []);
     const queue = Map.groupBy(refs, ({ object }) => object)
       .values()
       .toArray();
@@ -109,6 +148,14 @@ export class BlockReader {
   /** Resolves with undefined for each block that the folder lacks. */
   async readLocal(hashes: readonly string[]): Promise<(Uint8Array | undefined)[]> {
     return (await this.#parts.contents()?.read(hashes)) ?? hashes.map(() => undefined);
+  }
+
+  /** The blocks must be in one object. Resolves with undefined for each that neither the folder nor the keeper has. */
+  async readAnywhere(refs: readonly BlockRef[]): Promise<(Uint8Array | undefined)[]> {
+    const local = await this.readLocal(refs.map(({ hash }) => hash));
+    const others = refs.filter((_, at) => local[at] === undefined);
+    const fetched = (others.length === 0 ? [] : await this.read(others)).values();
+    return local.map((bytes) => bytes ?? fetched.next().value);
   }
 
   async blocksOf({ hash, size }: FileContent): Promise<FileBlocks> {

@@ -2,6 +2,7 @@
 import { BinaryWriter, concatBytes } from "../../../core/codec.ts";
 import { type SealedBlock, sealBlock } from "../format/blocks.ts";
 import { idOf } from "../format/commit.ts";
+import type { History } from "../format/history.ts";
 import { type BlockRef, type LogRecord, writeRecord } from "../format/records.ts";
 import { keeperLimits } from "../limits.ts";
 import { type Fact, factOf } from "./ledger.ts";
@@ -13,8 +14,9 @@ export class Draft {
   readonly isCheckpoint: boolean;
   /** All that it has, for the ledger. */
   readonly facts: Fact[] = [];
-  readonly packs = new Set<string>();
-  readonly segments = new Set<string>();
+  /** The objects that it names, with their sizes. */
+  readonly packs = new Map<string, number>();
+  readonly segments = new Map<string, number>();
   /** The hashes of the blocks that it lists, or is about to. */
   readonly blocks = new Set<string>();
   /** Of the blocks that it has sealed. */
@@ -24,6 +26,7 @@ export class Draft {
   readonly #parts: Parts;
   readonly #uploads: Promise<void>[] = [];
   readonly #segmentRecords = new BinaryWriter();
+  readonly #history = new BinaryWriter();
   #inline = new BinaryWriter();
   #pack: HashedBlock[] = [];
   #packBytes = 0;
@@ -50,13 +53,23 @@ export class Draft {
   }
 
   async add(record: LogRecord): Promise<void> {
-    for (const { hash, object } of "blocks" in record ? record.blocks : []) {
+    for (const { hash, object, objectBytes } of "blocks" in record ? record.blocks : []) {
       this.blocks.add(hash);
-      this.packs.add(object);
+      this.packs.set(object, objectBytes);
     }
     this.facts.push(factOf(record));
     writeRecord(this.#inline, record);
     if (this.#inline.length >= this.#parts.sizes.segmentBytes) await this.#endSegment();
+  }
+
+  /** Call it at most once. */
+  addHistory(history: History): void {
+    for (const { packs, segments } of history.sections) {
+      for (const [id, bytes] of packs) this.packs.set(id, bytes);
+      for (const [id, bytes] of segments) this.segments.set(id, bytes);
+    }
+    this.facts.push({ kind: "history", history });
+    writeRecord(this.#history, { kind: "history", history });
   }
 
   /** Call it before adding the entries of these blocks, so that readers can fetch them at once. */
@@ -71,7 +84,11 @@ export class Draft {
     await this.endPack();
     if (this.#inline.length > this.#parts.sizes.inlineBytes) await this.#endSegment();
     await Promise.all(this.#uploads.splice(0));
-    const plain = concatBytes(this.#segmentRecords.view(), this.#inline.view());
+    const plain = concatBytes(
+      this.#segmentRecords.view(),
+      this.#inline.view(),
+      this.#history.view(),
+    );
     return concatBytes(plain, new Uint8Array(this.#paddingOf(plain.length)));
   }
 
@@ -80,7 +97,7 @@ export class Draft {
     this.#inline = new BinaryWriter();
     const segment = { hash: idOf(plain), ...sealBlock(this.#parts.random, plain) };
     const blocks = await this.#upload([segment]);
-    this.segments.add(blocks[0]!.object);
+    this.segments.set(blocks[0]!.object, blocks[0]!.objectBytes);
     writeRecord(this.#segmentRecords, { kind: "segment", blocks });
   }
 

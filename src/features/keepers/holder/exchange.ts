@@ -3,7 +3,6 @@ import { BackgroundTask } from "../../../core/background-task.ts";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import type { PeerId } from "../../../core/ports.ts";
 import type { Lack } from "../../../durability/amount.ts";
 import { Obstacle } from "../../../durability/data-set.ts";
 import { because, type Reason } from "../../../durability/reasons.ts";
@@ -15,19 +14,24 @@ import { Appender } from "./appender.ts";
 import { Backlog } from "./backlog.ts";
 import { BlockReader } from "./block-reader.ts";
 import { Checkpoint } from "./checkpoint.ts";
+import type { ExchangeStatus } from "./exchange-status.ts";
 import { Garbage } from "./garbage.ts";
-import { Ledger, type Position } from "./ledger.ts";
-import { nextStep } from "./next-step.ts";
-import { mayAppend, Outdated, type Parts } from "./parts.ts";
+import { Ledger } from "./ledger.ts";
+import { type Damage, nextStep } from "./next-step.ts";
+import { mayAppend, Outdated, type Parts, periodOf } from "./parts.ts";
+import { Past } from "./past.ts";
 import { Remote } from "./remote.ts";
 import { type Recovery, RemoteLog } from "./remote-log.ts";
+import { Survey } from "./survey.ts";
 
 export type RoundOptions = {
   /** A user waits, so nothing is left to other writers or to a later retry. */
-  readonly isUrgent?: true;
+  readonly isUrgent?: boolean;
   /** Reads everything back, and tries again to replace what is lost. */
   readonly verifies?: true;
   readonly recovery?: Recovery;
+  /** Has the keeper check all its packs. */
+  readonly probes?: true;
 };
 
 /** How a round ended. */
@@ -40,29 +44,6 @@ export type Outcome = {
   readonly failure: Reason | undefined;
 };
 
-export type ExchangeStatus = {
-  /** `settled`: the keeper has everything, and no round is due. */
-  readonly phase: "reading" | "sending" | "checkpoint" | "waiting" | "settled";
-  /** As far as the feed has been compared with the log. */
-  readonly lack: Lack;
-  readonly failure: Reason | undefined;
-  /** The round in progress. `movedBytes` are those that it has received while it reads, and later those that it has sent. */
-  readonly round: { readonly forMs: number; readonly movedBytes: number } | undefined;
-  /** True if the last round has failed or held entries back. */
-  readonly isRetrying: boolean;
-  /** True while blocks are being fetched, in a round or for the folder. */
-  readonly isFetching: boolean;
-  /** True if entries are held back because the keeper is full. */
-  readonly lacksRoom: boolean;
-  /** Undefined until the keeper has answered. */
-  readonly usedBytes: number | undefined;
-  readonly freeBytes: number | undefined;
-  /** True while the log lists blocks that nobody has replaced yet. */
-  readonly hasLostBlocks: boolean;
-  /** The signer of the commit that stops all rounds. */
-  readonly formerWriter: PeerId | undefined;
-} & Pick<Position, "incident" | "latest">;
-
 /** Each restart means that another writer has made progress. */
 const restartsMax = 8;
 /** A backlog of this many batches costs little, so every round tries it again. */
@@ -70,10 +51,15 @@ const cheapBacklog = 16;
 const busyFolderMs = 1_000;
 const catchUpPollMs = 20;
 
+const isFull = (error: unknown): boolean =>
+  error instanceof Obstacle && error.why.code === "keeperFull";
+
 export class Exchange {
   readonly place: Place;
   readonly sync: ScopeSync;
   readonly blocks: BlockReader;
+  readonly past: Past;
+  readonly survey: Survey;
   readonly #parts: Parts;
   readonly #task: BackgroundTask;
   readonly #log: RemoteLog;
@@ -114,9 +100,11 @@ export class Exchange {
     this.#task = task;
     this.blocks = new BlockReader(parts, () => task.within(0));
     this.#log = new RemoteLog(parts, this.blocks);
+    this.past = new Past(parts, this.blocks);
+    this.survey = new Survey(parts, this.#log, this.blocks);
     this.#backlog = new Backlog(parts, this.blocks);
-    this.#appender = new Appender(parts, this.#log, this.blocks, this.#backlog);
-    this.#garbage = new Garbage(parts, this.#log, this.blocks, this.#backlog);
+    this.#appender = new Appender(parts, this.#log, this.blocks, this.#backlog, this.past);
+    this.#garbage = new Garbage(parts, this.#log, this.blocks, this.#backlog, this.past);
   }
 
   /** What takes time in a large backlog is worked out only when it is read. */
@@ -144,6 +132,9 @@ export class Exchange {
       },
       usedBytes: this.#log.lastState?.usedBytes,
       freeBytes: this.#log.lastState?.freeBytes,
+      isDiskBound: this.#log.lastState?.isDiskBound === true,
+      cut: ledger.history?.cut,
+      damage: ledger.position.damage,
       hasLostBlocks: ledger.hasLost,
       formerWriter: this.#log.formerWriter,
       incident: ledger.position.incident,
@@ -153,7 +144,7 @@ export class Exchange {
 
   /** True if all commits are sealed to the members that have access now. */
   get isResealed(): boolean {
-    return this.#parts.ledger.position.audience === this.#log.audience;
+    return this.#log.isResealed;
   }
 
   /** Forgets that the keeper has lost data. */
@@ -200,6 +191,7 @@ export class Exchange {
   }
 
   stop(): Promise<void> {
+    this.past.close();
     return this.#task.stop(new CoterieError("ABORTED", "this node no longer uses it"));
   }
 
@@ -226,10 +218,11 @@ export class Exchange {
 
   /** Tells the keeper when data begins or ceases to wait for room. If that fails, the next round does. */
   async #reportRoom({ failure }: Outcome): Promise<void> {
-    const { remote } = this.#parts;
-    const lacksRoom = failure?.code === "keeperFull" || this.#backlog.lacksRoom;
-    if (lacksRoom === remote.lacksRoom) return;
-    remote.lacksRoom = lacksRoom;
+    const { remote, sizes } = this.#parts;
+    const wantedBytes =
+      this.#backlog.wantedBytes || (failure?.code === "keeperFull" ? sizes.packBytes : 0);
+    if (wantedBytes === remote.wantedBytes) return;
+    remote.wantedBytes = wantedBytes;
     if (this.#isConnected) await remote.state().catch(() => undefined);
   }
 
@@ -258,9 +251,10 @@ export class Exchange {
       try {
         this.#activity = "reading";
         await this.#log.beginRound(options.recovery);
+        if (reached === "start" && this.#mayRetryUnread(options)) await this.#log.retryUnread();
         this.#noteFilled(options.recovery !== undefined);
         if (reached === "start") reached = "read";
-        if (reached === "read" && options.verifies) await this.#readBack();
+        if (reached === "read") await this.#check(options);
         reached = "verified";
         await this.#write(options);
         return { isRead: true, lack: this.#backlog.lack, failure: undefined };
@@ -271,44 +265,51 @@ export class Exchange {
     }
   }
 
-  #noteFilled(isRecovery: boolean): void {
-    const { end, isBroken, number } = this.#parts.ledger.position;
-    // When no holder is left, whatever the keeper has is all there is.
-    if (isRecovery ? number > 0 : end !== "none" && !isBroken)
-      this.sync.onFilledByKeeper(end === "vector" && !isBroken);
+  /** Only a user's request reads a damaged log again, and only with keys that open all of it. */
+  #mayRetryUnread({ recovery, verifies }: RoundOptions): boolean {
+    if (this.#parts.ledger.position.damage !== "unread") return false;
+    return Boolean(recovery?.seeds.length) || (this.isResealed && Boolean(recovery ?? verifies));
   }
 
-  async #readBack(): Promise<void> {
-    const { breathe, ledger } = this.#parts;
-    const { first } = ledger.position;
-    if (first > 0) for await (const _ of this.#log.bundles(first)) await breathe();
-    const blocks = [...(await ledger.objects("blocks", breathe)).values()].flat();
-    await this.blocks.fetch(
-      blocks.map(({ hash }) => hash),
-      breathe,
-    );
-    // Another writer's checkpoint may have deleted objects meanwhile.
-    await this.#log.read();
-    if (ledger.position.first !== first) throw new Outdated();
+  #noteFilled(isRecovery: boolean): void {
+    const { damage, end, number } = this.#parts.ledger.position;
+    // When no holder is left, whatever the keeper has is all there is.
+    if (isRecovery ? number > 0 : end !== "none" && damage === "none")
+      this.sync.onFilledByKeeper(end === "vector" && damage === "none");
+  }
+
+  async #check({ probes, verifies }: RoundOptions): Promise<void> {
+    if (probes) await this.survey.probe();
+    if (!verifies) return;
+    await this.survey.readBack();
     this.#backlog.recheck();
   }
 
-  async #write({ isUrgent, verifies }: RoundOptions): Promise<void> {
-    const { clock, ledger } = this.#parts;
-    const isDamaged = this.#isDamaged();
-    if (isDamaged) this.#log.report("damaged");
+  async #write({ isUrgent = false, recovery, verifies }: RoundOptions): Promise<void> {
+    const { ledger } = this.#parts;
+    const damage = this.#damage();
+    if (damage !== "none") this.#log.report("damaged");
     const step = nextStep({
       mayAppend: mayAppend(this.#parts),
       isEmpty: ledger.position.number === 0,
-      isDamaged,
+      damage,
       isOutdated:
         !this.isResealed ||
         ledger.position.isStale ||
         this.#appender.hasMissedDeletion ||
         (verifies === true && ledger.hasLost),
     });
-    if (step === "giveUp") throw new Obstacle(because("sealedDamaged"));
+    const damaged = new Obstacle(because(damage === "unread" ? "unreadable" : "sealedDamaged"));
+    if (step === "giveUp") throw damaged;
     if (step === "checkpoint") await this.#checkpoint();
+    await this.#appendBacklog(isUrgent);
+    if (step === "appendOnly") throw damaged;
+    if (step === "repair") await this.#repair(isUrgent);
+    if (mayAppend(this.#parts) && !recovery && !verifies) await this.#freeGarbage(isUrgent);
+  }
+
+  async #appendBacklog(isUrgent: boolean): Promise<void> {
+    const { clock } = this.#parts;
     const beganMs = clock.monotonicMs();
     const retries = isUrgent || beganMs >= this.#retryAtMs || this.#backlog.size <= cheapBacklog;
     if (retries) this.#backlog.retry();
@@ -316,45 +317,72 @@ export class Exchange {
     // A large backlog gets a fiftieth of the time, so that a save costs the same beside it.
     if (retries)
       this.#retryAtMs = beganMs + Math.min(600_000, 50 * (clock.monotonicMs() - beganMs));
-    if (mayAppend(this.#parts)) await this.#freeGarbage(isUrgent);
   }
 
   /** A checkpoint takes the deletions that the keeper has no room for, and shrinks the log by what they delete. */
-  async #append(isUrgent = false): Promise<void> {
+  async #append(isUrgent: boolean): Promise<void> {
+    const { ledger, sizes } = this.#parts;
     this.#activity = "sending";
     try {
       await this.#appender.run(isUrgent);
     } catch (error) {
-      const isFull = error instanceof Obstacle && error.why.code === "keeperFull";
-      if (!isFull || !this.#backlog.hasRemovals || this.#log.kept.last === 0) throw error;
+      const mayFree = this.#backlog.hasRemovals || this.past.hasVersions;
+      if (!isFull(error) || !mayFree || this.#log.kept.last === 0) throw error;
       await this.#log.read(true);
-      await this.#checkpoint();
+      if (ledger.position.damage !== "none") throw error;
+      await this.#checkpoint(sizes.paddingBytes);
       await this.#appender.run(isUrgent);
     }
   }
 
-  async #checkpoint(): Promise<void> {
+  /** The damaged part may have the only versions of what is still held back, so the log stays until that is sent. */
+  async #repair(isUrgent: boolean): Promise<void> {
+    const { waitsToSend } = this.#backlog;
+    if (waitsToSend !== undefined) throw new Obstacle(waitsToSend);
+    await this.#log.checkTakenIn();
+    await this.#checkpoint();
+    await this.#append(isUrgent);
+  }
+
+  /** With `wantedBytes`, it frees space. */
+  async #checkpoint(wantedBytes?: number): Promise<void> {
+    const write = (addsSections: boolean): Promise<void> => {
+      if (this.#parts.ledger.position.damage === "unread") throw new Outdated();
+      return new Checkpoint(this.#parts, this.#log, this.blocks, this.past, {
+        wantedBytes,
+        addsSections,
+      }).write();
+    };
     this.#activity = "checkpoint";
-    await new Checkpoint(this.#parts, this.#log, this.blocks).write();
+    try {
+      await write(true);
+    } catch (error) {
+      if (!isFull(error) || periodOf(this.#parts) === 0) throw error;
+      await this.#log.read(true);
+      await write(false);
+    }
   }
 
   /** Objects whose blocks are listed as lost are known damage, which another checkpoint would not change. */
-  #isDamaged(): boolean {
+  #damage(): Damage {
     const { ledger } = this.#parts;
-    const { isBroken, damaged } = this.#log.kept;
-    if (isBroken || ledger.position.isBroken) return true;
-    const found = [...damaged, ...this.blocks.failedObjects];
-    return found.some((object) => !ledger.listsAsLost(object));
+    if (ledger.position.damage !== "none") return ledger.position.damage;
+    if (this.#log.kept.isBroken) return "repairable";
+    return this.#log.damaged.values().some((object) => !ledger.listsAsLost(object))
+      ? "objects"
+      : "none";
   }
 
-  async #freeGarbage(isUrgent = false): Promise<void> {
+  async #freeGarbage(isUrgent: boolean): Promise<void> {
     const dueInMs = this.#garbage.dueInMs(isUrgent);
     if (dueInMs === undefined) return;
     // The next changes of a busy folder may need the blocks again, as after a rename.
     if (dueInMs > 0 || this.#parts.contents()?.isIdle() === false)
       return this.#task.within(dueInMs || busyFolderMs);
     this.#activity = "checkpoint";
-    if (!(await this.#garbage.free(() => this.#checkpoint()))) return;
-    await this.#append(isUrgent);
+    const hasFreed = await this.#garbage.free((wantedBytes) => this.#checkpoint(wantedBytes));
+    if (hasFreed) await this.#append(isUrgent);
+    // History expires although nothing changes.
+    this.#task.within(this.#garbage.dueInMs(false) ?? Infinity);
   }
 }

@@ -7,12 +7,14 @@ import type { VersionedEntry } from "../../../state/merge.ts";
 import { keyRefOf } from "../../../state/storage/tables.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
 import type { FileContent } from "../../folders/model/content.ts";
+import type { Version } from "../../folders/model/planner.ts";
 import { isPathKey, versionOf } from "../../folders/store/versions.ts";
 
 export type Item = VersionedEntry & {
   readonly index: number;
   readonly entryBytes: number;
-  readonly isPath: boolean;
+  /** Set if it is a path of a folder. */
+  readonly version: Version | undefined;
   /** Set if it is a version of a file that has blocks. */
   readonly file: FileContent | undefined;
   /** True if it deletes or compacts, so that a full keeper must take it. */
@@ -37,7 +39,8 @@ export class Batch {
       if (!isWanted(hash)) return [];
       const entry = decodeEntry(encoded);
       const isPath = isPathKey(keyRefOf(scopeNamespace, entry));
-      const content = isPath ? versionOf({ encoded, writer, stamp }).content : undefined;
+      const version = isPath ? versionOf({ encoded, writer, stamp }) : undefined;
+      const content = version?.content;
       const file = content?.kind === "file" && content.size > 0 ? content : undefined;
       const isRemoval =
         entry.body === undefined || entry.range !== undefined || content?.kind === "deleted";
@@ -48,7 +51,7 @@ export class Batch {
         stamp,
         hash,
         entryBytes: encoded.length,
-        isPath,
+        version,
         file,
         isRemoval,
       };

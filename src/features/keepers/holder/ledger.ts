@@ -5,34 +5,39 @@
 import {
   BinaryReader,
   BinaryWriter,
-  concatBytes,
+  bytesKey,
   decodeUtf8,
   encodeUtf8,
 } from "../../../core/codec.ts";
 import { fromHex } from "../../../core/hex.ts";
-import { publicKeyOf } from "../../../core/ids.ts";
-import type { PeerId, Row, Store } from "../../../core/ports.ts";
+import type { PeerId, Store } from "../../../core/ports.ts";
+import { scopeNamespace } from "../../../scopes/genesis.ts";
 import { decodeBundle } from "../../../state/format/bundle.ts";
-import { keyAfter, prefixEnd } from "../../../state/storage/tables.ts";
+import { decodeEntry } from "../../../state/format/entry.ts";
+import { writerOf } from "../../../state/format/header.ts";
+import { keyRefOf } from "../../../state/storage/tables.ts";
 import type { WriterStamp } from "../../../state/write.ts";
-import { noHash } from "../format/commit.ts";
+import { isPathKey } from "../../folders/store/versions.ts";
+import { idOf, noHash } from "../format/commit.ts";
+import { decodeHistory, encodeHistory, type History } from "../format/history.ts";
 import { type BlockRef, decodeBlocks, encodeBlocks, type LogRecord } from "../format/records.ts";
+import { LedgerRows } from "./ledger-rows.ts";
+import type { Damage } from "./next-step.ts";
+import { type LoggedPath, PathRows } from "./path-rows.ts";
 
-const table = 48;
-const format = 1;
-const parts = { position: 0, entries: 1, blocks: 2, lost: 3, lostObjects: 4, spans: 5 } as const;
+const format = 2;
 const entryHashBytes = 16;
-const rowsPerSlice = 512;
 const present = Uint8Array.of(1);
 
 /** The keeper has lost what it had confirmed. This stays on record until `keeper verify`. */
 export type Incident = { readonly kind: "rolledBack" | "damaged"; readonly at: number };
 
-/** The last count of the garbage. `keptBytes` looked like garbage just after a checkpoint, which had reasons to keep it. */
+/** The last count of the garbage. `keptBytes` looked like garbage just after a checkpoint, which had reasons to keep it. `wantedBytes` is the room that live data waited for. */
 export type Count = {
   readonly number: number;
   readonly usedBytes: number;
   readonly keptBytes: number;
+  readonly wantedBytes: number;
   readonly at: number;
 };
 
@@ -46,10 +51,10 @@ export type Position = {
   readonly hash: string;
   /** The hash of the next commit, while only some of its rows are here. */
   readonly partial: string | undefined;
-  /** That of all commits, or `mixed`. */
-  readonly audience: string;
-  /** True if a commit or a segment could not be read. */
-  readonly isBroken: boolean;
+  /** The different ones of its commits. Two are enough to tell that they are not all the same. */
+  readonly audiences: readonly string[];
+  /** Of its commits and segments. */
+  readonly damage: Exclude<Damage, "objects">;
   /** True if it has a value whose deletion this node has collected. */
   readonly isStale: boolean;
   /** The strongest `end` record that it has. */
@@ -71,13 +76,13 @@ const start: Position = {
   number: 0,
   hash: noHash,
   partial: undefined,
-  audience: "",
-  isBroken: false,
+  audiences: [],
+  damage: "none",
   isStale: false,
   end: "none",
   cursor: 0,
   collected: "0",
-  counted: { number: 0, usedBytes: 0, keptBytes: 0, at: 0 },
+  counted: { number: 0, usedBytes: 0, keptBytes: 0, wantedBytes: 0, at: 0 },
   latest: undefined,
   incident: undefined,
 };
@@ -85,102 +90,129 @@ const start: Position = {
 /** What the ledger needs of a record. A draft keeps only this, so that a checkpoint does not hold the whole state in memory. */
 export type Fact =
   | Exclude<LogRecord, { kind: "bundle" }>
-  | { readonly kind: "entries"; readonly hashes: readonly Uint8Array[] };
+  | {
+      readonly kind: "entries";
+      readonly hashes: readonly Uint8Array[];
+      readonly paths: readonly LoggedPath[];
+    };
 
 export function factOf(record: LogRecord): Fact {
   if (record.kind !== "bundle") return record;
-  const { entries, tree } = decodeBundle(record.bundle);
-  return { kind: "entries", hashes: Array.from(entries.keys(), (index) => tree.leaf(index)!) };
+  const { entries, header, tree } = decodeBundle(record.bundle);
+  const [writer, { stamp }] = [writerOf(header), header];
+  const all = Array.from(entries, ([index, encoded]) => ({
+    hash: tree.leaf(index)!,
+    writer,
+    stamp,
+    encoded,
+  }));
+  const paths = all.filter(({ encoded }) =>
+    isPathKey(keyRefOf(scopeNamespace, decodeEntry(encoded))),
+  );
+  return { kind: "entries", hashes: all.map(({ hash }) => hash), paths };
 }
 
 export class Ledger {
   /** Grows whenever the log may have lost entries or blocks. */
   epoch = 0;
-  readonly #store: Store;
-  readonly #prefix: Uint8Array;
+  readonly rows: LedgerRows;
+  readonly paths: PathRows;
   #position: Position;
+  #history: History | undefined;
 
   constructor(store: Store, keeper: PeerId) {
-    this.#store = store;
-    this.#prefix = concatBytes(Uint8Array.of(table), publicKeyOf(keeper).subarray(0, 8));
-    const row = store.get(this.#key(parts.position));
+    this.rows = new LedgerRows(store, keeper);
+    this.paths = new PathRows(this.rows);
+    const row = this.rows.get("position");
     const saved = row && (JSON.parse(decodeUtf8(row)) as Position);
     this.#position = saved?.format === format ? saved : start;
+    const history = this.#position.basis === "" ? undefined : this.rows.get("history");
+    this.#history = history && decodeHistory(history);
   }
 
   get position(): Position {
     return this.#position;
   }
 
+  /** That of the checkpoint. Undefined if 0.8.0 has written it, or the namespace is no folder. */
+  get history(): History | undefined {
+    return this.#history;
+  }
+
   update(change: Partial<Position>): void {
     const position = { ...this.#position, ...change };
     const row = encodeUtf8(JSON.stringify(position));
-    this.#store.transaction((tx) => tx.put(this.#key(parts.position), row));
+    this.rows.store.transaction((tx) => tx.put(this.rows.key("position"), row));
     this.#position = position;
   }
 
-  /** Leaves it without a basis, so that an interruption repeats this. */
+  /** Leaves it without a basis, so that an interruption repeats this. What the root key has unlocked stays. */
   async clear(breathe: () => Promise<void>): Promise<void> {
     this.epoch++;
+    this.#history = undefined;
     this.update({ ...start, incident: this.#position.incident });
-    for (const rows of this.#slices(this.#key(parts.entries), prefixEnd(this.#prefix))) {
-      this.#store.transaction((tx) => rows.forEach(({ key }) => tx.remove(key)));
+    for (const rows of this.rows.slices("entries", "history")) {
+      this.rows.store.transaction((tx) => rows.forEach(({ key }) => tx.remove(key)));
       await breathe();
     }
   }
 
-  add(fact: Fact): void {
-    const { hasLost } = this;
-    this.#store.transaction((tx) => {
+  add(fact: Fact, nowMs: number): void {
+    const { hasLost, rows } = this;
+    rows.store.transaction((tx) => {
       if (fact.kind === "entries") {
-        for (const hash of fact.hashes) tx.put(this.#entryKey(hash), present);
+        for (const each of fact.paths) if (!this.hasEntry(each.hash)) this.paths.add(each, nowMs);
+        for (const hash of fact.hashes)
+          tx.put(rows.key("entries", hash.subarray(0, entryHashBytes)), present);
       } else if (fact.kind === "end") {
         for (const { writer, stamp } of this.newerSpans(fact.vector?.spans ?? []))
-          tx.put(this.#key(parts.spans, writer), new BinaryWriter().u64(stamp).finish());
-      } else if (fact.kind !== "segment") {
+          tx.put(rows.key("spans", writer), new BinaryWriter().u64(stamp).finish());
+      } else if (fact.kind === "pack" || fact.kind === "lost") {
         for (const block of fact.blocks) {
           const hash = fromHex(block.hash);
-          const part = fact.kind === "pack" ? parts.blocks : parts.lost;
-          tx.put(this.#key(part, hash), encodeBlocks([block]));
-          if (fact.kind === "lost")
-            tx.put(this.#key(parts.lostObjects, fromHex(block.object)), present);
-          if (hasLost && fact.kind === "pack") tx.remove(this.#key(parts.lost, hash));
+          tx.put(rows.key(fact.kind === "pack" ? "blocks" : "lost", hash), encodeBlocks([block]));
+          if (fact.kind === "lost") tx.put(rows.key("lostObjects", fromHex(block.object)), present);
+          if (hasLost && fact.kind === "pack") tx.remove(rows.key("lost", hash));
         }
+      } else if (fact.kind === "history" && this.#position.number === 0) {
+        this.#setHistory(fact.history);
       }
     });
   }
 
   hasEntry(hash: Uint8Array): boolean {
-    return this.#store.get(this.#entryKey(hash)) !== undefined;
+    return this.rows.get("entries", hash.subarray(0, entryHashBytes)) !== undefined;
   }
 
   /** False for a block that is lost. */
   hasBlock(hash: string): boolean {
-    return this.#store.get(this.#key(parts.blocks, fromHex(hash))) !== undefined;
+    return this.rows.get("blocks", fromHex(hash)) !== undefined;
   }
 
   /** Also finds a block that is lost. */
   find(hash: string): BlockRef | undefined {
     if (this.#position.basis === "") return undefined; // Its rows are being cleared.
     const name = fromHex(hash);
-    const row =
-      this.#store.get(this.#key(parts.blocks, name)) ??
-      this.#store.get(this.#key(parts.lost, name));
+    const row = this.rows.get("blocks", name) ?? this.rows.get("lost", name);
     return row && decodeBlocks(row)[0];
   }
 
   /** True while a lost block has not been sent again. */
   get hasLost(): boolean {
-    return this.#hasAny(parts.lost);
+    return this.rows.first("lost") !== undefined;
   }
 
   /** True if the log has ever listed a block as lost. */
   get hadLost(): boolean {
-    return this.#hasAny(parts.lostObjects);
+    return this.rows.first("lostObjects") !== undefined;
   }
 
+  /** True if the checkpoint has kept the object although it was damaged. */
   listsAsLost(object: string): boolean {
-    return this.#store.get(this.#key(parts.lostObjects, fromHex(object))) !== undefined;
+    return (
+      this.rows.get("lostObjects", fromHex(object)) !== undefined ||
+      this.#history?.damaged.includes(object) === true
+    );
   }
 
   /** Resolves with the blocks of a part, by their objects. */
@@ -189,8 +221,7 @@ export class Ledger {
     breathe: () => Promise<void>,
   ): Promise<Map<string, BlockRef[]>> {
     const objects = new Map<string, BlockRef[]>();
-    const from = this.#key(parts[part]);
-    for (const rows of this.#slices(from, prefixEnd(from))) {
+    for (const rows of this.rows.slices(part)) {
       for (const block of rows.flatMap(({ value }) => decodeBlocks(value))) {
         if (objects.has(block.object)) objects.get(block.object)!.push(block);
         else objects.set(block.object, [block]);
@@ -203,30 +234,20 @@ export class Ledger {
   /** Returns the spans of a version vector that the log lacks. */
   newerSpans(spans: readonly WriterStamp[]): WriterStamp[] {
     return spans.filter(({ writer, stamp }) => {
-      const row = this.#store.get(this.#key(parts.spans, writer));
+      const row = this.rows.get("spans", writer);
       return row === undefined || new BinaryReader(row).u64() < stamp;
     });
   }
 
-  #hasAny(part: number): boolean {
-    const from = this.#key(part);
-    return [...this.#store.range({ from, to: prefixEnd(from), limit: 1 })].length > 0;
-  }
-
-  *#slices(first: Uint8Array, to: Uint8Array): Generator<Row[]> {
-    for (let from = first; ;) {
-      const rows = [...this.#store.range({ from, to, limit: rowsPerSlice })];
-      if (rows.length === 0) return;
-      yield rows;
-      from = keyAfter(rows.at(-1)!.key);
-    }
-  }
-
-  #entryKey(hash: Uint8Array): Uint8Array {
-    return this.#key(parts.entries, hash.subarray(0, entryHashBytes));
-  }
-
-  #key(part: number, name: Uint8Array = new Uint8Array(0)): Uint8Array {
-    return concatBytes(this.#prefix, Uint8Array.of(part), name);
+  #setHistory(history: History): void {
+    const { rows } = this;
+    const keys = history.sections.map(({ sealed }) => rows.key("unlocked", fromHex(idOf(sealed))));
+    const current = new Set(keys.map(bytesKey));
+    rows.store.transaction((tx) => {
+      tx.put(rows.key("history"), encodeHistory(history));
+      for (const { key } of [...rows.slices("unlocked")].flat())
+        if (!current.has(bytesKey(key))) tx.remove(key);
+    });
+    this.#history = history;
   }
 }

@@ -1,13 +1,16 @@
 /** What the parts of one exchange share. */
+import type { PeerId } from "../../../core/ports.ts";
 import { Obstacle } from "../../../durability/data-set.ts";
 import { because } from "../../../durability/reasons.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
 import type { Policy } from "../../../scopes/policy.ts";
 import type { ScopeSync } from "../../../scopes/scope-sync.ts";
 import { collectedRevision } from "../../../state/storage/deletions.ts";
+import { originOf } from "../../../trust/statement.ts";
 import type { FolderContents } from "../../folders/sealed-copies.ts";
 import type { KeepersDeps } from "../deps.ts";
-import type { Place } from "../format/commit.ts";
+import { type Place, readersOf } from "../format/commit.ts";
+import { keeperLimits } from "../limits.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Remote } from "./remote.ts";
 
@@ -39,3 +42,21 @@ export function checkClocks({ sync }: Parts): void {
 export function collectedOf({ sync }: Parts): string {
   return String(collectedRevision(sync.copy.store, scopeNamespace));
 }
+
+/** The members that commits are sealed to, and that may write. */
+export function writersOf({ policy }: Parts): PeerId[] {
+  return readersOf(policy()).filter((peer) => policy().accessOf(peer) === "write");
+}
+
+export function rootKeyOf({ identity, roster }: Parts): Uint8Array {
+  return originOf(roster.proofOf(identity.publicKey)!).rootPublicKey;
+}
+
+/** How long the keeper has a folder's earlier versions. Other namespaces have none. */
+export function historyMsOf(policy: Policy, keeper: PeerId): number {
+  if (!policy.inForce.has("folder")) return 0;
+  const ms = policy.keeperSetting(keeper)?.fields["historyMs"];
+  return typeof ms === "number" && ms >= 0 ? ms : keeperLimits.historyMs;
+}
+
+export const periodOf = ({ place, policy }: Parts): number => historyMsOf(policy(), place.keeper);

@@ -1,18 +1,16 @@
 /**
  * A holder's view of one keeper's log: it reads new commits into the state and the ledger, and appends drafts.
  *
- *  1. Only a writer's signature counts. Whatever else the keeper sends is damage.
+ *  1. Only a writer's signature counts. A former writer's stops the reading, and whatever else the keeper sends is left unread.
  *  2. A log that does not continue the known one is read from its start, and all that it lacks is sent again.
  *  3. A version vector is merged only if all commits before it were read.
  */
-import { CoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
 import { publicKeyOf } from "../../../core/ids.ts";
 import { invariant } from "../../../core/invariant.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { Obstacle } from "../../../durability/data-set.ts";
 import { because } from "../../../durability/reasons.ts";
-import { originOf } from "../../../trust/statement.ts";
 import {
   audienceOf,
   decodeCommit,
@@ -22,13 +20,14 @@ import {
   readersOf,
   type SignedCommit,
 } from "../format/commit.ts";
-import { decodeRecords, type LogRecord } from "../format/records.ts";
+import type { LogRecord } from "../format/records.ts";
 import { keeperLimits } from "../limits.ts";
 import type { KeeperState, StoredCommit } from "../protocol.ts";
 import type { BlockReader } from "./block-reader.ts";
 import type { Draft } from "./draft.ts";
-import { type Fact, factOf, type Incident } from "./ledger.ts";
-import { collectedOf, Outdated, type Parts } from "./parts.ts";
+import { Batch } from "./items.ts";
+import { type Fact, factOf, type Incident, type Position } from "./ledger.ts";
+import { collectedOf, Outdated, type Parts, rootKeyOf } from "./parts.ts";
 import { compare } from "./verdict.ts";
 
 /** What `keeper recover` allows: commits of former writers count, and these seeds open commits too. */
@@ -72,6 +71,21 @@ export class RemoteLog {
     return audienceOf(policy(), place.keeper);
   }
 
+  /** True if all commits are sealed to the members that have access now. */
+  get isResealed(): boolean {
+    return this.#parts.ledger.position.audiences.join() === this.audience;
+  }
+
+  /** The objects that the keeper or this node has found damaged. */
+  get damaged(): Set<string> {
+    return new Set([...this.kept.damaged, ...this.#blocks.failedObjects]);
+  }
+
+  /** The room for the blocks that a checkpoint moves. */
+  get repackBytes(): number {
+    return this.#parts.machine.isMetered ? 0 : this.kept.repackBytes;
+  }
+
   /** As `read`. The recovery applies until the next round begins. */
   beginRound(recovery: Recovery | undefined): Promise<void> {
     this.#recovery = recovery;
@@ -94,8 +108,8 @@ export class RemoteLog {
     const { number, hash } = ledger.position;
     if (number === kept.last && hash === kept.lastHash) return;
     await this.#checkNotReplaced();
-    // The keeper withholds or has lost the end of its log. Only a checkpoint can follow.
-    this.#markBroken();
+    // The keeper withholds or has lost the end of its log, or its last commit is damaged.
+    this.#markDamage(number === kept.last ? "repairable" : "unread");
     ledger.update({ number: kept.last, hash: kept.lastHash, partial: undefined });
   }
 
@@ -110,12 +124,39 @@ export class RemoteLog {
       const commit = this.#verify(stored);
       isWhole &&= commit?.number === next && (next === from || commit.previous === hash);
       [next, hash] = [stored.number + 1, idOf(stored.bytes)];
-      for await (const record of commit ? this.#records(commit) : [])
-        if (record.kind === "bundle") yield record.bundle;
+      for await (const record of commit ? this.#records(commit) : []) {
+        isWhole &&= record !== undefined;
+        if (record?.kind === "bundle") yield record.bundle;
+      }
     }
     if (isWhole && hash === this.#parts.ledger.position.hash) return;
     await this.#checkNotReplaced();
-    this.#markBroken();
+    this.#markDamage("repairable");
+  }
+
+  /** Starts over if all of the log can be read by now, as after a passing error, or once a file was put back. */
+  async retryUnread(): Promise<void> {
+    let next = this.kept.first;
+    for await (const stored of this.#stored(next)) {
+      const commit = this.#verify(stored);
+      if (commit?.number !== next++ || (stored.number === this.kept.first && !commit.isCheckpoint))
+        return;
+      for await (const record of this.#records(commit)) if (record === undefined) return;
+    }
+    if (next <= this.kept.last) return;
+    await this.#restart(this.kept.first);
+    await this.read();
+  }
+
+  /** Call it before replacing a damaged log. That may be another branch than the ledger's, with entries that this node has never had. */
+  async checkTakenIn(): Promise<void> {
+    const { breathe, ledger } = this.#parts;
+    for await (const bundle of this.bundles(this.kept.first)) {
+      await breathe();
+      if (new Batch(bundle).items((hash) => !ledger.hasEntry(hash)).length === 0) continue;
+      await this.#restart(this.kept.first);
+      throw new Outdated();
+    }
   }
 
   /** Resolves with false if another commit came first. That is read then, and the draft can be tried again. */
@@ -128,14 +169,14 @@ export class RemoteLog {
       previous: hash,
       isCheckpoint: draft.isCheckpoint || number === 0,
       audience,
-      packs: [...draft.packs],
-      segments: [...draft.segments],
+      packs: [...draft.packs.keys()],
+      segments: [...draft.segments.keys()],
       sealed,
     });
     if (!(await remote.append(bytes))) {
       await this.read();
-      const { isBroken, number: now } = ledger.position;
-      if (ledger.epoch === epoch && now > number && !isBroken) return false;
+      const { damage, number: now } = ledger.position;
+      if (ledger.epoch === epoch && now > number && damage === "none") return false;
       // An object is gone, which the ledger may have from a commit that the keeper has lost.
       if (ledger.epoch === epoch && now === number && draft.isCheckpoint)
         await this.#restart(this.kept.first);
@@ -166,7 +207,7 @@ export class RemoteLog {
   }
 
   async #seal(plain: Uint8Array): Promise<{ audience: string; sealed: Uint8Array }> {
-    const { envelopes, identity, place, policy, roster } = this.#parts;
+    const { envelopes, place, policy } = this.#parts;
     const [readers, { audience }] = [readersOf(policy()), this];
     if (readers.length > keeperLimits.readersMax) throw new Obstacle(because("tooManyReaders"));
     invariant(
@@ -174,8 +215,10 @@ export class RemoteLog {
         readers.every((peer) => policy().accessOf(peer) !== "none"),
       "a commit is sealed only to members with access",
     );
-    const { rootPublicKey } = originOf(roster.proofOf(identity.publicKey)!);
-    const sealed = await envelopes.seal([rootPublicKey, ...readers.map(publicKeyOf)], plain);
+    const sealed = await envelopes.seal(
+      [rootKeyOf(this.#parts), ...readers.map(publicKeyOf)],
+      plain,
+    );
     if (audience !== this.audience) throw new Outdated();
     return { audience, sealed };
   }
@@ -185,7 +228,9 @@ export class RemoteLog {
     this.#basis = `${toHex(sync.copy.state.storeId)} ${policy().keeperRemovedAt(place.keeper)}`;
     const verdict = compare(ledger.position, this.#basis, kept);
     if (verdict === "continues") return;
-    if (verdict === "rolledBack" || verdict === "damaged") this.report(verdict);
+    if (verdict === "damaged") return this.#markDamage("repairable");
+    if (verdict === "rolledBack") this.report(verdict);
+    if (verdict === "forked") this.report("damaged");
     if (verdict === "foreign" && ledger.position.basis !== "")
       ledger.update({ incident: undefined });
     return this.#restart(kept.first);
@@ -212,21 +257,21 @@ export class RemoteLog {
     if ((await this.#parts.remote.state()).first !== this.kept.first) throw new Outdated();
   }
 
-  #markBroken(): void {
+  #markDamage(damage: Exclude<Position["damage"], "none">): void {
     const { ledger } = this.#parts;
-    if (ledger.position.isBroken) return;
-    this.report("damaged");
-    ledger.update({ isBroken: true });
+    const known = ledger.position.damage;
+    if (known === "none") this.report("damaged");
+    if (known !== damage && known !== "unread") ledger.update({ damage });
   }
 
   /** Returns undefined unless a member that may have been a writer has signed it for this place in the log. */
   #verify({ number, bytes }: StoredCommit): SignedCommit | undefined {
-    const { place, policy, roster, sync } = this.#parts;
+    const { place, policy, sync } = this.#parts;
     const commit = decodeCommit(place, bytes);
     if (commit === undefined) return undefined;
     const { signer } = commit;
-    const isKeeper = policy().keeperSetting(signer) !== undefined || roster.isUntrusted(signer);
-    if (!sync.mayWrite(signer) && (isKeeper || !policy().everHolders.has(signer))) return undefined;
+    if (signer === place.keeper || !(sync.mayWrite(signer) || policy().everHolders.has(signer)))
+      return undefined;
     if (!("number" in commit)) throw new Obstacle(because("laterFormat"));
     return commit.number === number ? commit : undefined;
   }
@@ -238,13 +283,15 @@ export class RemoteLog {
     const isLinked = before.number === 0 ? commit?.isCheckpoint : commit?.previous === before.hash;
     if (!isLinked || (before.partial ?? hash) !== hash) {
       await this.#checkNotReplaced();
-      if (isResumed) {
+      const isNext =
+        commit !== undefined && before.number > 0 && stored.number === before.number + 1;
+      if (isResumed && commit !== undefined && (isNext || before.number === 0)) {
         // If the log is damaged instead, reading it from its start shows that.
         this.report("rolledBack");
         await this.#restart(this.kept.first);
         throw new Outdated();
       }
-      this.#markBroken();
+      this.#markDamage(isNext ? "repairable" : "unread");
     }
     if (commit !== undefined) await this.#ingest(commit, hash);
     this.#advance(stored.number, hash, commit);
@@ -253,14 +300,14 @@ export class RemoteLog {
 
   #advance(number: number, hash: string, commit?: Pick<SignedCommit, "audience" | "signer">): void {
     const { clock, ledger } = this.#parts;
-    const { audience, first } = ledger.position;
+    const { audiences, first } = ledger.position;
     ledger.update({
       first: first || number,
       number,
       hash,
       partial: undefined,
       ...(commit && {
-        audience: audience === "" || audience === commit.audience ? commit.audience : "mixed",
+        audiences: [...new Set([...audiences, commit.audience])].slice(0, 2),
         latest: { signer: commit.signer, at: Math.floor(clock.wallMs()) },
       }),
     });
@@ -268,10 +315,15 @@ export class RemoteLog {
 
   /** Returns the member on whose word the commit's entries are accepted. */
   #senderOf({ signer }: SignedCommit): PeerId {
-    const { identity, sync } = this.#parts;
+    const { identity, policy, roster, sync } = this.#parts;
     if (sync.mayWrite(signer)) return signer;
-    this.#recovery?.formerWriters.add(signer);
-    if (this.#recovery !== undefined) return identity.peer;
+    // Any member can claim to have had a copy, so two rented servers could plant changes together.
+    const isCredible =
+      !roster.isUntrusted(signer) || policy().rules.get(signer)?.access === "write";
+    if (this.#recovery !== undefined && isCredible) {
+      this.#recovery.formerWriters.add(signer);
+      return identity.peer;
+    }
     this.formerWriter = signer;
     throw new Obstacle(because("formerWriter"));
   }
@@ -284,25 +336,30 @@ export class RemoteLog {
       await breathe();
       const sender = this.#senderOf(commit);
       if (ledger.position.partial !== hash) ledger.update({ partial: hash });
+      if (record === undefined) {
+        await this.#checkNotReplaced();
+        this.#markDamage("unread");
+        continue;
+      }
       const outcome = record.kind === "bundle" && sync.ingestSealed(record.bundle, sender);
       if (outcome === "later") throw new Obstacle(because("entriesRefused"));
       if (outcome === "stale") ledger.update({ isStale: true });
-      if (outcome === "invalid") this.#markBroken();
+      if (outcome === "invalid") this.#markDamage("unread");
       else this.#note(factOf(record));
-      if (record.kind === "end" && record.vector && !ledger.position.isBroken)
+      if (record.kind === "end" && record.vector && ledger.position.damage === "none")
         sync.deletions.onSealedVector(sender, record.vector, clock.wallMs());
     }
   }
 
   #note(fact: Fact): void {
-    const { ledger } = this.#parts;
-    ledger.add(fact);
+    const { clock, ledger } = this.#parts;
+    ledger.add(fact, clock.wallMs());
     if (fact.kind !== "end" || ledger.position.end === "vector") return;
     ledger.update({ end: fact.vector ? "vector" : "feed" });
   }
 
-  /** Yields the records of a commit and its segments. What cannot be read marks the log as broken. */
-  async *#records(commit: SignedCommit): AsyncGenerator<LogRecord, void> {
+  /** Yields the records of a commit and its segments, and undefined for each part that cannot be read. */
+  async *#records(commit: SignedCommit): AsyncGenerator<LogRecord | undefined, void> {
     const { envelopes, identity } = this.#parts;
     const plain = await envelopes.open(
       [identity.seed, ...(this.#recovery?.seeds ?? [])],
@@ -310,26 +367,6 @@ export class RemoteLog {
     );
     if (plain === undefined && commit.audience !== this.audience)
       throw new Obstacle(because("notSealed"));
-    for (const record of this.#decode(plain)) {
-      if (record.kind !== "segment") {
-        yield record;
-        continue;
-      }
-      for (const block of record.blocks) {
-        const [segment] = await this.#blocks.read([block]);
-        if (segment === undefined) await this.#checkNotReplaced();
-        yield* this.#decode(segment);
-      }
-    }
-  }
-
-  #decode(plain: Uint8Array | undefined): LogRecord[] {
-    try {
-      if (plain !== undefined) return decodeRecords(plain);
-    } catch (error) {
-      if (!(error instanceof CoterieError) || error.code !== "BAD_FORMAT") throw error;
-    }
-    this.#markBroken();
-    return [];
+    yield* this.#blocks.recordsIn(plain);
   }
 }

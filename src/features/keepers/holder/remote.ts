@@ -25,7 +25,7 @@ export class Remote {
   /** The `get` calls that are under way. */
   openReads = 0;
   /** What each `state` call tells the keeper. */
-  lacksRoom = false;
+  wantedBytes = 0;
   readonly #calls: KeeperCalls;
   readonly #keeper: PeerId;
   readonly #scope: ScopeId;
@@ -39,8 +39,11 @@ export class Remote {
   }
 
   async state(beginsRound = false): Promise<KeeperState> {
-    const request = { kind: "state", beginsRound } as const;
-    const { body } = await this.#call(this.lacksRoom ? { ...request, lacksRoom: true } : request);
+    const { body } = await this.#call({
+      kind: "state",
+      beginsRound,
+      wantedBytes: this.wantedBytes,
+    });
     return decodeState(body);
   }
 

@@ -20,12 +20,14 @@ import {
 import { KeptCopy } from "./kept-copy.ts";
 import { Room } from "./quota.ts";
 
+type Want = { readonly bytes: number; readonly quotaBytes: number };
+
 type Kept = {
   readonly copy: KeptCopy;
   /** That of the setting when the copy was begun. */
   readonly removedAt: number;
-  /** The holders that have data which does not fit, each with the quota when it last said so. */
-  readonly waiting: Map<PeerId, number>;
+  /** The holders that have data which does not fit, each with the room that it wants, and the quota when it last said so. */
+  readonly waiting: Map<PeerId, Want>;
   checkAtMs?: number;
 };
 
@@ -38,10 +40,13 @@ export type KeptSummary = Pick<LogState, "isBroken" | "damaged"> & {
 /** Has the time at which the copy was last found intact. */
 const checkedFile = "checked";
 const upkeepMs = 3_600_000;
+const mendingMs = 1_000;
 /** Between two files of a scrub, which leaves most of a slow disk to the holders. */
 const scrubPauseMs = 50;
 
 export class KeeperServer {
+  /** As of the last request. See `Room`. */
+  isDiskBound = false;
   readonly #deps: KeepersDeps;
   readonly #kept = new Map<ScopeId, Kept>();
   /** The copies that had no room when a holder last asked, each with the quota of that time. */
@@ -80,11 +85,9 @@ export class KeeperServer {
   }
 
   list(): KeptSummary[] {
-    return Array.from(this.#kept, ([scope, { copy, waiting }]) => {
+    return Array.from(this.#kept, ([scope, { copy }]) => {
       const { isBroken, damaged } = copy.state;
-      const quotas = [...waiting].flatMap(([peer, quotaBytes]) =>
-        this.#policyOf(scope)?.accessOf(peer) === "write" ? quotaBytes : [],
-      );
+      const quotas = this.#wantsOf(scope).map(({ quotaBytes }) => quotaBytes);
       const isFull = this.#deps.quotaBytes() <= Math.max(this.#full.get(scope) ?? -1, ...quotas);
       return { scope, bytes: copy.diskBytes, isBroken, damaged, isFull };
     });
@@ -126,9 +129,8 @@ export class KeeperServer {
     if (this.#kept.get(scope)?.copy !== copy || this.#discarded().includes(scope))
       return { status: "rulesDiffer" };
     if (request.kind === "state") {
-      const { waiting } = this.#kept.get(scope)!;
-      if (request.lacksRoom) waiting.set(peer, this.#deps.quotaBytes());
-      else waiting.delete(peer);
+      this.#noteWant(scope, peer, request.wantedBytes);
+      if (copy.needsMending) this.#upkeep.within(mendingMs);
       return this.#state(scope, copy, room);
     }
     if (request.kind === "append") return this.#append(peer, scope, copy, request.bytes, room);
@@ -142,6 +144,21 @@ export class KeeperServer {
     const { policies, self } = this.#deps.node.scopes;
     const policy = policies.get(scope);
     return policy?.keepers().includes(self) ? policy : undefined;
+  }
+
+  /** A new want wakes the holders of the other copies, whose history may be in the way. */
+  #noteWant(scope: ScopeId, peer: PeerId, bytes = 0): void {
+    const { waiting } = this.#kept.get(scope)!;
+    if (bytes === 0) return void waiting.delete(peer);
+    const isNew = waiting.get(peer)?.bytes !== bytes;
+    waiting.set(peer, { bytes, quotaBytes: this.#deps.quotaBytes() });
+    for (const other of isNew ? this.#kept.keys() : []) if (other !== scope) this.#notify(other);
+  }
+
+  #wantsOf(scope: ScopeId): Want[] {
+    return [...this.#kept.get(scope)!.waiting].flatMap(([peer, want]) =>
+      this.#policyOf(scope)?.accessOf(peer) === "write" ? want : [],
+    );
   }
 
   #isConnected(peer: PeerId): boolean {
@@ -160,11 +177,16 @@ export class KeeperServer {
     const whole = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), 2 ** 47);
     if (room.freeBytes < sizes.packBytes) this.#full.set(scope, this.#deps.quotaBytes());
     else this.#full.delete(scope);
+    this.isDiskBound = room.isDiskBound;
+    const others = [...this.#kept.keys()].filter((other) => other !== scope);
+    const wanted = others.flatMap((other) => this.#wantsOf(other).map(({ bytes }) => bytes));
     const body = encodeState({
       ...copy.state,
       audience: audienceOf(this.#policyOf(scope)!, node.scopes.self),
       freeBytes: whole(room.freeBytes),
       repackBytes: whole(room.repackBytes),
+      wantedBytes: wanted.length === 0 ? 0 : Math.min(...wanted),
+      isDiskBound: room.isDiskBound,
     });
     return { status: "ok", body };
   }
@@ -182,8 +204,8 @@ export class KeeperServer {
     // A writer that has not heard of a denial must not seal anything more to that member.
     if (commit.audience !== audienceOf(this.#policyOf(scope)!, keeper))
       return { status: "rulesDiffer" };
-    const status = await copy.append(bytes, commit, (after) =>
-      room.allows(after, bytes.length, commit.isCheckpoint),
+    const status = await copy.append(bytes, commit, (after, newBytes) =>
+      room.allows(after, newBytes, commit.isCheckpoint),
     );
     if (status === "ok") this.#notify(scope, peer);
     return { status };
@@ -271,11 +293,15 @@ export class KeeperServer {
       await this.#turns.run(() => this.#loadAll());
       for (const [scope, kept] of this.#kept) {
         const { copy } = kept;
+        // A read error may have passed, or the operator may have put a file back.
+        if (copy.state.isBroken) await copy.load();
         await copy.sweep((uploader) => this.#isConnected(uploader));
+        await this.#mend(scope, copy);
         kept.checkAtMs ??= await this.#checkedAtMs(copy);
         if (Math.abs(clock.wallMs() - kept.checkAtMs) < keeperLimits.scrubMs) continue;
         const isIntact = await copy.scrub(() => clock.sleep(scrubPauseMs, signal));
         kept.checkAtMs = Math.floor(clock.wallMs());
+        await this.#mend(scope, copy);
         // Without the file, the next start finds the damage again.
         if (isIntact) {
           await files.write(
@@ -293,6 +319,15 @@ export class KeeperServer {
     } finally {
       if (this.#kept.size > 0 || !this.#isLoaded) this.#upkeep.within(upkeepMs);
     }
+  }
+
+  async #mend(scope: ScopeId, copy: KeptCopy): Promise<void> {
+    const files = await copy.mend();
+    if (files > 0)
+      this.#deps.log.warn("mended damaged files of a sealed copy; check the disk", {
+        scope,
+        files,
+      });
   }
 
   async #checkedAtMs({ name }: KeptCopy): Promise<number> {

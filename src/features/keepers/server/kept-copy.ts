@@ -2,7 +2,7 @@
  * One sealed copy on a keeper: a log of commits, and the objects that they name. It has no key, and merges nothing.
  *
  *  1. A commit is accepted only if it continues the log, and all its objects are on disk.
- *  2. A commit is on disk before it is confirmed, and before anything that it replaces is deleted.
+ *  2. A commit is on disk, with the spares of its files, before it is confirmed, and before anything that it replaces is deleted.
  *  3. While a commit cannot be read, no object from before the start is deleted, since that commit may name it.
  */
 import { concatBytes } from "../../../core/codec.ts";
@@ -13,11 +13,23 @@ import { type Commit, decodeCommit, idOf, noHash, type Place } from "../format/c
 import { keeperLimits } from "../limits.ts";
 import type { LogState, Range, StoredCommit } from "../protocol.ts";
 import type { SealedFiles } from "./sealed-files.ts";
+import { spareOf, Spares, withoutSpareSuffix } from "./spares.ts";
 
 const commitName = (number: number): string => `commit-${String(number).padStart(12, "0")}`;
-const objectPattern = /^[0-9a-f]{64}$/;
+/** Of all files but the commits themselves. */
+const loosePattern = /^(?:[0-9a-f]{64}|.+\.spare)$/;
+const hasId =
+  (id: string | undefined) =>
+  (bytes: Uint8Array): boolean =>
+    idOf(bytes) === id;
 
 export type Usage = Pick<LogState, "usedBytes" | "logBytes">;
+
+/** Holders are told the sizes without the spares, which they would take for garbage. */
+const withSpares = ({ usedBytes, logBytes }: Usage): Usage => ({
+  usedBytes: usedBytes + logBytes,
+  logBytes: 2 * logBytes,
+});
 
 type Log = Omit<LogState, "damaged">;
 const emptyLog: Log = {
@@ -35,9 +47,13 @@ export class KeptCopy {
   readonly #place: Place;
   readonly #turns = new Semaphore(1);
   #log = emptyLog;
-  /** The sizes of the log's commits by number, and of the objects that they name. */
-  #commits = new Map<number, number>();
+  readonly #spares: Spares;
+  /** By number. One that was damaged at the start has no id. */
+  #commits = new Map<number, { readonly bytes: number; readonly id: string | undefined }>();
+  /** The sizes of the objects that the commits name. */
   #named = new Map<string, number>();
+  /** The names of the commits and segments, which have spares. */
+  #logFiles = new Set<string>();
   /** Files that the log does not need. Those with an uploader may be named by its next commit. */
   readonly #loose = new Map<string, { readonly bytes: number; readonly uploader?: PeerId }>();
   readonly #damaged = new Set<string>();
@@ -49,6 +65,7 @@ export class KeptCopy {
     this.#files = files;
     this.name = name;
     this.#place = place;
+    this.#spares = new Spares(files, name);
   }
 
   get state(): LogState {
@@ -57,16 +74,25 @@ export class KeptCopy {
   }
 
   get usage(): Usage {
-    return this.#log;
+    return withSpares(this.#log);
+  }
+
+  get needsMending(): boolean {
+    return this.#spares.needsMending;
   }
 
   /** All that it has on disk, or is writing. */
   get diskBytes(): number {
-    return this.#log.usedBytes + this.#looseBytes + this.#writingBytes;
+    return this.usage.usedBytes + this.#looseBytes + this.#writingBytes;
   }
 
   load(): Promise<void> {
     return this.#turns.run(() => this.#load());
+  }
+
+  /** See `Spares.mend`. */
+  mend(): Promise<number> {
+    return this.#turns.run(() => this.#mend());
   }
 
   /** Notices if the directory was deleted or rolled back under the running daemon. */
@@ -87,10 +113,10 @@ export class KeptCopy {
   async commits(from: number): Promise<StoredCommit[]> {
     const page: StoredCommit[] = [];
     let pageBytes = 0;
-    for (const [number, size] of this.#commits) {
+    for (const [number, { bytes: size, id }] of this.#commits) {
       if (number < from) continue;
       if (page.length > 0 && (pageBytes += size) > keeperLimits.commitPageBytes) break;
-      const bytes = await this.#files.read(this.name, commitName(number));
+      const bytes = await this.#spares.read(commitName(number), hasId(id));
       page.push({ number, bytes: bytes ?? new Uint8Array(0) });
     }
     return page;
@@ -98,7 +124,7 @@ export class KeptCopy {
 
   /** Resolves with what it has of the ranges. A damaged object is served too, since its other blocks may be intact. */
   async get(id: string, ranges: readonly Range[]): Promise<Uint8Array> {
-    const bytes = this.#named.has(id) ? await this.#files.read(this.name, id) : undefined;
+    const bytes = await this.#readObject(id);
     if (bytes !== undefined && idOf(bytes) === id) this.#damaged.delete(id);
     else if (this.#named.has(id)) this.#damaged.add(id);
     if (bytes === undefined) return new Uint8Array(0);
@@ -120,11 +146,11 @@ export class KeptCopy {
     }
   }
 
-  /** A compare-and-swap. `fits` gets the usage that would follow. */
+  /** A compare-and-swap. `fits` gets the usage that would follow, and the bytes that are still to be written. */
   append(
     bytes: Uint8Array,
     commit: Commit,
-    fits: (after: Usage) => boolean,
+    fits: (after: Usage, newBytes: number) => boolean,
   ): Promise<"ok" | "outdated" | "full"> {
     return this.#turns.run(async () => {
       const { last, lastHash } = this.#log;
@@ -133,12 +159,18 @@ export class KeptCopy {
         this.#named.get(id) ?? this.#loose.get(id)?.bytes;
       const objects = [...commit.packs, ...commit.segments];
       if (objects.some((id) => sizeOf(id) === undefined)) return "outdated";
-      if (!fits(this.#usageAfter(bytes.length, commit, sizeOf))) return "full";
+      const segments = commit.segments.filter((id) => !this.#logFiles.has(id));
+      const newBytes = segments.reduce((sum, id) => sum + sizeOf(id)!, 2 * bytes.length);
+      if (!fits(withSpares(this.#usageAfter(bytes.length, commit, sizeOf)), newBytes))
+        return "full";
       this.#writingBytes += bytes.length;
       await this.#files
         .write(this.name, commitName(commit.number), bytes)
         .finally(() => (this.#writingBytes -= bytes.length));
       this.#extend(commit.number, bytes, commit, sizeOf);
+      this.#spares.doubt(commitName(commit.number), hasId(this.#log.lastHash));
+      for (const id of segments) this.#spares.doubt(id, hasId(id));
+      await this.#mend();
       // Uploads for the replaced log are of no use either.
       if (commit.isCheckpoint) await this.#sweep(() => false);
       return "ok";
@@ -150,8 +182,8 @@ export class KeptCopy {
     const { first } = this.#log;
     let isBroken = false;
     for (const number of this.#commits.keys()) {
-      const bytes = await this.#files.read(this.name, commitName(number));
-      isBroken ||= this.#decode(number, bytes) === undefined;
+      const { commit } = await this.#readCommit(number);
+      isBroken ||= commit === undefined;
       await pause();
     }
     if (isBroken && this.#log.first === first) this.#log = { ...this.#log, isBroken };
@@ -165,24 +197,50 @@ export class KeptCopy {
   async #load(): Promise<void> {
     const sizes = await this.#files.open(this.name);
     const loaded = new KeptCopy(this.#files, this.name, this.#place);
-    for (const [name, bytes] of sizes) if (objectPattern.test(name)) loaded.#addLoose(name, bytes);
-    const numbers = [...sizes.keys()].flatMap((name) => /^commit-(\d{12})$/.exec(name)?.[1] ?? []);
+    for (const [name, bytes] of sizes) if (loosePattern.test(name)) loaded.#addLoose(name, bytes);
+    const sizeOf = (id: string): number | undefined => sizes.get(id) ?? sizes.get(spareOf(id));
+    const names = new Set(sizes.keys().map(withoutSpareSuffix));
+    const numbers = [...names].flatMap((name) => /^commit-(\d{12})$/.exec(name)?.[1] ?? []);
     for (const number of numbers.toSorted().map(Number)) {
-      const bytes = await this.#files.read(this.name, commitName(number));
-      const commit = this.#decode(number, bytes);
-      loaded.#extend(number, bytes ?? new Uint8Array(0), commit, (id) => sizes.get(id));
+      const { bytes, commit } = await this.#readCommit(number);
+      loaded.#extend(number, bytes, commit, sizeOf);
     }
     [this.#log, this.#commits, this.#named] = [loaded.#log, loaded.#commits, loaded.#named];
+    this.#logFiles = loaded.#logFiles;
     for (const [name, { uploader }] of this.#loose)
       if (uploader === undefined || this.#named.has(name)) this.#dropLoose(name);
     for (const [name, { bytes }] of loaded.#loose)
       if (!this.#loose.has(name)) this.#addLoose(name, bytes);
     this.#damaged.clear();
-    for (const id of this.#named.keys()) if (!sizes.has(id)) this.#damaged.add(id);
+    for (const id of this.#named.keys()) {
+      if (!names.has(id)) this.#damaged.add(id);
+      else if (this.#logFiles.has(id) && sizes.get(id) !== sizes.get(spareOf(id)))
+        this.#spares.doubt(id, hasId(id));
+    }
   }
 
-  #decode(number: number, bytes: Uint8Array | undefined): Commit | undefined {
-    const commit = bytes && decodeCommit(this.#place, bytes);
+  #mend(): Promise<number> {
+    return this.#spares.mend((name) => this.#logFiles.has(name));
+  }
+
+  /** A holder may still have the keys of an object whose commit is damaged. */
+  async #readObject(id: string): Promise<Uint8Array | undefined> {
+    if (this.#logFiles.has(id)) return this.#spares.read(id, hasId(id));
+    const isServed = this.#named.has(id) || (this.#log.isBroken && this.#loose.has(id));
+    return isServed ? this.#files.read(this.name, id) : undefined;
+  }
+
+  /** `commit` is undefined if both twins are damaged. */
+  async #readCommit(number: number): Promise<{ bytes: Uint8Array; commit: Commit | undefined }> {
+    let commit: Commit | undefined;
+    const isIntact = (twin: Uint8Array): boolean =>
+      (commit = this.#decode(number, twin)) !== undefined;
+    const bytes = await this.#spares.read(commitName(number), isIntact);
+    return { bytes: bytes ?? new Uint8Array(0), commit };
+  }
+
+  #decode(number: number, bytes: Uint8Array): Commit | undefined {
+    const commit = decodeCommit(this.#place, bytes);
     return commit && "number" in commit && commit.number === number ? commit : undefined;
   }
 
@@ -222,12 +280,22 @@ export class KeptCopy {
       isBroken: !isCheckpoint && (isBroken || commit?.previous !== lastHash),
     };
     if (isCheckpoint) {
-      for (const [each, size] of this.#commits) this.#addLoose(commitName(each), size);
-      for (const [id, size] of this.#named) this.#addLoose(id, size);
+      const commits = Array.from(
+        this.#commits,
+        ([each, { bytes: size }]) => [commitName(each), size] as const,
+      );
+      for (const [name, size] of [...commits, ...this.#named]) {
+        this.#addLoose(name, size);
+        if (this.#logFiles.has(name)) this.#addLoose(spareOf(name), size);
+      }
       for (const id of this.#damaged) if (!objects.has(id)) this.#damaged.delete(id);
-      [this.#commits, this.#named] = [new Map(), new Map()];
+      [this.#commits, this.#named, this.#logFiles] = [new Map(), new Map(), new Set()];
     }
-    this.#commits.set(number, bytes.length);
+    this.#commits.set(number, { bytes: bytes.length, id: commit && this.#log.lastHash });
+    for (const name of [commitName(number), ...(commit?.segments ?? [])]) {
+      this.#logFiles.add(name);
+      this.#dropLoose(spareOf(name));
+    }
     for (const [id, size] of objects) {
       this.#named.set(id, size);
       this.#dropLoose(id);
@@ -237,7 +305,7 @@ export class KeptCopy {
   async #sweep(isAtWork: (uploader: PeerId) => boolean): Promise<void> {
     for (const [name, { uploader }] of this.#loose) {
       if (uploader === undefined ? this.#log.isBroken : isAtWork(uploader)) continue;
-      const isNeeded = this.#named.has(name) || name === commitName(this.#log.last);
+      const isNeeded = this.#named.has(name) || this.#logFiles.has(withoutSpareSuffix(name));
       invariant(!isNeeded, "a keeper deletes nothing that its log needs");
       await this.#files.remove(this.name, name);
       this.#dropLoose(name);

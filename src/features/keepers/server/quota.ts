@@ -1,5 +1,5 @@
 /**
- * Divides a keeper's quota. Nothing is ever evicted. A checkpoint is written before the log that it replaces is deleted, so the size of
+ * Divides a keeper's quota. The keeper itself evicts nothing. A checkpoint is written before the log that it replaces is deleted, so the size of
  * the largest log stays free for it. Writers also leave some slack, half of which deletions may use.
  */
 import type { KeeperSizes } from "../limits.ts";
@@ -11,6 +11,8 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 
 /** The room for one copy at one moment. Amounts are negative beyond their limit. */
 export class Room {
+  /** True if the disk has less room than the quota allows. */
+  readonly isDiskBound: boolean;
   readonly #quotaBytes: number;
   readonly #slackBytes: number;
   readonly #copy: Copy;
@@ -30,6 +32,7 @@ export class Room {
     this.#copy = copy;
     this.#copies = copies;
     this.#quotaBytes = Math.min(limits.quotaBytes, this.#diskBytes + limits.diskFreeBytes);
+    this.isDiskBound = this.#quotaBytes < limits.quotaBytes;
     this.#slackBytes = Math.max(0, Math.min(limits.sizes.slackBytesMax, this.#quotaBytes / 10));
     this.#paddingBytes = limits.sizes.paddingBytes;
   }
@@ -61,7 +64,7 @@ export class Room {
     const isOver =
       sum(this.#copies.map((each) => each.usage.usedBytes)) > this.#quotaBytes - usage.logBytes;
     const uploaded = diskBytes - usage.usedBytes;
-    return isOver ? Math.max(left, usage.logBytes + 4 * this.#paddingBytes - uploaded) : left;
+    return isOver ? Math.max(left, usage.logBytes + 8 * this.#paddingBytes - uploaded) : left;
   }
 
   /** Whether the copy may have this usage after a commit of this size, whose objects are uploaded. */

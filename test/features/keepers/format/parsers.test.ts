@@ -4,9 +4,11 @@ import { expect, test } from "vitest";
 import { BinaryWriter, concatBytes } from "../../../../src/core/codec.ts";
 import { fromHex, toHex } from "../../../../src/core/hex.ts";
 import { domainTag, identityFromSeed, sha256 } from "../../../../src/core/identity.ts";
+import { peerIdOf } from "../../../../src/core/ids.ts";
 import { openBlock, sealBlock } from "../../../../src/features/keepers/format/blocks.ts";
 import { decodeCommit, encodeCommit } from "../../../../src/features/keepers/format/commit.ts";
 import { ageEnvelopes } from "../../../../src/features/keepers/format/envelopes.ts";
+import { decodeHistory, encodeHistory } from "../../../../src/features/keepers/format/history.ts";
 import {
   decodeRecords,
   type LogRecord,
@@ -92,6 +94,8 @@ const states = fc
     logBytes: u48,
     freeBytes: u48,
     repackBytes: u48,
+    wantedBytes: u48,
+    isDiskBound: fc.boolean(),
     damaged: few(id),
   })
   .map((state) => ({ ...state, last: state.first && state.first + state.last }));
@@ -145,6 +149,17 @@ function lawsOf<T>(
 }
 
 lawsOf("records", recordLists, encodeRecords, decodeRecords);
+const peers = few(exactly(32).map(peerIdOf));
+const objects = few(fc.tuple(id, size)).map((pairs) => new Map(pairs));
+const histories = fc.record({
+  writers: peers,
+  cut: fc.record({ atMs: u48, bytes: u48 }),
+  damaged: few(id),
+  sections: few(
+    fc.record({ leftAtMs: u48, writers: peers, packs: objects, segments: objects, sealed: bytes }),
+  ),
+});
+lawsOf("histories", histories, encodeHistory, decodeHistory);
 lawsOf("states", states, encodeState, decodeState);
 lawsOf("pages of commits", pages, encodeCommits, (encoded) => decodeCommits(encoded, 1));
 lawsOf(
@@ -237,7 +252,7 @@ const outside = {
 test.for<[string, () => unknown]>([
   ["an unknown request", () => decodeRequest(fromHex(`06${scope}`))],
   ["an unknown response", () => decodeResponse(fromHex("05"))],
-  ["a record of unknown kind", () => decodeRecords(fromHex("0600"))],
+  ["a record of unknown kind", () => decodeRecords(fromHex("0700"))],
   ["outside its object", () => decodeRecords(encodeRecords([{ kind: "pack", blocks: [outside] }]))],
   ["ranges that do not ascend", get([0, 1].map((offset) => ({ offset, length: 2 })))],
   ["too many ranges", get(Array.from({ length: 1_025 }, () => ({ offset: 0, length: 0 })))],

@@ -1,6 +1,6 @@
 /** The bytes of docs/reference/formats/keepers.md. vectors.json was made without this code, by Node's ciphers and the age program. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { BinaryWriter, decodeUtf8, encodeUtf8 } from "../../../../src/core/codec.ts";
@@ -38,6 +38,7 @@ import {
 import { KeptCopy } from "../../../../src/features/keepers/server/kept-copy.ts";
 import { sealedFiles } from "../../../../src/features/keepers/server/sealed-files.ts";
 import type { Policy } from "../../../../src/scopes/policy.ts";
+import { encodeEntry, mergeClasses } from "../../../../src/state/format/entry.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
 import { needsProgram } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
@@ -91,6 +92,38 @@ test("records have the recorded bytes", () => {
   expect(decodeRecords(fromHex(vectors.records[1]!))).toEqual(records);
 });
 
+test("a history follows the zero that ends the records, and a past entry is a record", () => {
+  const section = {
+    leftAtMs: 3,
+    writers: [],
+    packs: new Map([[vectors.pack, 40]]),
+    segments: new Map([[vectors.segment, 138]]),
+    sealed: fromHex("abcd"),
+  };
+  const history = {
+    writers: [writer.peer],
+    cut: { atMs: 1, bytes: 2 },
+    damaged: [scope],
+    sections: [section],
+  };
+  const encoded = encodeEntry({ class: mergeClasses.multiValue, type: "path", key: "a" });
+  const entry = { untilMs: 4, writer: filled(40, 3), stamp: 258n, encoded };
+  const records: LogRecord[] = [
+    { kind: "past", entry },
+    { kind: "history", history },
+  ];
+  const byte = (number: number): string => toHex(Uint8Array.of(number));
+  const bytes = hex(
+    `06 ${byte(55 + encoded.length)} 000000000004 ${"03".repeat(40)} 0000000000000102 ${byte(encoded.length)} ${toHex(encoded)}` +
+      ` 00 01 b501 00000001 ${toHex(writer.publicKey)} 000000000001 000000000002 00000001 ${scope} 00000001` +
+      ` 000000000003 00000000 00000001 ${vectors.pack} 00000028 00000001 ${vectors.segment} 0000008a 02 abcd`,
+  );
+  const out = new BinaryWriter();
+  for (const record of records) writeRecord(out, record);
+  expect(toHex(out.finish())).toBe(bytes);
+  expect(decodeRecords(fromHex(`${bytes}0000`))).toEqual(records);
+});
+
 test("the audience hashes the time of removal and each reader's access", () => {
   const access: Record<string, string> = { ann: "write", bob: "read", eve: "none", vps: "read" };
   const policy = {
@@ -111,6 +144,11 @@ test("a recorded directory is served whole, and the root key alone leads to its 
   await copy.load();
   expect(await copy.scrub(async () => undefined)).toBe(true);
   expect(copy.state).toMatchObject({ first: 1, last: 2, lastHash: idOf(commits[1]!) });
+  await copy.mend();
+  const spares = readdirSync(join(sealed, name)).filter((file) => !(file in files));
+  expect(spares.toSorted()).toEqual(
+    [vectors.segment, "commit-000000000001", "commit-000000000002"].map((file) => `${file}.spare`),
+  );
 
   const readBlock = async (record: LogRecord | undefined): Promise<Uint8Array> => {
     const [block] = (record as Extract<LogRecord, { blocks: unknown }>).blocks;
@@ -147,7 +185,7 @@ const object = "33".repeat(32);
 
 test.for<[Request, string]>([
   [{ kind: "state", beginsRound: true }, `00 ${scope} 01`],
-  [{ kind: "state", beginsRound: false, lacksRoom: true }, `00 ${scope} 00 01`],
+  [{ kind: "state", beginsRound: false, wantedBytes: 258 }, `00 ${scope} 00 000000000102`],
   [{ kind: "commits", from: 258 }, `01 ${scope} 000000000102`],
   [
     { kind: "get", object, ranges: [{ offset: 1, length: 2 }] },
@@ -171,12 +209,18 @@ test("responses have the recorded bytes", () => {
 
   const log = { first: 1, last: 2, lastHash: scope, isBroken: true, audience: noHash };
   const sizes = { usedBytes: 3, logBytes: 4, freeBytes: 5, repackBytes: 6 };
-  const state = { ...log, ...sizes, damaged: [object] };
+  const state = { ...log, ...sizes, damaged: [object], wantedBytes: 7, isDiskBound: true };
   const stateBytes = hex(
     `000000000001 000000000002 ${scope} 01 ${noHash} 000000000003 000000000004 000000000005 000000000006 00000001 ${object}`,
   );
-  expect(toHex(encodeState(state))).toBe(stateBytes);
-  expect(decodeState(fromHex(stateBytes))).toEqual(state);
+  expect(toHex(encodeState(state))).toBe(`${stateBytes}00000000000701`);
+  expect(decodeState(encodeState(state))).toEqual(state);
+  // 0.8.0 ends before the last two fields.
+  expect(decodeState(fromHex(stateBytes))).toEqual({
+    ...state,
+    wantedBytes: 0,
+    isDiskBound: false,
+  });
 
   const page = [
     { number: 7, bytes: fromHex("abcd") },
@@ -190,16 +234,16 @@ test("responses have the recorded bytes", () => {
 test("the ledger has the recorded rows", () => {
   const store = memoryStore();
   const ledger = new Ledger(store, keeper.peer);
-  ledger.add({ kind: "pack", blocks: [hello] });
+  ledger.add({ kind: "pack", blocks: [hello] }, 0);
   for (const record of decodeRecords(fromHex(vectors.records[1]!)).slice(1))
-    ledger.add(factOf(record));
+    ledger.add(factOf(record), 0);
   ledger.update({ number: 2 });
   const all = [...store.range({ from: Uint8Array.of(0), to: Uint8Array.of(255) })];
   const shown = ({ key, value }: Row): string[] => [toHex(key), toHex(value)];
   const prefix = "303d4017c3e843895a";
   const row = hex(`${vectors.pack} 00000028 ${hello.hash} 00000000 00000021 ${"07".repeat(32)}`);
   expect(toHex(all[0]!.key)).toBe(`${prefix}00`);
-  expect(JSON.parse(decodeUtf8(all[0]!.value))).toMatchObject({ format: 1, number: 2 });
+  expect(JSON.parse(decodeUtf8(all[0]!.value))).toMatchObject({ format: 2, number: 2 });
   expect(all.slice(1).map(shown)).toEqual([
     [`${prefix}02${hello.hash}`, row],
     [`${prefix}03${hello.hash}`, row],

@@ -9,7 +9,7 @@ import { type Story, story } from "./story.ts";
 
 function add({ ann, done }: Story, { peer }: Member, policy = ann.policy!): Promise<void> {
   const context = { ...ann.node.process!, keepers: ann.keepers! };
-  return done(addKeeper(context, policy, peer, new AbortController().signal));
+  return done(addKeeper(context, policy, peer, { signal: new AbortController().signal }));
 }
 
 function limitReaders(readersMax: number): void {

@@ -27,7 +27,7 @@ async function saveTogether({ ann, restart, save, stop, vps }: Story, ...paths: 
 }
 
 story(
-  "it rewrites a pack that is a quarter dead, keeps the others, and has the vector",
+  "only for garbage, it rewrites a pack that is a quarter dead, and it has the vector",
   async (world) => {
     const { ann, checkpoint, log, paths, sealedFiles, wait } = world;
     await saveTogether(world, "a", "b", "c");
@@ -36,7 +36,10 @@ story(
     const later = paths("object").filter((path) => !earlier.includes(path));
     remove(ann, "a");
     await wait(15_000);
+    const packs = [...log().packs];
     await checkpoint();
+    expect(log().packs).toEqual(new Set(packs));
+    await world.keepHistory(0);
     expect(sealedFiles()).toEqual({ b: text("b"), c: text("c"), d: text("d"), e: text("e") });
     expect(paths("object").filter((path) => earlier.includes(path))).toEqual([]);
     expect(paths("object").filter((path) => later.includes(path))).toHaveLength(1);
@@ -57,6 +60,7 @@ story("a writer with a part of the files takes the other blocks from the keeper"
   await wait(15_000);
   await done(ann.keepers!.stop());
   await checkpoint();
+  await world.keepHistory(0);
   expect(sealedFiles()).toEqual(Object.fromEntries(kept.map((path) => [path, text(path)])));
   expect(world.counted(dan, "block_bytes_sent")).toBe(3 * 64);
 });
@@ -215,17 +219,19 @@ describe("a damaged pack", () => {
 
 describe("after a commit with the keys of blocks is lost", () => {
   story(
-    "a writer without the file drops its entry, which its author sends again",
+    "a writer without the file leaves the log alone, and its author repairs it",
     async (world) => {
       const { ann, bob, damage, keys, paths, restart, save, sealedFiles, stop, turn, vps } = world;
       await save(ann, { a: text("a", 30) });
       stop(ann);
       damage(paths("commit").at(-2)!);
       await restart(vps);
+      const before = [...vps.disk.files.keys()];
       await turn(bob);
-      expect([keys(bob), keys(vps)]).toEqual([["a"], []]);
+      expect([keys(bob), [...vps.disk.files.keys()]]).toEqual([["a"], before]);
       await turn(ann);
-      expect(sealedFiles()).toEqual({ a: text("a", 30) });
+      expect([sealedFiles(), world.log().defects]).toEqual([{ a: text("a", 30) }, []]);
+      expect(world.counted(ann, "block_bytes_sent")).toBe(0);
     },
   );
 
@@ -235,7 +241,7 @@ describe("after a commit with the keys of blocks is lost", () => {
     const lost = [paths("commit").at(-1)!, ...paths("object")];
     await put(ann, { key: "value" });
     corrupt();
-    for (const path of lost) vps.disk.files.delete(path);
+    for (const path of lost) world.overwrite(path);
     await restart(vps, 10_000);
     expect(sealedFiles()).toEqual({ a: text("a", 2) });
   });

@@ -41,14 +41,15 @@ describe("a commit with a writer's unsent entry", () => {
     "made for another number": async ({ bob }) => [bob, { number: 99 }],
   };
   for (const name of Object.keys(cases))
-    story(`is damage if it is ${name}`, async (world) => {
-      const { ann, commitBy, keys, log, plant, turn, unsentBy } = world;
+    story(`is left unread if it is ${name}`, async (world) => {
+      const { ann, commitBy, keys, plant, round, turn, unsentBy } = world;
       const [signer, forgery] = await cases[name]!(world);
       const records = [await unsentBy(world.bob, "unsent")];
       await plant(commitBy(signer, { records, ...forgery }));
       await turn(ann);
-      expect([keys(ann), world.incidentOf(ann), log().defects]).toEqual([[], "damaged", []]);
-      expect(world.paths("commit")).toHaveLength(1);
+      expect((await round(ann)).failure?.code).toBe("unreadable");
+      expect([keys(ann), world.incidentOf(ann)]).toEqual([[], "damaged"]);
+      expect(world.paths("commit")).toHaveLength(2);
     });
 
   story("is taken if a writer has signed it", async (world) => {
@@ -76,16 +77,20 @@ describe("a commit with a writer's unsent entry", () => {
   );
 });
 
-story("a former holder that has become the keeper cannot sign for the log", async (world) => {
-  const { allow, ann, bob, commitBy, manage, plant, round, turn } = world;
-  await turn(bob);
-  await turn(ann);
-  await allow(bob, "none");
-  await manage(`keepers/${bob.peer}`, { on: false });
-  await plant(commitBy(bob));
-  expect(await round(ann)).toMatchObject({ failure: undefined });
-  expect(world.incidentOf(ann)).toBe("damaged");
-});
+story(
+  "the commit of a former writer that was once a keeper waits for a recovery",
+  async (world) => {
+    const { allow, ann, bob, commitBy, keys, manage, plant, round, turn, unsentBy } = world;
+    await manage(`keepers/${bob.peer}`, { on: false });
+    const records = [await unsentBy(bob, "unsent")];
+    await turn(ann);
+    await allow(bob, "none");
+    await plant(commitBy(bob, { records }));
+    expect((await round(ann)).failure?.code).toBe("formerWriter");
+    await round(ann, { recovery: { seeds: [], formerWriters: new Set() } });
+    expect([keys(ann), world.incidentOf(ann)]).toEqual([["unsent"], undefined]);
+  },
+);
 
 story(
   "a log with a commit of a later format is left alone",
@@ -98,20 +103,25 @@ story(
   },
 );
 
-describe("a writer's commit is damage", () => {
+describe("a writer's commit", () => {
   const cases = {
-    "if it does not open": { sealed: new Uint8Array(61) },
-    "if it has an invalid bundle": { records: [{ kind: "bundle", bundle: new Uint8Array(9) }] },
-    "if it does not continue the log": { previous: noHash },
+    "that does not open": { sealed: new Uint8Array(61) },
+    "that has an invalid bundle": { records: [{ kind: "bundle", bundle: new Uint8Array(9) }] },
   } as const;
   for (const name of Object.keys(cases) as (keyof typeof cases)[])
-    story(name, async (world) => {
-      const { ann, bob, commitBy, keys, log, paths, plant, vps } = world;
-      await commitEach(world, "a");
+    story(`${name} is never erased`, async ({ ann, bob, commitBy, paths, plant, round }) => {
       await plant(commitBy(bob, cases[name] as object));
-      expect(world.incidentOf(ann)).toMatch(/damaged|rolledBack/);
-      expect([keys(vps), log().defects, paths("commit").length]).toEqual([["a"], [], 1]);
+      expect([(await round(ann)).failure?.code, paths("commit").length]).toEqual(["unreadable", 2]);
     });
+
+  story("that does not continue the log is taken, and the log is repaired", async (world) => {
+    const { ann, bob, commitBy, keys, log, paths, plant, unsentBy, vps } = world;
+    const records = [await unsentBy(bob, "unsent")];
+    await world.turn(ann);
+    await plant(commitBy(bob, { previous: noHash, records }));
+    expect(world.incidentOf(ann)).toMatch(/damaged|rolledBack/);
+    expect([keys(vps), log().defects, paths("commit").length]).toEqual([["unsent"], [], 1]);
+  });
 });
 
 story(
@@ -187,16 +197,16 @@ describe("a writer sends everything again", () => {
     expect([keys(vps), world.incidentOf(ann)]).toEqual([["a", "b"], "damaged"]);
   });
 
-  story("if the keeper withholds the end of its log", async (world) => {
+  story("but replaces nothing while the keeper withholds the end of its log", async (world) => {
     const { ann, bob, corrupt, keys, paths, put, turn, vps } = world;
     await turn(bob);
     await put(bob, { b: "b" });
     corrupt(async ({ kind }, honest) => (kind === "commits" ? noCommits : honest()));
     await turn(ann);
-    expect([world.incidentOf(ann), paths("commit").length]).toEqual(["damaged", 1]);
+    expect([world.incidentOf(ann), paths("commit").length]).toEqual(["damaged", 2]);
     corrupt();
-    await turn(bob);
-    expect(keys(vps)).toEqual(["b"]);
+    expect((await world.round(ann, { verifies: true })).failure).toBeUndefined();
+    expect([keys(ann), keys(vps)]).toEqual([["b"], ["b"]]);
   });
 
   story("if the keeper confirms a commit and drops it", async (world) => {
@@ -236,7 +246,7 @@ describe("a new copy is not filled", () => {
       await commitEach(world, "a", "b");
       stop(ann);
       corrupt();
-      vps.disk.files.delete(paths("commit")[which === "first" ? 0 : 1]!);
+      world.overwrite(paths("commit")[which === "first" ? 0 : 1]!);
       await restart(vps);
       lieAboutState(world, () => ({ isBroken: false }));
       await turn(dan);
@@ -284,7 +294,7 @@ describe("verifying replaces", () => {
       const [path, before] = [paths("commit").at(at)!, paths("commit")[paths("commit").length - 2]];
       const previous = which === "last" ? idOf(vps.disk.files.get(before!)!) : noHash;
       corrupt();
-      vps.disk.files.set(path, commitBy(bob, { number: Number(path.slice(-12)), previous }));
+      world.overwrite(path, commitBy(bob, { number: Number(path.slice(-12)), previous }));
       await round(ann, { verifies: true });
       expect([world.incidentOf(ann), world.keys(vps)]).toEqual(["damaged", ["a", "b"]]);
     });
@@ -367,7 +377,9 @@ story("an untrusted member that claims a copy cannot pose as a former writer", a
   await wait();
   expect(ann.policy!.everHolders).toContain(eve.peer);
   await plant(commitBy(eve));
-  expect([incidentOf(ann), exchange(ann).status.formerWriter]).toEqual(["damaged", undefined]);
+  const recovery = { seeds: [], formerWriters: new Set<string>() };
+  expect((await world.round(ann, { recovery })).failure?.code).toBe("formerWriter");
+  expect([incidentOf(ann), exchange(ann).status.formerWriter]).toEqual([undefined, eve.peer]);
 });
 
 for (const fate of ["dropped", "replaced"])
@@ -389,7 +401,7 @@ for (const fate of ["dropped", "replaced"])
         isRead: false,
         failure: { code: "entriesRefused" },
       });
-      vps.disk.files.delete(paths("commit").at(-1)!);
+      world.overwrite(paths("commit").at(-1)!);
       await (fate === "dropped" ? restart(vps) : plant(other));
       await round(ann);
       expect([keys(ann), keys(vps)]).toEqual([["taken"], ["taken"]]);
@@ -507,6 +519,7 @@ story(
     const earlier = new Ledger(ann.held!.current.store, vps.peer).find(hash)!;
     await save(ann, { a: "" });
     await checkpoint();
+    await world.keepHistory(0);
     expect(await done(exchange(ann).blocks.read([earlier]))).toEqual([undefined]);
     await round(ann);
     expect(incidentOf(ann)).toBeUndefined();

@@ -154,7 +154,7 @@ story(
     const pack = upload(1);
     await ask(ann, pack);
     corrupt();
-    for (const path of paths("commit")) if (!earlier.has(path)) vps.disk.files.delete(path);
+    for (const path of paths("commit")) if (!earlier.has(path)) world.overwrite(path);
     await ask(bob, state(true));
     expect(await stateOf(world)).toMatchObject({ last, isBroken: false });
     expect(paths("object").map((path) => path.slice(-64))).toEqual([idOf(pack.bytes)]);

@@ -25,6 +25,7 @@ import {
   type Request,
   type Response,
 } from "../../../../src/features/keepers/protocol.ts";
+import { spareOf } from "../../../../src/features/keepers/server/spares.ts";
 import { scopeNamespace } from "../../../../src/scopes/genesis.ts";
 import { type Access, keeperPrefix, rulePrefix } from "../../../../src/scopes/policy.ts";
 import { noteConfirmation } from "../../../../src/state/deletions/confirmations.ts";
@@ -196,6 +197,27 @@ export class Story extends Group {
     expect(this.paths("commit")).not.toContain(first);
   };
 
+  /** Sets how long the keeper has earlier versions. Ann must be up. */
+  keepHistory = (historyMs: number): Promise<void> =>
+    this.manage(keeperPrefix + this.vps.peer, { on: true, historyMs }, 8_000);
+
+  /** The earlier versions that a laptop finds on the keeper, each as its path and content. */
+  past = async (laptop: Member): Promise<string[]> => {
+    const { versions } = await this.done(laptop.keepers!.past(this.scope));
+    const log = this.log();
+    return versions
+      .flatMap(({ content, path }) =>
+        content.kind === "file" ? `${path}: ${log.contentOf(content, true)?.split(" ")[0]}` : [],
+      )
+      .toSorted();
+  };
+
+  /** Lets this much time go by on all clocks. */
+  age = async (ms: number): Promise<void> => {
+    for (const { node } of this.members) node.skewMs += ms;
+    await this.wait();
+  };
+
   /** Runs `work` just before the keeper gets the next request of this kind. */
   before = (kind: Request["kind"], work: () => Promise<unknown>): void => {
     let hasRun = false;
@@ -261,17 +283,24 @@ export class Story extends Group {
   /** The paths of the keeper's commits in their order, or of its objects. */
   paths = (kind: "commit" | "object"): string[] =>
     [...this.vps.disk.files.keys()]
-      .filter((path) => (kind === "commit" ? /\/commit-/ : /\/[0-9a-f]{64}$/).test(path))
+      .filter((path) => (kind === "commit" ? /\/commit-\d+$/ : /\/[0-9a-f]{64}$/).test(path))
       .toSorted();
 
-  /** Flips a bit in each 16 bytes of a file on the keeper. */
-  damage = (path: string): void => {
+  /** Flips a bit in each 16 bytes of a file on the keeper, and of its spare. */
+  damage = (path: string): void =>
+    this.overwrite(
+      path,
+      this.vps.disk.files.get(path)!.map((byte, at) => (at % 16 === 0 ? byte ^ 1 : byte)),
+    );
+
+  /** Changes a file on the keeper together with its spare. Without bytes, it deletes them. */
+  overwrite = (path: string, bytes?: Uint8Array): void => {
     const { files } = this.vps.disk;
     if (!this.hostile.has(this.vps)) this.corrupt();
-    files.set(
-      path,
-      files.get(path)!.map((byte, at) => (at % 16 === 0 ? byte ^ 1 : byte)),
-    );
+    for (const each of [path, spareOf(path)].filter((name) => files.has(name))) {
+      if (bytes === undefined) files.delete(each);
+      else files.set(each, bytes);
+    }
   };
 
   /** Returns a commit that continues the log, and is right in all that `forgery` does not change. */

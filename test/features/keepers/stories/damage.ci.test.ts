@@ -1,0 +1,93 @@
+/** Spares hide the damage of one file, and a log that was never read is not replaced. */
+import { expect } from "vitest";
+import { recoverFromKeepers } from "../../../../src/features/keepers/manage.ts";
+import { spareOf } from "../../../../src/features/keepers/server/spares.ts";
+import { story, text } from "./story.ts";
+
+const { signal } = new AbortController();
+
+for (const twin of [(path: string) => path, spareOf])
+  story(`the keeper mends ${twin("a commit or segment")} from its twin`, async (world) => {
+    const { ann, cat, corrupt, incidentOf, keys, put, turn, vps } = world;
+    await put(ann, { long: "x".repeat(1_000) });
+    const before = new Map(vps.disk.files);
+    corrupt();
+    for (const path of before.keys().filter((each) => before.has(spareOf(each))))
+      vps.disk.files.set(twin(path), before.get(path)!.with(9, before.get(path)![9]! ^ 1));
+    await turn(cat);
+    await world.round(cat, { verifies: true });
+    await world.wait();
+    expect([keys(cat), incidentOf(cat)]).toEqual([["long"], undefined]);
+    for (const [path, bytes] of before) expect(vps.disk.files.get(path)).toEqual(bytes);
+  });
+
+story(
+  "a recovery from a damaged log deletes nothing, and takes the rest once that is put back",
+  async (world) => {
+    const { admit, allow, ann, damage, done, files, paths, restart, save, stop, turn, vps } = world;
+    const dan = await admit();
+    await allow(dan, "write", 4_000);
+    await save(ann, { a: text("a") });
+    const commit = paths("commit").at(-1)!;
+    await save(ann, { b: text("b") });
+    stop(ann);
+    const before = new Map(vps.disk.files);
+    damage(commit);
+    await restart(vps);
+    await turn(dan);
+    const recover = () => done(recoverFromKeepers(dan.context, dan.policy!, [], signal));
+    expect(await recover()).toMatchObject({ isUnreadable: true });
+    await world.wait();
+    await save(dan, { c: text("c") });
+    expect(Object.keys(files(dan))).toEqual(["b", "c"]);
+    expect([...before.keys()].filter((path) => !vps.disk.files.has(path))).toEqual([]);
+    expect(await world.sync(dan)).not.toMatchObject({ outcome: "synced" });
+
+    world.overwrite(commit, before.get(commit));
+    await restart(vps);
+    expect(await recover()).toMatchObject({ isUnreadable: false, lostFiles: [] });
+    await world.wait();
+    const all = { a: text("a"), b: text("b"), c: text("c") };
+    expect([files(dan), world.sealedFiles(), world.log().defects]).toEqual([all, all, []]);
+  },
+);
+
+story(
+  "a damaged log stays while it may have the only version of a file that is held back",
+  async (world) => {
+    const { ann, damage, paths, restart, round, save, sealedFiles, vps } = world;
+    await save(ann, { a: text("first") });
+    const commit = paths("commit").at(-1)!;
+    ann.machine.isMetered = true;
+    await save(ann, { a: text("second") });
+    damage(commit);
+    await restart(vps);
+    expect([(await round(ann)).failure?.code, paths("commit").includes(commit)]).toEqual([
+      "meteredUpload",
+      true,
+    ]);
+    ann.machine.isMetered = false;
+    await round(ann);
+    expect([sealedFiles(), await world.past(ann)]).toEqual([{ a: text("second") }, ["a: first"]]);
+  },
+);
+
+story("a damaged log of another branch is read before it is replaced", async (world) => {
+  const { ann, bob, corrupt, damage, keys, paths, put, restart, stop, turn, vps } = world;
+  await turn(bob);
+  await turn(ann);
+  const earlier = new Map(vps.disk.files);
+  for (const key of ["a", "b"]) await put(ann, { [key]: key });
+  stop(ann);
+  corrupt();
+  vps.disk.files = earlier;
+  await restart(vps);
+  await turn(bob);
+  for (const key of ["c", "d"]) await put(bob, { [key]: key });
+  stop(bob);
+  const commit = paths("commit").at(-1)!;
+  damage(commit);
+  await restart(vps);
+  await turn(ann);
+  expect([keys(ann), paths("commit").includes(commit)]).toEqual([["a", "b", "c"], true]);
+});

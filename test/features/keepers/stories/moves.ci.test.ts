@@ -1,0 +1,73 @@
+/** Half a move never enters the log. */
+import { describe, expect } from "vitest";
+import { move, remove, save as saveNow } from "../../../../sim/folders/user.ts";
+import { type Story, story, text } from "./story.ts";
+
+const obstacles: Record<string, (world: Story) => () => void> = {
+  metered: ({ ann }) => {
+    ann.machine.isMetered = true;
+    return () => void (ann.machine.isMetered = false);
+  },
+  full: ({ fill, vps }) => {
+    fill();
+    return () => void (vps.quotaBytes = 10_000_000);
+  },
+};
+const edited = text("edited", 400);
+
+describe.each(Object.keys(obstacles))("while the keeper is %s", (obstacle) => {
+  const users: Record<string, (world: Story) => Promise<void>> = {
+    "edits a file, and renames it an hour later": async ({ age, ann, save }) => {
+      await save(ann, { thesis: edited });
+      await age(3_600_000);
+      move(ann, "thesis", "final");
+    },
+    "renames and edits a file at once": async ({ ann }) => {
+      move(ann, "thesis", "final");
+      saveNow(ann, "final", edited, "by rename");
+    },
+    "moves a file over another one, and edits it": async ({ ann }) => {
+      move(ann, "thesis", "other");
+      saveNow(ann, "other", edited, "by rename");
+    },
+  };
+  for (const [name, act] of Object.entries(users))
+    story(`the old path stays if the user ${name}`, async (world) => {
+      const { ann, checkpoint, files, round, save, sealedFiles, wait } = world;
+      await save(ann, { thesis: text("thesis"), other: text("other") });
+      await world.keepHistory(0);
+      const end = obstacles[obstacle]!(world);
+      await act(world);
+      await wait(15_000);
+      expect(sealedFiles()).toEqual({ thesis: text("thesis"), other: text("other") });
+      await checkpoint();
+      expect(sealedFiles()).toEqual({ thesis: text("thesis"), other: text("other") });
+      end();
+      expect((await round(ann, { isUrgent: true })).lack.items).toBe(0);
+      expect(sealedFiles()).toEqual(files(ann));
+    });
+
+  story("a deletion that comes long after a held file passes", async (world) => {
+    const { age, ann, save, sealedFiles, wait } = world;
+    await save(ann, { old: text("old") });
+    obstacles[obstacle]!(world);
+    await save(ann, { large: edited });
+    if (obstacle === "metered") await age(3_600_000);
+    remove(ann, "old");
+    await wait(15_000);
+    expect(sealedFiles()).toEqual({});
+  });
+});
+
+story("a deletion waits while the folder may be hashing its destination", async (world) => {
+  const { ann, checkpoint, round, save, sealedFiles, wait } = world;
+  await save(ann, { a: text("a") });
+  ann.folder!.contents.isScanning = () => true;
+  remove(ann, "a");
+  await wait(15_000);
+  await checkpoint();
+  expect(sealedFiles()).toEqual({ a: text("a") });
+  await world.age(3_600_000);
+  await round(ann, { isUrgent: true });
+  expect(sealedFiles()).toEqual({});
+});
