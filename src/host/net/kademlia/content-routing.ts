@@ -1,7 +1,7 @@
 /**
- * Publishes and finds provider records in the DHT. A few nodes closest to a hash keep its records in memory for 48 hours.
- * These nodes can leave, so each record is published again at intervals, one at a time, and sooner after a failure. The
- * DHT accepts SHA-256 multihashes.
+ * Publishes and finds provider records in the DHT. A few nodes closest to a hash keep its records in memory for 48 hours,
+ * unless they run out of room (`bounded-datastore.ts`). These nodes can leave, so each record is published again at intervals, one at a
+ * time, and sooner after a failure. The DHT accepts SHA-256 multihashes.
  */
 import { CID } from "multiformats/cid";
 import { decode as decodeMultihash } from "multiformats/hashes/digest";
@@ -140,15 +140,20 @@ export class ContentRouting implements Providers {
     return closestTo(key.multihash.bytes, candidates);
   }
 
+  /** kad-dht silently drops the record of a provider without addresses. */
+  #canPublish(): boolean {
+    return this.#deps.peers.size > 0 && this.#deps.node.getMultiaddrs().length > 0;
+  }
+
   async #announce(entry: ProvidedKey, signal: AbortSignal): Promise<void> {
-    const { node, peers, clock, random } = this.#deps;
+    const { node, clock, random } = this.#deps;
     const { key, audience } = entry;
     // Renewing the local record also keeps kad-dht from publishing it to twenty peers.
     await node.services.dht.providers.addProvider(key, node.peerId);
     // The root may have been withdrawn before kad-dht wrote its record.
     if (!this.#entries.has(bytesKey(key.multihash.bytes))) return this.#forget(key);
     if (audience !== "nobody") {
-      if (peers.size === 0) return; // The record stays due.
+      if (!this.#canPublish()) return; // The record stays due.
       entry.dueMs = clock.monotonicMs() + netLimits.reprovideRetryMs;
       await this.#publish(key, this.#membersFor(key, audience), signal);
     }
@@ -174,11 +179,12 @@ export class ContentRouting implements Providers {
   }
 
   async #reprovideDue(): Promise<void> {
-    const { clock, log, peers } = this.#deps;
+    const { clock, log } = this.#deps;
     const { signal } = this.#stopping;
+    const canPublish = this.#canPublish();
     for (const [name, entry] of this.#entries) {
       if (entry.dueMs > clock.monotonicMs() || !this.#entries.has(name)) continue;
-      if (entry.audience !== "nobody" && peers.size === 0) continue;
+      if (entry.audience !== "nobody" && !canPublish) continue;
       await this.#announce(entry, signal).catch((error: unknown) => {
         log.debug("cannot publish a provider record again", {
           reason: toCoterieError(error).message,

@@ -21,7 +21,7 @@ export function closestTo(hash: Uint8Array, peers: Iterable<PeerId>): PeerId[] {
     .map(({ peer }) => peer);
 }
 
-/** Tells a connected peer that this node provides the hash. */
+/** Tells a connected peer that this node provides the hash. Throws `UNREACHABLE` without an address, since the peer would ignore it. */
 export async function addProvider(
   node: Libp2pNode,
   peer: PeerId,
@@ -30,6 +30,7 @@ export async function addProvider(
 ): Promise<void> {
   const id = node.peerId.toMultihash().bytes;
   const multiaddrs = node.getMultiaddrs().map(({ bytes }) => bytes);
+  if (multiaddrs.length === 0) throw new CoterieError("UNREACHABLE", "this node has no address");
   const message = { type: "ADD_PROVIDER", key, providers: [{ id, multiaddrs }] } as const;
   const { network } = node.services.dht;
   await providersIn(network.sendMessage(peerIdFromString(peer), message, { signal }));
