@@ -257,6 +257,10 @@ export const netLimits = {
   providedMax: 10_000,
   /** Members that get each record. */
   providerRecordCopies: 4,
+  /** Records that a node keeps: its own, and its share of the copies if every member provides `providedMax` roots. */
+  dhtRecordsMax: 50_000,
+  /** A record whose key and value are larger counts as several. */
+  dhtRecordBytes: 256,
   provideMs: 15_000,
   findProvidersMs: 15_000,
   /** Results of one search. */
