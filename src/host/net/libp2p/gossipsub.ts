@@ -18,7 +18,10 @@ import { netLimits } from "../limits.ts";
 /** Scores decay in steps, each of which wakes the process. The factors below are per second. */
 const decaySeconds = 10;
 
-/** Four rejected messages within one step reach the default graylist threshold of -80. */
+/**
+ * Four rejected messages on a topic within one step pass the default graylist threshold of -80, and three never do. They cost their
+ * number squared, times the weight. Against that counts what the peer has earned: up to 16 on each of the three topics.
+ */
 export const topicScoreParams: TopicScoreParams = {
   topicWeight: 1,
   timeInMeshWeight: 0.01,
@@ -35,7 +38,7 @@ export const topicScoreParams: TopicScoreParams = {
   meshMessageDeliveriesActivation: 5_000,
   meshFailurePenaltyWeight: 0,
   meshFailurePenaltyDecay: 0.5,
-  invalidMessageDeliveriesWeight: -6,
+  invalidMessageDeliveriesWeight: -8.5,
   invalidMessageDeliveriesDecay: 0.95 ** decaySeconds,
 };
 
