@@ -10,7 +10,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { PeerInfo } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { multiaddr, type Multiaddr } from "@multiformats/multiaddr";
-import type { QueryPacket, ResponsePacket } from "multicast-dns";
+import type { ResponsePacket } from "multicast-dns";
+import QuickLRU from "quick-lru";
 import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../../core/codec.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
@@ -93,7 +94,7 @@ export class Mdns {
   /** Sockets are reopened after each network change, but each failure is logged once. */
   readonly #warnings = new Set<string>();
   /** A question may arrive on several interfaces, and in both families. */
-  #lastAnswered = "";
+  readonly #answered = new QuickLRU<string, true>({ maxSize: netLimits.mdnsAnswersBurstMax });
   /** The name that was asked for last. */
   #name = "";
   #cancelQuery = (): void => {};
@@ -136,8 +137,13 @@ export class Mdns {
       const socket = new this.#module.MdnsSocket(group, this.#deps.log);
       this.#sockets.add(socket);
       socket.dns.on("error", (error) => this.#fail(socket, error));
-      socket.dns.on("query", (packet, { address }) => this.#answer(packet, socket, address));
-      socket.dns.on("response", (packet) => this.#receive(packet));
+      // A reflector may merge the packets of several machines (RFC 6762, sections 6.3 and 6.4).
+      socket.dns.on("query", ({ questions = [] }, { address }) => {
+        for (const { name } of questions) this.#answer(name, socket, address);
+      });
+      socket.dns.on("response", ({ answers = [] }) => {
+        for (const answer of answers) this.#receive(answer);
+      });
     }
   }
 
@@ -177,21 +183,19 @@ export class Mdns {
     }
   }
 
-  #answer({ questions = [] }: QueryPacket, socket: MdnsSocket, sender: string): void {
+  #answer(name: string, socket: MdnsSocket, sender: string): void {
     const { self, clock, addresses } = this.#deps;
-    const name = questions[0]?.name ?? "";
-    if (!questionName.test(name) || name === this.#name || name === this.#lastAnswered) return;
+    if (!questionName.test(name) || name === this.#name || this.#answered.has(name)) return;
     if (!this.#answers.take(clock.monotonicMs())) return;
-    this.#lastAnswered = name;
+    this.#answered.set(name, true);
     const links = socket.linksTo(sender);
     const data = Buffer.from(encodeAnswer(this.#key, name, self, onLinksFirst(addresses(), links)));
     // nobody asks for this name again, but a TTL of 0 would withdraw the record (RFC 6762, section 10.1)
     socket.sendOn(links, (done) => socket.dns.respond([{ name, type: "TXT", ttl: 1, data }], done));
   }
 
-  #receive({ answers = [] }: ResponsePacket): void {
-    const [answer] = answers;
-    if (answer?.type !== "TXT" || answer.name !== this.#name) return;
+  #receive(answer: NonNullable<ResponsePacket["answers"]>[number]): void {
+    if (answer.type !== "TXT" || answer.name !== this.#name) return;
     const [data] = [answer.data].flat();
     if (!(data instanceof Uint8Array)) return;
     try {

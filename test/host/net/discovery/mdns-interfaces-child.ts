@@ -1,10 +1,12 @@
 /** Changes the interfaces under mDNS as the argument says. Runs in a network namespace of its own, and throws if mDNS misses one. */
+import { deepStrictEqual } from "node:assert";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import multicastDns from "multicast-dns";
 import { identityFromSeed } from "../../../../src/core/identity.ts";
-import { Mdns } from "../../../../src/host/net/discovery/mdns.ts";
+import { encodeAnswer, Mdns, mdnsKey } from "../../../../src/host/net/discovery/mdns.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 
@@ -12,14 +14,16 @@ const [scenario = ""] = process.argv.slice(2);
 const found = new Set<string>();
 let runTimer = (): void => {};
 
+const id = new Uint8Array(32);
+const network = { id, name: "home", secret: id, epoch: 1 };
+
 function createMdns(): Mdns {
-  const id = new Uint8Array(32);
   const after = (_delayMs: number, run: () => void): (() => void) => {
     runTimer = run;
     return () => {};
   };
   return new Mdns({
-    network: { id, name: "home", secret: id, epoch: 1 },
+    network,
     self: identityFromSeed(systemRandom.bytes(32)).peer,
     clock: { ...systemClock, after },
     random: systemRandom,
@@ -85,6 +89,36 @@ const scenarios: Record<string, () => Promise<void>> = {
   churn: () => comeAndGo(many),
   returning: () => comeAndGo(many.map(() => 0)),
   quiet: () => comeAndGo([0]),
+  async merged() {
+    const reflector = multicastDns({ interface: "127.0.0.1", bind: "0.0.0.0" });
+    const printer = { name: "printer.local", type: "TXT" as const };
+    const names = ["a", "b", "c"].map((digit) => `${digit.repeat(32)}._coterie._udp.local`);
+    const peers = [1, 2].map((byte) => identityFromSeed(new Uint8Array(32).fill(byte)).peer);
+    const answered: string[] = [];
+    reflector.on("response", ({ answers = [] }) => answered.push(answers[0]!.name));
+    reflector.on("query", ({ questions = [] }) => {
+      const { name } = questions[0]!;
+      if (name === printer.name) return;
+      const answers = peers.map((peer) => {
+        const data = Buffer.from(encodeAnswer(mdnsKey(network), name, peer, []));
+        return { ...printer, name, data };
+      });
+      reflector.respond([{ ...printer, data: "ready" }, ...answers]);
+    });
+    await until("both members are found", () => {
+      runTimer();
+      return found.size === 2;
+    });
+    // The second packet repeats the questions of the first, as when it arrives on two interfaces.
+    for (const asked of [names.slice(0, 2), names])
+      reflector.query([printer, ...asked.map((name) => ({ ...printer, name }))]);
+    await until("the last question is answered", () => answered.includes(names[2]!));
+    deepStrictEqual(
+      answered.filter((name) => name !== printer.name),
+      names,
+    );
+    reflector.destroy();
+  },
   async many() {
     for (const index of many) await addLink(index);
     runTimer();

@@ -102,6 +102,7 @@ test.for([
   ["listens on more than twenty interfaces at once", "many"],
   ["listens on a new interface even if it never asks", "quiet"],
   ["finds a member as soon as it is told of a network change", "notified"],
+  ["reads every question and answer of a merged packet", "merged"],
 ] as const)("a node %s", async ([, scenario], context) => {
   context.skip(!hasNamespaces, "there are no network namespaces");
   const script = join(import.meta.dirname, "mdns-interfaces-child.ts");
