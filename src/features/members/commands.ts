@@ -10,7 +10,6 @@ import {
   shortPeerId,
   withoutPeerIds,
 } from "../../cli/format.ts";
-import { readSecret } from "../../cli/input.ts";
 import { choiceOption, collectOption } from "../../cli/options.ts";
 import type { Output } from "../../cli/output.ts";
 import type { Column, Style } from "../../cli/table.ts";
@@ -18,6 +17,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { formatTags, type Tags } from "../../core/tags.ts";
 import { withoutUntrustedTag } from "../../trust/untrusted.ts";
 import { statusText } from "../../core/status-text.ts";
+import { askRootKey } from "./root-key-prompt.ts";
 import { revoke, yesHelp } from "../losses/farewell.ts";
 import { findMember, showRoutingTable } from "./dht-commands.ts";
 import { tagFilter } from "./filter.ts";
@@ -229,7 +229,7 @@ async function members(
   if (rootKey && action !== "remove" && action !== "readmit") {
     throw new CoterieError("USAGE", `the root key cannot be used with: members ${action}`);
   }
-  const signer = rootKey ? { rootKey: await readSecret(call.io, "Root key: ") } : {};
+  const signer = rootKey ? { rootKey: await askRootKey(call) } : {};
   await changeMember(call, action, { member, tags: given, isVoid, signer, yes });
   if (wait) await membersOnline(call);
 }

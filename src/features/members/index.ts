@@ -5,7 +5,7 @@ import { dhtRoutes } from "./dht-routes.ts";
 import { faultRoutes } from "./faults.ts";
 import { invitationRoutes } from "./invitations.ts";
 import { rankRoutes } from "./ranks.ts";
-import { isRootKeyHere, recoveryRoutes } from "./recovery.ts";
+import { isRootKeyHere, recoveryRoutes, refusesRootKey } from "./recovery.ts";
 import { memberRoutes } from "./routes.ts";
 import { untrustedProblems } from "./untrusted.ts";
 
@@ -58,6 +58,8 @@ function checkOwners(context: FeatureContext): DoctorCheckResult {
       remedy: "write it down and delete it: coterie network root-key",
     };
   }
+  if (refusesRootKey(context))
+    return { name, verdict: "skip", detail: "this node is a keeper", remedy: null };
   if (owners.length !== 1)
     return { name, verdict: "ok", detail: `${owners.length} owners`, remedy: null };
   return {

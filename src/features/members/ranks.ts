@@ -28,7 +28,8 @@ import { type AccessChange, accessLosses } from "../losses/access-losses.ts";
 import type { LossContext } from "../losses/holder-losses.ts";
 import { Losses, lossesField } from "../losses/loss-schema.ts";
 import { keeperAccessRefusal } from "../namespace-errors.ts";
-import { rootIssuer, RootKeyText } from "./recovery.ts";
+import { refusesRootKey, rootIssuer, RootKeyText } from "./recovery.ts";
+import { rootKeyElsewhere } from "./root-key-refusal.ts";
 import { grantedTags, parseTags } from "./tags.ts";
 import { quote } from "../../host/platform/shell.ts";
 
@@ -137,8 +138,13 @@ export function requireIssuer(
 /** The root key signs for every rank. Without it, throws as `requireIssuer`. */
 function issuerOf(context: RanksContext, rank: Rank, rootKey: string | undefined): Issuer {
   const { admission, identity } = context;
-  if (rootKey === undefined) return requireIssuer(context, rank);
-  return rootIssuer(admission.roster.proofOf(identity.publicKey), rootKey);
+  if (rootKey !== undefined)
+    return rootIssuer(admission.roster.proofOf(identity.publicKey), rootKey);
+  if (rank === ranks.owner && refusesRootKey(context)) {
+    const message = "this needs the root key, which must not be entered on this node";
+    throw new CoterieError("REFUSED", message, { hint: rootKeyElsewhere });
+  }
+  return requireIssuer(context, rank);
 }
 
 function article(rank: Rank): string {

@@ -2,6 +2,7 @@ import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { changedMeanwhile, readSecret } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
+import { askRootKey } from "./root-key-prompt.ts";
 
 export function networkCommands(command: Command): void {
   command
@@ -17,7 +18,7 @@ export function networkCommands(command: Command): void {
     .command("recover")
     .summary("make this node an owner, with the root key")
     .description(
-      "For a network whose owner is lost, or that needs a second one. The node must be a member. Asks for the root key, or reads it from stdin.",
+      "For a network whose owner is lost, or that needs a second one. The node must be a trusted member, and no keeper. Asks for the root key, or reads it from stdin.",
     )
     .examples("coterie network recover")
     .run(recover);
@@ -60,9 +61,8 @@ async function showRootKey(
 }
 
 async function recover(call: CommandContext): Promise<void> {
-  const { client, io, out } = call;
-  const rootKey = await readSecret(io, "Root key: ");
-  if (rootKey.trim() === "") throw new CoterieError("USAGE", "no root key was entered");
+  const { client, out } = call;
+  const rootKey = await askRootKey(call);
   const answer = await client.request("POST /v1/network/recover", { json: { rootKey } });
   if (out.json) return out.printJson(answer);
   return out.printLine("this node is an owner of the network now");
