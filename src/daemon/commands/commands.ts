@@ -3,6 +3,7 @@ import { supervisedJob } from "./login-job.ts";
 import { unlockNode } from "./passphrase.ts";
 import { readLastLog } from "./start-log.ts";
 import type { Doctor, DoctorCheck } from "../../features/health/schema.ts";
+import { runnableFix } from "../../features/sync/text.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanAgo, plural, withoutPeerIds } from "../../cli/format.ts";
@@ -95,7 +96,7 @@ async function doctor(call: CommandContext): Promise<number> {
   const report: Doctor = {
     checks: (await withAutostartChecks(call, checks)).map((check) => ({
       ...check,
-      remedy: check.remedy && call.runnable(check.remedy),
+      remedy: check.remedy && runnableFix(check.remedy, (text) => call.runnable(text)),
     })),
   };
   if (call.out.json) await call.out.printJson(report);

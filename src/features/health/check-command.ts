@@ -5,6 +5,7 @@
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, sentence } from "../../cli/format.ts";
 import { exitCodes, toCoterieError } from "../../core/errors.ts";
+import { runnableFix } from "../sync/text.ts";
 import { copyLines } from "./copies-text.ts";
 import { withoutFaultMode } from "./fault-mode.ts";
 import type { Health } from "./schema.ts";
@@ -17,7 +18,9 @@ export async function checkHealth(call: CommandContext): Promise<number> {
     await out.printWrapped(escapeText(health.summary));
     for (const { message, hint } of withoutFaultMode(health.problems)) {
       const lead = sentence(message) === health.summary ? "" : `${message}; `;
-      await out.printWrapped(`- ${escapeText(lead + call.runnable(hint))}`);
+      await out.printWrapped(
+        `- ${escapeText(lead + runnableFix(hint, (text) => call.runnable(text)))}`,
+      );
     }
     for (const line of copyLines(health.copies)) await out.printWrapped(escapeText(line));
   }

@@ -12,6 +12,7 @@ import { memberName } from "../namespace-errors.ts";
 import type { Problem } from "../problem.ts";
 import { absenceProblems } from "./absence-problems.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
+import { withDialBack } from "./dial-back.ts";
 import { damagedFileProblems, diskProblems, lostFileProblems } from "./disk-problems.ts";
 import { faultProblems } from "./fault-problems.ts";
 import { forkProblems } from "./fork-problems.ts";
@@ -142,9 +143,10 @@ export function refusalOf({
     }
     const advice = net.publicDht === undefined ? `${publicDhtAdvice}; ` : "";
     const tried = new Set(ofTicket.map((address) => address.replace(/\/p2p\/.*/, "")));
+    const general = `a member that the ticket names must be online: check whether this machine can reach one of these; ${advice}if all are behind a router, forward a port, set network.announce there, and use a new ticket: coterie join`;
     return {
       message: `no member has answered yet at ${[...tried].join(", ")}`,
-      hint: `a member that the ticket names must be online: check whether this machine can reach one of these; ${advice}if all are behind a router, forward a port, set network.announce there, and use a new ticket: coterie join`,
+      hint: withDialBack(general, net.self, net.addresses()),
     };
   }
   if (admission.roster.isMember(net.self)) {

@@ -14,6 +14,7 @@ import { deletedDirectoryText } from "../folders/deletion-text.ts";
 import { joinableText, nextStepText, summaryText } from "../folders/summary-text.ts";
 import { quotaText } from "../keepers/text.ts";
 import { sealedStateText } from "../sync/keeper-text.ts";
+import { runnableFix } from "../sync/text.ts";
 import { namesText } from "../sync/text.ts";
 import { copyLines } from "./copies-text.ts";
 import { faultModeText } from "./fault-mode.ts";
@@ -216,12 +217,14 @@ export function statusPage(
   );
   const joinable = joinableText(status.folders?.joinable);
   const deleted = deletedDirectoryText(status.folders?.list ?? [], look.now);
+  const admission = health.problems.find(({ code }) => code === "NOT_ADMITTED")?.hint;
   const lines = [
     ...problemsOf(health, status).map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),
     ...statusRows(status, lastEqual).map(({ title, text }) =>
       truncate(line(title, text), look.columns),
     ),
+    ...(admission ? [line("next", runnableFix(admission, runnable))] : []),
     ...(step === undefined ? [] : [line("next", step)]),
     ...(deleted === undefined ? [] : [line("undo", runnable(deleted))]),
     ...(joinable === undefined ? [] : [line("next", runnable(joinable))]),
