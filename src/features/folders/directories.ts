@@ -5,6 +5,7 @@ import { isAbsolute, join } from "node:path";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import { pathError, resolveLinks } from "../../host/files.ts";
+import { quote } from "../../host/platform/shell.ts";
 import { refuseClaimed } from "./claims.ts";
 import { pathWithin } from "./locate.ts";
 import { IgnoreRules } from "./model/ignore-rules.ts";
@@ -50,6 +51,19 @@ export async function checkDirectory(
 /** True if a folder's own directory is no longer at its old place, but at the new one. */
 export function isMoved(from: string, to: string): boolean {
   return !existsSync(join(from, ownDirectory)) && existsSync(join(to, ownDirectory));
+}
+
+/** Says how to go on if a folder's directory is gone, as on a new disk. Nothing creates it, since its disk may only be unmounted. */
+export function missingDirectory(name: string, path: string): CoterieError | undefined {
+  if (existsSync(path)) return undefined;
+  const command = (verb: string): string => `coterie folder ${verb} ${quote(name)}`;
+  const ways = [
+    `mount its disk, or if it was moved, run: ${command("join")} DIRECTORY`,
+    `to fetch the files again, create ${quotePath(path)} and run: ${command("confirm")} --rejoin`,
+    `to fetch them into another directory, run: ${command("leave")}, and join it again`,
+  ];
+  const message = `the directory of the folder ${name}, ${quotePath(path)}, does not exist`;
+  return new CoterieError("NOT_FOUND", message, { hint: ways.join("; ") });
 }
 
 export function isSameDirectory(known: string, given: string): boolean {

@@ -4,6 +4,7 @@ import { quote } from "../../host/platform/shell.ts";
 import { failure, type Problem, warning } from "../problem.ts";
 import { namesText } from "../sync/text.ts";
 import { stoppedReason } from "./audit/barrier.ts";
+import { missingDirectory } from "./directories.ts";
 import type { Engine } from "./engine/engine.ts";
 import { UnknownDirectory } from "./engine/marker.ts";
 import type { Folder } from "./folder.ts";
@@ -42,6 +43,7 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
     const rejoin = `to merge what is in ${quote(settings.path)} now with the other members' files, run: ${command("confirm")} --rejoin`;
     const advice = cause.message.includes("not permitted") ? filePrivacyAdvice : undefined;
     const fix =
+      (engine && advice === undefined ? missingDirectory(name, settings.path)?.hint : undefined) ??
       (cause instanceof UnknownDirectory ? (cause.hint ?? rejoin) : (advice ?? cause.hint)) ??
       "it is retried every minute";
     const isFilling = held !== undefined && held.access !== "none" && !held.current.isReady;

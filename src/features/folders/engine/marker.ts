@@ -87,9 +87,7 @@ export class Marker {
     // above the counter of every earlier marker
     this.#counter = Math.max(Math.floor(clock.wallMs()), index.meta?.counter ?? 0) + 1;
     if ((await disk.inspect([""])).found[0]?.kind !== "directory") {
-      throw new CoterieError("NOT_FOUND", "the folder's directory does not exist", {
-        hint: "if it was moved, run: coterie folder join NAME DIRECTORY",
-      });
+      throw new CoterieError("NOT_FOUND", "the folder's directory does not exist");
     }
     state.renewWriter(); // the directory may lack versions that this node wrote
     await index.reset();
