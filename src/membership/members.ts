@@ -131,6 +131,11 @@ export class MemberList {
     return peer === this.#self ? "alive" : (this.#statuses.get(peer) ?? "suspect");
   }
 
+  /** @internal */
+  isUntrusted(peer: PeerId): boolean {
+    return this.#roster?.isUntrusted(peer) === true;
+  }
+
   isConnected(peer: PeerId): boolean {
     return this.#connected.has(peer);
   }
@@ -159,11 +164,10 @@ export class MemberList {
       const hasEnd = idEnd.length >= idEndCharsMin && peer.endsWith(idEnd);
       return (hasEnd || isSameText(this.name(peer)!, nameOrId)) && among(peer);
     });
-    const isUntrusted = (peer: PeerId): boolean => this.#roster?.isUntrusted(peer) === true;
     // An untrusted member could take the name of one that is away, and with it the access that is meant for that one.
-    const isContested = named.some((peer) => preferred(peer) && isUntrusted(peer));
+    const isContested = named.some((peer) => preferred(peer) && this.isUntrusted(peer));
     const isRival = (peer: PeerId): boolean =>
-      isContested && this.#roster!.isMember(peer) && !isUntrusted(peer);
+      isContested && this.#roster!.isMember(peer) && !this.isUntrusted(peer);
     const likely = named.filter((peer) => preferred(peer) || isRival(peer));
     const found = likely.length > 0 ? likely : named;
     const [peer, another] = found;

@@ -60,18 +60,28 @@ function holdersText(holders: number): string {
   return `only ${holders} other ${holders === 1 ? "member keeps" : "members keep"} this namespace`;
 }
 
+/** Empty unless the namespace has holders that a write does not count. */
+function uncountedText({ node }: ResolverContext, data: DataSet): string {
+  if (data.kind === "state" && node.publicData.holders().size > data.holders().size)
+    return "an untrusted member does not count here; ";
+  const policy = node.scopes.policies.all().find(({ id }) => scopeDataId(id) === data.id);
+  return policy?.keepers().length ? "a sealed copy does not count here; " : "";
+}
+
 function hintOf(
   context: ResolverContext,
   { copies, data }: CopiesRequest,
   { outcome, confirmed, unconfirmed }: CopiesResult,
 ): string {
-  if (confirmed + unconfirmed.length < copies) {
-    const policy = context.node.scopes.policies.all().find(({ id }) => scopeDataId(id) === data.id);
-    const sealed = policy?.keepers().length ? "a sealed copy does not count here; " : "";
-    return `${sealed}ask for fewer copies, or have more members keep the namespace`;
-  }
+  if (confirmed + unconfirmed.length < copies)
+    return `${uncountedText(context, data)}ask for fewer copies, or have more members keep the namespace`;
   if (outcome === "blocked") return "upgrade the members that are too old";
   const namespace = data.kind === "state" ? "default" : quote(data.name);
-  const command = `coterie sync -n ${namespace} --copies ${copies}`;
+  // `sync --copies` would settle for a keeper or an untrusted member, so the members are named instead.
+  const awaited = unconfirmed.slice(0, copies - confirmed);
+  const goal = uncountedText(context, data)
+    ? awaited.map(({ peer }) => `--with ${quote(memberName(context, peer))}`).join(" ")
+    : `--copies ${copies}`;
+  const command = `coterie sync -n ${namespace} ${goal}`;
   return `to keep waiting, run this ${placeOf(context, data)}: ${command}`;
 }

@@ -78,8 +78,16 @@ export async function writeKeys(
   return replyOf(stamp);
 }
 
+/** Nobody relies on an untrusted member's word that it has a write. */
+function trustedPublicData({ node }: ResolverContext): DataSet {
+  const all = node.publicData;
+  const holders: DataSet["holders"] = () =>
+    new Map([...all.holders()].filter(([peer]) => !node.members.isUntrusted(peer)));
+  return { ...all, holders };
+}
+
 function dataSetOf(context: ResolverContext, ns: string): DataSet {
   const { clock, node } = context;
-  if (!ns.startsWith("@")) return node.publicData;
+  if (!ns.startsWith("@")) return trustedPublicData(context);
   return writtenScopeData(node.scopes, findHeld(context, privateName(ns)).held, clock);
 }
