@@ -46,7 +46,9 @@ export function isBlocked(progress: DataProgress, circumstances: Circumstances):
   if (phase !== "waiting" || members.some(({ activity }) => activity !== undefined)) return false;
   if (!isNothing(withheld) && !staysWithheld(withheld, withheldNow)) return false;
   if (!hasSnapshot) return true;
-  const needsCopies = copies < copiesWanted;
+  // A keeper that has all but what is withheld is as good a copy as any other member could become.
+  const nearCopies = isNothing(withheld) ? 0 : members.filter(lacksOnlyStalled).length;
+  const needsCopies = copies + nearCopies < copiesWanted;
   if (needsCopies && !hasFixedHolders) return false;
   // Members that have a keeper are rarely awake together, and none can stand in for a keeper that the goal names.
   const isKeeperStuck = members.some(
@@ -66,6 +68,12 @@ function staysWithheld(atScan: Lack, now: Lack): boolean {
   );
 }
 
+/** A keeper cannot be audited, so what this node does not take of a folder counts as the keeper's lack too. True if that is all it lacks. */
+function lacksOnlyStalled({ isKeeper, lacks, offers, stallHere }: MemberProgress): boolean {
+  if (!isKeeper || lacks.reason !== undefined || !isLasting(stallHere)) return false;
+  return lacks.items === offers?.items && lacks.bytes === offers.bytes;
+}
+
 /** True if nothing more will move between this node and the member. */
 function isAtEnd(member: MemberProgress): boolean {
   const { contact, isDone, isChecked, lacks, offers, stallHere, stallThere } = member;
@@ -77,5 +85,6 @@ function isAtEnd(member: MemberProgress): boolean {
   // A reason is about a whole copy, which then neither takes nor sends.
   if (lacks.reason !== undefined) return isLasting(stallThere ?? lacks);
   if (offers.reason !== undefined) return offers.isLocal === true && isLasting(stallHere);
+  if (lacksOnlyStalled(member)) return true;
   return (isSettled(lacks) || isLasting(stallThere)) && (isSettled(offers) || isLasting(stallHere));
 }

@@ -60,15 +60,16 @@ function unconnectedText(folder: JoinedFolder): string {
 }
 
 /**
- * How to get a folder to a second machine, if it is on none. `runnable` adapts commands for this machine. A folder's name has only
+ * How to get a folder to a second machine, if it is on none, not even a keeper. `runnable` adapts commands for this machine. A folder's name has only
  * letters, digits and hyphens, so it needs no quotes.
  */
 export function nextStepText(
-  { isOpen, name, otherMembers, state }: JoinedFolder,
+  { isOpen, keepers = [], name, otherMembers, state }: JoinedFolder,
   runnable = (text: string): string => text,
 ): string | undefined {
   if (otherMembers === undefined || otherMembers === "joined" || state === "stopped")
     return undefined;
+  if (keepers.length > 0) return undefined;
   const join = `on another machine, run: coterie folder join ${name} DIRECTORY`;
   // The members that an open folder leaves out are untrusted or denied on purpose.
   if (otherMembers === "none" || (otherMembers === "noAccess" && isOpen))

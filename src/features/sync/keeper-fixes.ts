@@ -29,7 +29,7 @@ export function keeperFixes(name: string, keeper: string): Record<KeeperReasonCo
     clockUnchecked: onThisMachine + doctor,
     noContent: "on a member that has those files, run: coterie sync",
     authorFirst: "on the member that made those changes, keep the daemon running",
-    readOnly: `on a member that writes to ${name}, run: coterie sync`,
+    readOnly: `on a manager's machine, let the author of those changes write again with: coterie namespace allow ${namespace} MEMBER --write; if it still may, run on a writer's: coterie sync`,
     meteredUpload: `${onThisMachine}use another network, or run: coterie config set network.cost free; then run: coterie config reload`,
   };
 }
