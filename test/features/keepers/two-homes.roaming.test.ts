@@ -1,15 +1,17 @@
-/** The life of a keeper, from renting the server to a recovery. Every machine but the server is behind a NAT that allows no hole punching. */
+/**
+ * The life of a keeper, from renting the server to a recovery, with the commands that the guide prints. Every machine but the server is
+ * behind a NAT that allows no hole punching.
+ */
 import { execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { hostIp } from "../../../testnet/roaming/world.ts";
 import { coterie } from "../../support/coterie-command.ts";
-import { daemonOfTest } from "../../support/daemon-of-test.ts";
-import type { DaemonProcess } from "../../support/daemon-process.ts";
+import { root } from "../../support/daemon-process.ts";
 import { soon } from "../../support/named-daemons.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { createNet, needsRouters, veryPatient } from "../../testnet/roaming/roaming-of-test.ts";
@@ -21,12 +23,19 @@ beforeEach(needsRouters);
 const names = ["vps", "ann", "bob", "new"] as const;
 type Name = (typeof names)[number];
 
+const guide = readFileSync(join(root, "docs/guides/keepers.md"), "utf8");
+
+/** The commands of each shell block in a section of the guide. */
+function blocksOf(heading: string): string[][] {
+  const section = guide.split("\n## ").find((text) => text.startsWith(heading))!;
+  return Array.from(section.matchAll(/```sh\n(.*?)\n```/gs), ([, text]) => text!.split("\n"));
+}
+
 async function machines() {
   const world = serverAndLaptops("server", "home", "cafe", "flat");
   const { wiring } = await createNet(world, "current");
   await wiring.build(world);
   const folder = temporaryFolder();
-  const daemons = new Map<Name, DaemonProcess>();
   const placeOf = (name: Name) => ({
     dataDir: join(folder, name, "data"),
     through: wiring.within(names.indexOf(name)),
@@ -43,18 +52,34 @@ async function machines() {
     expect(code, `${name}: ${line}: ${out}${err}`).toBe(0);
     return out.trim();
   };
-  const start = async (name: Name, ...more: string[]): Promise<void> => {
-    const words = ["--name", name, ...more];
-    daemons.set(name, await daemonOfTest({ ...placeOf(name), hasDefaultNetwork: true, words }));
-  };
-  const stop = async (name: Name): Promise<void> => {
-    await run(name, "down");
-    await daemons.get(name)!.ended;
-  };
+  const start = async (name: Name): Promise<void> => void (await run(name, "up --detach"));
+  const stop = async (name: Name): Promise<void> => void (await run(name, "down"));
   const destroy = async (name: Name): Promise<void> => {
-    await daemons.get(name)!.kill();
+    await stop(name);
     rmSync(join(folder, name), { recursive: true });
   };
+  /** Runs a block of the guide, and resolves with the outcome of its last command. All others must succeed. */
+  const follow = async (
+    name: Name,
+    lines: readonly string[],
+    { ticket = "", rootKey = "" } = {},
+  ) => {
+    const outcomes = [];
+    for (const line of lines) {
+      const [program, ...words] = line
+        .split(" ")
+        .map((word) => word.replace("TICKET", ticket).replace(/^~/, join(folder, name)));
+      expect(outcomes.at(-1)?.code ?? 0, `before ${line}: ${outcomes.at(-1)?.err}`).toBe(0);
+      if (program === "coterie") outcomes.push(await attempt(name, words, rootKey));
+      else await promisify(execFile)(program!, words);
+    }
+    return outcomes.at(-1)!;
+  };
+  for (const name of names) mkdirSync(join(folder, name));
+  onTestFinished(async () => {
+    await attempt("ann", ["--data-dir", join(folder, "ann", "rehearsal"), "down"]);
+    for (const name of names) await attempt(name, ["down"]);
+  });
   /** The command line that runs a script with Node on that machine. */
   const script = (name: Name, code: string): [string, string[]] => {
     const [program, ...words] = placeOf(name).through;
@@ -62,7 +87,7 @@ async function machines() {
   };
   const notesOf = (name: Name): string => join(folder, name, "notes");
   const serverIp = hostIp(world, world.members[0]!.at);
-  return { attempt, daemons, destroy, notesOf, run, script, serverIp, start, stop };
+  return { attempt, destroy, follow, notesOf, run, script, serverIp, start, stop };
 }
 
 async function expectForward({ run, script }: Awaited<ReturnType<typeof machines>>): Promise<void> {
@@ -80,11 +105,11 @@ async function expectForward({ run, script }: Awaited<ReturnType<typeof machines
 }
 
 test(
-  "two laptops share a folder through a keeper, and the root key recovers it",
+  "the guide works for one laptop and for two, and the root key recovers their folder",
   veryPatient,
   async () => {
     const all = await machines();
-    const { attempt, daemons, destroy, notesOf, run, serverIp, start, stop } = all;
+    const { attempt, destroy, follow, notesOf, run, serverIp, start, stop } = all;
     const [ofAnn, ofBob, ofNew] = [notesOf("ann"), notesOf("bob"), notesOf("new")];
     const sync = async (name: Name): Promise<void> =>
       expect(await run(name, "sync --timeout 2m")).toMatch(/folder notes.* on vps/);
@@ -95,28 +120,62 @@ test(
       await sync(to);
     };
 
+    const [invite, joinServer, ping, joinLaptop] = blocksOf("Set up a server");
+    const [keepFolder, joinFolder, keepNamespace] = blocksOf("Keep a folder");
+    const [inviteRecovery, recover, cleanUp] = blocksOf("Rehearse a recovery");
+    const succeed = async (...step: Parameters<typeof follow>): Promise<string> => {
+      const { code, out, err } = await follow(...step);
+      expect(code, `${step[1].join("; ")}: ${out}${err}`).toBe(0);
+      return out.trim();
+    };
+
     // The server cannot dial the laptop that invites it, so the laptop dials the server.
-    await start("ann");
+    await run("ann", "up --detach --name ann");
     const rootKey = await run("ann", "network root-key --keep");
-    await run("vps", "config set keeper.quota 1GiB");
-    await start("vps", "--listen", ":4001", "--join", await run("ann", "invite --untrusted"));
-    await run("ann", `ping ${daemons.get("vps")!.info.peerId} --address ${serverIp}:4001 -c 1`);
-    await start("bob", "--join", await run("ann", "invite"));
-    await expect.poll(() => run("ann", "members"), soon).toMatch(/bob/);
-    await stop("bob");
+    const waiting = await follow("vps", joinServer!, { ticket: await succeed("ann", invite!) });
+    expect(waiting.code).toBe(5);
+    const { peerId } = JSON.parse(await run("vps", "--json id")) as { peerId: string };
+    const dial = ping![0]!.replace("PEER_ID", peerId).replace("203.0.113.7", serverIp);
+    expect(waiting.err).toContain(dial);
+    for (const words of [["status"], ["status", "--check"], ["doctor"]])
+      expect((await attempt("vps", words)).out).toContain(dial);
+    await succeed("ann", [dial]);
+    await expect.poll(() => run("ann", "members"), soon).toMatch(/vps/);
 
     const large = randomBytes(40_000_000);
     const first = { "照片/大文件.raw": large, "笔记/计划.md": "第一版\n", 旧: "x", empty: "" };
     write(ofAnn, { ...first, "one.bin": "\0first", "two.bin": "\0first" });
-    await run("ann", "folder add --write bob", [ofAnn]);
-    await run("ann", "keeper add notes vps");
+    expect(await succeed("ann", keepFolder!)).toContain("folder notes: sealed on vps");
+
+    // The rehearsal, on the only laptop. Its own daemon is down, so the keeper is the only source.
+    const live = treeOf(ofAnn);
+    const recovery = await succeed("vps", inviteRecovery!);
+    await stop("ann");
+    await succeed("ann", recover!, { ticket: recovery, rootKey });
+    expect(treeOf(`${ofAnn}-recovered`)).toEqual(live);
+    await succeed("ann", cleanUp!, { rootKey });
+    rmSync(`${ofAnn}-recovered`, { recursive: true });
+    await sync("ann");
+    expect(treeOf(ofAnn)).toEqual(live);
+
+    // The second laptop joins, although the two are never awake together.
+    const invitation = await run("ann", "invite");
+    await sync("ann");
+    await stop("ann");
+    expect((await follow("bob", joinLaptop!, { ticket: invitation })).code).toBe(5);
+    await stop("bob");
+    await start("ann");
+    await expect.poll(() => run("ann", "members"), soon).toMatch(/bob/);
+    await succeed("ann", keepNamespace!);
+    await run("ann", "kv put -n @pay rent 900");
     await sync("ann");
     await stop("ann");
     await start("bob");
-    await expect.poll(() => run("bob", "keeper ls"), soon).toContain("notes");
-    await run("bob", "folder join notes", [ofBob]);
+    await succeed("bob", joinFolder!);
+    await run("bob", "namespace join @pay");
     await sync("bob");
     expect(treeOf(ofBob)).toEqual(treeOf(ofAnn));
+    expect(await run("bob", "kv get -n @pay rent")).toBe("900");
 
     write(ofBob, { "笔记/计划.md": "第二版\n", "one.bin": "\0bob's, which loses" });
     renameSync(join(ofBob, "照片"), join(ofBob, "相册"));
@@ -155,7 +214,6 @@ test(
     await destroy("bob");
 
     const ticket = await run("vps", "invite --recovery");
-    onTestFinished(async () => void (await attempt("new", ["down"])));
     await run("new", `up --detach --join ${ticket} --root-key`, [], rootKey);
     await run("new", "keeper recover notes --root-key", [], rootKey);
     await run("new", "folder join notes", [ofNew]);
