@@ -398,7 +398,7 @@ const explanations: Readonly<Record<RefusalReason, readonly [message: string, hi
   ],
   asked: [
     "no admin is online to admit this node",
-    "leave it running; it is admitted when one of them connects",
+    "it is admitted when one of them connects; a member keeps the request, so this node need not stay online",
   ],
   revoked: ["the ticket was revoked", newTicket],
   unknown: [

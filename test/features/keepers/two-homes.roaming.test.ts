@@ -165,16 +165,17 @@ test(
     expect((await follow("bob", joinLaptop!, { ticket: invitation })).code).toBe(5);
     await stop("bob");
     await start("ann");
-    await expect.poll(() => run("ann", "members"), soon).toMatch(/bob/);
-    await succeed("ann", keepNamespace!);
-    await run("ann", "kv put -n @pay rent 900");
     await sync("ann");
     await stop("ann");
     await start("bob");
     await succeed("bob", joinFolder!);
+    await handOver("bob", "ann");
+    expect(treeOf(ofBob)).toEqual(treeOf(ofAnn));
+    await succeed("ann", keepNamespace!);
+    await run("ann", "kv put -n @pay rent 900");
+    await handOver("ann", "bob");
     await run("bob", "namespace join @pay");
     await sync("bob");
-    expect(treeOf(ofBob)).toEqual(treeOf(ofAnn));
     expect(await run("bob", "kv get -n @pay rent")).toBe("900");
 
     write(ofBob, { "笔记/计划.md": "第二版\n", "one.bin": "\0bob's, which loses" });
