@@ -70,6 +70,6 @@ test(
     const input = rootKey;
     const inPlace = [...words, "--join", ticket, "--root-key"];
     const { err } = await runProcess(inPlace, { dataDir: join(folder, "vps"), input });
-    expect(err).toContain("untrusted member, so it cannot become an owner");
+    expect(err).toContain("never enter the root key");
   },
 );

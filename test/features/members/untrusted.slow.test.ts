@@ -85,7 +85,7 @@ test("its own commands refuse with the reason, and it stores and reads", patient
   }
   const rootKey = await run("ann", "network root-key --keep");
   const recovered = await runPiped(["network", "recover"], vps.dataDir, rootKey);
-  expect(recovered.err).toContain("cannot become an owner");
+  expect(recovered.err).toContain("never enter the root key");
   await run("ann", "kv put hello world");
   await untilPrints("vps", "kv get hello", "world");
   await vps.run("share get site --output", join(folder, "fetched"));
