@@ -10,6 +10,8 @@ export type Gateway = {
     readonly externalPort: number;
     readonly seconds?: number;
   }>;
+  /** Resolves when the router announces that the results of `map` no longer hold. Rejects if it cannot listen, or the signal aborts. */
+  untilChanged?(signal: AbortSignal): Promise<"restart" | "new address">;
   /** Closes the ports that `map` has opened. */
   stop(signal: AbortSignal): Promise<void>;
 };

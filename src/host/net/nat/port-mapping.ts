@@ -7,7 +7,7 @@ import { isPrivateIp } from "@libp2p/utils";
 import { multiaddr } from "@multiformats/multiaddr";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { toCoterieError } from "../../../core/errors.ts";
-import type { Clock, Log } from "../../../core/ports.ts";
+import type { Clock, Log, Random } from "../../../core/ports.ts";
 import { addressAt, bareAddress, ipOf, isLoopback, parseAddress, portOf } from "../addresses.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
 import { findRouters } from "./find-routers.ts";
@@ -21,6 +21,7 @@ type PortMappingDeps = {
   /** Undefined if the node does not use it. */
   readonly rendezvousPort: number | undefined;
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Log;
   readonly findGateways?: typeof findRouters;
 };
@@ -40,6 +41,8 @@ const firstTryMs = 1_000;
 const retryMs = 60_000;
 /** Routers keep a port open for an hour. */
 const renewMs = 1_200_000;
+/** Spreads the requests of a whole network after a router's announcement (RFC 6886, section 3.7). */
+const jitterMs = 5_000;
 const searchMs = 10_000;
 const unmapMs = 1_000;
 
@@ -75,11 +78,10 @@ export class PortMapping {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#deps;
     let delayMs = firstTryMs;
     let failures = 0;
     for (;;) {
-      await clock.sleep(delayMs, signal).catch(() => undefined); // it ends
+      await this.#pause(delayMs, signal);
       if (signal.aborted) return;
       const internal = this.#hiddenAddress();
       const mapping = internal === undefined ? undefined : await this.#openPorts(internal, signal);
@@ -89,6 +91,20 @@ export class PortMapping {
         mapping === undefined ? backoffDelayMs(failures, retryMs, renewMs) : mapping.renewAfterMs;
       failures = internal === undefined || mapping !== undefined ? 0 : failures + 1;
     }
+  }
+
+  /** Ends early if the router announces a change, or the signal aborts. */
+  async #pause(delayMs: number, stopping: AbortSignal): Promise<void> {
+    const { clock, log, random } = this.#deps;
+    const over = new AbortController();
+    const signal = AbortSignal.any([stopping, over.signal]);
+    const changed = this.#mapping?.gateway.untilChanged?.(signal).then((change) => {
+      log.debug("the router announced a change", { change });
+      return clock.sleep(random.float() * jitterMs, signal);
+    });
+    const due = clock.sleep(delayMs, signal);
+    await Promise.any([due, changed ?? due]).catch(() => undefined);
+    over.abort();
   }
 
   /** Resolves with undefined if no router opens the port. */

@@ -6,6 +6,8 @@ import { text as readText } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { findUpnpRouters } from "../../../../src/host/net/nat/find-routers.ts";
 import { natPmpGateway } from "../../../../src/host/net/nat/nat-pmp.ts";
+import { needsLoopbackRange } from "../../../support/skipping.ts";
+import { manualClock } from "../fixture.ts";
 
 const ip = "127.0.0.1";
 const soap = "http://schemas.xmlsoap.org/soap/envelope/";
@@ -123,6 +125,57 @@ test("NAT-PMP maps a port for an hour and closes it, despite lost and truncated 
     "000200000fa1000000000000",
   ]);
 });
+
+/** The router's address as an answer or announcement: 8.8.4.`host`. */
+function addressPacket(epoch: number, host = 7, result = 0): Buffer {
+  const packet = Buffer.of(0, 128, 0, result, 0, 0, 0, 0, 8, 8, 4, host);
+  packet.writeUInt32BE(epoch, 4);
+  return packet;
+}
+
+// The epoch is 100 at first. After 800 seconds it must be at least 100 + 700 - 2.
+test.for([
+  ["restart", addressPacket(797)],
+  ["new address", addressPacket(798, 8)],
+] as const)(
+  "NAT-PMP notices a %s among announcements that mean nothing",
+  async ([change, packet], context) => {
+    needsLoopbackRange(context);
+    const router = createSocket("udp4").on("message", (request, { address, port }) => {
+      const mapped = Buffer.from("00820000000000640fa10fa100000e10", "hex");
+      router.send(request[1] === 0 ? addressPacket(100) : mapped, port, address);
+    });
+    const stranger = createSocket("udp4");
+    for (const [socket, host] of [
+      [router, ip],
+      [stranger, "127.0.0.2"],
+    ] as const) {
+      await once(socket.bind(5_351, host), "listening");
+      onTestFinished(() => void socket.close());
+      socket.setMulticastInterface(ip);
+    }
+    const clock = manualClock();
+    const gateway = natPmpGateway(ip, ip, clock);
+    const signal = AbortSignal.timeout(10_000);
+    await gateway.map(4_001, signal);
+    clock.pass(800_000);
+    // Each of these would end the wait with the other result, if it counted.
+    const [epoch, host] = change === "restart" ? [900, 9] : [0, 7];
+    const round = [
+      [stranger, addressPacket(epoch, host)],
+      [router, addressPacket(epoch, host, 3)],
+      [router, addressPacket(epoch, host).subarray(0, 11)],
+      [router, addressPacket(900)],
+      [router, packet],
+    ] as const;
+    const repeats = setInterval(() => {
+      for (const [socket, bytes] of round) socket.send(bytes, 5_350, "224.0.0.1");
+    }, 20);
+    onTestFinished(() => clearInterval(repeats));
+    expect(await gateway.untilChanged!(signal)).toBe(change);
+    await expect(gateway.untilChanged!(AbortSignal.abort())).rejects.toThrow("abort");
+  },
+);
 
 test("an address that cannot be used yet is an error, and ends nothing else", async () => {
   const search = findUpnpRouters("203.0.113.5", AbortSignal.timeout(10_000));

@@ -1,8 +1,9 @@
+import { once } from "node:events";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Gateway } from "../../../../src/host/net/nat/gateway.ts";
 import { PortMapping } from "../../../../src/host/net/nat/port-mapping.ts";
-import { systemClock } from "../../../../src/host/system.ts";
+import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 
 type Home = {
@@ -15,6 +16,8 @@ type Home = {
   taken: readonly number[];
   /** One that claims to be a router, and answers first. */
   hasOtherDevice: boolean;
+  /** With this, the time for a renewal never comes. */
+  untilChanged?: NonNullable<Gateway["untilChanged"]>;
 };
 
 const patience = { timeout: 5_000 };
@@ -39,6 +42,7 @@ function startMapping(given: Partial<Home>) {
       return { externalHost: home.external, externalPort };
     },
     stop: async () => opened.clear(),
+    ...(home.untilChanged && { untilChanged: home.untilChanged }),
   };
   const otherDevice: Gateway = {
     map: async (externalPort) => ({ externalHost: "", externalPort }),
@@ -72,11 +76,12 @@ function startMapping(given: Partial<Home>) {
     rendezvousPort,
     clock: {
       ...systemClock,
-      sleep: (_delayMs, signal) => {
+      sleep: (delayMs, signal) => {
         rounds++;
-        return systemClock.sleep(1, signal);
+        return systemClock.sleep(home.untilChanged && delayMs > 5_000 ? delayMs : 1, signal);
       },
     },
+    random: systemRandom,
     log: silentLog,
     findGateways: async function* () {
       searches++;
@@ -119,6 +124,26 @@ test("a new address of the router, or another router, replaces the one before", 
   Object.assign(home, { listen: "/ip4/10.0.0.9/tcp/4001", external: "8.8.8.1" });
   mapping.start();
   await becomes("/ip4/8.8.8.1/tcp/4001");
+});
+
+test("the ports are opened again as soon as the router announces a restart", async () => {
+  const router = new EventTarget();
+  const { mapping, opened, searches } = startMapping({
+    untilChanged: (signal) => once(router, "restart", { signal }).then(() => "restart"),
+  });
+  await vi.waitFor(() => expect(mapping.addresses).toHaveLength(2), patience);
+  opened.clear();
+  router.dispatchEvent(new Event("restart"));
+  await vi.waitFor(() => expect([...opened]).toEqual([4_001, rendezvousPort]), patience);
+  expect(searches()).toBe(2);
+});
+
+test("a node that cannot listen for announcements waits for the next renewal", async () => {
+  const { mapping, searches } = startMapping({
+    untilChanged: () => Promise.reject(new Error("the port is taken")),
+  });
+  await vi.waitFor(() => expect(mapping.addresses).toHaveLength(2), patience);
+  expect(searches()).toBe(1);
 });
 
 test("a router behind another one is of no use, until it has a public address", async () => {
