@@ -223,11 +223,6 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
         if ((await explain(context, folder, path)).versions.length === 0) {
           throw new CoterieError("NOT_FOUND", `no member has published ${quotePath(path)}`);
         }
-        if (folder.requireEngine().isIgnored(path)) {
-          throw new CoterieError("CONFLICT", `this node does not synchronize ${quotePath(path)}`, {
-            hint: "run this on a member that does, or leave the folder here, and join it again with a further --only for that path",
-          });
-        }
         await folder.requireEngine().keep(path);
         return jsonReply({ ok: true });
       },

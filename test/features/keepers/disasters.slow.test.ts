@@ -81,11 +81,10 @@ test(
     await expect.poll(() => treeOf(notesOf("new")), soon).toHaveProperty(["work/plan"]);
     expect(await output("new", "keeper rm notes vps")).toMatch(/has 1 file that .*photos\/1/);
 
-    const lost = join(notesOf("new"), "photos/2");
-    expect(await output("new", "folder keep", lost)).toContain("--only");
-    await run("new", "folder leave notes");
-    await run("new", "folder join notes --only work --only photos/2", notesOf("new"));
-    await run("new", "folder keep", lost);
+    expect(await output("new", "folder keep", join(notesOf("new"), "photos"))).toContain(
+      "does not synchronize",
+    );
+    await run("new", "folder keep", join(notesOf("new"), "photos/2"));
     await seal("new");
     expect(await attempt("new", "keeper verify notes")).toMatchObject({ code: 0 });
     expect(await output("new", "keeper rm notes vps")).toMatch(/has 1 file that .*photos\/1/);

@@ -13,7 +13,7 @@ import type { Wait } from "./awaited.ts";
 import { Lifecycle } from "./lifecycle.ts";
 import type { EngineDeps } from "./parts.ts";
 import { postponeChecks } from "./postponed-checks.ts";
-import { confirm, keep, rescan } from "./requests.ts";
+import { confirm, keep, keepIgnored, rescan } from "./requests.ts";
 import type { Restores } from "./restores.ts";
 import { EngineStatus } from "./status.ts";
 
@@ -105,7 +105,9 @@ export class Engine extends EngineStatus {
   }
 
   keep(path: string): Promise<void> {
-    return this.#request(async () => keep(this.#parts, path));
+    return this.#request(async () =>
+      (this.isIgnored(path) ? keepIgnored : keep)(this.#parts, path),
+    );
   }
 
   /** @internal See `History.rescue`. Rejects while the folder has stopped, since intents may be open then. */

@@ -1,9 +1,11 @@
 /** What the user can ask of an engine. `confirm` and `keep` must run between two passes. */
+import { CoterieError, quotePath } from "../../../core/errors.ts";
+import { scopeNamespace } from "../../../scopes/genesis.ts";
 import { absent } from "../model/content.ts";
 import { failureOf } from "../model/phase.ts";
 import { joinVectors } from "../model/vector.ts";
 import type { ConfirmQuery } from "../schema.ts";
-import { liveVersions } from "../store/versions.ts";
+import { liveVersions, pathWrite } from "../store/versions.ts";
 import type { Parts } from "./assemble.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { UnknownDirectory } from "./marker.ts";
@@ -42,6 +44,23 @@ export async function confirm(
     parts.uncovered.release();
   }
   retryUnconfirmed(parts);
+}
+
+/** As `keep`, for a path that no pass looks at. A laptop with a part of the folder may be the only one left to give up a lost file. */
+export async function keepIgnored(
+  { clock, disk, node, state }: Parts,
+  path: string,
+): Promise<void> {
+  const live = liveVersions(state, path);
+  const [found] = (await disk.inspect([path])).found;
+  if (found?.kind !== "absent" || live.some(({ content }) => content.kind === "directory")) {
+    throw new CoterieError("CONFLICT", `this node does not synchronize ${quotePath(path)}`, {
+      hint: "run this on a member that does",
+    });
+  }
+  const base = { content: absent, vector: joinVectors(live.map(({ vector }) => vector)) };
+  const edit = { content: absent, mtimeMs: Math.floor(clock.wallMs()), isMerge: false };
+  await node.write(scopeNamespace, [pathWrite(path, edit, base, () => undefined)]);
 }
 
 /** Makes what is on the disk overwrite all live versions, even those that this node never had. */
