@@ -130,7 +130,7 @@ export class Member implements Drive {
       members: process.node.members,
       keepers,
       daemon,
-    } as unknown as RemovalContext;
+    } as object as RemovalContext;
   }
 
   beforeCall(): void {}

@@ -60,7 +60,7 @@ export class Workload {
     }
     if (roll > 4) return this.#save(laptop, path, files.get(path) ?? "");
     this.#giveUp(files.get(path)!);
-    this.#end(tokensOf(files.get(path)!)[0]!);
+    this.#end(tokensOf(files.get(path)!)[0]);
     remove(laptop, path);
     return `removes ${path}`;
   }

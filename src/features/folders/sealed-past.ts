@@ -19,7 +19,8 @@ export type KeepersPast = {
 
 function gapText(name: string, gap: NonNullable<SealedPast["gap"]>): string {
   return {
-    offline: "the keeper is not connected, so its older versions are missing; try again when it is",
+    offline:
+      "the keeper does not answer, so its older versions are missing; try again when it is connected",
     damaged: "a part of the keeper's history is damaged",
     locked: `the keeper has versions from before this node could write; open them with: coterie keeper recover ${quote(name)} --root-key`,
   }[gap];

@@ -267,14 +267,11 @@ export async function recoverFromKeepers(
   const [lostFiles = [], ...others] = await Promise.all(
     read.map(({ survey }) => survey.lostFiles()),
   );
-  const lostOnAll = others.reduce(
-    (lost, each) => lost.intersection(new Set(each)),
-    new Set(lostFiles),
-  );
+  const lostElsewhere = others.map((paths) => new Set(paths));
   return {
     keepers: listCopies(context, policy),
     formerWriters,
-    lostFiles: [...lostOnAll],
+    lostFiles: lostFiles.filter((path) => lostElsewhere.every((paths) => paths.has(path))),
     isUnreadable: read.some(({ status }) => status.damage === "unread"),
   };
 }

@@ -99,10 +99,11 @@ export class HistoryWriter {
       ...packs.keys(),
       ...segments.keys(),
     ]);
+    const damaged = new Set([...this.#log.damaged, ...before.damaged]);
     return {
       writers: writersOf(this.#parts),
       cut: lastCut ? { atMs: Math.max(lastCut.leftAtMs, before.cut.atMs), bytes } : before.cut,
-      damaged: [...this.#log.damaged.union(new Set(before.damaged)).intersection(new Set(objects))],
+      damaged: [...new Set(objects)].filter((id) => damaged.has(id)),
       sections,
     };
   }

@@ -2,6 +2,7 @@
  * Reads the earlier versions that a keeper has. Those since the checkpoint are in the ledger. The sections are fetched only when a user
  * asks, and stay in memory while a restore needs their keys.
  */
+import { toCoterieError } from "../../../core/errors.ts";
 import { fromHex } from "../../../core/hex.ts";
 import { idOf } from "../format/commit.ts";
 import type { PastEntry, Section } from "../format/history.ts";
@@ -68,9 +69,15 @@ export class Past {
     const sections = new Set(ledger.history?.sections);
     for (const section of opened.keys()) if (!sections.has(section)) opened.delete(section);
     let gap: Listing["gap"];
-    for (const section of sections.difference(opened)) {
-      if (section.segments.size > 0 && !node.members.isConnected(place.keeper)) gap = "offline";
-      else gap = (await this.#open(section, opened)) ?? gap;
+    for (const section of [...sections].filter((each) => !opened.has(each))) {
+      const isReachable =
+        section.segments.size === 0 ||
+        (gap !== "offline" && node.members.isConnected(place.keeper));
+      // A user's own history must not depend on the keeper's answer.
+      const found = isReachable
+        ? await this.#open(section, opened).catch((error: unknown) => this.#offline(error))
+        : "offline";
+      if (gap !== "offline") gap = found ?? gap;
     }
     return gap;
   }
@@ -104,6 +111,13 @@ export class Past {
       if (plain)
         rows.store.transaction((tx) => tx.put(rows.key("unlocked", nameOf(section)), plain));
     }
+  }
+
+  #offline(error: unknown): "offline" {
+    this.#parts.log.info("a keeper's history was not read", {
+      reason: toCoterieError(error).message,
+    });
+    return "offline";
   }
 
   async #open(section: Section, opened: Map<Section, Opened>): Promise<Listing["gap"]> {

@@ -42,10 +42,11 @@ export class Survey {
     await this.#readPacks((object) => damaged.has(object));
   }
 
-  /** The files that the keeper cannot give back. */
+  /** The files that the keeper cannot give back, apart from those that this node has yet to send. */
   async lostFiles(): Promise<string[]> {
-    const { ledger } = this.#parts;
-    return this.#files(async (file) => {
+    const { contents, ledger } = this.#parts;
+    return this.#files(async (file, entryHash) => {
+      if (!ledger.hasEntry(entryHash) && contents()?.has(file)) return false;
       const { blocks, isWhole } = await this.#blocks.blocksOf(file);
       return (
         !isWhole ||
@@ -62,12 +63,16 @@ export class Survey {
     );
   }
 
-  async #files(isWanted: (file: FileContent) => Promise<boolean>): Promise<string[]> {
+  async #files(
+    isWanted: (file: FileContent, entryHash: Uint8Array) => Promise<boolean>,
+  ): Promise<string[]> {
     const { breathe, sync } = this.#parts;
     const paths = new Set<string>();
     for (const slice of sync.copy.state.batchSlices(64 * 1024)) {
-      for (const { entry, file } of slice.flatMap(({ bundle }) => new Batch(bundle).items())) {
-        if (file !== undefined && (await isWanted(file))) paths.add(entry.key);
+      for (const { entry, file, hash } of slice.flatMap(({ bundle }) =>
+        new Batch(bundle).items(),
+      )) {
+        if (file !== undefined && (await isWanted(file, hash))) paths.add(entry.key);
         await breathe();
       }
     }

@@ -191,7 +191,7 @@ story("a damaged pack goes if all versions in it can be saved", async (world) =>
   await save(ann, { a: text("second") });
   await world.checkpoint();
   const intact = vps.disk.files.get(pack!)!;
-  world.overwrite(pack!, intact.with(-1, intact.at(-1)! ^ 1));
+  world.overwrite(pack!, intact.with(intact.length - 1, intact.at(-1)! ^ 1));
   await round(ann, { verifies: true });
   expect([paths("object").includes(pack!), await past(ann)]).toEqual([false, ["a: first"]]);
 });
