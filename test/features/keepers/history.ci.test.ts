@@ -12,6 +12,10 @@ test("after garbage has reached the keeper, a new machine gets the earlier tree 
     large: randomBytes(2_500_000),
     empty: "",
     "old/gone": "deleted",
+    // The restore begins before these have arrived.
+    ...Object.fromEntries(
+      Array.from({ length: 1_500 }, (_, at) => [`many/${at}`, randomBytes(900)]),
+    ),
   };
   const { checkpoint, notesOf, recoverOn, run, seal, stop } = await onlyLaptop(files);
   const [tree, earlier] = [treeOf(notesOf("ann")), new Date().toISOString()];

@@ -20,12 +20,14 @@ import type { Marker } from "./marker.ts";
 import { baseFor, type Operation, type OperationDeps, Operations } from "./operations.ts";
 import type { Seen, Task } from "./parts.ts";
 import { Predecessors } from "./predecessors.ts";
+import type { Restores } from "./restores.ts";
 import type { Scanner } from "./scanner.ts";
 
 type ApplierDeps = OperationDeps & {
   readonly history: History;
   readonly liveCache: LiveCache;
   readonly marker: Marker;
+  readonly restores: Pick<Restores, "has">;
   readonly scanner: Scanner;
   /** Called in the transaction before the ignore file is changed for another member. */
   beforeNewRules(task: Task): void;
@@ -186,7 +188,7 @@ export class Applier {
     { task, change, intent, blocks }: Operation,
     outcome: Extract<Outcome, { kind: "done" }>,
   ) {
-    const { backlog, downloads, index, observer, scanner } = this.#deps;
+    const { backlog, downloads, index, observer, restores, scanner } = this.#deps;
     const { path } = task;
     const { stat, bytes } = outcome;
     if (intent === undefined) return [change.path, path].forEach((each) => backlog.add(each));
@@ -206,7 +208,7 @@ export class Applier {
     this.#commit(path, intent, placed, { isFlushed, damagedBlocks: task.damage?.found.blocks });
     const isSettled =
       !isRacy && !task.isRestore && !task.damage && isSameContent(intent.result, task.winner);
-    if (!isSettled || intent.base?.isMerge) backlog.add(path);
+    if (!isSettled || intent.base?.isMerge || restores.has(path)) backlog.add(path);
     // A rename can make a finished download needless.
     if (intent.result.kind === "file") downloads.keepOnly(path);
     if (change.kind === "mkdir") scanner.add(path, path);

@@ -38,6 +38,8 @@ export class Restores {
       this.#wanted.delete(path);
       return task;
     }
+    // A version that replaces one which this disk has never had would be published as its rival.
+    if (step === "apply" && base === undefined && task.winner.kind === "file") return task;
     const isSaved = base !== undefined && isSameContent(seen.content, base.content);
     // a reader's edit goes to history, and so does a damaged file
     const mayReplace =
