@@ -10,10 +10,6 @@ type KeeperList = { readonly keepers: readonly { readonly isSettled: boolean }[]
 
 const commandMinutes = 15;
 
-function run<Answer>(dataDir: string, ...words: string[]): Promise<Answer> {
-  return coterieJson(words, { dataDir, endsWithinMs: (commandMinutes + 1) * 60_000 });
-}
-
 async function stop(daemon: DaemonProcess): Promise<void> {
   daemon.askToStop();
   await daemon.ended;
@@ -22,10 +18,13 @@ async function stop(daemon: DaemonProcess): Promise<void> {
 export async function coterieMachines(
   folder: string,
   stack: AsyncDisposableStack,
+  build: string,
 ): Promise<Machines> {
+  const run = <Answer>(dataDir: string, ...words: string[]): Promise<Answer> =>
+    coterieJson(words, { dataDir, build, endsWithinMs: (commandMinutes + 1) * 60_000 });
   const start = async (member: string, ...words: string[]): Promise<DaemonProcess> => {
     const dataDir = join(folder, member);
-    const daemon = await launchDaemon({ dataDir, words: ["--name", member, ...words] });
+    const daemon = await launchDaemon({ dataDir, build, words: ["--name", member, ...words] });
     stack.defer(daemon.kill);
     return daemon;
   };

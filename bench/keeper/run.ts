@@ -3,6 +3,8 @@ import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { join } from "node:path";
 import { parseFlags, refuse } from "../../scripts/flags.ts";
+import { buildRelease } from "../../test/releases/build.ts";
+import { root } from "../../test/support/daemon-process.ts";
 import { printRow } from "../compare/comparison.ts";
 import { copyTree, partOf } from "../compare/tree/copies.ts";
 import { printLoad, withTemporaryFolder } from "../measurement.ts";
@@ -23,6 +25,7 @@ const { values } = parseFlags({
   --one-in N        use only the files of one directory in N (1)
   --steps A,B       of ${allSteps.join()}; the upload always runs
   --systems A,B     of ${allSystems.join()}
+  --release COMMIT  measure that release of Coterie, and not this checkout
   --syncthing PATH  its program (syncthing)
   --renamed DIR     the directory of the tree that is renamed (fs)
   --rewrite-whole   run the rewrites on the whole tree, and not on its tenth`,
@@ -31,6 +34,7 @@ const { values } = parseFlags({
     "one-in": { type: "string", default: "1" },
     steps: { type: "string", default: allSteps.join() },
     systems: { type: "string", default: allSystems.join() },
+    release: { type: "string" },
     syncthing: { type: "string", default: "syncthing" },
     renamed: { type: "string", default: "fs" },
     "rewrite-whole": { type: "boolean", default: false },
@@ -58,6 +62,7 @@ function chosen<Name extends string>(flag: "steps" | "systems", all: readonly Na
 }
 
 const tree = values.tree ?? refuse("--tree is required");
+const build = values.release === undefined ? root : buildRelease(values.release);
 const systems = chosen("systems", allSystems);
 const wanted = chosen("steps", allSteps);
 const oneIn = { whole: Number(values["one-in"]), tenth: 10 * Number(values["one-in"]) };
@@ -76,7 +81,7 @@ async function runTrial(system: string, size: Size, folder: string): Promise<Fig
   const [from, to] = [join(folder, "from"), join(folder, "to")];
   copyTree(tree, from, oneIn[size]);
   const machines = await (system === "coterie"
-    ? coterieMachines(folder, stack)
+    ? coterieMachines(folder, stack, build)
     : syncthingMachines(folder, stack, values.syncthing));
   let peakMiB = 0;
   const notePeakRss = (): void => {
