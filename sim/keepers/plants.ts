@@ -13,7 +13,7 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/server/kept-copy.ts",
     from: "if (commit.number !== last + 1 || commit.previous !== lastHash)",
     to: "if (false)",
-    found: found(8, /^2: .* (has lost the confirmed|its chain is broken)/),
+    found: found(49, /^2: .* (has lost the confirmed|its chain is broken)/),
   },
   /** An entry is appended while some of its blocks are missing. */
   "entries-before-blocks": {
@@ -27,28 +27,28 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/holder/checkpoint.ts",
     from: "if (this.#held.size > 0) await",
     to: "if (false) await",
-    found: found(2, /^2: .* has lost the confirmed/),
+    found: found(11, /^2: .* has lost the confirmed/),
   },
   /** A commit carries the version vector although an entry is held back. */
   "vector-despite-held": {
     file: "src/features/keepers/holder/appender.ts",
     from: "unsent.length === 0 && vector",
     to: "vector",
-    found: found(5, /^3: .* vouches for/),
+    found: found(7, /^3: .* vouches for/),
   },
   /** A keeper confirms a commit before it is on disk. */
   "unflushed-commit": {
     file: "src/features/keepers/server/kept-copy.ts",
     from: "await this.#files\n        .write(this.name, commitName",
     to: "void this.#files\n        .write(this.name, commitName",
-    found: found(1, /^(2: .* has lost the confirmed|5: sync succeeded)/),
+    found: found(5, /^(2: .* has lost the confirmed|5: sync succeeded)/),
   },
   /** A deletion enters the log while the file that it has moved to is held back. */
   "half-a-move": {
     file: "src/features/keepers/holder/moves.ts",
     from: "return held && (",
     to: "return undefined && (",
-    found: found(1, /^2: .* has no current version/),
+    found: found(13, /^2: .* has no current version/),
   },
   /** `keeper rm` takes a laptop with a part of the folder for a source of all files. */
   "partial-holder-counts": {
@@ -62,21 +62,21 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/holder/remote-log.ts",
     from: 'known !== "unread") ledger.update({ damage });',
     to: 'known !== "unread") ledger.update({ damage: "repairable" });',
-    found: found(1, /^recovery: it has deleted an intact file/),
+    found: found(14, /^recovery: it has deleted an intact file/),
   },
   /** The commits of a writer that was once a keeper count as damage. */
   "former-keeper-as-damage": {
     file: "src/features/keepers/holder/remote-log.ts",
     from: "signer === place.keeper ||",
     to: "(policy().keeperSetting(signer) && !sync.mayWrite(signer)) ||",
-    found: found(1, /^(recovery: one damaged file|4: .* takes an honest keeper)/),
+    found: found(11, /^(recovery: one damaged file|4: .* takes an honest keeper)/),
   },
   /** A checkpoint leaves out the versions that were replaced. */
   "history-dropped": {
     file: "src/features/keepers/holder/history-writer.ts",
     from: "[...ledger.paths.past(), dropped]",
     to: "[dropped]",
-    found: found(1, /^9: .* has lost a version/),
+    found: found(11, /^9: .* has lost a version/),
   },
   /** Commits stay sealed to a member that was denied. */
   "sealed-to-denied": {
