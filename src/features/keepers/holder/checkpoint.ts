@@ -20,7 +20,7 @@ import { isSparse, packBytesOf } from "./garbage.ts";
 import { HistoryWriter } from "./history-writer.ts";
 import { Batch, type Item } from "./items.ts";
 import { destinationOf, Destinations, mayBeFound, sourceOf } from "./moves.ts";
-import { checkClocks, mayAppend, type Parts } from "./parts.ts";
+import { checkClocks, mayAppend, Outdated, type Parts } from "./parts.ts";
 import type { Past } from "./past.ts";
 import { hasContent, type LeftEntry } from "./path-rows.ts";
 import type { RemoteLog } from "./remote-log.ts";
@@ -70,7 +70,10 @@ export class Checkpoint {
       "only a complete copy that has read the whole log replaces it",
     );
     const isComplete = await this.#keepLive();
+    const { damage } = ledger.position;
     if (this.#held.size > 0) await this.#keepPredecessors();
+    // A predecessor may be in the part that has turned out to be damaged, so the round starts over as a repair.
+    if (ledger.position.damage !== damage) throw new Outdated();
     if (!isComplete && ledger.position.end !== "none")
       await this.#draft.add({ kind: "end", vector: undefined });
     const pinned = await this.#keepHistory();

@@ -163,10 +163,11 @@ export class KeptCopy {
       const newBytes = segments.reduce((sum, id) => sum + sizeOf(id)!, 2 * bytes.length);
       if (!fits(withSpares(this.#usageAfter(bytes.length, commit, sizeOf)), newBytes))
         return "full";
-      this.#writingBytes += bytes.length;
+      // The room for the spares is reserved too, since another writer may upload meanwhile.
+      this.#writingBytes += newBytes;
       await this.#files
         .write(this.name, commitName(commit.number), bytes)
-        .finally(() => (this.#writingBytes -= bytes.length));
+        .finally(() => (this.#writingBytes -= newBytes));
       this.#extend(commit.number, bytes, commit, sizeOf);
       this.#spares.doubt(commitName(commit.number), hasId(this.#log.lastHash));
       for (const id of segments) this.#spares.doubt(id, hasId(id));

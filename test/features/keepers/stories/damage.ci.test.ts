@@ -91,3 +91,94 @@ story("a damaged log of another branch is read before it is replaced", async (wo
   await turn(ann);
   expect([keys(ann), paths("commit").includes(commit)]).toEqual([["a", "b", "c"], true]);
 });
+
+story("the keeper restores a missing spare at its start", async (world) => {
+  const { ann, corrupt, paths, put, restart, vps } = world;
+  await put(ann, { long: "x".repeat(1_000) });
+  const spare = paths("object")
+    .map(spareOf)
+    .find((path) => vps.disk.files.has(path))!;
+  corrupt();
+  vps.disk.files.delete(spare);
+  await restart(vps);
+  expect(vps.disk.files.has(spare)).toBe(true);
+});
+
+story(
+  "a writer appends to a log with a gap that it has not read, and vouches for nothing",
+  async (world) => {
+    const { ann, bob, collect, incidentOf, log, overwrite, paths, put, restart, stop, turn, vps } =
+      world;
+    await put(ann, { gone: "1" });
+    await turn(bob);
+    for (const key of ["a", "b"]) await put(bob, { [key]: key });
+    stop(bob);
+    const missing = paths("commit").at(-2)!;
+    const before = new Map(vps.disk.files);
+    overwrite(missing);
+    await restart(vps);
+    await turn(ann);
+    expect([incidentOf(ann), world.exchange(ann).status.damage]).toEqual(["damaged", "unread"]);
+    await put(ann, { gone: undefined });
+    await collect(ann);
+    await restart(ann);
+    await put(ann, { later: "1" });
+    for (const path of [missing, spareOf(missing)]) vps.disk.files.set(path, before.get(path)!);
+    const { items, vectors } = log();
+    expect(items.map(({ entry }) => entry.key)).toEqual(["gone", "a", "b", "gone", "later"]);
+    expect(vectors.filter((each) => each.items > 3 && each.spans.length > 0)).toEqual([]);
+  },
+);
+
+story("a checkpoint yields to a damaged commit that arrives while it is made", async (world) => {
+  const { allow, ann, before, bob, cat, commitBy, damage, paths, put, send } = world;
+  await put(ann, { a: "1" });
+  const [first] = paths("commit");
+  before("append", async () => {
+    await send(bob, { kind: "append", bytes: commitBy(bob) });
+    damage(paths("commit").at(-1)!);
+  });
+  await allow(cat, "none", 10_000);
+  expect([paths("commit")[0], world.exchange(ann).status.damage]).toEqual([first, "unread"]);
+});
+
+story(
+  "a checkpoint does not drop the predecessor of a held file with its damaged segment",
+  async (world) => {
+    const { allow, ann, cat, damage, paths, restart, save, stop, vps } = world;
+    stop(vps);
+    await save(ann, Object.fromEntries(Array.from("abcdef", (name) => [name, text(name)])));
+    await restart(vps, 10_000);
+    const segments = paths("object").filter((path) => vps.disk.files.has(spareOf(path)));
+    ann.machine.isMetered = true;
+    await save(
+      ann,
+      Object.fromEntries(Array.from("abcdef", (name) => [name, text(`new ${name}`)])),
+    );
+    const [first] = paths("commit");
+    for (const segment of segments) damage(segment);
+    await allow(cat, "none", 10_000);
+    expect([segments.length > 0, paths("commit")[0]]).toEqual([true, first]);
+  },
+);
+
+story("a recovery names the file whose block is damaged", async (world) => {
+  const { ann, bob, damage, done, log, paths, save, turn } = world;
+  await save(ann, { a: text("a") });
+  const [pack] = paths("object").filter((path) => log().packs.has(path.slice(-64)));
+  await save(ann, { b: text("b") });
+  damage(pack!);
+  await turn(bob);
+  const { lostFiles } = await done(recoverFromKeepers(bob.context, bob.policy!, [], signal));
+  expect(lostFiles).toEqual(["a"]);
+});
+
+story("a change of access deletes no pack, even without history", async (world) => {
+  const { ann, checkpoint, keepHistory, paths, save } = world;
+  await keepHistory(0);
+  await save(ann, { a: text("first") });
+  await save(ann, { a: text("second") });
+  const packs = paths("object");
+  await checkpoint();
+  expect(paths("object")).toEqual(expect.arrayContaining(packs));
+});

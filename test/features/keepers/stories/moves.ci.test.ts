@@ -71,3 +71,29 @@ story("a deletion waits while the folder may be hashing its destination", async 
   await round(ann, { isUrgent: true });
   expect(sealedFiles()).toEqual({});
 });
+
+story("a checkpoint keeps a deletion that is in the log, whatever waits now", async (world) => {
+  const { ann, checkpoint, keys, save, vps, wait } = world;
+  await save(ann, { a: text("a") });
+  remove(ann, "a");
+  await wait(10_000);
+  ann.machine.isMetered = true;
+  await save(ann, { b: text("b") });
+  await checkpoint();
+  expect(keys(vps)).toEqual([]);
+});
+
+story(
+  "a checkpoint holds back a deletion that follows a waiting file by a minute",
+  async (world) => {
+    const { ann, checkpoint, keys, save, vps, wait } = world;
+    await save(ann, { a: text("a") });
+    ann.machine.isMetered = true;
+    await save(ann, { b: text("b") });
+    await wait(60_000);
+    remove(ann, "a");
+    await wait(10_000);
+    await checkpoint();
+    expect(keys(vps)).toEqual(["a"]);
+  },
+);

@@ -525,3 +525,12 @@ story(
     expect(incidentOf(ann)).toBeUndefined();
   },
 );
+
+story("a keeper that claims a copy cannot sign a commit of its own log", async (world) => {
+  const { ann, commitBy, done, exchange, incidentOf, plant, vps, wait } = world;
+  const claim = { scope: ann.policy!.id, name: "copy", fields: { ready: true, store: "00" } };
+  await done(vps.node.process!.node.scopes.policies.write([claim]));
+  await wait();
+  await plant(commitBy(vps));
+  expect([incidentOf(ann), exchange(ann).status.formerWriter]).toEqual(["damaged", undefined]);
+});
