@@ -1,11 +1,11 @@
 /**
  * `npm run release -- add COMMIT` records a release for the guards in test/releases: its surface, its types, and a network that it wrote.
- * `npm run release -- build` builds the recorded ones, so that tests can run them offline.
+ * `npm run release -- build` builds the last one, so that tests can run it offline.
  */
 import { copyFileSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { buildRelease, fixtureOf, recordedReleases } from "../test/releases/build.ts";
+import { buildRelease, fixtureOf, lastRelease } from "../test/releases/build.ts";
 import { writeNetwork } from "../test/releases/network.ts";
 import { readSurface } from "../test/releases/surface.ts";
 import { archiveFolder } from "./package/archive.ts";
@@ -14,10 +14,7 @@ async function addRelease(release: string, temporary: string): Promise<void> {
   const build = buildRelease(release);
   const surface = await readSurface(build, temporary);
   const [network, types] = [join(temporary, "network"), join(temporary, "types")];
-  writeFileSync(
-    join(network, "expected.json"),
-    JSON.stringify(await writeNetwork(build, surface, network)),
-  );
+  writeFileSync(join(network, "expected.json"), JSON.stringify(await writeNetwork(build, network)));
   for (const file of globSync(["package.json", "dist/**/*.d.ts"], { cwd: build })) {
     mkdirSync(dirname(join(types, file)), { recursive: true });
     copyFileSync(join(build, file), join(types, file));
@@ -29,7 +26,7 @@ async function addRelease(release: string, temporary: string): Promise<void> {
 }
 
 const [verb, commit = ""] = process.argv.slice(2);
-if (verb === "build") recordedReleases().forEach(buildRelease);
+if (verb === "build") buildRelease(lastRelease);
 else if (verb === "add" && /^[0-9a-f]{7,40}$/.test(commit)) {
   const temporary = mkdtempSync(join(tmpdir(), "coterie-release-"));
   await addRelease(commit, temporary).finally(() => rmSync(temporary, { recursive: true }));

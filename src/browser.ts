@@ -2,7 +2,6 @@
 import { checkArguments } from "./api/client/check-options.ts";
 import { functionOptions } from "./api/client/option-table.ts";
 import { type ConnectOptions, createFetchClient } from "./api/client/fetch.ts";
-import { withOldMethods } from "./compat/client.ts";
 import { NodeClient } from "./client/node-client.ts";
 
 export type { ConnectOptions } from "./api/client/fetch.ts";
@@ -20,5 +19,5 @@ export function connect(options: ConnectOptions): NodeClient {
     arguments,
   );
   const isBrowser = "location" in globalThis;
-  return new NodeClient(withOldMethods(createFetchClient(options, isBrowser)));
+  return new NodeClient(createFetchClient(options, isBrowser));
 }

@@ -22,9 +22,6 @@ export { errorCodes, exitCodes, type ErrorCode } from "./core/errors.ts";
 export { type Item, NodeClient, type SyncOptions, type Writes } from "./client/node-client.ts";
 export type { SyncProgress } from "./features/sync/schema.ts";
 export type * from "./api/schema.ts";
-export { type DaemonOptions, runDaemon } from "./compat/run-daemon.ts";
-export type * from "./compat/types.ts";
-export type { LogRecord, Member, Members, ServicesSummary, Status } from "./compat/types.ts";
 
 export const controlSocketPath = withCheckedArguments(
   "controlSocketPath",

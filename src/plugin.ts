@@ -6,15 +6,25 @@ import { functionOptions, noOptions } from "./api/client/option-table.ts";
 import * as reply from "./api/reply.ts";
 import * as route from "./api/route.ts";
 import * as register from "./crdt/register.ts";
+import type { PluginState } from "./features/plugin-interface.ts";
 
 export { Type } from "typebox";
 export type { Command } from "./cli/command.ts";
 export type { CommandContext } from "./cli/context.ts";
 export type { Route } from "./api/route.ts";
 export { CoterieError } from "./core/errors.ts";
-export type { Feature, FeatureContext, RunningFeature } from "./features/feature.ts";
+export type {
+  PluginContext as FeatureContext,
+  PluginFeature as Feature,
+  RunningPlugin as RunningFeature,
+} from "./features/plugin-interface.ts";
 export type { Plugin } from "./features/plugins.ts";
 export type { Problem } from "./features/problem.ts";
+
+/** The same function, for the state that a plugin gets. */
+type ForPlugins<Read> = Read extends (state: never, ...rest: infer Rest) => infer Result
+  ? (state: PluginState, ...rest: Rest) => Result
+  : never;
 
 export const clientFor: typeof client.clientFor = checked(
   "clientFor",
@@ -31,15 +41,15 @@ export const defineRoute: typeof route.defineRoute = checked(
   functionOptions.defineRoute,
   route.defineRoute,
 );
-export const getRegister: typeof register.getRegister = checked(
+export const getRegister: ForPlugins<typeof register.getRegister> = checked(
   "getRegister",
   noOptions(3),
-  register.getRegister,
+  register.getRegister as never,
 );
-export const listRegisters: typeof register.listRegisters = checked(
+export const listRegisters: ForPlugins<typeof register.listRegisters> = checked(
   "listRegisters",
   functionOptions.listRegisters,
-  register.listRegisters,
+  register.listRegisters as never,
 );
 export const registerEntry: typeof register.registerEntry = checked(
   "registerEntry",

@@ -20,7 +20,7 @@ const state = [...trust, "src/state/"];
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   [core]: [core],
   "src/trust/": trust,
-  "src/state/": state,
+  "src/state/": [...state, "src/migrations/own-span.ts"],
   "src/crdt/": [...state, "src/crdt/"],
   "src/reconciliation/": [...state, "src/reconciliation/"],
   "src/gossip/": [...state, "src/gossip/"],
@@ -47,6 +47,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/host/data-dir/guard.ts",
     "src/host/data-dir/own-files.ts",
     "src/host/data-dir/synced-folder.ts",
+    "src/host/system.ts",
   ],
   "src/migrations/": [
     ...state,
@@ -54,9 +55,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/membership/",
     "src/host/",
     "src/config/",
+    "src/features/files/",
     "src/migrations/",
   ],
-  "src/compat/": ["src/"],
   "src/pages/": [core, platform, "src/api/", "src/host/process/late-files.ts", "src/pages/"],
   "testnet/": [
     core,
@@ -170,22 +171,6 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
 /** Files directly in these folders put the parts together, and may import them all. */
 const composition = /^src\/(?:(?:client|daemon|daemon\/commands|features)\/)?[^/]+$/;
 
-/** Where old input enters or old output leaves. Nothing else knows of what is deprecated. */
-const usesCompat = [
-  "src/api/openapi.ts",
-  "src/cli/main.ts",
-  "src/config/",
-  "src/daemon/commands/stop-commands.ts",
-  "src/features/backup/",
-  "src/features/health/older-daemon-problem.ts",
-  "src/features/logs/commands.ts",
-  "src/host/net/libp2p/encryption.ts",
-  "src/migrations/",
-  "testnet/commands/chaos.ts",
-  "testnet/scenario/parse.ts",
-  "testnet/commands/steps.ts",
-];
-
 /** Modules of Node that a folder may use; folders that are not listed may use all. */
 const nodeModules: Readonly<Record<string, readonly string[]>> = {
   [core]: ["node:crypto"],
@@ -258,9 +243,7 @@ function importFaults(path: string, code: string): string[] {
       return [`imports ${target}`];
     }
     const isAllowed = allowed.some((prefix) => target.startsWith(prefix));
-    const isException =
-      target.startsWith("src/compat/") && usesCompat.some((from) => path.startsWith(from));
-    return isAllowed || isException ? [] : [`imports ${target}`];
+    return isAllowed ? [] : [`imports ${target}`];
   });
 }
 

@@ -1,7 +1,6 @@
 /** `coterie testnet`: a network of real daemons on this machine, with faults that need no root. */
 import type { Command } from "../src/cli/command.ts";
 import { choiceOption, countTo } from "../src/cli/options.ts";
-import { CoterieError } from "../src/core/errors.ts";
 import { chaosCommand } from "./commands/chaos.ts";
 import { checkCommand } from "./commands/check.ts";
 import { exec } from "./commands/exec.ts";
@@ -128,11 +127,6 @@ export function testnetCommands(testnet: Command): void {
     .run(run);
   testnet.command("driver", { hidden: true }).run(runDriver);
   testnet.command("reaper", { hidden: true }).run(runReaper);
-  testnet
-    .command("maelstrom-node", { hidden: true })
-    .argument("<workload>")
-    .argument("<command>")
-    .run(refuseAdapter);
   testnet.command("router", { hidden: true }).argument("<settings>").run(runRouter);
   testnet.command("switch", { hidden: true }).run(runSwitch);
   testnet
@@ -145,11 +139,4 @@ export function testnetCommands(testnet: Command): void {
     .run((call, options: { readonly dir: string }) =>
       down(call, { ...options, keepsHistory: true }),
     );
-}
-
-/** Only a testnet that 0.5.0 has left running calls this, when it restarts a node. */
-async function refuseAdapter(): Promise<never> {
-  throw new CoterieError("REFUSED", "this Maelstrom testnet was started by Coterie 0.5.0", {
-    hint: "stop it with `coterie testnet down`, and run its scenario again",
-  });
 }

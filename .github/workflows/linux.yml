@@ -24,7 +24,7 @@ jobs:
       - &checkout
         uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # Earlier releases are built from their commits.
+          fetch-depth: 0 # The last release is built from its commit.
       - run: chown -R root . && .ci/run # Git refuses a checkout that another user owns.
 
   all:

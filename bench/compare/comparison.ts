@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { readRecord } from "../../testnet/record/testnet.ts";
 import { coterieOf } from "../speed/runs.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
 
 export type Row = {
@@ -26,8 +26,6 @@ export type Comparison = {
   /** Runs Coterie's side on another build, for `--release`. */
   readonly onBuild?: (build: string) => Measure;
 };
-
-export const lastRelease = "6784030";
 
 /** The same work on this build and on a release. */
 export function besideRelease(

@@ -33,10 +33,10 @@ const backupOf =
     ];
     const fill = (requests: number, keys: number, content: string): Promise<unknown> =>
       times(requests, () =>
-        client.kvWrite(
-          "default",
-          Array.from({ length: keys }, () => ({ key: randomKey(), value: content })),
-        ),
+        client.request("POST /v1/kv/{ns}", {
+          ns: "default",
+          json: { ops: Array.from({ length: keys }, () => ({ key: randomKey(), value: content })) },
+        }),
       );
     const backUp = async (): Promise<number[]> => {
       const beganMs = performance.now();

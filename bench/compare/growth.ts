@@ -13,8 +13,9 @@ import {
 import { timed } from "../speed/runs.ts";
 import { besideRelease, type Comparison } from "./comparison.ts";
 import { idleCpuSeconds, idleInTestnet, settleMs, spreadInTestnet } from "./groups.ts";
+import { lastRelease } from "../../test/releases/build.ts";
 
-const release = "2b4864b";
+const release = lastRelease;
 /** A thawed member concludes that it slept, and holds all suspicions for 15 s. It would be the last to notice the next fault. */
 const restAfterThawMs = 20_000;
 

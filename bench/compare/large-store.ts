@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { median } from "../../src/core/percentile.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
 import { requireThat } from "../measurement.ts";
@@ -55,7 +55,8 @@ async function measure(
   const words = await joining(again);
   const syncSeconds = await seconds(async () => {
     const { client } = await launch("other", words);
-    const hasAll = async (): Promise<boolean> => (await client.status()).state.entries >= count;
+    const hasAll = async (): Promise<boolean> =>
+      (await client.request("GET /v1/status")).state.entries >= count;
     requireThat(
       await waitUntil(hasAll, { timeoutMs: 1_200_000, everyMs: 200 }),
       "the newcomer has all keys",
@@ -77,12 +78,12 @@ export function largeStore(name: string, count: number): Comparison {
   ];
   return {
     name,
-    peer: "94175fe",
+    peer: lastRelease,
     rows: rows.map((row) => ({
       ...row,
       what: `${count.toLocaleString("en-US")} keys: ${row.what}`,
     })),
     ours: (folder, stack) => measure(folder, stack, root, count),
-    theirs: (folder, stack) => measure(folder, stack, buildRelease("94175fe"), count),
+    theirs: (folder, stack) => measure(folder, stack, buildRelease(lastRelease), count),
   };
 }

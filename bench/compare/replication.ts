@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { joining, launchPair } from "../../test/support/daemon-pair.ts";
 import { launchDaemon, root } from "../../test/support/daemon-process.ts";
 import { requireThat } from "../measurement.ts";
@@ -11,7 +11,7 @@ import { timed, times } from "../speed/runs.ts";
 import type { Comparison, Measure } from "./comparison.ts";
 import { putTo, randomKey, value } from "./writes.ts";
 
-const release = "db03673";
+const release = lastRelease;
 const settleMs = 15_000;
 const keys = 50_000;
 const keysPerRequest = 100;
@@ -29,13 +29,16 @@ function measureOf(build: string): Measure {
     );
     await other.kill();
     const batch = () => Array.from({ length: keysPerRequest }, () => ({ key: randomKey(), value }));
-    await times(keys / keysPerRequest, () => one.client.kvWrite("default", batch()));
-    const { entries } = (await one.client.status()).state;
+    await times(keys / keysPerRequest, () =>
+      one.client.request("POST /v1/kv/{ns}", { ns: "default", json: { ops: batch() } }),
+    );
+    const { entries } = (await one.client.request("GET /v1/status")).state;
     const words = await joining(one);
     const syncMs = await timed(async () => {
       const newcomer = await launchDaemon({ build, dataDir: join(folder, "new"), words });
       stack.adopt(newcomer, ({ kill }) => kill());
-      const hasAll = async () => (await newcomer.client.status()).state.entries >= entries;
+      const hasAll = async () =>
+        (await newcomer.client.request("GET /v1/status")).state.entries >= entries;
       requireThat(await waitUntil(hasAll, { timeoutMs: 300_000, everyMs: 100 }), "it has all keys");
     });
     return [putMs, (64 * 100 * 1_000) / concurrentMs, syncMs / 1_000];

@@ -1,11 +1,11 @@
 /** `npm run bench -- compare [NAME...] [--runs 5] [--release COMMIT]`: Coterie beside real peers, as medians of alternating runs. Needs Linux. */
 import { spawnSync } from "node:child_process";
 import { median } from "../../src/core/percentile.ts";
-import { buildRelease, recordedReleases } from "../../test/releases/build.ts";
+import { buildRelease, recordedReleases, lastRelease } from "../../test/releases/build.ts";
 import { printLoad, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { number } from "../speed/report.ts";
-import { type Comparison, lastRelease, type Measure, printRow, type Row } from "./comparison.ts";
+import { type Comparison, type Measure, printRow, type Row } from "./comparison.ts";
 import { encryptedBackup } from "./encryption.ts";
 import { file } from "./file.ts";
 import { folders } from "./folders.ts";
@@ -108,8 +108,7 @@ if (chosen.length < positionals.length || !(Number(values.runs) >= 1)) {
   process.exit(2);
 }
 // while the registry is in reach
-for (const release of ["94175fe", lastRelease, replication.peer])
-  if (chosen.some(({ peer }) => peer === release)) buildRelease(release);
+if (chosen.some(({ peer }) => peer === lastRelease)) buildRelease(lastRelease);
 if (values.release !== undefined) buildRelease(values.release);
 const { tree, systems } = values;
 for (const release of tree === undefined ? [] : recordedReleases())

@@ -69,10 +69,13 @@ export const serve: Comparison = {
       join(folder, "cache"),
     );
     const { client, pid } = await start("cache", await joining(holder));
-    await until("the share is known", async () => (await client.shares()).shares[0]?.copies === 1);
+    await until(
+      "the share is known",
+      async () => (await client.request("GET /v1/shares")).shares[0]?.copies === 1,
+    );
     const url = (await client.request("PUT /v1/gateway/shares/{name}", { name: "file" })).url!;
     await curl(url, "--range", "-1024");
-    const moved = (await client.status()).counters["files.bytes_in"]!;
+    const moved = (await client.request("GET /v1/status")).counters["files.bytes_in"]!;
     process.stderr.write(`the last KiB moved ${moved} bytes\n`);
     requireThat(moved < 4 * MiB, "the last KiB moves under 4 MiB");
     holder.signal("SIGSTOP");

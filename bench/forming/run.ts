@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- forming [--nodes 3,10,30] [--runs 3] [--builds current,8e77fefe] [--joins N]`: daemons with default settings join one by
+ * `npm run bench -- forming [--nodes 3,10,30] [--runs 3] [--builds current,COMMIT] [--joins N]`: daemons with default settings join one by
  * one, and rest for 10 s, since a join leaves work for later. It measures all that they have done by then. With `--joins`, it instead
  * counts what each of so many further joins costs a member. A build is `current`, a commit, or the path of a built checkout.
  */
@@ -16,12 +16,13 @@ import { printLoad, wholeNumber, withTemporaryFolder } from "../measurement.ts";
 import { enter, startNamespace } from "../namespaces.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { tcpSegmentsOf } from "../process-usage.ts";
+import { lastRelease } from "../../test/releases/build.ts";
 
 const { values } = parseFlags({
   options: {
     nodes: { type: "string", default: "3,10,30" },
     runs: { type: "string", default: "3" },
-    builds: { type: "string", default: "current,8e77fefe" },
+    builds: { type: "string", default: `current,${lastRelease}` },
     joins: { type: "string", default: "0" },
   },
 });

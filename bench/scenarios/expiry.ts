@@ -43,7 +43,8 @@ async function* measure(folder: string): AsyncGenerator<Measurement> {
   const group = await formGroup(folder, stack, 5);
   const expiresAt = Date.now() + 1_000 * Number(values.lead);
   const ops = Array.from({ length: keys }, (_, at) => ({ key: `k${at}`, value: "v", expiresAt }));
-  while (ops.length > 0) await group[0]?.client.kvWrite(ns, ops.splice(0, 1_000));
+  while (ops.length > 0)
+    await group[0]?.client.request("POST /v1/kv/{ns}", { ns, json: { ops: ops.splice(0, 1_000) } });
   await untilEach(group, "all have the keys", async (each) => (await storedValues(each)) === keys);
   requireThat(Date.now() < expiresAt, "the keys arrive before they expire; raise --lead");
   if (values["kill-author"]) await group.shift()?.kill();

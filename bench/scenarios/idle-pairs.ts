@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
 import { settleMs } from "../compare/groups.ts";
@@ -18,7 +18,7 @@ import { parseFlags } from "../../scripts/flags.ts";
 const { values } = parseFlags({
   options: { json: { type: "boolean", default: false }, size: { type: "string", default: "2" } },
 });
-const release = "db03673";
+const release = lastRelease;
 const builds = [root, buildRelease(release)];
 const size = wholeNumber("--size", values.size, 2);
 const daemonsMin = 8;

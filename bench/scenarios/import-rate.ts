@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { parseFlags } from "../../scripts/flags.ts";
 import { median } from "../../src/core/percentile.ts";
 import { endLine, headerLine, type Item, itemLine } from "../../src/features/export/format.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
 import { requireThat } from "../measurement.ts";
 import { printReleaseRatios } from "../release-ratios.ts";
@@ -15,7 +15,7 @@ import { takeTurns } from "../taking-turns.ts";
 
 const { values } = parseFlags({
   options: {
-    release: { type: "string", default: "fb7b96ea" },
+    release: { type: "string", default: lastRelease },
     groups: { type: "string", default: "4" },
   },
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseFlags } from "../../scripts/flags.ts";
 import { percentile } from "../../src/core/percentile.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { type BoundText, openEditorOf } from "../../test/releases/editor-library.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { root, until } from "../../test/support/daemon-process.ts";
@@ -15,7 +15,7 @@ import { takeTurns } from "../taking-turns.ts";
 
 const { values } = parseFlags({
   options: {
-    release: { type: "string", default: "8e77fefe" },
+    release: { type: "string", default: lastRelease },
     rounds: { type: "string", default: "40" },
   },
 });

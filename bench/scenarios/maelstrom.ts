@@ -8,7 +8,7 @@ import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errnoOf } from "../../src/host/files.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
 import type { ScenarioReport } from "../../testnet/scenario/recorder.ts";
 import { type Measurement, report, withTemporaryFolder } from "../measurement.ts";
@@ -21,7 +21,7 @@ const { values, positionals } = parseFlags({
   options: { json: { type: "boolean", default: false } },
 });
 const solution = (exercise: string): string => realpathSync(join(positionals[0] ?? ".", exercise));
-const release = "65b09879";
+const release = lastRelease;
 const sampleMs = 200;
 
 type Cost = { readonly code: number | null; readonly cpuSeconds: number; readonly peakMB: number };

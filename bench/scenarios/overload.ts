@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- overload [--nodes 60] [--runs 3] [--builds current,db03673] [--logs DIR]`: daemons that share one core are split in
+ * `npm run bench -- overload [--nodes 60] [--runs 3] [--builds current,COMMIT] [--logs DIR]`: daemons that share one core are split in
  * two, and heal. Each build's group is formed once. The groups run at the same time on a core each, and change cores between runs.
  */
 import { join } from "node:path";
@@ -12,8 +12,9 @@ import type { SplitGroup } from "../healing/split-group.ts";
 import { type Measurement, report, wholeNumber, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { parseFlags } from "../../scripts/flags.ts";
+import { lastRelease } from "../../test/releases/build.ts";
 
-const release = "db03673";
+const release = lastRelease;
 const { values } = parseFlags({
   options: {
     nodes: { type: "string", default: "60" },

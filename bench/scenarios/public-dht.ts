@@ -25,6 +25,7 @@ import {
   withTemporaryFolder,
 } from "../measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
+import { lastRelease } from "../../test/releases/build.ts";
 
 type Results = AsyncGenerator<Measurement>;
 
@@ -216,12 +217,15 @@ async function* group(installation: Installation): Results {
       await replicate(ann, bob, eve);
     },
   );
-  await old.run("coterie config unset network.publicDhtBootstrap");
-  old.launcher = launchersOf("db03673")[0]!;
-  yield await timed("a 0.5.0 member joins in one home, and all converge", 60_000, async () => {
-    await old.run("coterie up --detach --join", await ann.run("coterie invite"));
-    await replicate(...lab.laptops);
-  });
+  old.launcher = launchersOf(lastRelease)[0]!;
+  yield await timed(
+    "a member on the last release joins in one home, and all converge",
+    60_000,
+    async () => {
+      await old.run("coterie up --detach --join", await ann.run("coterie invite"));
+      await replicate(...lab.laptops);
+    },
+  );
   const secrets = (await Promise.all(lab.laptops.map(identifiersOf))).flat();
   await Promise.all(lab.laptops.map((each) => each.run("coterie down")));
   yield await timed("two homes meet again without the inviter", 30_000, async () => {

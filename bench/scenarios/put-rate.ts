@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { parseFlags } from "../../scripts/flags.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
 import { type Cluster, randomKey, threeDaemons } from "../compare/writes.ts";
 import { printReleaseRatios } from "../release-ratios.ts";
@@ -13,7 +13,7 @@ import { takeTurns } from "../taking-turns.ts";
 
 const { values } = parseFlags({
   options: {
-    release: { type: "string", default: "fb7b96ea" },
+    release: { type: "string", default: lastRelease },
     groups: { type: "string", default: "6" },
   },
 });

@@ -1,8 +1,8 @@
 /**
- * `npm run bench -- split [--nodes 30] [--runs 3] [--builds current,db03673,serf] [--only split,outage,frozen] [--rest-seconds 20]
+ * `npm run bench -- split [--nodes 30] [--runs 3] [--builds current,COMMIT,serf] [--only split,outage,frozen] [--rest-seconds 20]
  * [--apart-seconds 35] [--logs DIR]`: packets between the halves of a group are dropped for that time or until all have noticed, and later
  * for 5 s. Then one member freezes. A build is `current`, a commit, the path of a built checkout, or `serf`. In a group of
- * `current+8e77fefe`, every other member runs that release.
+ * `current+COMMIT`, every other member runs that release.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
@@ -30,8 +30,9 @@ import {
 } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { parseFlags } from "../../scripts/flags.ts";
+import { lastRelease } from "../../test/releases/build.ts";
 
-const release = "db03673";
+const release = lastRelease;
 const allParts = ["split", "outage", "frozen"];
 const outageMs = 5_000;
 const outageFailures = "false failures of the own half in an outage";

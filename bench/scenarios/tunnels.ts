@@ -11,7 +11,7 @@ import { countTo } from "../../src/cli/options.ts";
 import { median } from "../../src/core/percentile.ts";
 import { initialWindowBytes } from "../../src/host/net/connections/receive-window.ts";
 import { netLimits } from "../../src/host/net/limits.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { joining, launchPair, type Pair } from "../../test/support/daemon-pair.ts";
 import { launchDaemon, root, until } from "../../test/support/daemon-process.ts";
 import {
@@ -47,7 +47,7 @@ const { values } = parseFlags({
 const runs = countTo(20)(values.runs);
 const megabytes = countTo(10_000)(values.mb);
 const roundTripMs = 50;
-const release = "6784030";
+const release = lastRelease;
 const name = "source";
 const stalledCount = 100;
 /** Node buffers up to two chunks for a socket, and a tunnel has one at each end. */

@@ -107,8 +107,8 @@ function checkWatch({ node, process, watcher }: Checked, live: LiveSet, report: 
   }
 }
 
-function checkCollected({ store }: State, report: Report): void {
-  const left = expiredDeletions(store, 10);
+function checkCollected({ signed }: State, report: Report): void {
+  const left = expiredDeletions(signed, 10);
   if (left.length > 0) report(`${left.length} deletions were not collected`);
 }
 

@@ -201,7 +201,7 @@ export class Machine {
       self,
       log: silentLog,
       copy: { state, store: index.store, isReady: true },
-      members: { list: () => [], metadata: () => undefined },
+      members: { list: () => [] },
       policy: () => policy,
       gracePeriodMs: () => gracePeriodMs,
       replication: node,

@@ -50,8 +50,8 @@ export const sizes: KeeperSizes = {
   slackBytesMax: 8_192,
 };
 
-/** `partial` syncs only one directory, and `released` runs a version without keepers. */
-export type Role = "keeper" | "laptop" | "partial" | "released";
+/** `partial` syncs only one directory. */
+export type Role = "keeper" | "laptop" | "partial";
 
 export type Surroundings = {
   readonly members: readonly Member[];
@@ -172,7 +172,7 @@ export class Member implements Drive {
       quotaBytes: () => this.quotaBytes,
       contentsOf: () => this.folder?.contents,
     };
-    const keepers = (this.keepers = this.role === "released" ? undefined : new Keepers(deps));
+    const keepers = (this.keepers = new Keepers(deps));
     if (this.role === "keeper") return;
     node.durability.start({
       ...world.audits.of(this.peer, clock),

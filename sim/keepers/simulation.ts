@@ -85,7 +85,7 @@ class KeeperSimulation extends Recovering {
     const { oracle, prng } = this;
     oracle.historyMs = this.isFolder ? prng.pick([0, 20_000, keeperLimits.historyMs]) : 0;
     oracle.heirsOf = (token) => this.#workload.heirsOf(token);
-    const roles: Role[] = ["laptop", "laptop", "laptop", "partial", "released"];
+    const roles: Role[] = ["laptop", "laptop", "laptop", "partial", "laptop"];
     this.add("laptop");
     for (let left = 1 + prng.below(3); left > 0; left--)
       this.#access.set(
@@ -321,10 +321,6 @@ class KeeperSimulation extends Recovering {
   async #turn(laptop: Member, round: number): Promise<void> {
     laptop.node.note(`TURN ${round}`);
     this.#wake(laptop);
-    if (laptop.role === "released") {
-      this.separate([laptop, this.#owner], false);
-      this.#owner.node.start();
-    }
     await this.pass(turnMs / 2);
     if (round === 0 && this.#hasStrandedVersion(laptop)) await this.#meetOwner(laptop);
     for (const exchange of laptop.held?.access === "write"

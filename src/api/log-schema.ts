@@ -33,7 +33,7 @@ export const AwaitedMember = Type.Object(
   {
     peerId: Type.String(),
     name: Type.String(),
-    reason: Type.Enum(["asking", "unreachable", "syncing", "tooOld"]),
+    reason: Type.Enum(["asking", "unreachable", "syncing"]),
   },
   { title: "AwaitedMember" },
 );

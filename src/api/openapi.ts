@@ -1,6 +1,5 @@
 /** The OpenAPI 3.1 document of a table of routes. */
 import { type TObject, type TSchema, Type } from "typebox";
-import { oldSchemas } from "../compat/openapi.ts";
 import { closedSchema } from "./closed-schema.ts";
 import { type BodySpec, defineRoute, type ResponseSpec, type Route } from "./route.ts";
 import { isStreamRoute } from "./router.ts";
@@ -29,7 +28,7 @@ export function openapiDocument(routes: readonly Route[], version: string): Json
     servers: [{ url: "http://localhost", description: "through the unix socket" }],
     paths,
     components: {
-      schemas: { ...schemas, ...oldSchemas(schemas) },
+      schemas,
       responses: { Refusal: errorResponse },
     },
   };

@@ -1,6 +1,6 @@
 /** Names the authors of data on a terminal. Scripts get peer ids, which never change. */
 import type { Client } from "../client/client.ts";
-import { CoterieError, toCoterieError } from "../core/errors.ts";
+import { CoterieError } from "../core/errors.ts";
 import { readForNote } from "./confirmations.ts";
 import type { CommandContext } from "./context.ts";
 import { memberNames, type NameOf } from "./member-names.ts";
@@ -18,17 +18,11 @@ export async function authorNames(
 }
 
 async function requestAuthors(client: Client): Promise<{ peerId: string; name: string }[]> {
-  try {
-    const { members } = await client.request("GET /v1/members/names");
-    return members.map(({ peerId, name, removed }) => ({
-      peerId,
-      name: removed ? `${name} (removed)` : name,
-    }));
-  } catch (error) {
-    if (toCoterieError(error).code !== "NO_ROUTE") throw error;
-    // Daemons before 0.7.0 name only current members.
-    return (await client.request("GET /v1/members")).members;
-  }
+  const { members } = await client.request("GET /v1/members/names");
+  return members.map(({ peerId, name, removed }) => ({
+    peerId,
+    name: removed ? `${name} (removed)` : name,
+  }));
 }
 
 /** As `authorNames`, for a stream, during which members may join or be renamed. */

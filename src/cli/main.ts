@@ -1,7 +1,5 @@
 /** The command line: finds the command, runs it, and turns an error into one line and an exit code. */
 import { type Command as Commander, CommanderError } from "commander";
-import { explainOlderDaemon } from "../compat/older-daemon.ts";
-import { currentWords } from "../compat/words.ts";
 import { CoterieError, exitCodes } from "../core/errors.ts";
 import { addOwnDataDir } from "../host/data-dir/own-files.ts";
 import { resolveDataDir } from "../host/data-dir/data-dir.ts";
@@ -9,6 +7,7 @@ import { handleClosedOutput } from "./closed-output.ts";
 import { Command } from "./command.ts";
 import { completionCommands } from "./completion.ts";
 import { CommandContext } from "./context.ts";
+import { explainOlderDaemon } from "./older-daemon.ts";
 import { parseDurationOption } from "./options.ts";
 import { type Io, printError, processIo } from "./output.ts";
 import { checkSecretOutput } from "./secret-output.ts";
@@ -39,13 +38,12 @@ export type CommandList = {
 
 /** Resolves with the exit code, when all output is handed to the system. */
 export async function main(
-  given: readonly string[],
+  words: readonly string[],
   commands: CommandList,
   io: Io = processIo(),
 ): Promise<number> {
   avoidExitDeadlock();
   writeViolationsToFile();
-  const words = currentWords(given);
   const root = createProgram(commands, io);
   handleClosedOutput(io, root);
   const run = async (): Promise<number> => {
@@ -147,7 +145,7 @@ export async function runCommand(
   commands: CommandList,
   io: Io,
 ): Promise<number> {
-  return runProgram(createProgram(commands, io), currentWords(words), io);
+  return runProgram(createProgram(commands, io), words, io);
 }
 
 async function runProgram(

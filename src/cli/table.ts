@@ -2,17 +2,16 @@
  * Lists: aligned columns with a heading on a terminal; elsewhere one row per line, fields separated by tabs, no
  * heading, unrounded. Every field is escaped here, so that no row can pass for two.
  */
+import { eastAsianWidth } from "get-east-asian-width";
 import { escapeText, humanAgo, isoTime } from "./format.ts";
 
 /** Columns that text takes on a terminal: two for wide characters (UAX 11) and emoji, none for combining marks. */
-const wideCharacters =
-  /[\u1100-\u115f\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97c\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff01-\uff60\uffe0-\uffe6\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}/u;
 const zeroWidthCharacters = /\p{Mn}|\p{Me}|\p{Cf}/u;
 
 function characterWidth(character: string): number {
   if (character <= "~") return 1;
   if (zeroWidthCharacters.test(character)) return 0;
-  return wideCharacters.test(character) ? 2 : 1;
+  return /\p{Emoji_Presentation}/u.test(character) ? 2 : eastAsianWidth(character.codePointAt(0)!);
 }
 
 export function displayWidth(text: string): number {

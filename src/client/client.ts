@@ -6,7 +6,8 @@ import {
   createClient as create,
 } from "../api/client/client.ts";
 import { functionOptions } from "../api/client/option-table.ts";
-import { type OldMethods, type ServedRoutes, withOldMethods } from "../compat/client.ts";
+import type { OpenapiRoute } from "../api/openapi.ts";
+import type { Routes } from "../features/routes.ts";
 
 export type { LogRecord } from "../features/admin/schema.ts";
 export type { Status } from "../features/health/schema.ts";
@@ -15,13 +16,10 @@ export type { InjectedFaults, LinkFaults } from "../features/members/faults.ts";
 export type { Invite } from "../features/members/invitations.ts";
 export type { Identity, Member, Members, Peer, Peers } from "../features/members/routes.ts";
 
-export type Client = RouteClient & OldMethods;
-
-/** A client without the deprecated methods. */
-export type RouteClient = ApiClient<ServedRoutes>;
+export type Client = ApiClient<Routes | OpenapiRoute>;
 
 /** Talks to the daemon that listens on the socket (see `controlSocketPath`). Connects when it is first used. */
 export function createClient(socketPath: string | (() => string), options?: ClientOptions): Client {
   checkArguments("createClient", functionOptions.createClient, arguments);
-  return withOldMethods(create(socketPath, options ?? {}));
+  return create(socketPath, options ?? {});
 }

@@ -5,7 +5,6 @@
  * another one, or can no longer tell what was deleted, the cursor is refused, and a new snapshot follows.
  */
 import { adviceFor, refusal } from "../api/client/check-options.ts";
-import { eitherSignal } from "../api/client/either-signal.ts";
 import { pause } from "../api/client/pause.ts";
 import { readPlainFields, readPlainValue } from "../api/plain-value.ts";
 import type { Client } from "./client.ts";
@@ -67,7 +66,7 @@ export async function* followNamespace(
   options: FollowOptions,
   closed: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<FollowEvent, void> {
-  const signal = eitherSignal(closed, options.signal);
+  const signal = options.signal ? AbortSignal.any([options.signal, closed]) : closed;
   const reader = new NamespaceReader(client, namespace, options, signal);
   let waitMs = retryMs;
   let retried: readonly ErrorCode[] = lostCodes;

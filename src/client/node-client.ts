@@ -168,14 +168,14 @@ export class NodeClient {
     requireProperties(fields, "the fields");
     const values = Object.values(fields).some(isBlob) ? await readBlobs(fields) : fields;
     const target = { ns: namespace, key, json: plainFieldChanges(values) };
-    await sendWrite(withoutZeros(options), (input) =>
+    await sendWrite(options, (input) =>
       this.client.request("PATCH /v1/record/{ns}/{key}", { ...input, ...target }),
     );
   }
 
   /** Deletes a record, together with what others change in it at the same time. */
   async deleteRecord(namespace: string, key: string, options: WriteOptions = {}): Promise<void> {
-    await sendWrite(withoutZeros(options), (input) =>
+    await sendWrite(options, (input) =>
       this.client.request("DELETE /v1/record/{ns}/{key}", { ...input, ns: namespace, key }),
     );
   }
@@ -382,15 +382,10 @@ function optionsOfWrite(writes: Writes, options: PutOptions): PutOptions {
   refuseBareValues(writes);
   const { put: _put, delete: _delete, ...beside } = writes;
   refuseUnknownOptions("write", beside, writeParts);
-  return { ...withoutZeros(beside), ...options };
+  return { ...beside, ...options };
 }
 
 const writeParts = ["put", "delete", ...methodOptions.write.takes];
-
-/** Where earlier releases ignored `copies` and `ttlMs`, programs may pass 0 or null for "none", which the daemon would refuse. */
-function withoutZeros(options: PutOptions): PutOptions {
-  return { ...options, copies: options.copies || undefined, ttlMs: options.ttlMs || undefined };
-}
 
 /** Refuses `write(ns, { key: value })`, which would succeed without writing anything. */
 function refuseBareValues(writes: Writes): void {

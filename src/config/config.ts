@@ -2,13 +2,13 @@
  * Loads and edits the configuration. Flags override `COTERIE_*` variables, these override the file, and the file overrides the
  * defaults. Unknown keys are errors, and every value is checked, even one that another overrides.
  */
-import { impliedDefaults, renamedSettings } from "../compat/settings.ts";
 import { hidePassword } from "../core/proxy-url.ts";
 import { checkVariableNames } from "../core/misspelt-variables.ts";
 import { suggest } from "../core/suggest.ts";
 import {
   badConfig,
   badConfigFile,
+  isTable,
   parseToml,
   type TomlPath,
   pathText,
@@ -17,12 +17,12 @@ import {
   type TomlValue,
   unsetTomlValue,
 } from "./file.ts";
+import { removedSettings } from "./removed.ts";
 import {
   type Config,
   type ConfigKey,
   configKeys,
   defaultOf,
-  deprecatedKeys,
   parseValue,
   valueProblem,
   variableOf,
@@ -31,15 +31,13 @@ import { canonicalValue } from "./spellings.ts";
 
 export { defaultConfigText, type Config } from "./schema.ts";
 
-const allKeys = [...configKeys, ...deprecatedKeys];
-const byName = new Map(allKeys.map((key) => [key.key, key]));
-const byVariable = new Map(allKeys.map((key) => [variableOf(key.key), key]));
+const byName = new Map(configKeys.map((key) => [key.key, key]));
+const byVariable = new Map(configKeys.map((key) => [variableOf(key.key), key]));
 
 export type ConfigItem = {
   readonly key: string;
   readonly value: unknown;
   readonly origin: string;
-  readonly deprecated?: true;
 };
 
 /**
@@ -70,16 +68,11 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
     flagLayer(sources.flags ?? {}),
     envLayer(sources.env),
     sources.file === undefined ? new Map<string, LayerValue>() : fileLayer(sources.file),
-  ].map(withCurrentNames);
-  layers.push(impliedLayer(layers));
-  const itemOf = (key: ConfigKey): ConfigItem => ({
-    key: key.key,
-    ...(firstValue(layers, renamedSettings.get(key.key) ?? key.key) ?? {
-      value: defaultOf(key),
-      origin: "default",
-    }),
+  ];
+  const items = configKeys.map((key): ConfigItem => {
+    const given = layers.find((layer) => layer.has(key.key))?.get(key.key);
+    return { key: key.key, ...(given ?? { value: defaultOf(key), origin: "default" }) };
   });
-  const items = configKeys.map(itemOf);
   const config = buildConfig(items);
   if (config.network.connectionsWanted > config.network.connectionsMax) {
     const { origin } = items.find(({ key }) => key === "network.connectionsWanted") ?? {};
@@ -90,56 +83,13 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
   }
   return {
     config,
-    items: [
-      ...items.map(withoutPassword),
-      ...deprecatedKeys.map((key) => ({ ...itemOf(key), deprecated: true as const })),
-    ],
-    warnings: [
-      ...checkVariableNames(sources.env, [...byVariable.keys(), ...otherVariables]),
-      ...deprecations(layers),
-    ],
+    items: items.map(withoutPassword),
+    warnings: checkVariableNames(sources.env, [...byVariable.keys(), ...otherVariables]),
   };
 }
 
 function withoutPassword(item: ConfigItem): ConfigItem {
   return item.key === "network.proxy" ? { ...item, value: hidePassword(String(item.value)) } : item;
-}
-
-/** Tables under both names are merged. */
-function withCurrentNames(given: Layer): Layer {
-  const layer = new Map(given);
-  for (const [name, current] of renamedSettings) {
-    const old = given.get(name);
-    if (old === undefined) continue;
-    const { value, origin } = given.get(current) ?? old;
-    layer.set(current, {
-      value: typeof value === "object" ? Object.assign({}, old.value, value) : value,
-      origin,
-    });
-  }
-  return layer;
-}
-
-function impliedLayer(layers: readonly Layer[]): Layer {
-  return new Map(
-    deprecatedKeys.flatMap(({ key: origin }) => {
-      const implied = impliedDefaults(origin, firstValue(layers, origin)?.value);
-      return Object.entries(implied).map(([key, value]) => [key, { value, origin }]);
-    }),
-  );
-}
-
-function deprecations(layers: readonly Layer[]): string[] {
-  return deprecatedKeys.flatMap(({ key, schema }) => {
-    const given = firstValue(layers, key);
-    return given === undefined
-      ? []
-      : [`${given.origin}: ${key} is deprecated; ${schema.description}`];
-  });
-}
-
-function firstValue(layers: readonly Layer[], key: string): LayerValue | undefined {
-  return layers.map((layer) => layer.get(key)).find((given) => given !== undefined);
 }
 
 function buildConfig(items: readonly ConfigItem[]): Config {
@@ -164,6 +114,8 @@ function flagLayer(flags: ConfigFlags): Layer {
 }
 
 function envLayer(env: ConfigSources["env"]): Layer {
+  for (const key of removedSettings.keys())
+    if (env[variableOf(key)]) throw badConfig(variableOf(key), unknownKey(key));
   const layer = new Map<string, LayerValue>();
   for (const [variable, key] of byVariable) {
     const text = env[variable];
@@ -199,7 +151,7 @@ function readTable(
 ): void {
   for (const [name, given] of Object.entries(table)) {
     const inner = [...path, name];
-    const key = allKeys.find((one) => inner.every((part, depth) => part === one.path[depth]));
+    const key = configKeys.find((one) => inner.every((part, depth) => part === one.path[depth]));
     if (key === undefined) {
       throw badConfigFile(file, inner, unknownKey(pathText(inner)));
     } else if (key.path.length === inner.length) {
@@ -215,11 +167,9 @@ function readTable(
   }
 }
 
-function isTable(value: unknown): value is object {
-  return typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
-}
-
 function unknownKey(key: string): string {
+  const advice = removedSettings.get(key) ?? removedSettings.get(key.split(".")[0]!);
+  if (advice !== undefined) return `${key} no longer exists; ${advice}`;
   const names = configKeys.map((each) => each.key);
   const near = suggest(key, names);
   const known = names.join(", ");
@@ -247,7 +197,7 @@ export function diffConfig(from: LoadedConfig, to: LoadedConfig): ConfigDiff {
       key === "network.proxy"
         ? from.config.network.proxy === to.config.network.proxy
         : JSON.stringify(before) === JSON.stringify(value);
-    return same || renamedSettings.has(key) ? [] : [{ key, from: before, to: value }];
+    return same ? [] : [{ key, from: before, to: value }];
   });
   const names = changed.map(({ key }) => key);
   return { changed, needRestart: names.filter((key) => byName.get(key)?.schema.reload !== "live") };
@@ -256,9 +206,9 @@ export function diffConfig(from: LoadedConfig, to: LoadedConfig): ConfigDiff {
 /** The settings in force after a reload. Those that need a restart keep their values, so that no part of the daemon applies one early. */
 export function reloadedConfig(running: LoadedConfig, next: LoadedConfig): LoadedConfig {
   const sourceOf = (key: string): LoadedConfig =>
-    byName.get(renamedSettings.get(key) ?? key)?.schema.reload === "live" ? next : running;
+    byName.get(key)?.schema.reload === "live" ? next : running;
   const items = next.items.map(({ key }) => sourceOf(key).items.find((item) => item.key === key)!);
-  const config = buildConfig(items.filter(({ deprecated }) => !deprecated));
+  const config = buildConfig(items);
   // The items lack the proxy's password.
   config.network.proxy = next.config.network.proxy;
   return { config, items, warnings: next.warnings };
@@ -287,23 +237,13 @@ export function setConfigValue(file: TomlFile, name: string, text: string): stri
   const { key, entry } = settingOf(name);
   if (entry !== undefined) checkValue(key, { [entry]: text }, "config");
   const value = entry === undefined ? checkValue(key, parseValue(key, text), "config") : text;
-  const [current = key] = spellingsOf(key);
-  return checkFile(file, setTomlValue(file, pathOf(current, entry), value));
+  return checkFile(file, setTomlValue(file, pathOf(key, entry), value));
 }
 
 /** Returns the file's text without this key, which then has its default value. Throws `BAD_CONFIG`. */
 export function unsetConfigValue(file: TomlFile, name: string): string {
   const { key, entry } = settingOf(name);
-  let { text } = file;
-  for (const each of spellingsOf(key))
-    text = unsetTomlValue({ ...file, text }, pathOf(each, entry));
-  return checkFile(file, text);
-}
-
-/** All names of a setting, the current one first. */
-function spellingsOf(key: ConfigKey): ConfigKey[] {
-  const currentName = ({ key: name }: ConfigKey): string => renamedSettings.get(name) ?? name;
-  return allKeys.filter((each) => currentName(each) === currentName(key));
+  return checkFile(file, unsetTomlValue(file, pathOf(key, entry)));
 }
 
 function pathOf({ path }: ConfigKey, entry: string | undefined): TomlPath {

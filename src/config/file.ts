@@ -23,8 +23,6 @@ export type TomlValue =
  * @internal
  */
 export function parseToml({ path, text }: TomlFile): TomlTable {
-  if (text.startsWith("\ufeff"))
-    throw badConfig(`${path}:1`, "begins with a byte order mark; save it as UTF-8 without one");
   try {
     return parse(text);
   } catch (error) {
@@ -74,6 +72,26 @@ export function unsetTomlValue(file: TomlFile, path: TomlPath): string {
   const [from, to] = node.range;
   const end = text.indexOf("\n", to);
   return replace(text, [text.lastIndexOf("\n", from) + 1, end < 0 ? text.length : end + 1], "");
+}
+
+/** Returns the text with `mark` before each line of the keys and table headers that `isChosen` accepts. */
+export function commentOut(
+  { text }: TomlFile,
+  mark: string,
+  isChosen: (path: TomlPath, isHeader: boolean) => boolean,
+): string {
+  const lines = text.split("\n");
+  for (const { path, node } of locate(syntaxTree(text))) {
+    const isHeader = node.type === "TOMLTable";
+    if (!isChosen(path, isHeader)) continue;
+    const { start, end } = isHeader ? node.key.loc : node.loc;
+    for (let at = start.line - 1; at < end.line; at++) lines[at] = mark + lines[at]!;
+  }
+  return lines.join("\n");
+}
+
+export function isTable(value: unknown): value is object {
+  return typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
 }
 
 /** A `BAD_CONFIG` error with the line of the key at `path`, or of the table that it is in. */

@@ -1,6 +1,5 @@
 /** Converts other common spellings of a setting to the one that its schema expects. Anything else is left for `valueProblem`. */
 import { isIP } from "node:net";
-import { currentValue } from "../compat/settings.ts";
 import { durationMs } from "../core/units.ts";
 import { asHostPort, parseHostPort } from "./ip-endpoint.ts";
 import type { ConfigKey } from "./schema.ts";
@@ -10,8 +9,7 @@ import { asWebAddress } from "./web-address.ts";
 const endpointKeys = new Set(["services.gateway", "metrics.listen", "web.listen"]);
 const offPattern = /^(?:off|none|no|false|direct|)$/i;
 
-export function canonicalValue({ key, schema }: ConfigKey, given: unknown): unknown {
-  const value = currentValue(key, given);
+export function canonicalValue({ key, schema }: ConfigKey, value: unknown): unknown {
   if (key === "network.listen" || key === "network.announce") {
     return [value]
       .flat()

@@ -1,6 +1,9 @@
 /** Helpers for long-running work: yielding to the event loop, and waiting that ends when a signal aborts. */
+import { raceSignal } from "race-signal";
 import { CoterieError } from "./errors.ts";
 import type { Clock } from "./ports.ts";
+
+export { raceSignal };
 
 /** Returns a function to await between steps of work. It yields to the event loop once a turn has lasted `turnMs`. */
 export function createYielder(clock: Clock, turnMs = 8): () => Promise<void> {
@@ -10,17 +13,6 @@ export function createYielder(clock: Clock, turnMs = 8): () => Promise<void> {
     await clock.sleep(0);
     since = clock.monotonicMs();
   };
-}
-
-/** Settles like `work`, or rejects with the signal's reason if it aborts first. This does not stop the work itself. */
-export function raceSignal<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason);
-    if (signal.aborted) onAbort();
-    else signal.addEventListener("abort", onAbort, { once: true });
-    const settled = (): void => signal.removeEventListener("abort", onAbort);
-    work.then(resolve, reject).finally(settled);
-  });
 }
 
 /** Resolves with true once `work` has settled either way, or with false after `withinMs`. */

@@ -32,8 +32,6 @@ export const errorCodes = {
   NOT_FOUND: { http: 404, exit: 1 },
   /** The request expects another state than the current one. */
   CONFLICT: { http: 409, exit: 1 },
-  /** @deprecated Never thrown: a clock that is ahead no longer blocks writes. */
-  CLOCK_AHEAD: { http: 409, exit: 1 },
   NO_ROUTE: { http: 404, exit: 1 },
   // the daemon and its data directory
   NOT_RUNNING: { http: 503, exit: 3 },

@@ -4,6 +4,7 @@ import { CoterieError } from "./errors.ts";
 import { limits } from "./limits.ts";
 import { type LineBytes, LineSplitter } from "./line-splitter.ts";
 import type { Clock } from "./ports.ts";
+import { asUtf8 } from "./text-file.ts";
 
 /** `number` counts from 1. */
 export type ImportLine = { readonly number: number; readonly bytes: LineBytes };
@@ -28,7 +29,7 @@ export class ImportLines {
    */
   async *read(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly ImportLine[], void> {
     const breathe = createYielder(this.#clock);
-    for await (const chunk of chunks) {
+    for await (const chunk of asUtf8(chunks)) {
       this.#bytesSinceValid += chunk.length;
       for (const group of this.#groups(this.#splitter.push(chunk))) {
         this.#linesSinceValid += group.length;
@@ -48,9 +49,8 @@ export class ImportLines {
 
   *#groups(lines: Iterable<LineBytes>): Generator<ImportLine[], void> {
     const group: ImportLine[] = [];
-    for (const line of lines) {
+    for (const bytes of lines) {
       const number = ++this.#number;
-      const bytes = number === 1 ? withoutByteOrderMark(line) : line;
       if (bytes !== undefined && isBlank(bytes)) continue;
       if (group.push({ number, bytes }) === limits.importLinesAtOnce) yield group.splice(0);
     }
@@ -64,12 +64,6 @@ export class ImportLines {
     const message = `stopped at line ${this.#number}, after ${amount} without a valid line`;
     return new CoterieError("BAD_FORMAT", message, { hint: "check that this is the right file" });
   }
-}
-
-/** Some editors put a byte order mark in front of UTF-8. */
-function withoutByteOrderMark(line: LineBytes): LineBytes {
-  const isMarked = line?.[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf;
-  return isMarked ? line.subarray(3) : line;
 }
 
 function isBlank(line: Uint8Array): boolean {

@@ -4,9 +4,6 @@
  */
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
-import { withOldMethods } from "../compat/client.ts";
-import { withOldLogFields } from "../compat/output.ts";
-import { withDeprecated } from "../compat/routes.ts";
 import { verifySignatureInPool } from "../core/identity.ts";
 import type { ConfigReload } from "../features/admin/schema.ts";
 import type { Route } from "../api/route.ts";
@@ -14,7 +11,7 @@ import { type ApiServer, startApiServer } from "../api/server.ts";
 import { clockProblem } from "../features/health/clock-problem.ts";
 import { type Config, diffConfig, type LoadedConfig, reloadedConfig } from "../config/config.ts";
 import { parseIpEndpoint } from "../config/ip-endpoint.ts";
-import type { Client, RouteClient } from "../client/client.ts";
+import type { Client } from "../client/client.ts";
 import { toHex } from "../core/hex.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
@@ -29,8 +26,7 @@ import { Drain } from "./drain.ts";
 import { underWay } from "../features/reporting.ts";
 import { type StartContext, startFeatures } from "./start-features.ts";
 import { DroppedValues } from "../features/export/dropped-values.ts";
-import { publishFirstFreeSpace, readFreeSpace } from "../features/files/copies/free-space.ts";
-import { recordHeldVersions } from "../features/files/copies/held-versions.ts";
+import { publishFirstFreeSpace } from "../features/files/copies/free-space.ts";
 import { builtInFeatures } from "../features/index.ts";
 import { loadPlugins } from "../features/plugins.ts";
 import type { Loss } from "../features/losses/loss-schema.ts";
@@ -56,12 +52,19 @@ import type { CheckedStore } from "../host/store/store-folder.ts";
 import type { StoreOptions } from "../host/store/store.ts";
 import { systemClock, systemRandom, version } from "../host/system.ts";
 import { Admission } from "../membership/admission.ts";
+import { recordHeldVersions } from "../migrations/held-versions.ts";
 import { migrateNode } from "../migrations/index.ts";
 import { NodeClient } from "../client/node-client.ts";
 import { Node } from "../node.ts";
 import type { LogOutput, NodeOptions, OpenNode, ReadyInfo } from "./node-options.ts";
 import { openRepairedState, removeSeals, repairScopes } from "./repair-state.ts";
-import { ensureNode, joinNode, type LoadedNode, readConfig } from "./setup.ts";
+import {
+  ensureNode,
+  joinNode,
+  type LoadedNode,
+  readConfig,
+  saveMigratedSettings,
+} from "./setup.ts";
 import { injectStartFaults } from "./start-faults.ts";
 import { reportPresence } from "./report-presence.ts";
 import type { State } from "../state/state.ts";
@@ -85,6 +88,8 @@ export async function openNode(given: NodeOptions): Promise<OpenNode> {
     log.child("migration").info(line);
     options.onProgress?.(0);
   });
+  const ofSettings = await saveMigratedSettings(dataDir);
+  if (ofSettings !== undefined) log.child("migration").info(ofSettings);
   const joined = ticket === undefined ? undefined : await joinNode({ ...target, ticket });
   const { node, created } = await ensureNode({ ...target, create });
   prepareDataDir(dataDir);
@@ -194,7 +199,7 @@ class RunningNode {
   }
 
   get client(): Client {
-    return withOldMethods(this.#control!.client as RouteClient);
+    return this.#control!.client as Client;
   }
 
   start(): Promise<void> {
@@ -416,7 +421,11 @@ class RunningNode {
     return new LiveJoin({ paths, state, keys, openNode, onJoin, config, stopped: this.stopped });
   }
 
-  async #startFeatures(parts: ReplicaParts, node: Node, joins?: LiveJoin): Promise<Route[]> {
+  async #startFeatures(
+    parts: ReplicaParts,
+    node: Node,
+    joins?: LiveJoin,
+  ): Promise<readonly Route[]> {
     const { identity, network, bootstrap, paths } = this.#node;
     const { admission, state } = parts;
     const plugins = await loadPlugins(this.#config.config.plugins, this.#options.dataDir);
@@ -458,8 +467,7 @@ class RunningNode {
         this.#losses = await lossesAtStop({ admission, clock: this.#clock, daemon, node, state });
     });
     this.#refuseWork.push(() => features.drain());
-    const freeSpaceOf = readFreeSpace.bind(undefined, state);
-    return withDeprecated(features.routes, { state, freeSpaceOf });
+    return features.routes;
   }
 
   async #startControl(routes: readonly Route[], { clocks }: Node): Promise<void> {
@@ -584,7 +592,7 @@ class RunningNode {
   }
 }
 
-export async function refuseRestart(): Promise<never> {
+async function refuseRestart(): Promise<never> {
   throw new CoterieError("BAD_RUNTIME", "this node runs inside another program", {
     hint: "restart that program",
   });
@@ -601,7 +609,7 @@ function openLog(
     format: format === "auto" ? (output?.isTTY === true ? "text" : "json") : format,
     write: (line, lineLevel) => {
       if (output === undefined || (lineLevel === "info" && isQuiet())) return;
-      output.write(`${journalPrefix(output, lineLevel)}${withOldLogFields(line)}\n`);
+      output.write(`${journalPrefix(output, lineLevel)}${line}\n`);
     },
   });
 }

@@ -1,5 +1,5 @@
 /** Validates what the callbacks of a plugin return. Each function returns a copy that is safe to use, or throws an error that says what is wrong. */
-import type { DoctorCheckResult, Gauge } from "../features/feature.ts";
+import type { Gauge } from "../features/feature.ts";
 import type { Problem } from "../features/problem.ts";
 
 export function demand(isValid: boolean, fault: string): asserts isValid {
@@ -46,15 +46,4 @@ export function validProblem({ code, severity, message, fix }: Problem): Problem
     message: isText(message) ? message : code,
     fix: isText(fix) ? fix : "",
   };
-}
-
-export function validCheck({
-  name,
-  verdict,
-  detail,
-  remedy,
-}: DoctorCheckResult): DoctorCheckResult {
-  demand(isText(name) && isText(detail), "a check needs a name and a detail");
-  demand(["ok", "warn", "fail", "skip"].includes(verdict), `${name} has an invalid verdict`);
-  return { name, verdict, detail, remedy: isText(remedy) ? remedy : null };
 }

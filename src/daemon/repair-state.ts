@@ -14,7 +14,6 @@ import {
   type CheckedStore,
   checkStore,
   installStore,
-  scanStore,
   sizeOf,
   storeBytes,
   storeFiles,
@@ -24,6 +23,7 @@ import { openStore } from "../host/store/store.ts";
 import { readableChunks } from "../host/store/unreadable-pages.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";
 import { systemClock, systemRandom } from "../host/system.ts";
+import { checkOldStore, scanAnyStore } from "../migrations/any-store.ts";
 import { openState } from "./open-state.ts";
 import { rebuildStore } from "./rebuild-store.ts";
 import { type LoadedNode, loadNode } from "./setup.ts";
@@ -110,7 +110,7 @@ export async function repairState(
   try {
     // as when it is opened: row by row, the file of a checkpoint that a full disk has interrupted looks damaged
     const found = checked && checkStore(folder);
-    const check = found?.scan ?? scanStore(folder);
+    const check = found?.scan ?? scanAnyStore(folder);
     if (check === undefined || !isDamaged(check)) {
       if (found !== undefined) checked?.set(folder, found);
       return undefined;
@@ -163,7 +163,7 @@ async function limitKeptFiles(folder: string, latest: string): Promise<void> {
 
 /** True if the store is truncated. The whole file may still be where it was copied from. */
 function isTruncated({ paths }: Pick<StoredNode, "paths">): boolean {
-  return scanStore(paths.store)?.isTruncated === true;
+  return scanAnyStore(paths.store)?.isTruncated === true;
 }
 
 async function rebuild(
@@ -173,7 +173,7 @@ async function rebuild(
   const store = openStore(folder);
   try {
     const target = { store, identity, network: network.id, random: systemRandom };
-    const rebuilt = rebuildStore((visit) => scanStore(paths.store, visit)!, target);
+    const rebuilt = rebuildStore((visit) => scanAnyStore(paths.store, visit)!, target);
     await store.flushed();
     return rebuilt;
   } finally {
@@ -188,6 +188,7 @@ export async function openRepairedState(
   log: Log,
 ): Promise<ReturnType<typeof openState>> {
   try {
+    checkOldStore(node.paths.store);
     return openState(node, options);
   } catch (thrown) {
     const { code, message: reason } = toCoterieError(thrown);

@@ -17,14 +17,12 @@ import { errnoOf } from "../host/files.ts";
 import { addressAt } from "../host/net/addresses.ts";
 import { listenError } from "../host/net/network.ts";
 import { packageProblem } from "../host/net/public-dht/package.ts";
-import { lmdbDataFile } from "../host/store/lmdb-file.ts";
-import { checkWhole } from "../host/store/store-errors.ts";
-import { scanStore } from "../host/store/store-folder.ts";
 import { otherSchemaOf } from "../migrations/index.ts";
 import { migrationFrom } from "../migrations/steps.ts";
 import { openState } from "./open-state.ts";
 import { loadNode, readConfig } from "./setup.ts";
 import { howToEnd } from "../host/platform/shell.ts";
+import { checkOldStore } from "../migrations/any-store.ts";
 
 export async function offlineDoctor(dataDir: string): Promise<{ checks: DoctorCheckResult[] }> {
   const general = await runDoctor({ dataDir });
@@ -103,7 +101,7 @@ async function checkStore(dataDir: string): Promise<string> {
   const schema = otherSchemaOf(dataDirPaths(dataDir));
   if (schema !== undefined) {
     migrationFrom(schema);
-    if (schema === 4) checkWhole(scanStore(dataDirPaths(dataDir).store)!, lmdbDataFile);
+    if (schema === 4) checkOldStore(dataDirPaths(dataDir).store);
     return `has schema ${schema}; the next start migrates it`;
   }
   const node = await loadNode(dataDir);

@@ -8,6 +8,7 @@ import {
   type RunningFeature,
 } from "../features/feature.ts";
 import { afterFirstSync, needsFirstSync } from "../features/first-sync.ts";
+import { pluginContext, type PluginFeature } from "../features/plugin-interface.ts";
 import { withRefusals } from "../features/refused-routes.ts";
 import { PluginGuard } from "./plugin-guard.ts";
 
@@ -23,10 +24,8 @@ const withNeeded = (feature: Feature): Feature[] => [
 const isAboutNamespace = ({ path }: Route): boolean => path.includes("{ns}");
 const isWrapped = (route: Route): boolean => isAboutNamespace(route) || needsFirstSync(route);
 
-/** A plugin may return an instance of a class, whose methods a copy would lose. No interceptor handles its routes. */
 function withRoutes(feature: RunningFeature, wrap: (route: Route) => Route): RunningFeature {
-  const isPlain = Object.getPrototypeOf(feature) === Object.prototype;
-  if (!isPlain || feature.routes?.some(isWrapped) !== true) return feature;
+  if (feature.routes?.some(isWrapped) !== true) return feature;
   return Object.create(feature, { routes: { value: feature.routes.map(wrap) } }) as RunningFeature;
 }
 
@@ -34,7 +33,7 @@ function withRoutes(feature: RunningFeature, wrap: (route: Route) => Route): Run
 export async function startFeatures(
   features: readonly Feature[],
   context: StartContext,
-  plugins: readonly { readonly feature: Feature; readonly path: string }[] = [],
+  plugins: readonly { readonly feature: PluginFeature; readonly path: string }[] = [],
 ): Promise<{
   readonly running: ReadonlyMap<string, RunningFeature>;
   readonly routes: readonly Route[];
@@ -65,28 +64,23 @@ export async function startFeatures(
     return { ...route, handle };
   };
   const builtIn = new Set(features.flatMap(withNeeded));
-  const start = async (feature: Feature, metrics = context.metrics): Promise<RunningFeature> => {
-    const log = context.log.child(feature.name);
-    const started = await feature.start({ ...context, log, metrics, daemon });
-    if (started.intercept) interceptors.push(started);
-    return withRoutes(started, (route) => afterFirstSync(context, intercepted(route)));
-  };
-  const paths = new Map([
-    ...plugins.flatMap(({ feature, path }) =>
-      withNeeded(feature).map((each) => [each, path] as const),
-    ),
-    ...plugins.map(({ feature, path }) => [feature, path] as const),
-  ]);
+  const wrapped = (started: RunningFeature): RunningFeature =>
+    withRoutes(started, (route) => afterFirstSync(context, intercepted(route)));
   try {
-    for (const feature of builtIn) running.set(feature.name, await start(feature));
+    for (const feature of builtIn) {
+      const log = context.log.child(feature.name);
+      const started = await feature.start({ ...context, log, daemon });
+      if (started.intercept) interceptors.push(started);
+      running.set(feature.name, wrapped(started));
+    }
     const builtInNames = new Set(running.keys());
-    for (const [feature, path] of paths) {
-      if (builtIn.has(feature)) continue;
+    for (const [feature, path] of new Map(plugins.map((each) => [each.feature, each.path]))) {
       const name = typeof feature.name === "string" ? feature.name : path;
       const guard = new PluginGuard(name, path, context);
-      const guarded = guard.guard(await start(feature, guard.metrics), running.has(name));
+      const own = pluginContext({ ...context, log: context.log.child(name) }, guard.metrics);
+      const guarded = guard.guard(await feature.start(own), running.has(name));
       // A plugin must not take the place of a built-in feature.
-      running.set(builtInNames.has(name) ? `plugin ${name}` : name, guarded);
+      running.set(builtInNames.has(name) ? `plugin ${name}` : name, wrapped(guarded));
     }
   } catch (error) {
     await stop();

@@ -77,7 +77,7 @@ function lacksOnlyStalled({ isKeeper, lacks, offers, stallHere }: MemberProgress
 /** True if nothing more will move between this node and the member. */
 function isAtEnd(member: MemberProgress): boolean {
   const { contact, isDone, isChecked, lacks, offers, stallHere, stallThere } = member;
-  if (isDone || contact === "tooOld") return true;
+  if (isDone) return true;
   if (contact !== "online" || !isChecked || offers === undefined) return false;
   // A folder stays stopped for a while after its disk is back, so only a failed scan proves this.
   if (offers.code === "unknownDirectory" || lacks.code === "unknownDirectory")

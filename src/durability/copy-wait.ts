@@ -143,8 +143,7 @@ export class CopyWait {
   /** As in `sync`, a roll call first rules out that a holder has just joined. */
   #isBlocked({ confirmed, unconfirmed }: Omit<CopiesResult, "outcome">): boolean {
     const { copies, data, signal } = this.#request;
-    const able = unconfirmed.filter(({ contact }) => contact !== "tooOld");
-    if (confirmed + able.length >= copies || data.hasFixedHolders !== true) return false;
+    if (confirmed + unconfirmed.length >= copies || data.hasFixedHolders !== true) return false;
     if (this.#rollCall === undefined) {
       const inTurn = memberTurns(signal);
       this.#rollCall = new RollCall({

@@ -71,7 +71,7 @@ export type KeeperReasonCode = keyof typeof keeperTexts;
 export const isKeeperReason = (code: ReasonCode | undefined): code is KeeperReasonCode =>
   code !== undefined && code in keeperTexts;
 
-/** A reason has no code if nothing depends on it, or if it is from a plugin or a later version. */
+/** A reason has no code if nothing depends on it, or if it is from a later version. */
 export type Reason = { readonly reason: string; readonly code?: ReasonCode | undefined };
 
 export function because(code: WordedCode, detail = ""): Reason {

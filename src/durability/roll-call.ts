@@ -39,6 +39,6 @@ export class RollCall {
     const { members } = this.#sync.step(state);
     if (members.length === 0) return auditor.isAlone();
     const asked = members.filter(({ isRequired, contact }) => isRequired && contact !== "offline");
-    return asked.length > 0 && asked.every(({ isDone, contact }) => isDone || contact === "tooOld");
+    return asked.length > 0 && asked.every(({ isDone }) => isDone);
   }
 }

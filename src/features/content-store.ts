@@ -1,4 +1,4 @@
-/** Content-addressed files, as the files feature offers them to jobs and plugins. */
+/** Content-addressed files, as the files feature offers them to jobs. */
 import type { PeerId } from "../core/ports.ts";
 
 /** A file or folder, without a name. `bytes` counts all blocks. */

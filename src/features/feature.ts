@@ -1,5 +1,5 @@
 /**
- * What a feature consists of. Built-in features and plugins use the same interface: a module exports `feature`, the
+ * What a built-in feature consists of; plugins get a part of it (plugin-interface.ts). A module exports `feature`, the
  * daemon starts it with a `FeatureContext`, and everything users see of it is in what `start` returns. Its command-line
  * verbs are in a module of their own, which imports only types from the daemon's side.
  */
@@ -28,7 +28,6 @@ import type { Membership } from "../membership/membership.ts";
 import type { Node } from "../node.ts";
 import type { State } from "../state/state.ts";
 import type { Joins } from "./admin/join-schema.ts";
-import type { ContentStore } from "./content-store.ts";
 import type { Problem } from "./problem.ts";
 
 export type Feature<Api = unknown> = {
@@ -68,8 +67,6 @@ export type RunningFeature<Api = unknown> = {
   holdings?(): Iterable<Holding>;
   /** @internal What no data set covers, and would be lost with this machine, for a `coterie sync` of all data. */
   wipeRisks?(): readonly WipeRisk[];
-  /** Files and folders by their CIDs, for plugins. */
-  readonly content?: ContentStore;
   /** Names of its files in the data directory that a backup holds, such as `services.json`. They must be text. */
   readonly backupFiles?: readonly string[];
   /**

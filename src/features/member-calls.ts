@@ -10,8 +10,8 @@ import type { FeatureContext } from "./feature.ts";
 
 export type CallContext = Pick<FeatureContext, "clock" | "members" | "net" | "node">;
 
-/** `since` is the first version of Coterie that answers it. */
-export type CallProtocol = { readonly purpose: string; readonly since: string };
+/** `since` is the first release that answers it, if 0.8.0 does not. */
+export type CallProtocol = { readonly purpose: string; readonly since?: string };
 
 export const callLimits = {
   messageBytesMax: 128 * 1024,
@@ -81,7 +81,7 @@ async function exchange(
     const error = toCoterieError(thrown);
     channel.abort(error);
     // a current version refuses too, while it starts or stops
-    if (error.code !== "REFUSED" || !runsVersionBefore(members, peer, since)) throw error;
+    if (error.code !== "REFUSED" || !since || !runsVersionBefore(members, peer, since)) throw error;
     throw new CoterieError("NO_ROUTE", `it runs a version before ${since}`);
   }
 }

@@ -1,11 +1,10 @@
 /** A client that holds content pins its namespace, so that it never writes that content into a later one of the same name. */
-import { toCoterieError } from "../core/errors.ts";
 import type { Client } from "../client/client.ts";
 
 export type PinnedNamespace = {
   /** The name to use in requests. */
   readonly ns: string;
-  /** Missing for a public namespace, a read-only old copy, and a daemon before 0.7.0. */
+  /** Missing for a public namespace and a read-only old copy. */
   readonly id?: string;
   /** The ids of removed namespaces of the same name. */
   readonly removed: readonly string[];
@@ -17,14 +16,9 @@ export async function pinNamespace(
 ): Promise<PinnedNamespace> {
   const { ns, signal } = target;
   if (!ns.startsWith("@") || ns.includes(".old-")) return { ns, removed: [] };
-  try {
-    const { id, removed } = await client.request("GET /v1/binding/{ns}", {
-      ns,
-      ...(signal && { signal }),
-    });
-    return { ns: `${ns.split(".")[0]}.${id}`, id, removed };
-  } catch (error) {
-    if (toCoterieError(error).code !== "NO_ROUTE") throw error;
-    return { ns, removed: [] };
-  }
+  const { id, removed } = await client.request("GET /v1/binding/{ns}", {
+    ns,
+    ...(signal && { signal }),
+  });
+  return { ns: `${ns.split(".")[0]}.${id}`, id, removed };
 }

@@ -1,14 +1,14 @@
-/** Features of other packages, which the configuration key `plugins` names. They use the same interface as built-in ones. */
+/** Features of other packages, which the configuration key `plugins` names. */
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { CommandGroup } from "../cli/main.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { keepStartDirectory } from "../host/process/start-directory.ts";
-import type { Feature } from "./feature.ts";
+import type { PluginFeature } from "./plugin-interface.ts";
 
 /** What the module of a plugin exports. */
 export type Plugin = {
-  readonly feature: Feature;
+  readonly feature: PluginFeature;
   readonly commands?: CommandGroup["commands"];
 };
 

@@ -303,14 +303,14 @@ export const problemRegistry = {
   MEMBER_INCOMPATIBLE: {
     severity: "either",
     meaning:
-      "A member runs a version that cannot work with this node's. It is an error if no member is connected.",
-    fix: "Install the same version on all members. `coterie members` shows their versions.",
+      "A member runs a release before 0.8.0, or another that cannot work with this node's. Both keep their data, and merge it after the upgrade. It is an error if no member is connected.",
+    fix: "Install this node's version on that member, and restart its daemon. Do not remove it, or let it join again.",
   },
   MEMBER_OUT_OF_SYNC: {
     severity: "either",
     meaning:
       "A live member's state has differed from this node's for at least 10 seconds. It is an error if they are connected, and have made no progress for a minute.",
-    fix: "Run `coterie doctor` on both machines. Look for a full disk, a wrong clock, a used-up quota or an older version.",
+    fix: "Run `coterie doctor` on both machines. Look for a full disk, a wrong clock or a used-up quota.",
   },
   MEMBER_REJECTS: {
     severity: "warning",
@@ -379,7 +379,7 @@ export const problemRegistry = {
     severity: "error",
     meaning:
       "For over a minute, reconciliation has brought this node's copy no closer to a connected holder's.",
-    fix: "Upgrade that holder if it runs a version before 0.5.0. Otherwise run `coterie doctor` on both machines.",
+    fix: "Run `coterie doctor` on both machines.",
   },
   NAMESPACE_POLICY_MISSING: {
     severity: "warning",
@@ -622,12 +622,6 @@ export const problemRegistry = {
     meaning:
       "An untrusted member also has a grant without that mark, for example because an admin on a release before 0.8.0 replaced its tags. Members accept its writes to public namespaces.",
     fix: "Remove the member, run `coterie leave` on it, and let it join again with a ticket from `coterie invite --untrusted`.",
-  },
-  UNTRUSTED_NOT_ENFORCED: {
-    severity: "warning",
-    meaning:
-      "The network has an untrusted member, and members on a release before 0.8.0. They accept its writes and events, and give it whatever is open to `all`.",
-    fix: "Upgrade the members that the message names.",
   },
   VALUES_DROPPED: {
     severity: "warning",

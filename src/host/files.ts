@@ -4,9 +4,8 @@
  */
 import fs, { constants } from "node:fs"; // every command loads this file, and `fs.promises` loads on use
 import { basename, dirname, join } from "node:path";
-import { decodeUtf8 } from "../core/codec.ts";
 import { CoterieError, type ErrorCode, toCoterieError, quotePath } from "../core/errors.ts";
-import { encodingOf } from "../core/text-file.ts";
+import { decodeTextFile } from "../core/text-file.ts";
 import { syncFolder } from "./platform/files/flush.ts";
 import { othersMayRead } from "./platform/files/private-files.ts";
 import { rename } from "./platform/files/rename.ts";
@@ -77,7 +76,7 @@ export async function removeTemporaryFiles(folder: string): Promise<void> {
  */
 export async function readTextFile(
   path: string,
-  options: { readonly code: ErrorCode; readonly secret?: boolean },
+  options: { readonly code: ErrorCode; readonly secret?: boolean; readonly keepsMark?: boolean },
 ): Promise<string | undefined> {
   const refuse = (reason: string, hint?: string): never => {
     throw new CoterieError(options.code, `${path}: ${reason}`, hint === undefined ? {} : { hint });
@@ -96,13 +95,13 @@ export async function readTextFile(
       refuse("holds a secret, and other users can read it", `run: chmod 600 ${quote(path)}`);
     }
     if (stat.size > fileBytesMax) refuse("is too large");
-    const bytes = await file.readFile();
-    const encoding = encodingOf(bytes);
-    if (encoding === "utf-8") return decodeUtf8(bytes);
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+    return decodeTextFile(await file.readFile(), { ...options, fatal: true });
   } catch (error) {
     if (error instanceof CoterieError && error.code === options.code) throw error;
-    return refuse(toCoterieError(error).message);
+    const isUndecodable = errnoOf(error) === "ERR_ENCODING_INVALID_ENCODED_DATA";
+    return refuse(
+      isUndecodable ? "is not UTF-8 text; save it as UTF-8" : toCoterieError(error).message,
+    );
   } finally {
     await file.close();
   }

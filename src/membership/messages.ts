@@ -130,10 +130,10 @@ export type ProbeFrame =
   | { readonly kind: "indirectPing"; readonly number: number; readonly target: Uint8Array }
   /** The target of an indirect ping did not answer. */
   | { readonly kind: "nack"; readonly number: number }
-  /** What the sender knows about members. With `isRequest`, the receiver sends what it knows. */
+  /** What the sender knows about members. Only refused releases set `isRequest`, which is ignored. */
   | {
       readonly kind: "pushPull";
-      readonly isRequest: boolean;
+      readonly isRequest?: true;
       readonly updates: readonly MemberUpdate[];
     };
 
@@ -146,8 +146,8 @@ const frameKinds = {
   digests: 6,
   mutualPing: 7,
 } as const;
-/** Earlier releases ban senders of unknown kinds. A hello is therefore an indirect ping of a key that nobody has, which they nack. */
-export const helloNumber = 0;
+/** 0.8.0 knows a hello only as an indirect ping of a key that nobody has. */
+const helloNumber = 0;
 const helloPrefix = encodeUtf8("coterie/probe/hello/v1.0");
 const sequenceNumberMax = 2 ** 32 - 1;
 
@@ -158,7 +158,7 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   }
   const out = new BinaryWriter().u8(frameKinds[frame.kind]);
   if (frame.kind === "pushPull") {
-    out.u8(Number(frame.isRequest));
+    out.u8(Number(frame.isRequest === true));
     for (const update of frame.updates) writeMemberUpdate(out, update);
   } else if (frame.kind === "digests") {
     for (const [bucket, digest] of frame.digests) out.varint(bucket).u64(digest);
@@ -169,13 +169,11 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   return out.finish();
 }
 
-/** Splits updates into frames. A request has at least one frame, even without updates. */
-export function pushPullFrames(updates: readonly MemberUpdate[], isRequest: boolean): ProbeFrame[] {
+/** Splits updates into frames. */
+export function pushPullFrames(updates: readonly MemberUpdate[]): ProbeFrame[] {
   const perFrame = membershipLimits.memberUpdatesPerFrameMax;
-  const count = Math.max(Number(isRequest), Math.ceil(updates.length / perFrame));
-  return Array.from({ length: count }, (_, index) => ({
+  return Array.from({ length: Math.ceil(updates.length / perFrame) }, (_, index) => ({
     kind: "pushPull",
-    isRequest: isRequest && index === 0,
     updates: updates.slice(index * perFrame, (index + 1) * perFrame),
   }));
 }
@@ -238,7 +236,7 @@ function readPushPull(reader: BinaryReader): ProbeFrame {
     if (updates.length === membershipLimits.memberUpdatesPerFrameMax) badFormat("too many updates");
     updates.push(readMemberUpdate(reader));
   }
-  return { kind: "pushPull", isRequest: flags === 1, updates };
+  return { kind: "pushPull", ...(flags === 1 && { isRequest: true }), updates };
 }
 
 function readSequenceNumber(reader: BinaryReader): number {

@@ -1,10 +1,10 @@
 /**
  * Makes the member tables of two nodes equal when they connect. One sends a `hello` with the digest of its table, and they then exchange
- * what differs (table-digests.ts). Earlier releases answer a hello with a nack, and exchange whole tables. The hello is repeated until it
- * has been answered, and a few more times while the tables differ, in case a later frame was lost.
+ * what differs (table-digests.ts). The hello is repeated until it has been answered, and
+ * a few more times while the tables differ, in case a later frame was lost.
  */
 import QuickLRU from "quick-lru";
-import type { PeerId, Random } from "../core/ports.ts";
+import type { PeerId } from "../core/ports.ts";
 import type { EffectList } from "./effects.ts";
 import { membershipLimits } from "./limits.ts";
 import type { LocalMember } from "./local-member.ts";
@@ -21,7 +21,6 @@ type PushPullDeps = {
   readonly local: LocalMember;
   readonly members: MemberTable;
   readonly effects: EffectList;
-  readonly random: Random;
 };
 
 type Neighbour = {
@@ -64,7 +63,7 @@ export class PushPull {
     return this.#neighbours.has(peer);
   }
 
-  /** False for earlier releases, and until the neighbour has sent or answered a hello. */
+  /** False until the neighbour has sent or answered a hello. */
   knowsHello(peer: PeerId): boolean {
     return this.#neighbours.get(peer)?.knowsHello === true;
   }
@@ -123,30 +122,14 @@ export class PushPull {
     this.#sendDifference(from, digests, { mustAnswer: false });
   }
 
-  /** The neighbour runs an earlier release. It needs this node's table only once. */
-  onHelloRefused(from: PeerId): void {
-    const neighbour = this.#neighbours.get(from);
-    if (neighbour?.owesAnswer !== true) return;
-    neighbour.owesAnswer = neighbour.knowsHello = false;
-    this.sendUpdates(from, neighbour.dueMs === never ? [] : this.#table(), true);
-  }
-
-  /** Only earlier releases ask for the whole table. */
-  onRequest(from: PeerId): void {
-    const neighbour = this.#neighbours.get(from);
-    if (neighbour === undefined) return;
-    neighbour.knowsHello = false;
-    this.sendUpdates(from, this.#table());
-  }
-
-  /** The neighbour's own record arrived. Unless a comparison is under way, it either begins one or sends its whole table. */
+  /** The neighbour's own record arrived. Unless a comparison is under way, it begins one. */
   onOwnRecord(from: PeerId): void {
     const neighbour = this.#neighbours.get(from);
     if (neighbour?.owesAnswer === false && !neighbour.knowsHello) neighbour.dueMs = never;
   }
 
-  sendUpdates(peer: PeerId, updates: readonly MemberUpdate[], isRequest = false): void {
-    for (const frame of pushPullFrames(updates, isRequest)) this.#deps.effects.send(peer, frame);
+  sendUpdates(peer: PeerId, updates: readonly MemberUpdate[]): void {
+    for (const frame of pushPullFrames(updates)) this.#deps.effects.send(peer, frame);
   }
 
   /** Answers outdated updates with the newer ones. */
@@ -178,10 +161,5 @@ export class PushPull {
       to,
       sent.flatMap((peer) => this.updateOf(peer) ?? []),
     );
-  }
-
-  #table(): MemberUpdate[] {
-    const { local, members, random } = this.#deps;
-    return [local.update, ...members.updates(membershipLimits.pushPullUpdatesMax - 1, random)];
   }
 }

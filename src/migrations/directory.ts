@@ -11,7 +11,7 @@ import { parseNetworkFile } from "../core/network-file.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { fileError, writeFileAtomic } from "../host/files.ts";
 import { type RowVisitor } from "../host/store/checksum.ts";
-import { asStored, lmdbDataFile, scanLmdbFile } from "../host/store/lmdb-file.ts";
+import { lmdbDataFile } from "../host/store/schema-marker.ts";
 import { installStore, sizeOf } from "../host/store/store-folder.ts";
 import { openStore } from "../host/store/store.ts";
 import { requireIdentity } from "../host/data-dir/node-files.ts";
@@ -19,6 +19,7 @@ import { readSecretFile, secretFileContent } from "../host/data-dir/passphrase.t
 import { systemClock, systemRandom } from "../host/system.ts";
 import { State } from "../state/state.ts";
 import { schemaVersion, tables } from "../state/storage/tables.ts";
+import { asStored, scanLmdbFile } from "./lmdb-file.ts";
 import type { MigrationStep, NodeFiles, StoreMigration } from "./step.ts";
 import { syncFolder } from "../host/platform/files/flush.ts";
 

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
 import { fileError } from "../host/files.ts";
 import { removeChecksum } from "../host/store/checksum.ts";
-import { findLmdbRow, lmdbDataFile } from "../host/store/lmdb-file.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";
-import { markerSchema } from "../host/store/schema-marker.ts";
+import { lmdbDataFile, markerSchema } from "../host/store/schema-marker.ts";
 import { metaKey } from "../state/storage/tables.ts";
+import { findLmdbRow } from "./lmdb-file.ts";
 
 /** The schema of a node whose store is not in SQLite. Damage and later schemas are left for the start to find. */
 export function otherSchemaOf(paths: DataDirPaths): number | undefined {

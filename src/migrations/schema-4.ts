@@ -4,18 +4,18 @@ import { join } from "node:path";
 import { encodeUtf8 } from "../core/codec.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { isDamaged } from "../host/store/checksum.ts";
-import { lmdbDataFile } from "../host/store/lmdb-file.ts";
+import { lmdbDataFile } from "../host/store/schema-marker.ts";
 import { checkWhole } from "../host/store/store-errors.ts";
 import {
   buildDatabase,
   installDatabase,
-  scanStore,
   unfinishedDatabaseFile,
 } from "../host/store/store-folder.ts";
 import { storeOrigin, storePlace, surroundingsOf } from "../host/store/store-origin.ts";
 import { addCopies } from "../state/storage/entry-copies.ts";
 import { encodeSchema, metaKeys } from "../state/storage/metadata.ts";
 import { batchNumberOf, schemaVersion, tables } from "../state/storage/tables.ts";
+import { scanAnyStore } from "./any-store.ts";
 import { keepStore, migrationError } from "./directory.ts";
 
 /** Leaves a damaged store to the repair, which writes the current schema. The caller holds the lock. */
@@ -25,10 +25,10 @@ export async function migrateSchema4(
 ): Promise<void> {
   const originals = join(paths.originals, "schema-4");
   try {
-    if (isDamaged(scanStore(paths.store)!)) return;
+    if (isDamaged(scanAnyStore(paths.store)!)) return;
     report(`migrating ${paths.root} from schema 4 to ${schemaVersion}`);
     const built = buildDatabase(paths.store, (tx) => {
-      const scan = scanStore(paths.store, (key, value) => {
+      const scan = scanAnyStore(paths.store, (key, value) => {
         tx.put(key, migrated(paths, key, value));
         if (key[0] === tables.batches) addCopies(tx, batchNumberOf(key), value); // its key rows came before
       });

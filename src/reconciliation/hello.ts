@@ -20,7 +20,7 @@ export type HelloFrame = Extract<Frame, { kind: "hello" }>;
 
 /** Asks for the whole version vector. Released nodes refuse a hello with a new field, but ignore a refusal of nobody. */
 const vectorRequest: Refusal = { author: new Uint8Array(authorBytes), deletions: false };
-/** Accompanies the flag `outdated` since 0.5.0, and says that the sender judges old entries as verdict.ts does. */
+/** 0.8.0 sends it with the flag `outdated`. */
 const judgingMark: Refusal = { author: new Uint8Array(authorBytes), deletions: true };
 /** Says that the sender has not finished its first sync, so being equal to it proves nothing. */
 const fillingMark: Refusal = { author: new Uint8Array(authorBytes).fill(0xff), deletions: false };
@@ -47,7 +47,6 @@ export function sendHello(
   session.lastBatchNumber = context.recency?.lastBatchNumber ?? 0;
   const refusals = [
     ...(wantsVector ? [vectorRequest] : []),
-    ...(recency.outdated ? [judgingMark] : []),
     ...(context.isFilling?.() ? [fillingMark] : []),
     ...context.replica.refusals(),
   ];
@@ -66,11 +65,9 @@ export function sendVersions(
   { recency }: SessionContext,
   session: Session,
   theirs: HelloFrame,
-  wallMs: number,
 ): boolean {
   if (recency === undefined || !lists(theirs, vectorRequest)) return false;
-  for (const versions of recency.versionPages(session.peer, wallMs))
-    session.send({ kind: "versions", versions });
+  for (const versions of recency.versionPages()) session.send({ kind: "versions", versions });
   return true;
 }
 
@@ -78,15 +75,12 @@ function lists({ refusals }: HelloFrame, mark: Refusal): boolean {
   return refusals.some((refusal) => refusalName(refusal) === refusalName(mark));
 }
 
-/** Call this first with the peer's hello, even if the session is refused then. */
-export function noteRecency(
-  { recency }: SessionContext,
-  { peer }: Session,
-  theirs: HelloFrame,
-  wallMs: number,
-): void {
-  const outdated = theirs.recency.outdated && !lists(theirs, judgingMark);
-  recency?.onHello(peer, { ...theirs.recency, outdated }, wallMs);
+/**
+ * True for a hello of 0.4.0 or earlier, whose sender would erase whatever this node's version vector covers. Such a member is connected
+ * until its metadata has arrived.
+ */
+export function isFromOldRelease(theirs: HelloFrame): boolean {
+  return theirs.recency.outdated && !lists(theirs, judgingMark);
 }
 
 export function receiveVersions(

@@ -26,7 +26,6 @@ import type { Frame } from "./frames.ts";
 import {
   applyHello,
   type HelloFrame,
-  noteRecency,
   onStatesEqual,
   peerRecency,
   receiveVersions,
@@ -128,7 +127,7 @@ export class Initiator implements SessionHandler {
     this.#hello = frame;
     const { recency } = this.#context;
     const { peer } = this.#session;
-    noteRecency(this.#context, this.#session, frame, now.wallMs);
+    recency?.onHello(peer, frame.recency, now.wallMs);
     this.#session.catchUp = recency?.catchUp(peer, peerRecency(this.#session, frame), now.wallMs);
     const travelMs = (now.monotonicMs - sent.monotonicMs) / 2;
     applyHello(this.#context, this.#session, frame, {
@@ -136,7 +135,7 @@ export class Initiator implements SessionHandler {
       wallMs: now.wallMs - travelMs,
       mayBeLate: travelMs > limits.clockOffMs / 2,
     });
-    this.#hasAsked = sendVersions(this.#context, this.#session, frame, now.wallMs);
+    this.#hasAsked = sendVersions(this.#context, this.#session, frame);
     this.#session.lower = sessionBound(Math.floor(sent.wallMs), frame.wallMs);
     for (const { shard, ...digest } of frame.digests) this.#theirDigests.set(shard, digest);
   }

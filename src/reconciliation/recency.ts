@@ -4,7 +4,6 @@
  * A node remembers when it was last in sync. After half a grace period it is *outdated*, and only then does it drop entries on a peer's
  * word. Outdated nodes that are in sync only with each other stay so for a sixth of a grace period: then they are the network.
  */
-import QuickLRU from "quick-lru";
 import type { SlicedWork } from "../core/concurrency.ts";
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
@@ -27,7 +26,6 @@ import {
   type SavedRecency,
   saveRecency,
 } from "./last-sync.ts";
-import { syncLimits } from "./limits.ts";
 import { type ObsoleteDeps, ObsoleteEntries } from "./obsolete-entries.ts";
 import { mayHaveMissed } from "./verdict.ts";
 import { VersionExchange } from "./version-exchange.ts";
@@ -36,7 +34,7 @@ import { VersionExchange } from "./version-exchange.ts";
 export type StateRecency = {
   /** When the state was last equal to that of the network: a `LastSync`, as it is sent. */
   readonly equalMs: number;
-  /** Only releases up to 0.4.0 go by this flag; see `Recency.describe`. */
+  /** This release never sets it; see `isFromOldRelease` in hello.ts. */
   readonly outdated: boolean;
   /** Deletions before this timestamp were collected. */
   readonly horizon: bigint;
@@ -71,14 +69,6 @@ type RecencyDeps = ObsoleteDeps & {
   readonly onCommitResult: (error: CoterieError | undefined) => void;
 };
 
-/** What a neighbour said in its last hello. */
-type Heard = {
-  readonly lastSync: LastSync;
-  readonly horizon: bigint;
-  /** It runs a release up to 0.4.0, and has flagged itself as outdated. */
-  readonly hasLegacyFlag: boolean;
-};
-
 /** An idle node saves its last sync when that has changed by this part of the grace period. */
 const savedPerGracePeriod = 1_000;
 
@@ -88,9 +78,6 @@ export class Recency {
   readonly #exchange: VersionExchange;
   readonly #obsolete: ObsoleteEntries;
   #own: SavedRecency;
-  readonly #heard = new QuickLRU<PeerId, Heard>({
-    maxSize: syncLimits.syncPeersRemembered,
-  });
 
   constructor(deps: RecencyDeps) {
     this.#deps = deps;
@@ -119,10 +106,9 @@ export class Recency {
     return isStaleAt(lastSync, wallMs - this.#deps.gracePeriodMs() / 2);
   }
 
-  /** Call this with each hello of a peer, before the states are compared. `outdated` must be set only for an earlier release. */
-  onHello(peer: PeerId, { equalMs, outdated, horizon }: StateRecency, wallMs: number): void {
+  /** Call this with each hello of a peer, before the states are compared. */
+  onHello(_peer: PeerId, { equalMs, horizon }: StateRecency, wallMs: number): void {
     const lastSync = decodeLastSync(equalMs);
-    this.#heard.set(peer, { lastSync, hasLegacyFlag: outdated, horizon });
     this.#tryWrite(() => {
       this.#deps.collector.follow(horizon, wallMs);
       // What a new node gets from an outdated one is as old.
@@ -130,15 +116,9 @@ export class Recency {
     });
   }
 
-  /**
-   * What to say in a hello. `answered` is the hello that this one answers.
-   *
-   * An outdated node of a release up to 0.4.0 flags its hello, and keeps its horizon until it has caught up with a peer without the flag.
-   * It then drops whatever that peer's vector covers, removals of members too. So it gets no vector: it sends all, and this node judges.
-   * This node flags its own hello unless it knows that the peer is recent, since a recent one would ignore the old entries that it sends.
-   */
+  /** What to say in a hello. `answered` is the hello that this one answers. */
   describe(
-    peer: PeerId,
+    _peer: PeerId,
     wallMs: number,
     answered?: StateRecency,
   ): StateRecency & { readonly wantsVector: boolean } {
@@ -148,34 +128,25 @@ export class Recency {
       own: !isRecent(lastSync),
       peer: !!answered && !isRecent(decodeLastSync(answered.equalMs)),
     };
-    const catchesUpHere = this.#catchesUpHere(peer, wallMs);
-    const isPeerRecent = isRecent(this.#heard.get(peer)?.lastSync ?? "never");
     const { versions, wantsVector } = this.#exchange.forHello(wallMs, needs);
     return {
       equalMs: encodeLastSync(lastSync),
-      outdated: this.isOutdated(wallMs) && !catchesUpHere && !isPeerRecent,
+      outdated: false,
       horizon: readHorizon(this.#deps.store),
-      versions: catchesUpHere ? [] : versions,
+      versions,
       wantsVector,
     };
   }
 
   /** The whole version vector, for a peer that has asked for it. */
-  versionPages(peer: PeerId, wallMs: number): WriterStamp[][] {
-    return this.#catchesUpHere(peer, wallMs) ? [[]] : this.#exchange.pages();
-  }
-
-  /** True for an outdated peer of an earlier release, unless this node is outdated too and has collected no more. */
-  #catchesUpHere(peer: PeerId, wallMs: number): boolean {
-    const heard = this.#heard.get(peer);
-    if (heard?.hasLegacyFlag !== true) return false;
-    return !this.isOutdated(wallMs) || heard.horizon < readHorizon(this.#deps.store);
+  versionPages(): WriterStamp[][] {
+    return this.#exchange.pages();
   }
 
   /** True if this node has to open the session itself, since only that side can hold back entries. It is never true on both sides. */
-  mustOpen(peer: PeerId, theirs: StateRecency, wallMs: number): boolean {
+  mustOpen(theirs: StateRecency, wallMs: number): boolean {
     const isOlder = encodeLastSync(this.#own.lastSync) < theirs.equalMs;
-    return isOlder && this.#isBehind(theirs, wallMs) && !this.#catchesUpHere(peer, wallMs);
+    return isOlder && this.#isBehind(theirs, wallMs);
   }
 
   #isBehind({ horizon }: StateRecency, wallMs: number): boolean {

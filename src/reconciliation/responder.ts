@@ -13,7 +13,7 @@ import { type Frame, negentropyBytesMax } from "./frames.ts";
 import {
   applyHello,
   type HelloFrame,
-  noteRecency,
+  isFromOldRelease,
   onStatesEqual,
   receiveVersions,
   sendHello,
@@ -82,15 +82,15 @@ export class Responder implements SessionHandler {
     this.#hello = frame;
     const { replica, recency } = this.#context;
     const { peer } = this.#session;
-    noteRecency(this.#context, this.#session, frame, now.wallMs);
-    const mustOpen = recency?.mustOpen(peer, frame.recency, now.wallMs) === true;
-    if (mustOpen || !this.#admit()) return this.#refuse();
+    recency?.onHello(peer, frame.recency, now.wallMs);
+    const mustOpen = recency?.mustOpen(frame.recency, now.wallMs) === true;
+    if (mustOpen || isFromOldRelease(frame) || !this.#admit()) return this.#refuse();
     const wallMs = Math.floor(now.wallMs);
     replica.promote(wallMs);
     applyHello(this.#context, this.#session, frame, { wallMs, mayBeLate: true });
     this.#session.lower = sessionBound(wallMs, frame.wallMs);
     const digests = digestsOf(replica, this.#session.lower);
-    sendVersions(this.#context, this.#session, frame, wallMs);
+    sendVersions(this.#context, this.#session, frame);
     sendHello(this.#context, this.#session, wallMs, digests, frame);
     this.#isGreeted = true;
     this.#theirDigests = frame.digests;

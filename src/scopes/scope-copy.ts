@@ -8,7 +8,6 @@ import type { Clock, Metrics, PeerId, Random, ScopeStores, Store } from "../core
 import { verifyBundle } from "../state/format/bundle.ts";
 import type { HistoryLimits } from "../state/history/history.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
-import { putWithNext } from "../state/storage/metadata.ts";
 import { State } from "../state/state.ts";
 import { metaKey } from "../state/storage/tables.ts";
 import { type Genesis, type ScopeId, scopeNamespace } from "./genesis.ts";
@@ -33,8 +32,6 @@ type ChangeListener = Parameters<Replication["onChange"]>[0];
 export const readyRow = "ready";
 const readyKey = metaKey(readyRow);
 const genesisKey = metaKey("genesis");
-/** Without this row, 0.5.0 would guess a version vector from the entries after a downgrade, and could erase values by it. */
-const noGuessKey = metaKey("vouched/1");
 
 export class ScopeCopy {
   readonly generation: number;
@@ -73,7 +70,6 @@ export class ScopeCopy {
           namespace === scopeNamespace &&
           (mayWrite(from) || mayWrite(peerIdOf(author))),
       });
-      if (store.get(noGuessKey) === undefined) putWithNext(store, noGuessKey, Uint8Array.of(1));
       if (deps.historyLimits) this.state.keepHistory(deps.historyLimits, deps.clock.wallMs());
     } catch (error) {
       void store.close();

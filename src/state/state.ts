@@ -21,6 +21,7 @@ import type {
   StoreWriter,
   TransactionOptions,
 } from "../core/ports.ts";
+import { migrateOwnSpan } from "../migrations/own-span.ts";
 import {
   type AcceptanceRule,
   type BundleValidation,
@@ -66,7 +67,7 @@ import {
 } from "./storage/metadata.ts";
 import { countValues, listNamespaces } from "./storage/namespaces.ts";
 import { OpenBatch } from "./writes/open-batch.ts";
-import { migrateOwnSpan, OwnSpans } from "./deletions/own-spans.ts";
+import { OwnSpans } from "./deletions/own-spans.ts";
 import { type HeldEntry, Quarantine } from "./quarantine.ts";
 import { Quota } from "./quota.ts";
 import { RangeIndexWriter } from "./storage/range-index-writer.ts";
@@ -262,15 +263,6 @@ export class State {
   /** Random id of the store, used in cursors. It changes when `remove` removes values, since the change feed omits that. */
   get storeId(): Uint8Array {
     return readStoreId(this.#store);
-  }
-
-  /**
-   * @deprecated It misses acknowledged puts while the disk refuses their seal. Use `live`,
-   * `getRegister` or `listRegisters`, which throw instead.
-   */
-  get store(): StoreReader {
-    this.trySeal();
-    return this.#store;
   }
 
   /**

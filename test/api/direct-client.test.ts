@@ -24,7 +24,10 @@ const lines = (content: string) => ({
 });
 const calls: ((client: Client) => Promise<unknown>)[] = [
   (client) => client.request("GET /v1/kv/{ns}/{key}", at),
-  (client) => client.kvGetRaw(at.ns, at.key),
+  (client) =>
+    client
+      .requestBytes("GET /v1/kv/{ns}/{key}", at)
+      .then(({ headers, bytes }) => [headers["coterie-value-kind"], bytes]),
   (client) => client.request("GET /v1/kv/{ns}/{key}", { ...at, key: "missing" }),
   (client) => client.request("GET /v1/kv/{ns}", { ns: at.ns, query: { limit: -1 } }),
   (client) => client.request("GET /v1/status", { signal: AbortSignal.abort() }),
@@ -46,7 +49,7 @@ const calls: ((client: Client) => Promise<unknown>)[] = [
     Array.fromAsync(
       client.stream("POST /v1/import/{ns}", lines('{"key":"k","value":1}\nbroken\n')),
     ),
-  (client) => text(client.fileBytes("missing")),
+  (client) => text(client.streamBytes("GET /v1/files/{what}", { what: "missing" })),
 ];
 
 test("an embedded node answers as it does by HTTP", async () => {

@@ -98,8 +98,6 @@ describe("the OpenAPI document", () => {
   test("refers only to whole components, as generators of types need", async () => {
     const text = JSON.stringify(await documentOfNode());
     expect(text.match(/"#\/components\/\w+\/\w+\/[^"]+"/g)).toBeNull();
-    const { ConfigItem, ConfigView } = JSON.parse(text).components.schemas;
-    expect(ConfigItem).toEqual({ ...ConfigView.properties.items.items, deprecated: true });
   });
 
   test("is plain JSON: nothing of the schema library leaks into it", () => {

@@ -65,9 +65,7 @@ test("a share's owner and holders appear by name", async () => {
   }
 });
 
-test("an older daemon's members have names, and a failed lookup hides no data", async () => {
-  failNames("NO_ROUTE");
-  expect(await shown("log tail k")).toContain("falcon");
+test("a failed lookup hides no data", async () => {
   failNames("INTERNAL");
   expect(await shown("log tail k")).toContain(`…${self.slice(-8)}`);
 });

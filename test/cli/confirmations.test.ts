@@ -80,19 +80,6 @@ test.each([[[]], [["--multi"]]])("kv del --prefix %s deletes no value unseen", a
   expect((await kv("ls --prefix race/")).match(/race\/./g)).toEqual(["race/c"]);
 });
 
-test("an untrusted member is not invited past an older member that was not named", async () => {
-  let older = "ann";
-  fixture.handlers.set("POST /v1/invite", () =>
-    Promise.reject(new CoterieError("CONFLICT", older)),
-  );
-  onTestFinished(() => fixture.handlers.clear());
-  const { err } = await runOnTerminal(["invite", "--untrusted"], fixture.folder, async () => {
-    older = "ann, bob";
-    return "y\n";
-  });
-  expect(err).toMatch(/older members has\s+changed\s+meanwhile/);
-});
-
 test("a missing key still gets its tombstone, and scripts see no difference", async () => {
   await said("kv del never");
   const explained = await fixture.client.request("GET /v1/explain/{ns}/{key}", {

@@ -53,7 +53,7 @@ test("every flag is read by its command", () => {
     const inRouter = command.path === "maelstrom test" ? namesOf("testnet router") : [];
     return unreadFlags(command, new Set([...names, ...inRouter]));
   });
-  expect(unread).toEqual([]);
+  expect(unread).toEqual(["invite --yes"]); // Scripts for 0.8.0 may give it, and there is no question left to skip.
 });
 
 test("a flag that only a neighbouring command reads is found", () => {
@@ -68,7 +68,7 @@ test("every command prints JSON for --json, except those that relay data or serv
     .filter(([, names]) => !names.has('{"items":[')) // Listings write their JSON page by page.
     .map(([{ path }]) => path);
   const raw = ["complete", "jobs logs", "lease run", "service connect", "share cat"];
-  const testnet = ["exec", "logs", "reaper", "maelstrom-node", "router", "switch", "forwarder"];
+  const testnet = ["exec", "logs", "reaper", "router", "switch", "forwarder"];
   expect(new Set(others)).toEqual(new Set([...raw, ...testnet.map((name) => `testnet ${name}`)]));
 });
 

@@ -91,7 +91,6 @@ describe("the table", () => {
       "connect of coterie/browser": keyof browser.ConnectOptions;
       createClient: keyof library.ClientOptions;
       openNode: keyof library.NodeOptions;
-      runDaemon: Last<Parameters<typeof library.runDaemon>>;
       TextBinding: Last<ConstructorParameters<typeof TextBinding>>;
       DocProvider: Last<ConstructorParameters<typeof DocProvider>>;
       testnet: Last<Parameters<typeof testnet>>;
@@ -212,11 +211,6 @@ describe("an option without an effect", () => {
     ["a query of type URLSearchParams", () => request({ query: new URLSearchParams("copies=1") })],
     ["takes no body", () => request({ json: { dryRun: true } })],
     ["both json and body", () => request({ json: {}, body: "" })],
-    ['members cannot take the option "label"', () => node.client.members({ label: [] } as never)],
-    [
-      'kvDelete cannot take the option "dryRun"',
-      () => node.client.kvDelete(ns, "k", { dryRun: true } as never),
-    ],
   ])("rejects, and changes nothing: %s", async (text, call) => {
     await node.put(ns, "k", 1);
     await node.updateRecord(ns, "k", { a: 1 });
@@ -266,12 +260,9 @@ describe("an option that promises something", () => {
     expect(await collect(node.list(ns))).toHaveLength(2);
   });
 
-  test("zero asks for nothing where it used to be ignored", async () => {
-    const deletion = { ns, key: "b", copies: 0 };
-    await node.updateRecord(ns, "r", { a: 1 }, { copies: 0 });
-    await node.write(ns, { put: { a: 1, b: 2 }, copies: 0, ttlMs: 0 } as never);
-    await node.client.request("DELETE /v1/kv/{ns}/{key}", deletion);
-    expect(await collect(node.list(ns))).toEqual([{ key: "a", value: 1 }]);
+  test("a lifetime of zero is refused, instead of being taken for none", async () => {
+    await codedError(() => node.put(ns, "a", 1, { ttlMs: 0 }), "BAD_REQUEST");
+    expect(await collect(node.list(ns))).toEqual([]);
   });
 
   test("ttlMs gives a lifetime beside put and beside query, and is refused for a record", async () => {

@@ -135,7 +135,6 @@ async function libraryCalls({ node, dataDir, folder, page }: Started): Promise<C
     clientFor: [node.client, []],
     resolveDataDir: [dataDir, {}],
     openNode: () => [{ dataDir: other, ...odd }],
-    runDaemon: () => [{ dataDir: other, flags: {}, ...odd }],
     TextBinding: () => [{ ...place, text: doc.getText(), ...odd }],
     DocProvider: () => [{ ...place, doc, ...odd }],
     createInitialContent: [doc, (draft: Y.Doc) => draft.getText().insert(0, "new")],

@@ -73,9 +73,7 @@ describe("a setting", () => {
 
   test("is there for every key, with its origin", () => {
     const { items, config } = loadConfig({ env: {} });
-    expect(items.filter((item) => !item.deprecated).map(({ key }) => key)).toEqual(
-      describeKeys().map(({ key }) => key),
-    );
+    expect(items.map(({ key }) => key)).toEqual(describeKeys().map(({ key }) => key));
     expect(new Set(items.map((item) => item.origin))).toEqual(new Set(["default"]));
     expect(config.node.name).toMatch(/^[\w-]{1,64}$/);
   });
@@ -160,7 +158,6 @@ describe("a configuration file is refused with path and line for", () => {
     ["an unfinished list", "[network]\nlisten = [", ":2:10: unfinished array"],
     ["an unfinished string", '[node]\nname = "fal', ":2:8: unfinished string"],
     ["a lost write", "\0".repeat(40), ":1:"],
-    ["a byte order mark", "\ufeff[log]\n", ":1: begins with a byte order mark"],
   ])("%s", async (_what, text, message) => {
     expect(await refusal(() => load(text))).toContain(`${path}${message}`);
   });
@@ -272,9 +269,7 @@ describe("the file of a new node", () => {
     expect(items.map(({ key, value }) => [key, value])).toEqual(
       loadConfig({ env: {} }).items.map(({ key, value }) => [key, value]),
     );
-    expect(new Set(items.filter((item) => !item.deprecated).map((item) => item.origin))).toEqual(
-      new Set([path]),
-    );
+    expect(new Set(items.map((item) => item.origin))).toEqual(new Set([path]));
   });
 });
 
@@ -432,8 +427,8 @@ test("the difference of two configurations lists changes and those that need a r
 
 test("a reload applies the live settings, and leaves the others as they run", () => {
   const live =
-    "tags.os = 'linux'\nlog.level = 'debug'\nnetwork.proxy = 'http://a:secret@proxy:1'\n";
-  const next = load(`${live}node.name = 'owl2'\nnetwork.meetingPort = false\nprofile = 'server'\n`);
+    "labels.os = 'linux'\nlog.level = 'debug'\nnetwork.proxy = 'http://a:secret@proxy:1'\n";
+  const next = load(`${live}node.name = 'owl2'\nnetwork.rendezvousPort = false\n`);
   const { config, items } = reloadedConfig(load("node.name = 'owl'\n"), next);
   const expected = load(`${live}node.name = 'owl'\n`);
   expect([config, items]).toEqual([expected.config, expected.items]);

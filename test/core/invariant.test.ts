@@ -25,7 +25,10 @@ test("a violation is a problem of the node, which goes on working", async () => 
     healthy: false,
     problems: [{ code: "INVARIANT_VIOLATED", message: expect.stringContaining(claim) }],
   });
-  await client.kvWrite("default", [{ key: "still", value: 1 }]);
+  await client.request("POST /v1/kv/{ns}", {
+    ns: "default",
+    json: { ops: [{ key: "still", value: 1 }] },
+  });
   expect(takeViolations()).toEqual([claim]);
 });
 

@@ -117,10 +117,14 @@ describe("a write", () => {
       logAppend("l", text("1")),
     );
     const types = [1, 2, 3, 4].map((entryClass) => [
-      ...liveTypes(a.state.store, ns, entryClass as 1 | 2 | 3 | 4),
+      ...liveTypes(a.state.signed, ns, entryClass as 1 | 2 | 3 | 4),
     ]);
     expect(types).toEqual([[], ["multi", "set"], ["counter"], ["log"]]);
-    const keys = liveKeys(a.state.store, { namespace: ns, class: 2, type: "set" }, { prefix: "s" });
+    const keys = liveKeys(
+      a.state.signed,
+      { namespace: ns, class: 2, type: "set" },
+      { prefix: "s" },
+    );
     expect([...keys]).toEqual([setKey("s", "x")]);
   });
 });

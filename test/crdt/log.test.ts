@@ -100,7 +100,7 @@ describe("a log", () => {
     a.write(logAppend("k", text("one more")), logCompact("k"));
     expect(a.live(logKeyRef(ns, "k"))).toHaveLength(2);
     expect([
-      ...liveKeys(a.state.store, { namespace: ns, class: 4, type: logType }, { prefix: "" }),
+      ...liveKeys(a.state.signed, { namespace: ns, class: 4, type: logType }, { prefix: "" }),
     ]).toEqual(["k"]);
   });
 
@@ -178,7 +178,7 @@ describe("a log", () => {
     for (const key of ["a", "c", "d", "f"]) a.write(logAppend(key, text("x")));
     const space = { namespace: ns, class: mergeClasses.appendOnly, type: logType };
     const keysOf = (options: { prefix: string; after?: string }): string =>
-      [...liveKeys(a.state.store, space, options)].join("");
+      [...liveKeys(a.state.signed, space, options)].join("");
     expect(keysOf({ prefix: "" })).toBe("abcdef");
     expect(keysOf({ prefix: "", after: "b" })).toBe("cdef");
     expect(keysOf({ prefix: "d" })).toBe("d");

@@ -154,7 +154,7 @@ describe("a record", () => {
     change(b, { own: undefined, both: undefined });
     const hour = 3_600_000;
     b.nowMs += 31 * 24 * hour;
-    const store = b.state.store as Parameters<typeof moveHorizon>[0];
+    const store = b.state.signed as Parameters<typeof moveHorizon>[0];
     moveHorizon(store, horizonAt(b.nowMs, limits.gracePeriodMs), horizonAt(b.nowMs, 1));
     change(b, { last: "1" });
     const [row] = b.state.live(recordKeyRef(ns, key), { rows: "items", writer: b.state.writer });

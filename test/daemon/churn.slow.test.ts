@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { root, until } from "../support/daemon-process.ts";
-import { buildRelease } from "../releases/build.ts";
+import { buildRelease, lastRelease } from "../releases/build.ts";
 import {
   expectKeys,
   foundGroup,
@@ -19,6 +19,7 @@ import {
   untilCopiesEqual,
 } from "../support/private-copies.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import { oldLaptops } from "../releases/old-laptops.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 const ports = { firstPort: 17_541 };
@@ -33,24 +34,27 @@ async function churn({ daemon: { client } }: Laptop, ns: string, bytes: number):
   for (let left = bytes; left > 0; left -= 20 * deletionBytes) {
     const keys = Array.from({ length: 20 }, () => keyOf(++lastKey));
     const puts = keys.map((key) => ({ key, value: "v" }));
-    const refusal = await client.kvWrite(ns, puts, { atomic: true }).then(
-      () => undefined,
-      (error: unknown) => error,
-    );
+    const refusal = await client
+      .request("POST /v1/kv/{ns}", { ns, json: { ops: puts }, query: { atomic: true } })
+      .then(
+        () => undefined,
+        (error: unknown) => error,
+      );
     if (refusal !== undefined) {
       lastKey -= keys.length;
       return refusal;
     }
-    await client.kvWrite(
+    await client.request("POST /v1/kv/{ns}", {
       ns,
-      keys.map((key) => ({ key, delete: true })),
-    );
+      json: { ops: keys.map((key) => ({ key, delete: true })) },
+    });
   }
   return undefined;
 }
 
 function untilPublicCollected({ daemon: { client } }: Laptop): Promise<unknown> {
-  const isCollected = async (): Promise<boolean> => (await client.status()).state.entries < 100;
+  const isCollected = async (): Promise<boolean> =>
+    (await client.request("GET /v1/status")).state.entries < 100;
   return until("the public deletions are collected", isCollected);
 }
 
@@ -78,13 +82,15 @@ test("keys that expire warn, then stop new values, and never stop a deletion fro
       value: "v",
       ttlMs: 1,
     }));
-    refusal = await client.kvWrite("cache", puts).then(
+    refusal = await client.request("POST /v1/kv/{ns}", { ns: "cache", json: { ops: puts } }).then(
       () => undefined,
       (error: unknown) => error,
     );
     if (refusal !== undefined) break;
     await until("they have expired", async () => {
-      return !(await client.status()).state.namespaces.some(({ name }) => name === "cache");
+      return !(await client.request("GET /v1/status")).state.namespaces.some(
+        ({ name }) => name === "cache",
+      );
     });
   }
   expect(refusal).toMatchObject({
@@ -160,52 +166,12 @@ test("a private namespace of 1 MiB sustains ten times its size, and an old backu
   expect(await ann.keys("@pay")).toContain("gone");
 });
 
-test("members that 0.4.0 left far over their quotas recover on an upgrade", async (context) => {
-  const [ann, bob] = await foundGroup(context, ["ann", "bob"], {
-    ...ports,
-    build: buildRelease("2b4864b"),
-  });
-  await setQuota("1MiB", ann, bob);
-  await createPay(ann, bob);
-  for (const [ns, bytes] of [
-    ["default", 1.5 * MiB],
-    ["@pay", 2.5 * MiB],
-  ] as const) {
-    await ann.run(`kv put -n ${ns} gone v --copies 1`);
-    expect(await churn(ann, ns, bytes)).toBeUndefined();
-    await until("the peer refuses deletions", async () => {
-      return (await ann.attempt(`sync --timeout 2s`)).code !== 0;
-    });
-    await ann.run(`kv del -n ${ns} gone`);
-    expect(await bob.attempt(`kv get -n ${ns} gone`)).toMatchObject({ code: 0 });
-  }
-  await switchOff(ann, bob);
-  ann.build = root;
-  await Promise.all([ann.start(32), bob.start(32)]);
-  expect((await ann.attempt("doctor")).out).toMatch(/never\s+collects\s+deletions/);
-  await bob.stop();
-  bob.build = root;
-  await bob.start(32);
-  await inSync(ann, bob);
-  await untilCopiesEqual("@pay", ann, bob);
-  for (const ns of ["default", "@pay"]) expect(await bob.keys(ns)).toEqual([]);
-  // A copy that learns of its last holder's upgrade after their session collects at its next check. A restart saves that minute.
-  await switchOff(ann, bob);
-  await switchOn(32, ann, bob);
-  await untilCollected("@pay", ann, bob);
-  // The values that only the peer still had were deleted again, and those deletions are new.
-  await switchOff(ann, bob);
-  await switchOn(64, ann, bob);
-  await untilPublicCollected(ann);
-  for (const ns of ["default", "@pay"]) await ann.run(`kv put -n ${ns} next v --copies 1`);
-});
-
 test("listings are right after a downgrade and an upgrade", async (context) => {
   const [ann] = await foundGroup(context, ["ann", "bob"], ports);
   await ann.run("kv put before v");
   expect(await churn(ann, "default", 0.5 * MiB)).toBeUndefined();
   for (const [build, key] of [
-    [buildRelease("2b4864b"), "during"],
+    [buildRelease(lastRelease), "during"],
     [root, "later"],
   ] as const) {
     await ann.stop();
@@ -290,4 +256,45 @@ test("a compacted folder takes new files, and no holder that was away brings a f
   await left.run("folder join notes --yes", pathOf(left));
   await off.start(32);
   await untilHas(["kept", "new", "unsent"], ...all);
+});
+
+test("members that 0.4.0 left far over their quotas recover on an upgrade", async (context) => {
+  const group = await oldLaptops(context, {
+    ...ports,
+    name: "over-quota",
+    release: "2b4864b",
+    members: ["ann", "bob"],
+    async write([ann, bob]) {
+      await setQuota("1MiB", ann, bob);
+      await createPay(ann, bob);
+      for (const [ns, bytes] of [
+        ["default", 1.5 * MiB],
+        ["@pay", 2.5 * MiB],
+      ] as const) {
+        await ann.run(`kv put -n ${ns} gone v --copies 1`);
+        expect(await churn(ann, ns, bytes)).toBeUndefined();
+        await until("the peer refuses deletions", async () => {
+          return (await ann.attempt(`sync --timeout 2s`)).code !== 0;
+        });
+        await ann.run(`kv del -n ${ns} gone`);
+        expect(await bob.attempt(`kv get -n ${ns} gone`)).toMatchObject({ code: 0 });
+      }
+    },
+  });
+  const [ann, bob] = group;
+  await ann.start(32);
+  expect((await ann.attempt("doctor")).out).toMatch(/never\s+collects\s+deletions/);
+  await bob.start(32);
+  await inSync(ann, bob);
+  await untilCopiesEqual("@pay", ann, bob);
+  for (const ns of ["default", "@pay"]) expect(await bob.keys(ns)).toEqual([]);
+  // A copy that learns of its last holder's upgrade after their session collects at its next check. A restart saves that minute.
+  await switchOff(ann, bob);
+  await switchOn(32, ann, bob);
+  await untilCollected("@pay", ann, bob);
+  // The values that only the peer still had were deleted again, and those deletions are new.
+  await switchOff(ann, bob);
+  await switchOn(64, ann, bob);
+  await untilPublicCollected(ann);
+  for (const ns of ["default", "@pay"]) await ann.run(`kv put -n ${ns} next v --copies 1`);
 });

@@ -44,7 +44,11 @@ test("a disk image that is rolled back gets all 500 later keys back", async (con
 
   await ann.start(0);
   const keys = Array.from({ length: 500 }, (_, index) => `precious ${1_000 + index}`);
-  for (const key of keys) await ann.daemon.client.kvWrite("@p", [{ key, value: "v" }]);
+  for (const key of keys)
+    await ann.daemon.client.request("POST /v1/kv/{ns}", {
+      ns: "@p",
+      json: { ops: [{ key, value: "v" }] },
+    });
   await ann.run("kv del -n @p gone --copies 1");
   await switchOff(ann, bob);
   await switchOn(35, ann, bob);

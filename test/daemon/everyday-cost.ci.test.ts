@@ -53,7 +53,9 @@ class Pair {
     const bob = await this.#open("bob");
     this.#ann = await this.#open("ann", (await bob.client.request("POST /v1/invite")).ticket);
     await expect
-      .poll(async () => (await this.#ann.client.status()).membership.rank, { timeout: 20_000 })
+      .poll(async () => (await this.#ann.client.request("GET /v1/status")).membership.rank, {
+        timeout: 20_000,
+      })
       .not.toBeNull();
     await this.#run("sync");
     await this.#run("namespace create @own --write bob");

@@ -6,7 +6,7 @@ import { storeFiles } from "../../src/host/store/store-folder.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { launchPair } from "../support/daemon-pair.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { type DaemonProcess, root, until } from "../support/daemon-process.ts";
+import { fromSource, type DaemonProcess, root, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const up = ["up", "--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];
@@ -84,7 +84,7 @@ test("a byte that changes while the daemon runs is found when it is read, and th
   const { dataDir } = first.info;
   await coterie(["down"], { dataDir });
   await setPlugins(dataDir, "read-store.ts");
-  const other = await daemonOfTest({ dataDir });
+  const other = await daemonOfTest({ build: fromSource, dataDir });
   changeValue(dataDir);
   const read = await coterie(["kv", "get", "a"], { dataDir });
   expect(read).toMatchObject({ code: 1, out: "" });

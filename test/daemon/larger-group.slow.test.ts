@@ -5,12 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Client } from "../../src/client/client.ts";
-import { killProcess } from "../../src/host/process/process-tree.ts";
-import { DaemonLauncher, listenAddresses } from "../../testnet/processes/launch.ts";
-import { createRecord } from "../../testnet/record/testnet.ts";
-import { buildRelease } from "../releases/build.ts";
 import { runPiped } from "../support/cli-terminal.ts";
-import { plainEnvironment, programIn, root } from "../support/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { Testnet } from "../support/testnet.ts";
 
@@ -144,7 +139,10 @@ describe("between members that were not neighbours", () => {
       run(all[0]!, `council create main --voters ${voters.map(({ name }) => name).join()}`),
     );
     await eventually(async () =>
-      expect((await ann.client.status()).council).toEqual({ count: 1, problems: [] }),
+      expect((await ann.client.request("GET /v1/status")).council).toEqual({
+        count: 1,
+        problems: [],
+      }),
     );
     await eventually(() => run(ann, "cas put leader ann"));
     await untilPrints(voters[0], "cas get leader", "ann");
@@ -216,57 +214,4 @@ describe("between members that were not neighbours", () => {
     });
     await untilPrints(ann, "status --all --check", `All ${size} members are healthy`);
   });
-});
-
-/** A testnet whose even nodes run the release. They join one by one, or joins would pile up on a busy machine. */
-async function startMixed(testnet: Testnet, release: string, count: number): Promise<Member[]> {
-  const dir = createRecord(testnet.dir, await listenAddresses(count));
-  const options = {
-    dir,
-    env: plainEnvironment(),
-    readyMs: 180_000,
-    signal: new AbortController().signal,
-  };
-  const launchers = [buildRelease(release), root].map(
-    (build) => new DaemonLauncher({ ...options, launcher: programIn(build) }),
-  );
-  const all: Member[] = [];
-  let ticket: Promise<string> | undefined;
-  for (const node of testnet.record.nodes) {
-    const { client } = await launchers[node.index % 2]!.start(node, ticket);
-    all.push({ ...node, client });
-    await untilListed(all.slice(-1), all, "alive");
-    ticket ??= client
-      .request("POST /v1/invite", { query: { uses: count } })
-      .then((made) => made.ticket);
-  }
-  return all;
-}
-
-test("a group that is half 4a53f3e replicates, decides, and detects failures", async () => {
-  const testnet = new Testnet();
-  const all = await startMixed(testnet, "4a53f3e", 14); // beyond a full mesh; each old node is expensive
-  await untilListed(all, all, "alive");
-  for (const { client } of all) await client.counterAdd("default", "visits", 1);
-  for (const member of all) await untilPrints(member, "counter get visits", String(all.length));
-
-  const old = all[0]!;
-  const [ann, bob] = await strangers(all.filter((_, at) => at % 2 === 1));
-  await run(ann, `sync --with ${bob.name} --timeout 3m`);
-  await eventually(() =>
-    run(old, `council create main --voters ${old.name},${ann.name},${bob.name}`),
-  );
-  await eventually(() => run(ann, "cas put leader ann"));
-  await untilPrints(old, "cas get leader", "ann");
-  await run(ann, "namespace create @pay --write all");
-  await run(ann, "kv put -n @pay ann 100");
-  await eventually(() => run(old, "namespace join @pay"));
-  await untilPrints(old, "kv get -n @pay ann", "100");
-
-  const killed = all.splice(0, 2);
-  await Promise.all(testnet.processes().slice(0, 2).map(killProcess));
-  await untilListed(all, killed, "failed");
-  await untilListed(all, all, "alive");
-  for (const { client } of all)
-    expect((await client.status()).counters).not.toHaveProperty(["peers.penalized"]);
 });

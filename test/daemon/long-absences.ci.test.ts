@@ -80,7 +80,7 @@ test("nothing comes back from a laptop whose clock stood still", async (context)
   await switchOn(41, ann, bob);
   await old.start(0);
   await until("it has had some sessions", async () => {
-    return (await old.daemon.client.status()).sync.sessions > 3;
+    return (await old.daemon.client.request("GET /v1/status")).sync.sessions > 3;
   });
   old.setClock(41);
   await expectKeys(["kept"], ann, bob, old);
@@ -90,7 +90,7 @@ test("two laptops that were apart for 16 days become equal, and collect deletion
   const [ann, bob] = await foundGroup(context, ["ann", "bob"], ports);
   for (const line of ["kv put gone v", "kv put kept v", "kv del gone"]) await ann.run(line);
   await inSync(ann, bob);
-  const entries = async () => (await bob.daemon.client.status()).state.entries;
+  const entries = async () => (await bob.daemon.client.request("GET /v1/status")).state.entries;
   const withDeletion = await entries();
   await switchOff(ann, bob);
   await meetOn([10, 20], ann, bob);

@@ -6,6 +6,8 @@ import { connect, type FollowEvent, openNode, type OpenNode } from "../../src/in
 import { systemClock } from "../../src/host/system.ts";
 import { until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import type { Feature } from "../../src/features/feature.ts";
+import { builtInFeatures } from "../../src/features/index.ts";
 
 const settings = { "network.listen": "/ip4/127.0.0.1/tcp/0", "network.mdns": false };
 const watched = ["SIGINT", "SIGTERM", "SIGHUP", "uncaughtException", "unhandledRejection"];
@@ -87,17 +89,17 @@ test("a node that has stopped leaves its process alone, also what it had planned
 
 test("a node that is stopped while it starts leaves nothing open", async () => {
   const dataDir = temporaryFolder();
-  const plugin = join(temporaryFolder(), "plugin.mjs");
-  writeFileSync(
-    plugin,
-    `const start = async ({ clock, daemon }) => {
-       daemon.shutdown(0);
-       await clock.sleep(500);
-       return { routes: [] };
-     };
-     export const feature = { name: "impatient", start };`,
-  );
-  const opening = openNode({ dataDir, settings: { ...settings, plugins: [plugin] } });
+  const features = builtInFeatures as Feature[];
+  features.push({
+    name: "impatient",
+    async start({ clock, daemon }) {
+      features.pop();
+      daemon.shutdown(0);
+      await clock.sleep(500);
+      return {};
+    },
+  });
+  const opening = openNode({ dataDir, settings });
   await expect(opening).rejects.toMatchObject({ code: "ABORTED" });
   await expect(connect({ dataDir })).rejects.toMatchObject({ code: "NOT_RUNNING" });
   await open(dataDir);

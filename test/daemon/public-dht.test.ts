@@ -5,7 +5,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { openNode } from "../../src/daemon/daemon.ts";
 import { nodeFiles } from "../../src/daemon/leave.ts";
 import { configSet } from "../../src/daemon/setup.ts";
-import { nodeTraps } from "../../src/daemon/commands/downgrade-traps.ts";
 import { installHyperDht } from "../../src/features/public-dht/install.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { hyperDhtVersion, packageIn } from "../../src/host/net/public-dht/package.ts";
@@ -58,14 +57,6 @@ test.each(["host", "host:0", "host:70000", "[::1]:1", "--flag:1"])(
 test("the package stays when the node leaves its network", () => {
   const paths = dataDirPaths("node");
   expect(nodeFiles(paths)).not.toContain(paths.hyperdht);
-});
-
-test("a rollback to 0.5.0 is told to unset the setting", async () => {
-  const paths = dataDirPaths(temporaryFolder());
-  await configSet(paths.root, "network.proxy", "none");
-  expect(nodeTraps(paths, "0.5.0")).toEqual([]);
-  await configSet(paths.root, "network.publicDht", "true");
-  expect(nodeTraps(paths, "0.5.0")).toEqual([expect.stringContaining("unset network.publicDht")]);
 });
 
 test("doctor names the missing package without a daemon too", async () => {

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, testedBuild } from "../releases/build.ts";
+import { buildRelease, testedBuild, lastRelease } from "../releases/build.ts";
 import {
   foundGroup,
   inSync,
@@ -20,6 +20,7 @@ import {
 } from "../support/private-copies.ts";
 import { bySuite, slowTest } from "../support/suite.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
+import { oldLaptops } from "../releases/old-laptops.ts";
 
 const ports = { firstPort: 17_571 };
 
@@ -53,7 +54,7 @@ test("a machine that goes back five weeks gets its later work back, counts and e
   expect((await bob.attempt("counter get visits -n @p")).out.trim()).toBe("111");
 });
 
-test.for(bySuite(["this build"], ["this build", "db03673"]))(
+test.for(bySuite(["this build"], ["this build", lastRelease]))(
   "a rollback of seconds, which keeps the writer, makes no member on %s erase a value",
   async (others, context) => {
     const build = others === "this build" ? testedBuild() : buildRelease(others);
@@ -139,31 +140,8 @@ test("a reader hands a collected deletion back to the only writer, after that wa
   await expectPrivateKeys("@p", ["kept"], ann, nas);
 });
 
-test("a holder that was denied during an upgrade gives back what a repair had lost", async (context) => {
-  const [ann, bob] = await foundGroup(context, ["ann", "bob"], {
-    ...ports,
-    build: buildRelease("2b4864b"),
-  });
-  await createNamespace("@p", "--write all", ann, bob);
-  await runAll(ann, "kv put precious a-value-that-occurs-nowhere-else --copies 1");
-  await bob.stop();
-  await runAll(ann, "kv put other v", "kv del other");
-  await ann.stop();
-  await ann.lose("a-value-that-occurs-nowhere-else");
-  await ann.start(0);
-  await ann.run("namespace recover @p ann");
-  await expectPrivateKeys("@p", [], ann);
-  await upgradeWithoutBob(ann);
-  bob.build = testedBuild();
-  await bob.start(40);
-  await expectPrivateKeys("@p", ["precious"], ann, bob);
-  expect(existsSync(join(ann.dataDir, "dropped"))).toBe(false);
-});
-
 /** Ann upgrades and denies the absent Bob. On day 40 she has collected her deletions, and allows him again. */
 async function upgradeWithoutBob(ann: Laptop): Promise<void> {
-  await ann.stop();
-  ann.build = testedBuild();
   await ann.start(1);
   await ann.run("namespace deny @p bob --yes");
   await ann.stop();
@@ -172,30 +150,48 @@ async function upgradeWithoutBob(ann: Laptop): Promise<void> {
   await ann.run("namespace allow @p bob --write");
 }
 
-slowTest(
-  "an old deletion of a 0.4.0 holder is applied, and the lasting difference fails the check",
-  async (context) => {
-    const [ann, bob] = await foundGroup(context, ["ann", "bob"], {
-      ...ports,
-      build: buildRelease("2b4864b"),
-    });
-    await createNamespace("@p", "--write all", ann, bob);
-    await runAll(ann, "kv put x v --copies 1");
-    await ann.stop();
-    await runAll(bob, "kv del x");
-    await bob.stop();
-    await ann.start(0);
-    await runAll(ann, "kv put other v", "kv del other");
-    await upgradeWithoutBob(ann);
-    await bob.start(40);
-    await expect.poll(() => ann.keys("@p")).toEqual([]);
-    await expect
-      .poll(() => ann.attempt("status --check"), { timeout: 150_000, interval: 3_000 })
-      .toMatchObject({ code: 1, out: expect.stringMatching(/upgrade\s+Coterie\s+on\s+bob/) });
-    await bob.stop();
-    bob.build = testedBuild();
-    await bob.start(40);
-    await expectPrivateKeys("@p", [], ann, bob);
-    await expect.poll(() => ann.attempt("status --check")).toMatchObject({ code: 0 });
-  },
-);
+test("a holder that was denied during an upgrade gives back what a repair by 0.4.0 had lost", async (context) => {
+  const laptops = await oldLaptops(context, {
+    ...ports,
+    name: "repaired",
+    release: "2b4864b",
+    members: ["ann", "bob"],
+    async write([ann, bob]) {
+      await createNamespace("@p", "--write all", ann, bob);
+      await runAll(ann, "kv put precious a-value-that-occurs-nowhere-else --copies 1");
+      await bob.stop();
+      await runAll(ann, "kv put other v", "kv del other");
+      await ann.stop();
+      await ann.lose("a-value-that-occurs-nowhere-else");
+      await ann.start(0);
+      await ann.run("namespace recover @p ann");
+      await expectPrivateKeys("@p", [], ann);
+    },
+  });
+  await upgradeWithoutBob(laptops[0]);
+  await laptops[1].start(40);
+  await expectPrivateKeys("@p", ["precious"], ...laptops);
+  expect(existsSync(join(laptops[0].dataDir, "dropped"))).toBe(false);
+});
+
+slowTest("an old deletion that a holder made under 0.4.0 is applied", async (context) => {
+  const laptops = await oldLaptops(context, {
+    ...ports,
+    name: "old-deletion",
+    release: "2b4864b",
+    members: ["ann", "bob"],
+    async write([ann, bob]) {
+      await createNamespace("@p", "--write all", ann, bob);
+      await runAll(ann, "kv put x v --copies 1");
+      await ann.stop();
+      await runAll(bob, "kv del x");
+      await bob.stop();
+      await ann.start(0);
+      await runAll(ann, "kv put other v", "kv del other");
+    },
+  });
+  await upgradeWithoutBob(laptops[0]);
+  await laptops[1].start(40);
+  await expectPrivateKeys("@p", [], ...laptops);
+  await expect.poll(() => laptops[0].attempt("status --check")).toMatchObject({ code: 0 });
+});

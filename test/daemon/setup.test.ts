@@ -318,7 +318,7 @@ describe("configuration without a daemon", () => {
     expect(readFileSync(path, "utf8")).toBe(before);
     writeFileSync(path, Uint8Array.of(0xff));
     const error = await codedError(() => configShow(dataDir), "BAD_CONFIG");
-    expect(error.message).toBe(`${path}: not well-formed UTF-8`);
+    expect(error.message).toBe(`${path}: is not UTF-8 text; save it as UTF-8`);
   });
 
   test("keeps all of several changes that are made at the same time", async () => {

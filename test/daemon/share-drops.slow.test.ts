@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { buildRelease, testedBuild } from "../releases/build.ts";
+import { testedBuild } from "../releases/build.ts";
 import { surplusPhotos } from "./share-drops.ts";
 
 vi.setConfig({ testTimeout: 400_000 });
@@ -23,16 +23,5 @@ test("an earlier version repairs its successor before it is freed", async () => 
   writeFileSync(join(photos.path, "new"), "one more");
   await photos.run("ann", "share add --replace", photos.path);
   await photos.damageAnn();
-  await photos.expectFreedWithoutLoss();
-});
-
-test("a surplus copy outlasts unnoticed damage on 0.6.0, and is then freed", async () => {
-  const photos = await surplusPhotos({ ann: buildRelease("65b09879"), bob: testedBuild() });
-  await photos.damageAnn();
-  await photos.expectFreedWithoutLoss();
-});
-
-test("0.6.0 frees its surplus copy beside this build", async () => {
-  const photos = await surplusPhotos({ ann: testedBuild(), bob: buildRelease("65b09879") });
   await photos.expectFreedWithoutLoss();
 });

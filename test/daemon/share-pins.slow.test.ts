@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { bytesOf, MiB } from "../features/files/fixture.ts";
-import { buildRelease, testedBuild } from "../releases/build.ts";
+import { testedBuild } from "../releases/build.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
 import { configure } from "./shared-files.ts";
 
@@ -43,39 +43,6 @@ async function homelab(builds: Record<string, string>) {
     },
   };
 }
-
-test("a pin of 0.5.0 gets its name, and each remedy for an outdated pin works", async () => {
-  const builds = { desk: testedBuild(), nas: buildRelease("db03673") };
-  const { problem, publish, run, start, stop } = await homelab(builds);
-  await publish(1);
-  await run("nas", "share pin taxes");
-  await stop("nas");
-  builds.nas = testedBuild();
-  await start("nas");
-  for (const [index, choice] of [/unpin/, / pin baf/, /--follow/].entries()) {
-    await publish(2 + index);
-    const fix = await problem("SHARE_PIN_OUTDATED");
-    expect(await run("nas", "share ls --pins")).toMatch(/taxes.*outdated/);
-    await fix(choice);
-    await run("nas", "share pin taxes");
-  }
-});
-
-test("a pin of 0.5.0 that was outdated before the upgrade gets its name from the publisher", async () => {
-  const builds = { desk: testedBuild(), nas: buildRelease("db03673") };
-  const { publish, run, start, stop, untilPrints } = await homelab(builds);
-  await publish(1);
-  await run("nas", "share pin taxes");
-  await publish(2);
-  await Promise.all([stop("nas"), stop("desk")]);
-  builds.nas = testedBuild();
-  await start("nas");
-  expect(await run("nas", "share ls --pins")).toContain("name unknown");
-  await stop("nas");
-  await Promise.all([start("nas"), start("desk")]);
-  await untilPrints("nas", "share ls --pins", /taxes.*outdated/);
-  await run("nas", "share unpin taxes");
-});
 
 test("pin, unpin and rm say what else has changed, and what stays", async () => {
   const { folder, output, publish, run } = await homelab({

@@ -1,34 +1,11 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { buildRelease, testedBuild } from "../releases/build.ts";
+import { testedBuild } from "../releases/build.ts";
 import { soon } from "../support/named-daemons.ts";
 import { sharedPhotos } from "./share-updates.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
-
-test("a holder that is upgraded while 0.5.0 updates a share keeps its version, until the share is removed", async () => {
-  const builds = { nas: buildRelease("db03673"), laptop: buildRelease("db03673") };
-  const photos = await sharedPhotos(builds);
-  const { daemons, first, run, start, stop, untilPrints } = photos;
-  await stop("nas");
-  const second = await photos.update(2);
-  builds.nas = testedBuild();
-  await start("nas");
-  await untilPrints(
-    "nas",
-    "--json share status photos",
-    new RegExp(`${second}.*"held":\\["kept"`, "s"),
-  );
-  await run("nas", "sync"); // 0.5.0 takes the new report, and confirms the successor.
-  await daemons.get("laptop")!.kill();
-  await run("nas", "members remove laptop --yes");
-  await photos.expectFirstOn("nas");
-  await untilPrints("nas", "share status photos", `coterie share get ${first}`);
-  await untilPrints("nas", "status", "an earlier version of photos is kept");
-  await run("nas", "share rm photos --force");
-  await untilPrints("nas", "--json share gc", '"liveBytes":0');
-});
 
 test("another member reads and takes over an earlier version, and a restored holder stops claiming it", async () => {
   const builds = { nas: testedBuild(), laptop: testedBuild() };

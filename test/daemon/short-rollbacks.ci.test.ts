@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { documentLimits } from "../../src/features/documents/limits.ts";
-import { buildRelease, testedBuild } from "../releases/build.ts";
+import { buildRelease, testedBuild, lastRelease } from "../releases/build.ts";
 import { foundGroup, inSync, type Laptop, snapshot, switchOff } from "../support/laptops.ts";
 import { createNamespace, untilCopiesEqual } from "../support/private-copies.ts";
 import { bySuite, slowTest } from "../support/suite.ts";
@@ -26,7 +26,7 @@ async function type({ daemon }: Laptop, at: number, text: string): Promise<void>
   }
 }
 
-test.for(bySuite(["65b09879"], ["65b09879", "db03673", "2b4864b"]))(
+test.for([lastRelease])(
   "edits from before and after a rollback merge, also for a member on %s",
   async (release, context) => {
     const build = buildRelease(release);
@@ -71,7 +71,7 @@ test.for(bySuite(["65b09879"], ["65b09879", "db03673", "2b4864b"]))(
 test("counts and fields from before and after a rollback merge, also for a member on 0.8.0", async (context) => {
   const [ann, bob] = await foundGroup(context, ["ann", "bob"], {
     ...ports,
-    build: buildRelease("fb7b96ea"),
+    build: buildRelease(lastRelease),
   });
   await createNamespace("@p", "--write all", ann, bob);
   await ann.stop();

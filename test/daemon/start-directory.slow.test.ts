@@ -1,10 +1,10 @@
 /** A daemon outlives the directory in which it was started. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, rmdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { identify, killProcess } from "../../src/host/process/process-tree.ts";
-import { buildRelease, testedBuild } from "../releases/build.ts";
+import { testedBuild } from "../releases/build.ts";
 import { plainEnvironment, programIn } from "../support/daemon-process.ts";
 import { needsUnix } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -68,21 +68,6 @@ test("a plugin keeps its relative paths, and the directory can still be deleted"
   rmdirSync(start);
   useThreads("afterwards");
 });
-
-test.for(["before", "after"])(
-  "a restart from 0.5.0 keeps relative paths if it is deleted %s that",
-  patient,
-  (when) => {
-    const { start, installed, run, useThreads } = startInFolder(buildRelease("db03673"));
-    rmSync(installed);
-    symlinkSync(testedBuild(), installed);
-    if (when === "before") rmdirSync(start);
-    run("restart");
-    if (when === "after") rmdirSync(start);
-    useThreads("upgraded");
-    run("restart");
-  },
-);
 
 test.for(["--require", "--env-file"])("Node's %s keeps its relative path", patient, (flag) => {
   const { run, useThreads } = startInFolder(testedBuild(), [`${flag}=../empty.cjs`]);

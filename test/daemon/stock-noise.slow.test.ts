@@ -18,7 +18,7 @@ const prefixed = (field: string | Uint8Array) =>
 test("stock libp2p completes Noise in both roles, but the secret opens no stream and changes nothing", async () => {
   const folder = temporaryFolder();
   const { client, info } = await daemonOfTest({ dataDir: join(folder, "member") });
-  const ticket = decodeTicket((await client.invite()).ticket);
+  const ticket = decodeTicket((await client.request("POST /v1/invite")).ticket);
   const { id, epoch, secret } = ticket.network;
   const bound = [
     prefixed("coterie/network-secret"),

@@ -32,7 +32,7 @@ test("the image's command joins as an unprivileged PID 1, stops on SIGTERM, and 
   ];
   await testnet.json("up", "-n", "1", "--net", "netns");
   const { client } = testnet.live()[0]!;
-  const { ticket } = await client.invite();
+  const { ticket } = await client.request("POST /v1/invite");
   writeFileSync(ticketFile, `\uFEFF${ticket}\r\n`);
   const [nsenter = "", ...network] = enterNamespaceWords(testnet.record.netns!.holder.pid, 0);
   const unshare = "unshare --map-user=999 --map-group=999 --pid --mount-proc --kill-child".split(
@@ -62,7 +62,8 @@ test("the image's command joins as an unprivileged PID 1, stops on SIGTERM, and 
     onTestFinished(() => void child.kill("SIGKILL"));
     await until(
       "it is connected and healthy",
-      async () => (await client.status()).connections === 1 && (await health()) === 0,
+      async () =>
+        (await client.request("GET /v1/status")).connections === 1 && (await health()) === 0,
       60_000,
     );
     expect(await coterieJson(["status"], { dataDir })).toMatchObject({

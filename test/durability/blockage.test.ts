@@ -25,7 +25,6 @@ test.each<[string, boolean, Partial<MemberProgress>]>([
   ["has paused", true, { lacks: lack("paused") }],
   ["had paused, and is offline", false, { lacks: lack("paused"), contact: "offline" }],
   ["had paused before this run", false, { lacks: lack("paused"), isChecked: false }],
-  ["is too old", true, { contact: "tooOld" }],
   ["has no disk", true, { lacks: unmounted, offers: unmounted }],
   ["has its disk back", false, { lacks: unmounted }],
   ["is scanning", false, { offers: lack("scanning") }],

@@ -66,7 +66,7 @@ test("a batch that fills several questions needs its last key too", async () => 
   expect(await group.finish(wait({ names }))).toMatchObject({ outcome: "copied" });
 });
 
-test.each(["cut", "old", "offline"] as const)(
+test.each(["cut", "offline"] as const)(
   "a member that is %s delays one write at most",
   async (link) => {
     const { group, ann, bob, cat, wait } = groupOf(3);
@@ -84,19 +84,13 @@ test("the one member that answers is found behind ten silent ones", async () => 
   expect(await group.finish(wait())).toMatchObject({ outcome: "copied" });
 });
 
-test.each([
-  ["up", 3, 2],
-  ["old", 2, 1],
-] as const)(
-  "it gives up early if one of two members is %s, and %i must confirm",
-  async (link, copies, confirmed) => {
-    const { group, ann, bob, cat, wait } = groupOf(3);
-    ann.data.hasFixedHolders = true;
-    ann.sendTo(bob, cat);
-    bob.link = link;
-    expect(await group.finish(wait({ copies }))).toMatchObject({ outcome: "blocked", confirmed });
-  },
-);
+test("it gives up early if more must confirm than there are other holders", async () => {
+  const { group, ann, bob, cat, wait } = groupOf(3);
+  ann.data.hasFixedHolders = true;
+  ann.sendTo(bob, cat);
+  const result = await group.finish(wait({ copies: 3 }));
+  expect(result).toMatchObject({ outcome: "blocked", confirmed: 2 });
+});
 
 test("a confirmation is void once the member's copy is replaced", async () => {
   const { group, ann, bob, cat, wait } = groupOf(3);
@@ -125,7 +119,7 @@ test("a member that fails after confirming a part is asked about all of it again
     store: memoryStore(),
     isReady: () => true,
   });
-  group.time.after(1_000, () => (bob.link = "old"));
+  group.time.after(1_000, () => (bob.link = "cut"));
   group.time.after(
     3_000,
     () => (Object.assign(bob, { link: "up" }).data.answer = anotherDisk.answer),

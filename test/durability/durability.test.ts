@@ -239,7 +239,6 @@ describe("sync", () => {
   test.each([
     ["cut", "silent"],
     ["offline", "offline"],
-    ["old", "tooOld"],
   ] as const)(
     "does not count a member that is %s, whatever it confirmed before",
     async (link, contact) => {
@@ -340,33 +339,6 @@ describe("the report", () => {
     expect(await group.finish(ann.durability.refresh())).toMatchObject([{ holders }]);
     expect(group.time.nowMs).toBeLessThan(400);
   });
-
-  test.each([true, false])(
-    "counts a member whose upgrade is announced after it refused an audit (neighbour: %s)",
-    async (isNeighbour) => {
-      const group = new Group(2);
-      const [ann, bob] = [group.members[0]!, group.members[1]!];
-      Object.assign(bob, { link: "old", isNeighbour });
-      ann.put("a");
-      ann.sendTo(bob);
-      await ann.sync();
-      const { calls } = group;
-      await group.run(10_000);
-      expect(ann.report).toMatchObject({
-        onlyHere: { items: 1 },
-        holders: [{ contact: "tooOld" }],
-      });
-      expect(group.calls).toBe(calls);
-
-      bob.link = "up";
-      ann.durability.onChange(); // The announcement is a change of the public state.
-      await group.run(2_000);
-      expect(ann.report).toMatchObject({
-        onlyHere: { items: 0 },
-        holders: [{ contact: "online" }],
-      });
-    },
-  );
 
   test("of a check names the members that did not answer", async () => {
     const { group, ann, cat } = trio();

@@ -44,7 +44,7 @@ export class Member {
   readonly data: { -readonly [Key in keyof DataSet]: DataSet[Key] };
   readonly handlers = new Map<string, MemberCalls["call"]>();
   durability!: Durability;
-  link: "up" | "cut" | "offline" | "old" = "up";
+  link: "up" | "cut" | "offline" = "up";
   /** When it went offline, if the others know. */
   leftAt: number | undefined;
   latencyMs = 5;
@@ -89,7 +89,7 @@ export class Member {
         group.calls++;
         this.called.add(peer);
         await clock.sleep(link === "cut" ? 20_000 : latencyMs, signal);
-        if (link !== "up") throw new CoterieError(link === "old" ? "NO_ROUTE" : "TIMEOUT", link);
+        if (link !== "up") throw new CoterieError("TIMEOUT", link);
         return handlers.get(purpose)!(this.peer, request, signal);
       },
       serve: (handler) => (this.handlers.set(purpose, handler), () => undefined),
@@ -113,7 +113,6 @@ export class Member {
       reverseAudits,
       receipts,
       dataSets: () => [this.data, ...this.more],
-      isTooOld: (peer) => memberOf(peer).link === "old",
       leftAt: (peer) => memberOf(peer).leftAt,
     });
   }

@@ -15,7 +15,7 @@ import { bySuite, scaled } from "../support/suite.ts";
 
 const open = (name: string) => openState(memoryStore(), { writer: testWriter(name) });
 const answerBy = (state: State) => (question: Uint8Array) =>
-  answerQuestion(state.store, question, async () => undefined);
+  answerQuestion(state.signed, question, async () => undefined);
 
 function liveBundles(state: State) {
   const replica = new LocalReplica(state, () => undefined);

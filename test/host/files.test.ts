@@ -107,7 +107,7 @@ describe("reading a file", () => {
       (await codedError(() => readTextFile(place(name), options), "BAD_IDENTITY")).message;
     expect(await reason("folder")).toBe(`${place("folder")}: is not a file`);
     expect(await reason("pipe")).toBe(`${place("pipe")}: is not a file`);
-    expect(await reason("bytes")).toBe(`${place("bytes")}: not well-formed UTF-8`);
+    expect(await reason("bytes")).toBe(`${place("bytes")}: is not UTF-8 text; save it as UTF-8`);
     expect(await reason("book")).toBe(`${place("book")}: is too large`);
   });
 });

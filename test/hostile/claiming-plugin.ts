@@ -1,9 +1,10 @@
 /** A plugin that claims to hold the shares whose roots are in the file `claims` of the data directory, and never takes it back. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Feature, registerEntry } from "coterie/plugin";
+import { registerEntry } from "../../src/crdt/register.ts";
+import { asBuiltIn } from "../support/built-in-feature.ts";
 
-export const feature: Feature = {
+export const feature = asBuiltIn({
   name: "claims",
   start: async ({ identity, node, paths }) => {
     const roots = readFileSync(join(paths.root, "claims"), "utf8").split("\n");
@@ -16,4 +17,4 @@ export const feature: Feature = {
       namespace === "shares" ? 0n : write(namespace, ...rest);
     return {};
   },
-};
+});

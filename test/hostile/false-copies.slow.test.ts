@@ -7,7 +7,7 @@ import { resultOf } from "../daemon/shared-files.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { joining } from "../support/daemon-pair.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { until } from "../support/daemon-process.ts";
+import { fromSource, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 test("files survive their owner although a member falsely claims to have copies", async () => {
@@ -37,7 +37,7 @@ test("files survive their owner although a member falsely claims to have copies"
   const plugin = join(import.meta.dirname, "claiming-plugin.ts");
   await coterie(["config", "set", "plugins", plugin], { dataDir });
   await coterie(["config", "set", "files.quota", "1KiB"], { dataDir });
-  const claimant = await daemonOfTest({ dataDir, words });
+  const claimant = await daemonOfTest({ build: fromSource, dataDir, words });
   const holders = async (name: string): Promise<readonly string[]> => {
     const { shares } = await owner.client.request("GET /v1/shares/{name}", { name });
     return shares.flatMap((each) => each.holders);

@@ -110,7 +110,7 @@ const suspicions: PeerAttack = {
     net.pubsub.subscribe(topic);
     const channel = await net.openProbe(victim, signal);
     signal.addEventListener("abort", () => channel.abort(new Error("the attack is over")));
-    const ask = encodeProbeFrame({ kind: "pushPull", isRequest: true, updates: [] });
+    const ask = encodeProbeFrame({ kind: "hello", digest: 0n });
     await channel.send(ask);
     for await (const bytes of channel.frames) {
       const frame = decodeProbeFrame(bytes);

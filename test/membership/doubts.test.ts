@@ -6,7 +6,7 @@ import { Cluster, type ClusterNode, network, sees } from "./memory-cluster.ts";
 function accuse(cluster: Cluster, to: ClusterNode, { identity, incarnation }: ClusterNode): void {
   const record = signRecord({ incarnation, offline: false }, identity, network);
   const updates = [{ record, suspected: true }];
-  const bytes = encodeProbeFrame({ kind: "pushPull", isRequest: false, updates });
+  const bytes = encodeProbeFrame({ kind: "pushPull", updates });
   cluster.feed(to, { kind: "frame", peer: cluster.at(0).identity.peer, bytes });
 }
 

@@ -29,7 +29,7 @@ test("a suspicion of the node itself is verified once, however often it arrives"
   const genuine = { record: recordOf(suspected, suspected.incarnation), suspected: true };
   const forged = { ...genuine, record: { ...genuine.record, signature: new Uint8Array(64) } };
   const updates = [genuine, ...Array.from({ length: 127 }, () => forged)];
-  const bytes = encodeProbeFrame({ kind: "pushPull", isRequest: false, updates });
+  const bytes = encodeProbeFrame({ kind: "pushPull", updates });
   cluster.feed(suspected, { kind: "frame", peer: sender.identity.peer, bytes });
   expect(suspected.penalties).toEqual([]);
   expect(suspected.incarnation).toBe(2);
@@ -72,9 +72,10 @@ test("only a limited number of non-members is remembered and sent to others", ()
     if (from === receiver && decoded.kind === "pushPull") sent += decoded.updates.length;
     return false;
   };
-  const request = encodeProbeFrame({ kind: "pushPull", isRequest: true, updates: [] });
+  const request = encodeProbeFrame({ kind: "hello", digest: 0n });
   cluster.feed(receiver!, { kind: "frame", peer: sender!.identity.peer, bytes: request });
-  expect(sent).toBeLessThanOrEqual(3 + 20);
+  expect(sent).toBeGreaterThan(3);
+  expect(sent).toBeLessThanOrEqual(1 + 3 + 20);
   expect(cluster.all.every((one) => one === receiver || sees(receiver!, one) === "alive")).toBe(
     true,
   );

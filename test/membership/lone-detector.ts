@@ -80,7 +80,7 @@ export function nodeAmong(count: number, lastingSlowdown = 1) {
     feed({ kind: "gossip", peer: peers[0]!, bytes: encodeMemberUpdate(updateOf(...update)) });
   /** A neighbour sends an update in a frame. */
   const push = (from: number, ...update: Parameters<typeof updateOf>) =>
-    receive(from, { kind: "pushPull", isRequest: false, updates: [updateOf(...update)] });
+    receive(from, { kind: "pushPull", updates: [updateOf(...update)] });
   const forget = () => {
     for (const list of [seen.published, ...seen.frames]) list.length = 0;
   };

@@ -40,7 +40,6 @@ const frame: fc.Arbitrary<ProbeFrame> = fc.oneof(
   fc.record({ kind: fc.constant("indirectPing" as const), number, target: key }),
   fc.record({
     kind: fc.constant("pushPull" as const),
-    isRequest: fc.boolean(),
     updates: fc.array(updates, { maxLength: 4 }),
   }),
 );
@@ -122,7 +121,6 @@ describe("member updates and probe frames", () => {
     const item = { record, suspected: false };
     const full = {
       kind: "pushPull",
-      isRequest: true,
       updates: Array.from({ length: membershipLimits.memberUpdatesPerFrameMax }, () => item),
     } as const;
     expect(encodeProbeFrame(full).length).toBeLessThanOrEqual(limits.syncFrameBytesMax);

@@ -2,13 +2,7 @@
 import { expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
-import {
-  decodeProbeFrame,
-  encodeMemberUpdate,
-  encodeProbeFrame,
-  type ProbeFrame,
-  signRecord,
-} from "../../src/membership/messages.ts";
+import { encodeMemberUpdate, encodeProbeFrame, signRecord } from "../../src/membership/messages.ts";
 import { TableDigests } from "../../src/membership/table-digests.ts";
 import { Cluster, ClusterNode, identityOf, network, sees } from "./memory-cluster.ts";
 
@@ -79,38 +73,6 @@ test("a hello that overtakes the report of its connection causes no delay", () =
   }
   expect([sees(a, b), sees(b, a)]).toEqual(["alive", "alive"]);
 });
-
-test.each(["asks", "answers"])(
-  "an earlier release that %s gets the table once, and only frames that it knows",
-  (role) => {
-    const [cluster, a, b] = pair(records, records);
-    const [current, earlier] = role === "asks" ? [b, a] : [a, b];
-    const record = signRecord({ incarnation: 1, offline: false }, earlier.identity, network);
-    const table = { kind: "pushPull", updates: [{ record, suspected: false }] } as const;
-    const replies: ProbeFrame[] = role === "asks" ? [{ ...table, isRequest: true }] : [];
-    let tables = 0;
-    earlier.state = "dead"; // played by this test
-    cluster.drops = (_from, _to, bytes) => {
-      expect(bytes[0]).toBeLessThanOrEqual(5);
-      const frame = decodeProbeFrame(bytes);
-      if (frame.kind === "hello") replies.push({ kind: "nack", number: 0 });
-      if (frame.kind === "ping") replies.push({ ...frame, kind: "ack" });
-      if (frame.kind === "pushPull" && frame.isRequest)
-        replies.push({ ...table, isRequest: false });
-      if (frame.kind === "pushPull" && frame.updates.length > records.length) tables++;
-      return true;
-    };
-    cluster.connect(a, b);
-    for (let step = 0; step < 200; step++) {
-      for (const reply of replies.splice(0)) {
-        cluster.feed(current, { kind: "frame", peer: record.peer, bytes: encodeProbeFrame(reply) });
-      }
-      cluster.run(100);
-    }
-    expect(tables).toBe(1);
-    expect(sees(current, earlier)).toBe("alive");
-  },
-);
 
 test("finding 10 differences among 10,000 members takes under 12 KiB", () => {
   const tables = [new TableDigests(), new TableDigests()] as const;

@@ -3,17 +3,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { setPassphrase } from "../../src/host/data-dir/passphrase.ts";
-import { asStored, scanLmdbFile } from "../../src/host/store/lmdb-file.ts";
-import { openStore } from "../../src/host/store/store.ts";
+import { asStored, scanLmdbFile } from "../../src/migrations/lmdb-file.ts";
 import { migrateDirectory } from "../../src/migrations/directory.ts";
-import { downgradeNode } from "../../src/migrations/downgrade.ts";
 import { fromSchema2 } from "../../src/migrations/schema-2/step.ts";
 import type { MigrationStep } from "../../src/migrations/step.ts";
-import { encodeSchema, metaKeys } from "../../src/state/storage/metadata.ts";
-import { schemaVersion, tables } from "../../src/state/storage/tables.ts";
+import { tables } from "../../src/state/storage/tables.ts";
 import { unpack } from "../releases/fixture.ts";
-import { temporaryFolder } from "../support/temporary-folder.ts";
-import { rowsOf } from "./stored-rows.ts";
 
 /** The founder of the first release, and a step that only notes which tables it gets, and changes the settings. */
 function founder() {
@@ -75,23 +70,4 @@ test("under a passphrase, a migration encrypts the keys that it writes, but not 
   await migrate();
   expect(readFileSync(paths.config, "utf8")).toBe("# new\n");
   expect(readFileSync(paths.rootKey, "utf8")).not.toContain("coterie-root");
-});
-
-test.for([
-  { nonce: "own", staying: ["other"] },
-  { nonce: undefined, staying: ["other", "own"] },
-])("a downgrade drops only the span of the writer $nonce", async ({ nonce, staying }) => {
-  const paths = dataDirPaths(temporaryFolder());
-  const table = String.fromCharCode(tables.versions);
-  writeFileSync(paths.network, "");
-  const store = openStore(paths.store);
-  store.transaction((tx) => {
-    tx.put(metaKeys.schema, encodeSchema(schemaVersion));
-    if (nonce !== undefined) tx.put(metaKeys.writer, Buffer.from(nonce));
-    for (const writer of ["other", "own"]) tx.put(Buffer.from(table + writer), Uint8Array.of(1));
-  });
-  await store.close();
-  expect(await downgradeNode(paths.root, "0.2.0")).toBe(1);
-  const spans = [...rowsOf(paths.store).keys()].filter((key) => key.startsWith(table));
-  expect(spans.toSorted()).toEqual(staying.map((writer) => table + writer));
 });

@@ -1,11 +1,10 @@
-/** Migrates or downgrades a directory, but is killed or finds the disk full at its nth call of the file system. Prints how many calls it made. */
+/** Migrates a directory, but is killed or finds the disk full at its nth call of the file system. Prints how many calls it made. */
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { systemClock } from "../../src/host/system.ts";
-import { downgradeNode } from "../../src/migrations/downgrade.ts";
 import { migrateNode } from "../../src/migrations/index.ts";
 
-const [dataDir = "", how, nth, release] = process.argv.slice(2);
+const [dataDir = "", how, nth] = process.argv.slice(2);
 let calls = 0;
 let nowMs = 0;
 systemClock.monotonicMs = () => (nowMs += 100); // so that the store skips no check of the disk
@@ -24,5 +23,5 @@ function interrupt(module: any, names: readonly string[]): void {
 interrupt(fs.promises, ["open", "rename", "rm", "copyFile", "mkdir"]);
 interrupt(fs, ["statfsSync", "renameSync"]); // the first precedes each transaction
 syncBuiltinESMExports();
-await (release ? downgradeNode(dataDir, release) : migrateNode(dataDir, () => undefined));
+await migrateNode(dataDir, () => undefined);
 console.log(calls);

@@ -1,20 +1,18 @@
 import { execFile } from "node:child_process";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isDeepStrictEqual, promisify } from "node:util";
+import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { namespaceDigests } from "../../src/compat/namespace-digests.ts";
-import { downgradeNode } from "../../src/migrations/downgrade.ts";
+import { namespaceDigest } from "../../src/migrations/schema-2/backup-end.ts";
 import { migrateNode } from "../../src/migrations/index.ts";
 import { openState } from "../../src/daemon/open-state.ts";
 import { loadNode } from "../../src/daemon/setup.ts";
 import { noSmallDisk, smallDisk } from "../daemon/small-disk.ts";
-import { buildRelease } from "../releases/build.ts";
 import { expectedIn, unpack } from "../releases/fixture.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { schemasOf, storesOf } from "./stored-rows.ts";
+import { schemasOf } from "./stored-rows.ts";
 
 const run = promisify(execFile);
 const child = join(import.meta.dirname, "interrupted-child.ts");
@@ -24,7 +22,7 @@ async function contentAfterMigration(dataDir: string) {
   const node = await loadNode(dataDir);
   expect(node.rootKey).toBeDefined();
   const { store, state } = openState(node);
-  const namespace = namespaceDigests(state).find(({ name }) => name === "default");
+  const namespace = { digest: namespaceDigest(state.signed, "default") };
   const grants = state.valueCount("roster");
   await store.close();
   return { namespace, grants };
@@ -85,7 +83,9 @@ test("on a disk that is really full, up says how much to free, and then succeeds
   expect([code, err]).toEqual([1, expect.stringContaining("nothing is lost; free about twice")]);
   disk.free();
   const { client } = await daemonOfTest(disk);
-  expect(await client.counterGet("default", "visits")).toMatchObject({ value: "12" });
+  expect(
+    await client.request("GET /v1/counter/{ns}/{key}", { ns: "default", key: "visits" }),
+  ).toMatchObject({ value: "12" });
 });
 
 test("a node of 4a53f3e starts on a full disk, and is migrated once it can write", async ({
@@ -96,41 +96,22 @@ test("a node of 4a53f3e starts on a full disk, and is migrated once it can write
   const [network, disk] = [unpack("4a53f3e", "network"), await smallDisk()];
   const [program = "", ...words] = disk.through!;
   await run(program, [...words, "cp", "-aT", join(network, "ann"), disk.dataDir]);
-  // a store that was copied must first save a new writer
-  const old = await daemonOfTest({ ...disk, build: buildRelease("4a53f3e") });
-  old.askToStop();
-  await old.ended;
+  // A store that was copied must first save a new writer. The check does that, and leaves the schema as it is.
+  expect(await coterie(["up", "--check"], disk)).toMatchObject({ code: 0 });
   disk.fill(500_000);
   const daemon = await daemonOfTest(disk);
   const names = ["default", "@pay"];
   for (const ns of names)
     expect((await coterie(["kv", "get", "-n", ns, "edited"], disk)).out).toBe("second\n");
-  await expect(daemon.client.kvDelete("default", "edited")).rejects.toMatchObject({
+  await expect(
+    daemon.client.request("DELETE /v1/kv/{ns}/{key}", { ns: "default", key: "edited" }),
+  ).rejects.toMatchObject({
     code: "STORE_FULL",
   });
   disk.free();
-  await daemon.client.kvDelete("default", "edited");
+  await daemon.client.request("DELETE /v1/kv/{ns}/{key}", { ns: "default", key: "edited" });
   await daemon.kill();
   const copy = temporaryFolder();
   await run(program, [...words, "cp", "-R", join(disk.dataDir, "store"), copy]);
   expect(schemasOf(copy)).toEqual([6]);
-});
-
-test("after a kill at any point, the next downgrade finishes", { timeout: 600_000 }, async () => {
-  const copy = (): string => join(unpack("schema-6", "network"), "ben");
-  const downgrade = (dataDir: string, nth: number) =>
-    run(process.execPath, [child, dataDir, "kill", `${nth}`, "0.2.0"]);
-  const whole = copy();
-  const calls = Number((await downgrade(whole, 0)).stdout);
-  expect(calls).toBeGreaterThan(10);
-  const expected = storesOf(whole);
-  for (let nth = 1; nth <= calls; nth++) {
-    const dataDir = copy();
-    const ended = await downgrade(dataDir, nth).catch((error) => error);
-    expect(ended.signal).toBe("SIGKILL");
-    const schemas = schemasOf(dataDir);
-    expect(schemas[0]).toBe(Math.max(...schemas));
-    await downgradeNode(dataDir, "0.2.0");
-    expect(isDeepStrictEqual(storesOf(dataDir), expected), `at call ${nth}`).toBe(true);
-  }
 });

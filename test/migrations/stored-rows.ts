@@ -1,11 +1,11 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
-import { scanStore } from "../../src/host/store/store-folder.ts";
+import { scanAnyStore } from "../../src/migrations/any-store.ts";
 
 /** Keys in Latin-1, values in hexadecimal. */
 export function rowsOf(folder: string): Map<string, string> {
   const rows = new Map<string, string>();
-  scanStore(folder, (key, value) => rows.set(key.toString("latin1"), value.toString("hex")));
+  scanAnyStore(folder, (key, value) => rows.set(key.toString("latin1"), value.toString("hex")));
   return rows;
 }
 

@@ -215,15 +215,18 @@ function unknownTo({ store }: Peer, some = writers): number {
   return some.filter((one) => store.get(versionKey(writerBytesOf(one))) === undefined).length;
 }
 
-test("a released node that returns gets no vector, and its neighbour deletes again what came back", async () => {
+test.each([
+  ["0.4.0", "refused", true],
+  ["0.8.0", "answered", false],
+])("the hello of an outdated node on %s is %s", (_release, _outcome, isBare) => {
   const { stayed, away } = afterAbsence(20);
-  const alter = (frame: Frame): Frame => {
-    if (frame.kind !== "hello") return frame;
-    const outdated = frame.recency.equalMs === wallMs;
-    return { ...frame, refusals: [], recency: { ...frame.recency, outdated } };
-  };
-  await expectReturn(away, stayed, { alter });
-  expect([away.saved.length, stayed.saved.length]).toEqual([0, 19]);
+  const mark = { author: new Uint8Array(32), deletions: true };
+  const alter = (frame: Frame): Frame =>
+    frame.kind === "hello"
+      ? { ...frame, refusals: isBare ? [] : [mark], recency: { ...frame.recency, outdated: true } }
+      : frame;
+  const frames = session(away, stayed, { alter });
+  expect(frames.filter(({ kind }) => kind === "hello")).toHaveLength(isBare ? 1 : 2);
 });
 
 test("a value is not dropped while its successor is on the way", async () => {

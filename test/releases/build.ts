@@ -5,6 +5,9 @@ import { join } from "node:path";
 import { npm } from "../../bin/npm.js";
 import { root } from "../support/daemon-process.ts";
 
+/** The only release that tests build, and the default baseline of benchmarks. */
+export const lastRelease = "fb7b96ea";
+
 /** What `npm run release -- add` recorded of a release. */
 export const fixtureOf = (release: string, ...path: string[]): string =>
   join(import.meta.dirname, "fixtures", release, ...path);

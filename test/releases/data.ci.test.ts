@@ -9,7 +9,7 @@ import { coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { recordedReleases } from "./build.ts";
-import { expectedIn, surfaceOf, unpack } from "./fixture.ts";
+import { expectedIn, expectedNodes, unpack } from "./fixture.ts";
 import { memberNames, readNode, readValues, untilEqual } from "./network.ts";
 import { hasPrivateData, notesOf, privateData, untilFileHas } from "./private-data.ts";
 
@@ -17,7 +17,8 @@ async function startMembers(folder: string): Promise<DaemonProcess[]> {
   const daemons: DaemonProcess[] = [];
   for (const name of memberNames) {
     const daemon = await daemonOfTest({ dataDir: join(folder, name) });
-    for (const other of daemons) await daemon.client.dial(other.info.addresses);
+    for (const other of daemons)
+      await daemon.client.request("POST /v1/dial", { json: { addresses: other.info.addresses } });
     daemons.push(daemon);
   }
   await untilEqual(daemons);
@@ -74,11 +75,15 @@ async function expectUndo(ann: DaemonProcess, ben: DaemonProcess, release: strin
 describe.each(recordedReleases())("a network of %s", (release) => {
   async function expectAsBefore(folder: string): Promise<DaemonProcess[]> {
     const daemons = await startMembers(folder);
-    const found = await Promise.all(
-      daemons.map(({ client }) => readNode(client, surfaceOf(release))),
-    );
-    expect(found).toMatchObject(expectedIn(folder));
-    expect(await daemons[1]!.client.counterAdd("default", "visits", 1)).toMatchObject({
+    const found = await Promise.all(daemons.map(({ client }) => readNode(client)));
+    expect(found).toMatchObject(expectedNodes(folder));
+    expect(
+      await daemons[1]!.client.request("POST /v1/counter/{ns}/{key}", {
+        ns: "default",
+        key: "visits",
+        json: { by: "1" },
+      }),
+    ).toMatchObject({
       value: "13",
     });
     return daemons;
@@ -91,14 +96,16 @@ describe.each(recordedReleases())("a network of %s", (release) => {
     const dataDir = join(folder, "cat");
     await coterieJson(["share", "get", "album", "-o", join(folder, "got")], { dataDir });
     expect(readFileSync(join(folder, "got/photo"), "utf8")).toBe("a photo");
-    await ann!.client.fileUnpin("photo"); // refused unless it is pinned
-    await expect(ann!.client.fileUnpin("photo")).rejects.toMatchObject({ code: "NOT_FOUND" });
-    if (!surfaceOf(release).includes("command cas get")) return;
+    await ann!.client.request("DELETE /v1/files/{what}/pin", { what: "photo" }); // refused unless it is pinned
+    await expect(
+      ann!.client.request("DELETE /v1/files/{what}/pin", { what: "photo" }),
+    ).rejects.toMatchObject({ code: "NOT_FOUND" });
+    if (release === "4c7cefb") return; // It had no councils.
     // its registers are out of reach, since a copy of a store never votes
     expect(await coterieJson(["council", "ls"], { dataDir })).toMatchObject({
       councils: [{ name: "main" }],
     });
-    if (!hasPrivateData(surfaceOf(release))) return;
+    if (!hasPrivateData(folder)) return;
     await expectRecorded(daemons, folder, "namespaces");
     await expectRecorded(daemons, folder, "history");
     await expectUndo(ann!, ben!, release);
@@ -116,14 +123,14 @@ describe.each(recordedReleases())("a network of %s", (release) => {
     for (const name of memberNames) {
       const [dataDir, file] = [join(folder, name), join(folder, `${name}.backup`)];
       rmSync(dataDir, { recursive: true });
-      expect(await verifyBackup({ file })).toMatchObject({ name, owner: name === "ann" });
+      expect(await verifyBackup({ file })).toMatchObject({ name });
       await restoreBackup({ file, dataDir });
     }
     const daemons = await expectAsBefore(folder);
-    if (!hasPrivateData(surfaceOf(release))) return;
+    if (!hasPrivateData(folder)) return;
     await expectRecorded(daemons, folder, "namespaces");
     const { client, info } = daemons[0]!;
-    await client.kvDelete("default", "edited");
+    await client.request("DELETE /v1/kv/{ns}/{key}", { ns: "default", key: "edited" });
     await coterieJson(["import", join(folder, "ann.export"), "-n", "default"], info);
     expect(await coterieJson(["kv", "get", "edited"], info)).toMatchObject({ value: "second" });
   });

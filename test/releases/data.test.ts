@@ -4,19 +4,19 @@ import { expect, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { expectedIn, unpack } from "./fixture.ts";
+import { expectedNodes, unpack } from "./fixture.ts";
 import { readValues } from "./network.ts";
 
 /** The first release has the oldest schema. */
 const release = "4c7cefb";
 
 async function expectAsRecorded(client: Client, folder: string): Promise<void> {
-  const [recorded] = expectedIn(folder);
-  const status = await client.status();
+  const [recorded] = expectedNodes(folder);
+  const status = await client.request("GET /v1/status");
   expect(status).toMatchObject(recorded.identity);
   expect(status.state.namespaces).toContainEqual(expect.objectContaining(recorded.namespace));
   expect(await readValues(client, "default")).toMatchObject(recorded.values);
-  const { shares } = await client.shares();
+  const { shares } = await client.request("GET /v1/shares");
   expect(shares.map(({ name, root, copiesMin }) => [name, root, copiesMin])).toEqual(
     recorded.shares,
   );
@@ -34,5 +34,11 @@ test("an old data directory starts with its identity, values and shares, and so 
   await coterieJson(["restore", file], { dataDir });
   const { client } = await daemonOfTest({ dataDir });
   await expectAsRecorded(client, folder);
-  expect(await client.counterAdd("default", "visits", 1)).toMatchObject({ value: "13" });
+  expect(
+    await client.request("POST /v1/counter/{ns}/{key}", {
+      ns: "default",
+      key: "visits",
+      json: { by: "1" },
+    }),
+  ).toMatchObject({ value: "13" });
 });

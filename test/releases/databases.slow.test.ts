@@ -8,9 +8,9 @@ import { joinFolder, settled, treeOf } from "../features/folders/folder-of-test.
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { root } from "../support/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
-import { buildRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "./build.ts";
 
-const old = buildRelease("fb7b96ea");
+const old = buildRelease(lastRelease);
 const withSideFiles = ["app.db", "app.db-shm", "app.db-wal"];
 
 /** ann runs 0.8.0, and has a database open with one commit in its log when bob joins. */

@@ -1,14 +1,14 @@
-/** Editors and daemons of 0.7.0 beside those of this build. */
+/** Editors and daemons of the last release beside those of this build. */
 import { expect, onTestFinished, test } from "vitest";
 import { root, until } from "../support/daemon-process.ts";
 import { namedDaemons } from "../support/named-daemons.ts";
-import { buildRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "./build.ts";
 import { type BoundText, openEditorOf } from "./editor-library.ts";
 
 const key = "minutes";
 
-test("editors of 0.7.0 and this build converge on daemons of both, across restarts", async () => {
-  const old = buildRelease("8e77fefe");
+test("editors of the last release and this build converge on daemons of both, across restarts", async () => {
+  const old = buildRelease(lastRelease);
   const { daemons, start, stop } = await namedDaemons(["ann", "bob"], { ann: old });
   const editors: (BoundText & { readonly member: string; readonly isOld: boolean })[] = [];
   for (const [member, { client }] of daemons) {
@@ -23,7 +23,9 @@ test("editors of 0.7.0 and this build converge on daemons of both, across restar
     await expect.poll(texts, { timeout: 60_000 }).toEqual(editors.map(() => expected));
     await until("all is sent", () => editors.every(({ binding }) => !binding.hasUnsent));
     for (const { client } of daemons.values())
-      expect((await client.docGet("default", key)).text).toBe(expected);
+      expect((await client.request("GET /v1/doc/{ns}/{key}", { ns: "default", key })).text).toBe(
+        expected,
+      );
   };
   // The old editor merges unsent edits by words, so it has a line of its own. The new ones share a clause.
   const lines = ["ann:", "甲乙丙丁", "bob:"];

@@ -3,11 +3,11 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setClockOfTest } from "../support/clock-of-test.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { fixtureOf } from "./build.ts";
+import { fixtureOf, lastRelease } from "./build.ts";
 import { hasModes } from "../../src/host/platform/files/private-files.ts";
 
-export const surfaceOf = (release: string): string[] =>
-  readFileSync(fixtureOf(release, "surface.txt"), "utf8").trimEnd().split("\n");
+export const lastSurface = (): string[] =>
+  readFileSync(fixtureOf(lastRelease, "surface.txt"), "utf8").trimEnd().split("\n");
 
 /** Sets the test's clock to an hour after data was recorded, since history, deletions and members' absences age. */
 export const resumeAfter = (recordedMs: number): void => setClockOfTest(recordedMs + 3_600_000);
@@ -34,3 +34,23 @@ export function unpack(release: string, name: "network" | "types"): string {
 /** What the release read on each member of an unpacked network. */
 export const expectedIn = (folder: string, file = "expected.json") =>
   JSON.parse(readFileSync(join(folder, file), "utf8"));
+
+/** What `readNode` must find on each member, in today's names. */
+export function expectedNodes(folder: string) {
+  return expectedIn(folder).map(({ namespace, settings, ...rest }: any) => {
+    const {
+      profile,
+      tags,
+      "network.meetingPort": port,
+      "gossip.coalesceMs": _,
+      ...kept
+    } = settings;
+    const { entries: _entries, digest: _digest, ...counts } = namespace;
+    const renamed = {
+      ...(tags && { labels: tags }),
+      ...(port === false && { "network.rendezvousPort": port }),
+      ...(profile && { "network.connectionsWanted": 50, "network.connectionsMax": 500 }),
+    };
+    return { ...rest, namespace: counts, settings: { ...renamed, ...kept } };
+  });
+}

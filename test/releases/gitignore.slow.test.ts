@@ -4,9 +4,9 @@ import { expect, test } from "vitest";
 import { detailsOf, settled, treeOf, write } from "../features/folders/folder-of-test.ts";
 import { root } from "../support/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
-import { buildRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "./build.ts";
 
-const old = "fb7b96ea";
+const old = lastRelease;
 
 test("a member on 0.8.0 gets no ignored file, not even after a downgrade, and follows git once it is upgraded", async () => {
   const builds = { ann: root, bob: buildRelease(old) };

@@ -1,19 +1,19 @@
-/** Keys with a lifetime beside a release that knows none, and through upgrades, restores and joins. */
+/** Keys with a lifetime through partitions, upgrades, restores and joins. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";
 import type { DaemonProcess } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { buildRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "./build.ts";
 import { untilEqual } from "./network.ts";
 
-const build = buildRelease("6784030");
+const build = buildRelease(lastRelease);
 const soon = { timeout: 90_000, interval: 200 };
 const ns = "default";
 const put = ({ client }: DaemonProcess, key: string, ttlMs: number) =>
-  client.kvWrite(ns, [{ key, value: ttlMs, ttlMs }]);
+  client.request("POST /v1/kv/{ns}", { ns, json: { ops: [{ key, value: ttlMs, ttlMs }] } });
 const items = async ({ client }: DaemonProcess) =>
   (await client.request("GET /v1/kv/{ns}", { ns })).items;
 /** Reads hide an overdue value, so only the entry shows that it was deleted. */
@@ -33,10 +33,6 @@ test("a refresh outlives an expiry across a partition, and a key expires without
     const json = { blockedPeers: peers.map(({ info }) => info.peerId) };
     return other.client.request("PUT /v1/faults", { json });
   };
-  const refused = await coterie(["kv", "put", "k", "v", "--ttl", "1h"], old.info);
-  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("too old") });
-  expect(await items(old)).toEqual([]);
-
   await put(author, "beat", 4_000);
   await expect.poll(() => entryOf(other, "beat")).toBeDefined();
   await block([author, old]);
@@ -53,7 +49,7 @@ test("a refresh outlives an expiry across a partition, and a key expires without
   expect(await items(old)).toMatchObject([{ key: "beat" }]);
 });
 
-test("a key that 6784030 has stored expires after the upgrade", async () => {
+test("a key that the last release has stored expires after the upgrade", async () => {
   const author = await daemonOfTest({ dataDir: temporaryFolder() });
   const dataDir = temporaryFolder();
   const old = await daemonOfTest({ build, dataDir, words: await joining(author) });

@@ -1,11 +1,12 @@
 /** A network of three members with every kind of data: how a release writes it, and how to read it back. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { valueBody } from "../../src/api/client/client.ts";
 import type { Client } from "../../src/client/client.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
-import { hasPrivateData, writePrivateData } from "./private-data.ts";
-import { hasKeepers, writeSealedCopy } from "./sealed-copy.ts";
+import { writePrivateData } from "./private-data.ts";
+import { writeSealedCopy } from "./sealed-copy.ts";
 
 /** The first one creates the network. */
 export const memberNames = ["ann", "ben", "cat"];
@@ -16,7 +17,7 @@ export async function untilEqual(daemons: readonly DaemonProcess[]): Promise<voi
   await until(
     "all have the same state",
     async () => {
-      const all = await Promise.all(daemons.map(({ client }) => client.status()));
+      const all = await Promise.all(daemons.map(({ client }) => client.request("GET /v1/status")));
       return new Set(all.map(({ state }) => state.digest)).size === 1;
     },
     45_000,
@@ -24,11 +25,7 @@ export async function untilEqual(daemons: readonly DaemonProcess[]): Promise<voi
 }
 
 /** Leaves a data directory and a backup of each member in `folder`. Returns what `readNode` found on each. */
-export async function writeNetwork(
-  build: string,
-  surface: readonly string[],
-  folder: string,
-): Promise<object[]> {
+export async function writeNetwork(build: string, folder: string): Promise<object[]> {
   const daemons: DaemonProcess[] = [];
   const run = (member: number, line: string) =>
     coterieJson(line.split(" "), { build, dataDir: join(folder, memberNames[member]!) });
@@ -39,20 +36,18 @@ export async function writeNetwork(
     return launchDaemon({ build, dataDir, words: [...words, ...joining] });
   };
   try {
-    if (hasKeepers(surface)) await writeSealedCopy(build, folder);
+    await writeSealedCopy(build, folder);
     for (const [member, name] of memberNames.entries()) {
-      for (const [key = "", setting] of Object.entries(settingsOf(name))) {
-        if (surface.includes(`setting ${key.replace(".role", "")}`))
-          await run(member, `config set ${key} ${setting}`);
-      }
-      const joining = member === 0 ? [] : ["--join", (await daemons[0]!.client.invite()).ticket];
+      for (const setting of Object.entries(settingsOf(name)))
+        await run(member, `config set ${setting.join(" ")}`);
+      const joining =
+        member === 0
+          ? []
+          : ["--join", (await daemons[0]!.client.request("POST /v1/invite")).ticket];
       daemons.push(await launch(member, joining));
     }
     await untilEqual(daemons);
-    await writeApart(
-      daemons,
-      surface.includes("command members remove") ? ["default"] : ["default", "roster"],
-    );
+    await writeApart(daemons, "default");
     // A stop compacts a member's edits of a long document. The last stop must not change what was recorded.
     daemons[0]!.signal("SIGTERM");
     await daemons[0]!.ended;
@@ -60,37 +55,32 @@ export async function writeNetwork(
     await untilEqual(daemons);
     mkdirSync(join(folder, "album"));
     writeFileSync(join(folder, "album/photo"), "a photo");
-    for (const [member, line] of commandsIn(folder)) {
-      if (surface.includes(`command ${line.split(" ", 2).join(" ")}`)) await run(member, line);
-    }
+    for (const [member, line] of commandsIn(folder)) await run(member, line);
     await until(
       "all have the album",
-      async () => (await daemons[0]!.client.share("album")).shares[0]!.copies === 3,
+      async () =>
+        (await daemons[0]!.client.request("GET /v1/shares/{name}", { name: "album" })).shares[0]!
+          .copies === 3,
     );
-    if (hasPrivateData(surface)) await writePrivateData(daemons, build, folder);
+    await writePrivateData(daemons, build, folder);
     await untilEqual(daemons);
     for (const [member, name] of memberNames.entries())
       await run(member, `backup ${join(folder, name)}.backup`);
-    return await Promise.all(daemons.map(({ client }) => readNode(client, surface)));
+    return await Promise.all(daemons.map(({ client }) => readNode(client)));
   } finally {
     for (const daemon of daemons) daemon.signal("SIGTERM");
     await Promise.all(daemons.map(({ ended }) => ended));
   }
 }
 
-/** A release gets those that it has. */
 const settingsOf = (name: string): Record<string, string> => ({
   "node.name": name,
   "files.quota": "2GiB",
   "files.concurrent": "2",
-  "gossip.coalesceMs": "1",
   "labels.role": name,
-  "network.meetingPort": "false",
   "network.rendezvousPort": "false",
   "services.answerMs": "9000",
   "sync.intervalMs": "2000",
-  "tags.role": name,
-  profile: "server",
 });
 
 const commandsIn = (folder: string): [member: number, line: string][] => [
@@ -107,60 +97,90 @@ const commandsIn = (folder: string): [member: number, line: string][] => [
 ];
 
 /** Each member writes all types while it is cut off, so that the values are concurrent. */
-async function writeApart(
-  daemons: readonly DaemonProcess[],
-  namespaces: readonly string[],
-): Promise<void> {
+async function writeApart(daemons: readonly DaemonProcess[], ns: string): Promise<void> {
   const peers = daemons.map(({ info }) => info.peerId);
   for (const { client, info } of daemons)
-    await client.setFaults({ blockedPeers: peers.filter((peer) => peer !== info.peerId) });
+    await client.request("PUT /v1/faults", {
+      json: { blockedPeers: peers.filter((peer) => peer !== info.peerId) },
+    });
   for (const {
     client,
     info: { name },
   } of daemons) {
-    for (const ns of namespaces) {
-      await client.kvWrite(ns, [
-        { key: name, value: { é: [1] } },
-        { key: "gone", value: name },
-        { key: "bytes", valueBase64: "AP8=" },
-      ]);
-      await client.kvDelete(ns, "gone");
-      await client.multiPut(ns, "owner", value(name));
-      for (const by of [5, -1]) await client.counterAdd(ns, "visits", by);
-      await client.setChange(ns, "fruit", { add: [name, "gone"] });
-      await client.setChange(ns, "fruit", { remove: ["gone"] });
-      // enough for checkpoints
-      for (let count = 0; count < (name === "ann" ? 140 : 2); count++) {
-        await client.logAppend(ns, "diary", value(`${name} ${count}`));
-        await client.docEdit(ns, "notes", [[0, 0, name[count % 3]!]]);
-      }
+    await client.request("POST /v1/kv/{ns}", {
+      ns,
+      json: {
+        ops: [
+          { key: name, value: { é: [1] } },
+          { key: "gone", value: name },
+          { key: "bytes", valueBase64: "AP8=" },
+        ],
+      },
+    });
+    await client.request("DELETE /v1/kv/{ns}/{key}", { ns, key: "gone" });
+    await client.request("PUT /v1/multi/{ns}/{key}", {
+      ns,
+      key: "owner",
+      ...valueBody(value(name)),
+    });
+    for (const by of [5, -1])
+      await client.request("POST /v1/counter/{ns}/{key}", {
+        ns,
+        key: "visits",
+        json: { by: String(by) },
+      });
+    await client.request("POST /v1/set/{ns}/{key}", {
+      ns,
+      key: "fruit",
+      json: { add: [name, "gone"] },
+    });
+    await client.request("POST /v1/set/{ns}/{key}", {
+      ns,
+      key: "fruit",
+      json: { remove: ["gone"] },
+    });
+    // enough for checkpoints
+    for (let count = 0; count < (name === "ann" ? 140 : 2); count++) {
+      await client.request("POST /v1/log/{ns}/{key}", {
+        ns,
+        key: "diary",
+        ...valueBody(value(`${name} ${count}`)),
+      });
+      await client.request("POST /v1/doc/{ns}/{key}/edit", {
+        ns,
+        key: "notes",
+        json: { edits: [[0, 0, name[count % 3]!]] },
+      });
     }
   }
-  for (const { client } of daemons) await client.setFaults({ blockedPeers: [] });
+  for (const { client } of daemons)
+    await client.request("PUT /v1/faults", { json: { blockedPeers: [] } });
   await untilEqual(daemons);
 }
 
 /** With authors and timestamps. */
 export async function readValues(client: Client, ns: string): Promise<object> {
-  const { items } = await client.logTail(ns, "diary", { limit: 200 });
+  const { items } = await client.request("GET /v1/log/{ns}/{key}", {
+    ns,
+    key: "diary",
+    query: { limit: 200 },
+  });
   return {
-    registers: await client.kvList(ns, {}),
-    multi: await client.multiGet(ns, "owner"),
-    counter: await client.counterGet(ns, "visits"),
-    set: await client.setMembers(ns, "fruit", {}),
+    registers: await client.request("GET /v1/kv/{ns}", { ns }),
+    multi: await client.request("GET /v1/multi/{ns}/{key}", { ns, key: "owner" }),
+    counter: await client.request("GET /v1/counter/{ns}/{key}", { ns, key: "visits" }),
+    set: await client.request("GET /v1/set/{ns}/{key}", { ns, key: "fruit" }),
     log: items.map((item) => JSON.stringify([item.author, item.stamp, item.value])),
-    document: (await client.docGet(ns, "notes")).text,
+    document: (await client.request("GET /v1/doc/{ns}/{key}", { ns, key: "notes" })).text,
   };
 }
 
-/** What must be the same after an upgrade. `surface` is that of the release that wrote the network. */
-export async function readNode(client: Client, surface: readonly string[]) {
-  const { peerId, name, network, state } = await client.status();
-  const roster = state.namespaces.some((each) => each.name === "roster-old")
-    ? "roster-old"
-    : "roster";
-  const { items } = await client.config();
-  const { providers, forwards } = await client.serviceStatus("web");
+/** What must be the same after an upgrade. The first release had no records or ranks, and users could write to `roster`. */
+export async function readNode(client: Client) {
+  const { peerId, name, network, state } = await client.request("GET /v1/status");
+  const isFirst = state.namespaces.some((each) => each.name === "roster-old");
+  const { items } = await client.request("GET /v1/config");
+  const { providers, forwards } = await client.request("GET /v1/services/{name}", { name: "web" });
   return {
     identity: { peerId, name, network },
     settings: Object.fromEntries(
@@ -170,19 +190,19 @@ export async function readNode(client: Client, surface: readonly string[]) {
     ),
     values: await readValues(client, "default"),
     namespace: state.namespaces.find((each) => each.name === "default"),
-    shares: (await client.shares()).shares.map((share) => [
+    shares: (await client.request("GET /v1/shares")).shares.map((share) => [
       share.name,
       share.root,
       share.copiesMin,
     ]),
     service: [...providers.map((each) => each.peerId), ...forwards.map(({ listen }) => listen)],
-    ...(surface.includes("command members remove")
+    ...(!isFirst
       ? {
           record: await client.request("GET /v1/record/{ns}/{key}", { ns: "default", key: "task" }),
           members: (await client.request("GET /v1/members")).members
             .map((each) => JSON.stringify([each.name, each.rank, each.tags]))
             .toSorted(),
         }
-      : { roster: await readValues(client, roster) }),
+      : { roster: await readValues(client, "roster-old") }),
   };
 }

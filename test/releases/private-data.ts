@@ -1,12 +1,13 @@
 /** What releases store since 0.2.0: a private namespace, a sharded one, key history, a folder and an export. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Client } from "../../src/client/client.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 
-export const hasPrivateData = (surface: readonly string[]): boolean =>
-  surface.includes("command folder add");
+/** `folder` has an unpacked network. */
+export const hasPrivateData = (folder: string): boolean =>
+  existsSync(join(folder, "namespaces.json"));
 
 /** A member's directory of the folder `notes`. */
 export const notesOf = (folder: string, name: string): string => join(folder, `${name}-notes`);

@@ -1,9 +1,10 @@
 import { expect, test, type TestContext } from "vitest";
+import { valueBody } from "../../src/api/client/client.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { root } from "../support/daemon-process.ts";
 import { foundGroup, inSync, type Laptop } from "../support/laptops.ts";
 import { createNamespace, untilCopiesEqual } from "../support/private-copies.ts";
-import { buildRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "./build.ts";
 
 /** Omits the header, which names the node and the time. */
 async function exportOf(laptop: Laptop): Promise<string[]> {
@@ -14,16 +15,20 @@ async function exportOf(laptop: Laptop): Promise<string[]> {
 
 async function writeAllTypes({ daemon: { client, info } }: Laptop, ns: string): Promise<void> {
   const value = { kind: "text", bytes: Buffer.from(info.name) } as const;
-  await client.kvWrite(
+  await client.request("POST /v1/kv/{ns}", {
     ns,
-    [info.name, "gone"].map((key) => ({ key, value: 1 })),
-  );
-  await client.kvDelete(ns, "gone");
-  await client.multiPut(ns, info.name, value);
-  await client.counterAdd(ns, info.name, 5);
-  await client.setChange(ns, info.name, { add: ["fig"] });
-  await client.logAppend(ns, info.name, value);
-  await client.docEdit(ns, info.name, [[0, 0, "text"]]);
+    json: { ops: [info.name, "gone"].map((key) => ({ key, value: 1 })) },
+  });
+  await client.request("DELETE /v1/kv/{ns}/{key}", { ns, key: "gone" });
+  await client.request("PUT /v1/multi/{ns}/{key}", { ns, key: info.name, ...valueBody(value) });
+  await client.request("POST /v1/counter/{ns}/{key}", { ns, key: info.name, json: { by: "5" } });
+  await client.request("POST /v1/set/{ns}/{key}", { ns, key: info.name, json: { add: ["fig"] } });
+  await client.request("POST /v1/log/{ns}/{key}", { ns, key: info.name, ...valueBody(value) });
+  await client.request("POST /v1/doc/{ns}/{key}/edit", {
+    ns,
+    key: info.name,
+    json: { edits: [[0, 0, "text"]] },
+  });
   await coterie(["record", "set", info.name, "title=paint", "-n", ns], info);
 }
 
@@ -51,19 +56,8 @@ async function restartOn(laptop: Laptop, build: string): Promise<void> {
   await laptop.start(0);
 }
 
-test.for(["db03673", "65b09879", "8e77fefe"])(
-  "a pair that is upgraded from %s one at a time exports the same at each step",
-  async (release, context) => {
-    const { pair, exported } = await filledPair(context, buildRelease(release));
-    for (const laptop of pair) {
-      await restartOn(laptop, root);
-      expect(await sharedExport(pair)).toEqual(exported);
-    }
-  },
-);
-
 test("a pair that is upgraded from 0.8.0, rolled back and upgraded again keeps what each version wrote", async (context) => {
-  const previous = buildRelease("fb7b96ea");
+  const previous = buildRelease(lastRelease);
   const { pair } = await filledPair(context, previous);
   for (const build of [root, previous, root]) {
     for (const laptop of pair) {

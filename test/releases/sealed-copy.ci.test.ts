@@ -5,11 +5,11 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { soon, treeOf, write } from "../features/folders/folder-of-test.ts";
 import { coterie, coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { recordedReleases } from "./build.ts";
-import { surfaceOf, unpack } from "./fixture.ts";
-import { hasKeepers, sealedFiles, sealedPartsOf } from "./sealed-copy.ts";
+import { unpack } from "./fixture.ts";
+import { sealedFiles, sealedPartsOf } from "./sealed-copy.ts";
 
-const releases = recordedReleases().filter((release) => hasKeepers(surfaceOf(release)));
+/** Those that have keepers. */
+const releases = ["fb7b96ea"];
 
 describe.each(releases)("a sealed copy of %s", (release) => {
   test("is recovered with the root key alone", async () => {
@@ -34,7 +34,7 @@ describe.each(releases)("a sealed copy of %s", (release) => {
     const parts = sealedPartsOf(unpack(release, "network"));
     const keeper = await daemonOfTest({ dataDir: parts.vps });
     const { client, info } = await daemonOfTest({ dataDir: parts.laptop });
-    await client.dial(keeper.info.addresses);
+    await client.request("POST /v1/dial", { json: { addresses: keeper.info.addresses } });
     // Unpacking has moved the folder's directory.
     await coterieJson(["folder", "join", "notes", parts.notes], info);
     write(parts.notes, { "plan.md": "third" });

@@ -5,9 +5,6 @@ import { dirname, join } from "node:path";
 import { coterie, coterieJson } from "../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
 
-export const hasKeepers = (surface: readonly string[]): boolean =>
-  surface.includes("command keeper add");
-
 /** The paths of the network's parts in an unpacked fixture. */
 export const sealedPartsOf = (folder: string) => ({
   laptop: join(folder, "sealed", "laptop"),

@@ -5,9 +5,9 @@ import { fetchBy, httpProgram } from "../features/services/fixture.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 import { root } from "../support/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
-import { buildRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "./build.ts";
 
-const old = buildRelease("fb7b96ea");
+const old = buildRelease(lastRelease);
 
 test("a forward keeps the providers that it had on 0.8.0, and sees that one refuses it", async () => {
   const builds = { nas: old, desk: old, pi: old };

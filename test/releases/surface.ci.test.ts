@@ -1,4 +1,4 @@
-/** No type that a release published is gone, and none is published by accident. */
+/** No type that the last release published goes by accident, and none is published so. */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -6,29 +6,23 @@ import { expect, test } from "vitest";
 import { root } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { addedTypes } from "./added-types.ts";
-import { recordedReleases } from "./build.ts";
-import { surfaceOf, unpack } from "./fixture.ts";
+import { lastRelease } from "./build.ts";
+import { lastSurface, unpack } from "./fixture.ts";
 import { readSurface } from "./surface.ts";
-import { comparisonProgram } from "./types.ts";
+import { comparisonProgram, lostIn } from "./types.ts";
 import { failsUnderWine } from "../support/skipping.ts";
 
-/** Where 94175fe contradicts 4c7cefb: a reply cannot say both `offline` and `left`. */
-const contradictedTypes: Record<string, string[]> = {
-  "4c7cefb": ["Member.status", "Members.members.status"],
-};
-
-test.each(recordedReleases())("all types of %s remain", (release) => {
+test("each removal from the public types is on purpose", async () => {
   failsUnderWine("runs a checkout with Linux's tsc");
-  const types = unpack(release, "types");
+  const types = unpack(lastRelease, "types");
   const cwd = dirname(types);
   symlinkSync(join(root, "node_modules"), join(types, "node_modules"));
   mkdirSync(join(cwd, "node_modules"));
   symlinkSync(root, join(cwd, "node_modules/coterie"));
-  writeFileSync(
-    join(cwd, "kept.mts"),
-    comparisonProgram(types, surfaceOf(release), contradictedTypes[release] ?? []),
-  );
-  const options = "--strict --noEmit --skipLibCheck --ignoreConfig --module nodenext --types node";
+  const checks = comparisonProgram(types, lastSurface());
+  writeFileSync(join(cwd, "kept.mts"), checks);
+  const options =
+    "--strict --noEmit --noErrorTruncation --skipLibCheck --ignoreConfig --module nodenext --types node";
   const words = [
     ...options.split(" "),
     "--typeRoots",
@@ -36,23 +30,21 @@ test.each(recordedReleases())("all types of %s remain", (release) => {
     "kept.mts",
   ];
   const tsc = join(root, "node_modules/typescript/bin/tsc");
-  const { status, stdout } = spawnSync(process.execPath, [tsc, ...words], {
+  const { stdout } = spawnSync(process.execPath, [tsc, ...words], {
     cwd,
     encoding: "utf8",
   });
-  expect({ status, stdout }).toEqual({ status: 0, stdout: "" });
+  const advice = "name it in the changelog, then run: npm run test:ci -- releases/surface --update";
+  await expect(lostIn(stdout), advice).toMatchFileSnapshot("removed-types.txt");
 });
 
 test("each addition to the public types is accepted on purpose", async () => {
   failsUnderWine("runs a checkout with Linux's tsc");
-  // The surface only grows, so the latest release has the largest.
-  const bySize = recordedReleases().toSorted((a, b) => surfaceOf(a).length - surfaceOf(b).length);
-  const latest = bySize.at(-1) ?? "";
-  const types = unpack(latest, "types");
+  const types = unpack(lastRelease, "types");
   symlinkSync(join(root, "node_modules"), join(types, "node_modules"));
   const advice = "mark it @internal, or accept it: npm run test:ci -- releases/surface --update";
   // The types of `request()` depend on its argument, so its fields come from the routes' schemas.
-  const released = new Set(surfaceOf(latest));
+  const released = new Set(lastSurface());
   const surface = await readSurface(root, temporaryFolder());
   const fields = surface.filter((fact) => fact.startsWith("route ") && !released.has(fact));
   const added = [...addedTypes(types, root), ...fields].map((path) => `${path}\n`);

@@ -40,31 +40,16 @@ async function packageFacts(build: string): Promise<string[]> {
 }
 
 async function commandFacts(build: string): Promise<string[]> {
-  const top = await coterieJson<Json>(["help"], { build });
-  const facts = factsOfCommand(top);
-  // in 94175fe, the overview has only the first words
-  if (facts.includes("command kv put")) return facts;
-  for (const { command } of top.commands) {
-    facts.push(...factsOfCommand(await coterieJson(["help", command], { build })));
-  }
-  return facts;
+  return factsOfCommand(await coterieJson<Json>(["help"], { build }));
 }
 
 function factsOfCommand({ command = "", options, commands = [], ...rest }: Json): string[] {
-  const flags: Json[] = Array.isArray(options)
-    ? options
-    : Object.entries<Json>(options).map(([name, { short, choices }]) => ({
-        flags: short === undefined ? `--${name}` : `-${short}, --${name}`,
-        choices,
-      }));
-  const words = flags.flatMap(({ flags: text, choices = [] }) =>
+  const words = options.flatMap(({ flags: text, choices = [] }: Json) =>
     text
       .match(/(?<=^| )-[\w-]+/g)
       .flatMap((flag: string) => [flag, ...choices.map((choice: string) => `${flag} ${choice}`)]),
   );
-  const choices = (rest.arguments ?? rest.args ?? []).flatMap(
-    (argument: Json) => argument.choices ?? [],
-  );
+  const choices = (rest.arguments ?? []).flatMap((argument: Json) => argument.choices ?? []);
   const own = ["", ...words, ...choices].map((word) =>
     ["command", command, word].filter(Boolean).join(" "),
   );

@@ -29,12 +29,8 @@ type LostFields<Old, New, Path extends string, Depth extends 0[], K extends keyo
     : \`\${Path}.\${K}\`;
 `;
 
-/** `folder` has the package.json and the declarations of the release. `exceptions` are paths that may be lost. */
-export function comparisonProgram(
-  folder: string,
-  surface: readonly string[],
-  exceptions: readonly string[],
-): string {
+/** `folder` has the package.json and the declarations of the release. */
+export function comparisonProgram(folder: string, surface: readonly string[]): string {
   const { exports } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   const checks = Object.entries<{ types: string }>(exports).flatMap(([entry, { types }]) => {
     const file = join(folder, types);
@@ -48,11 +44,29 @@ export function comparisonProgram(
       ...typesIn(file).map((name) => `Lost<${old}.${name}, ${current}.${name}, "${name}">`),
     ];
   });
-  const allowed = ["never", ...exceptions.map((path) => JSON.stringify(path))].join(" | ");
   return [
     comparison,
-    ...checks.map((check, index) => `export const kept${index}: ${allowed} = null! as ${check};`),
+    ...checks.map((check, index) => `export const kept${index}: never = null! as ${check};`),
   ].join("\n");
+}
+
+/** Lists the exports and paths that the compiler's complaints about that program name. Throws for any other complaint. */
+export function lostIn(output: string): string {
+  const lost = output.split("\n").flatMap((line) => {
+    // A missing export is reported by name, and then once more as `any`.
+    if (!/^\S/.test(line) || line.includes("Type 'any' is not")) return [];
+    const missing = /(?:no exported member(?: named)?|Property) '(\w+)'/.exec(line);
+    const paths = /Type '(".*")' is not assignable to type 'never'/.exec(line);
+    if (missing ?? paths) return missing?.[1] ?? paths![1]!.slice(1, -1).split('" | "');
+    throw new Error(line);
+  });
+  // Most members can be reached in many ways, so each gets one line.
+  const byMember = Map.groupBy(new Set(lost), (path) => path.split(".").at(-1));
+  const lines = Array.from(byMember.values(), (paths) => {
+    const [shortest] = paths.toSorted((a, b) => a.length - b.length || a.localeCompare(b, "en"));
+    return paths.length > 1 ? `${shortest} and ${paths.length - 1} more\n` : `${shortest}\n`;
+  });
+  return lines.toSorted().join("");
 }
 
 /** The types that a declaration file exports, with `never` for each parameter that has no default. */

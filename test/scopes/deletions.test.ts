@@ -45,7 +45,6 @@ function annsCopy(
     legacyHolders = [] as string[],
     isUpgraded = false,
     readers = [] as readonly string[],
-    version = "0.6.0",
     isReady = true,
   } = {},
 ) {
@@ -84,7 +83,6 @@ function annsCopy(
     copy,
     members: {
       list: () => ["bob", "no holder"].map((peer) => ({ peer, status: "failed" })) as never,
-      metadata: () => ({ version }) as never,
     },
     push: (_, bundle) => void pushed.push(bundle),
     policy: () => policy,
@@ -232,7 +230,6 @@ test("a deletion from before the horizon still removes its value, for good", asy
 
 test.for([
   ["hands its signed deletion back", {}, [oldDeletion]],
-  ["accepts it from a release that would ignore the deletion", { version: "0.5.0" }, []],
   [
     "accepts it if the deletion's author may no longer write",
     { readers: [...annsNames, gone.identity.peer] },

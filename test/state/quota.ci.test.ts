@@ -191,7 +191,7 @@ test("the usage of every author is exact after entries were refused in part", ()
     write(hostile, [large(`${count}`), register(`deleted ${count}`)]);
   }
   expect(copyAll(hostile, a)).toBeGreaterThan(0);
-  checkTables(a.store, []);
+  checkTables(a.signed, []);
 });
 
 test("statements about members are sent and accepted, whoever wrote them", () => {

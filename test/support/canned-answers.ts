@@ -26,7 +26,15 @@ export type FakeState = {
 export const fakeHealth: Health = {
   healthy: true,
   summary: "7 of 8 members agree; lena has failed.",
-  problems: [{ message: "lena has failed", hint: "start it again" }],
+  problems: [
+    {
+      code: "MEMBER_FAILED",
+      severity: "warning",
+      message: "lena has failed",
+      fix: "start it again",
+      hint: "start it again",
+    },
+  ],
 };
 
 export function fakeStatus(dataDir: string): Status {

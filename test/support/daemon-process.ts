@@ -14,6 +14,9 @@ import { waitUntil } from "../../src/host/wait.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
 
 export const root = join(import.meta.dirname, "../..");
+/** A build that runs the source; see built-in-feature.ts. */
+export const fromSource = join(import.meta.dirname, "from-source");
+
 export const programIn = (build: string): string => join(build, "bin", "coterie.js");
 export const program = programIn(root);
 

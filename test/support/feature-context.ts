@@ -150,6 +150,8 @@ function isolatedNet(net: TestNet): ContextNet {
   const { self } = net;
   return Object.assign(net, {
     onFlood: () => undefined,
+    setTooOld: () => undefined,
+    wasRefusedAsTooOld: () => false,
     setPresence: () => undefined,
     setPublished: () => undefined,
     addressesToPublish: () => [],

@@ -20,6 +20,8 @@ export class Laptop {
   build = testedBuild();
   /** The command through which its next start runs. */
   through: string[] = [];
+  /** How far day 0 is from now. */
+  dayZeroSeconds = 0;
   daemon!: DaemonProcess;
   readonly #words: string[];
   readonly #library: string;
@@ -52,7 +54,8 @@ export class Laptop {
   }
 
   setClock(day: number): void {
-    writeFileSync(`${this.dataDir}.clock.new`, `${day < 0 ? "" : "+"}${day * 86_400}\n`);
+    const seconds = this.dayZeroSeconds + day * 86_400;
+    writeFileSync(`${this.dataDir}.clock.new`, `${seconds < 0 ? "" : "+"}${seconds}\n`);
     renameSync(`${this.dataDir}.clock.new`, `${this.dataDir}.clock`);
   }
 
@@ -98,29 +101,42 @@ export class Laptop {
   }
 }
 
+/** Returns laptops without any data. */
+export async function newLaptops<const Names extends readonly string[]>(
+  context: TestContext,
+  names: Names,
+  firstPort: number,
+): Promise<{ [Index in keyof Names]: Laptop }> {
+  needsLinux(context);
+  needsProgram(context, "faketime");
+  const library = await findClockLibrary(process.env);
+  const laptops = names.map((name, index) => new Laptop(name, firstPort + index, library));
+  return laptops as { [Index in keyof Names]: Laptop };
+}
+
 /** Founds a network on day 0, and leaves its members running. Test files run side by side, so each has its own ports. */
 export async function foundGroup<const Names extends readonly string[]>(
   context: TestContext,
   names: Names,
   { firstPort, build }: { readonly firstPort: number; readonly build?: string },
 ): Promise<{ [Index in keyof Names]: Laptop }> {
-  needsLinux(context);
-  needsProgram(context, "faketime");
-  const library = await findClockLibrary(process.env);
-  const laptops = names.map((name, index) => new Laptop(name, firstPort + index, library));
+  const laptops = await newLaptops(context, names, firstPort);
   for (const [index, laptop] of laptops.entries()) {
     laptop.build = build ?? laptop.build;
     await laptop.start(0, index === 0 ? [] : await joining(laptops[0]!.daemon));
   }
   if (laptops.length > 1) await inSync(...laptops);
-  return laptops as { [Index in keyof Names]: Laptop };
+  return laptops;
 }
 
 /** Waits until all are neighbours and equal, and each has seen that in a session. */
 export async function inSync(...laptops: Laptop[]): Promise<void> {
-  const statuses = () => Promise.all(laptops.map(({ daemon }) => daemon.client.status()));
+  const statuses = () =>
+    Promise.all(laptops.map(({ daemon }) => daemon.client.request("GET /v1/status")));
   await until("all are neighbours", async () => {
-    const lists = await Promise.all(laptops.map(({ daemon }) => daemon.client.peers()));
+    const lists = await Promise.all(
+      laptops.map(({ daemon }) => daemon.client.request("GET /v1/peers")),
+    );
     return lists.every(({ peers }) => peers.length >= laptops.length - 1);
   });
   await untilEqual(laptops.map(({ daemon }) => daemon));

@@ -1,9 +1,9 @@
 /** As a plugin, reads the store of its daemon in a timer until that fails, also while the daemon stops. */
-import type { Feature } from "../../src/features/feature.ts";
+import { asBuiltIn } from "./built-in-feature.ts";
 
 const everyMs = 5;
 
-export const feature: Feature = {
+export const feature = asBuiltIn({
   name: "read-store",
   start: ({ clock, store }) => {
     const read = (): void => {
@@ -13,4 +13,4 @@ export const feature: Feature = {
     read();
     return {};
   },
-};
+});

@@ -72,12 +72,6 @@ test.each<[string, NodeData, NodeData, string[]]>([
   ["an ignored path", audited({ ...oneFile, declined: 1 }), withFolder(1), []],
   ["an outdated receipt", audited(oneFile, []), withFolder(1), []],
   ["data of one node", withFolder(0), node(1), ["folder notes: only node 0 has a copy"]],
-  [
-    "an older release",
-    audited(oneFile),
-    withFolder(1, { contents: null }),
-    ["contents of folders and shares: the release on 1 is too old to confirm them"],
-  ],
 ])("%s is not a difference", (_name, first, second, leftOut) => {
   const nodes = [first, second];
   const { differences, unchecked } = compare(nodes);

@@ -16,7 +16,7 @@ test("link refuses a plain latency, also with --json", async () => {
 test.each([
   ["--latency 1", "500ms"],
   ["--jitter=5", "500ms"],
-  ["--timeout 500", "500ms"],
+  ["--timeout 30", "500ms"],
   ["--loss 1", "write 1% or 100%"],
   ["--reset 1", "write 1% or 100%"],
 ])("link %s is refused, since its unit is doubtful", async (options, advice) => {
@@ -25,7 +25,7 @@ test.each([
 });
 
 test("a number with a unit, or with only one sensible reading, is accepted", () => {
-  expect(link("--latency 80s --jitter 0.05 --loss 1% --reset 100% --timeout 499")).toMatchObject({
+  expect(link("--latency 80s --jitter 50ms --loss 1% --reset 100% --timeout 499s")).toMatchObject({
     latency: 80_000,
     jitter: 50,
     loss: 0.01,

@@ -1,13 +1,6 @@
-import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { logPath } from "../../testnet/processes/launch.ts";
 import type { LiveNode } from "../../testnet/processes/nodes.ts";
-import { changeRecord } from "../../testnet/record/testnet.ts";
-import { buildRelease } from "../releases/build.ts";
-import { coterieJson } from "../support/coterie-command.ts";
-import { namespacesRefusal } from "../support/namespaces.ts";
-import { patient, startTestnet, Testnet } from "../support/testnet.ts";
-import { Model } from "./acknowledged-writes.ts";
+import { patient, startTestnet } from "../support/testnet.ts";
 
 const polling = { timeout: 120_000, interval: 250 };
 const timedOut: unknown = expect.stringMatching(/in time|no answer/);
@@ -20,15 +13,6 @@ async function membersWith({ client }: LiveNode, status: "alive" | "failed"): Pr
 async function peersOf({ client }: LiveNode): Promise<(string | null)[]> {
   const { peers } = await client.request("GET /v1/peers");
   return peers.map(({ name }) => name);
-}
-
-/** The log also has the failures that were too short for polling. */
-function everFailed({ node }: LiveNode, sinceByte: number): string[] {
-  const lines = readFileSync(logPath(node.dataDir)).subarray(sinceByte).toString().split("\n");
-  const failures = lines.filter(
-    (line) => /member status changed/.test(line) && /failed/.test(line),
-  );
-  return [...new Set(failures.flatMap((line) => line.match(/node-\d/g) ?? []))].toSorted();
 }
 
 /** Pings in vain, and returns why each kind of path failed. */
@@ -93,49 +77,5 @@ test(
     await testnet.json("partition", "0", "--silent");
     await testnet.json("partition", "0");
     expect(await peersOf(first)).toEqual([]);
-  },
-);
-
-test(
-  "a group mixed with 0.5.0 detects dropped packets, blames only the other side, and heals",
-  patient,
-  async ({ skip }) => {
-    const reason = await namespacesRefusal();
-    skip(reason !== undefined, reason);
-    const testnet = new Testnet();
-    const up = ["testnet", "up", "-n", "4", "--net", "netns", "--dir", testnet.dir];
-    await coterieJson(up, { build: buildRelease("db03673"), endsWithinMs: 120_000 });
-    // Routes drop the packets, as on a machine without nftables.
-    changeRecord(testnet.dir, (record) => ({
-      ...record,
-      netns: { ...record.netns!, cutBy: "route" },
-    }));
-    await testnet.json("kill", "1,3");
-    await testnet.json("start", "1,3"); // with the current build
-    const nodes = testnet.live();
-    for (const node of nodes) await expect.poll(() => peersOf(node), polling).toHaveLength(3);
-    await untilAllAlive(nodes);
-    const logged = nodes.map(({ node }) => readFileSync(logPath(node.dataDir)).length);
-
-    await testnet.json("partition", "0-1", "2-3", "--silent");
-    const model = new Model("default");
-    for (const live of nodes) await model.put(live, live.node.name, "1");
-    const left = ["node-0", "node-1"];
-    const right = ["node-2", "node-3"];
-    const otherSides = [right, right, left, left];
-    const failed = (): Promise<string[][]> =>
-      Promise.all(nodes.map((node) => membersWith(node, "failed")));
-    await expect.poll(failed, polling).toEqual(otherSides);
-    await expect.poll(() => peersOf(nodes[1]!), polling).toEqual(["node-0"]);
-    await expectTimeout(nodes[1]!, nodes[2]!);
-
-    await testnet.json("heal");
-    await untilAllAlive(nodes);
-    await testnet.json("converge", "--timeout", "120s");
-    for (const { client } of nodes) {
-      const { items } = await client.request("GET /v1/kv/{ns}", { ns: "default" });
-      expect(new Map(items.map(({ key, value }) => [key, value]))).toEqual(model.content());
-    }
-    expect(nodes.map((node, at) => everFailed(node, logged[at]!))).toEqual(otherSides);
   },
 );

@@ -3,7 +3,6 @@ import { escapeText, plural } from "../../src/cli/format.ts";
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
-import { withOldChaosFields } from "../../src/compat/output.ts";
 import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import {
@@ -244,7 +243,8 @@ async function report(run: ChaosRun, { loads, ...result }: ChaosResult): Promise
   const { out } = run.call;
   if (out.json)
     return out.printJson({
-      ...withOldChaosFields({ ...result, writes }),
+      ...result,
+      writes,
       counts: countWrites(loads),
     });
   const failed = result.faults.filter(({ error }) => error !== null).length;

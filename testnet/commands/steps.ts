@@ -4,7 +4,6 @@ import type { Command, Invocation } from "../../src/cli/command.ts";
 import { CommandContext, silent } from "../../src/cli/context.ts";
 import { createRoot } from "../../src/cli/main.ts";
 import { choiceOption, parseDurationOption } from "../../src/cli/options.ts";
-import { currentWords } from "../../src/compat/words.ts";
 import { exitCodes } from "../../src/core/errors.ts";
 import { clock } from "./clock.ts";
 import { heal } from "./heal.ts";
@@ -151,7 +150,7 @@ export const setHelp = "nodes, such as 3, node-3, 0-4, 0,2,4 or all";
 export function parseStep(words: readonly string[], declare = stepCommands): Invocation {
   const root = createRoot();
   declare(root.command("testnet"));
-  root.parse(currentWords(["testnet", ...words]), { from: "user" });
+  root.parse(["testnet", ...words], { from: "user" });
   if (root.invocation === undefined) throw new Error(`no command in ${words.join(" ")}`);
   return root.invocation;
 }

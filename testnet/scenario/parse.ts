@@ -1,7 +1,6 @@
 /** Parses scenario files (docs/reference/scenarios.md), and finds every mistake in them before the first daemon starts. */
 import { basename } from "node:path";
 import type { Command } from "../../src/cli/command.ts";
-import { currentDuration, currentStatus } from "../../src/compat/words.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
 import { type ModelName, modelNames, transactionWriteOf } from "../checkers/check.ts";
@@ -141,7 +140,7 @@ export type Scenario = {
 export function readDuration(table: TomlTable, key: string): number | undefined {
   return table.take(key, (value) => {
     if (value === undefined) return undefined;
-    if (typeof value === "string") return parseDuration(currentDuration(value), key);
+    if (typeof value === "string") return parseDuration(value, key);
     return table.fail(`${key} must be a time such as "500ms", "30s" or "2m"`, key);
   });
 }
@@ -182,10 +181,7 @@ function parseValue(table: TomlTable): ParsedExpectation {
 function parseMembers(table: TomlTable, nodes: number): ParsedExpectation {
   const who =
     readNodes(table, "who", nodes) ?? table.fail('"who" is missing: a set of nodes', "expect");
-  const are =
-    table.take("are", (value) =>
-      memberStatuses.find((status) => typeof value === "string" && status === currentStatus(value)),
-    ) ?? table.choice("are", memberStatuses);
+  const are = table.choice("are", memberStatuses);
   if (are === undefined)
     table.fail(`"are" is missing: one of ${memberStatuses.join(", ")}`, "expect");
   const text = `${formatNodeSet(who)} ${who.length === 1 ? "is" : "are"} ${are}`;

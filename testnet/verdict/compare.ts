@@ -107,9 +107,7 @@ function compareCopies(all: readonly Copy[]): Comparison {
 
 function compareContents(nodes: readonly NodeData[]): Comparison {
   const shares = nodes.flatMap(({ index, contents }) =>
-    (contents ?? []).flatMap((each) =>
-      each.kind === "share" ? [{ index, data: dataTitle(each) }] : [],
-    ),
+    contents.flatMap((each) => (each.kind === "share" ? [{ index, data: dataTitle(each) }] : [])),
   );
   const { common = [], single = [] } = Object.groupBy(
     Map.groupBy(shares, ({ data }) => data),
@@ -119,12 +117,6 @@ function compareContents(nodes: readonly NodeData[]): Comparison {
     data,
     text: `only node ${only!.index} has a copy`,
   }));
-  const old = nodes.flatMap(({ index, contents }) => (contents === null ? [index] : []));
-  if (old.length > 0)
-    unchecked.push({
-      data: "contents of folders and shares",
-      text: `the release on ${formatNodeSet(old)} is too old to confirm them`,
-    });
   return {
     compared: common.map(([data]) => data),
     differences: nodes.flatMap((node) => gapsOf(node, nodes)),
@@ -142,7 +134,7 @@ function gapsOf(node: NodeData, nodes: readonly NodeData[]): Remark[] {
     for (const { name, digest, filling, spare } of other.namespaces)
       if (digest !== null && (filling.includes(node.peerId) || spare.includes(node.name)))
         add(name, "has no complete copy yet");
-    for (const data of other.contents ?? []) add(dataTitle(data), reportedGap(node, other, data));
+    for (const data of other.contents) add(dataTitle(data), reportedGap(node, other, data));
   }
   for (const { name, state, problems } of commonFolders(node, nodes)) {
     const folder = { kind: "folder", name };
@@ -162,7 +154,7 @@ function find(
   { contents }: NodeData,
   wanted: Pick<DataCopies, "kind" | "name">,
 ): DataCopies | undefined {
-  return contents?.find(({ kind, name }) => kind === wanted.kind && name === wanted.name);
+  return contents.find(({ kind, name }) => kind === wanted.kind && name === wanted.name);
 }
 
 function ownGap(folder: DataCopies | undefined): string | undefined {
@@ -174,7 +166,7 @@ function ownGap(folder: DataCopies | undefined): string | undefined {
 /** What `other` says that the node lacks. Its receipts are current only for its neighbours. */
 function reportedGap(node: NodeData, other: NodeData, data: DataCopies): string | undefined {
   const member = data.members.find(({ peerId }) => peerId === node.peerId);
-  if (member === undefined || node.contents === null) return undefined;
+  if (member === undefined) return undefined;
   if (find(node, data) === undefined)
     return data.kind === "share" && !member.lacks.declined ? "has no complete copy yet" : undefined;
   return other.neighbours.includes(node.peerId) ? lacking(data, member.lacks) : undefined;

@@ -1,6 +1,5 @@
 /** Asks one daemon what data it has. With only public state, that takes one request. */
 import type { Client, Status } from "../../src/client/client.ts";
-import { toCoterieError } from "../../src/core/errors.ts";
 import type { DataCopies } from "../../src/features/sync/schema.ts";
 import type { LiveNode } from "../processes/nodes.ts";
 
@@ -33,8 +32,8 @@ export type NodeData = {
     readonly state: string;
     readonly problems: number;
   }[];
-  /** Who lacks what of its folders and shares; null if the daemon is too old to tell. */
-  readonly contents: readonly DataCopies[] | null;
+  /** Who lacks what of its folders and shares. */
+  readonly contents: readonly DataCopies[];
   /** Peer ids of the members about which `contents` is current. */
   readonly neighbours: readonly string[];
 };
@@ -91,24 +90,19 @@ async function readContents(
   client: Client,
   options: AskOptions,
 ): Promise<Pick<NodeData, "contents" | "neighbours">> {
-  try {
-    const { data } = await client.request("GET /v1/copies", options);
-    const { peers } = await client.request("GET /v1/peers", options);
-    // a pin without a share is meant for this node alone
-    const { shares } = data.some(({ kind }) => kind === "share")
-      ? await client.request("GET /v1/shares", options)
-      : { shares: [] };
-    const shared = new Set(shares.map(({ name }) => name));
-    return {
-      contents: data.filter(
-        ({ kind, name }) => kind === "folder" || (kind === "share" && shared.has(name)),
-      ),
-      neighbours: peers.map(({ peerId }) => peerId),
-    };
-  } catch (error) {
-    if (toCoterieError(error).code === "NO_ROUTE") return { contents: null, neighbours: [] };
-    throw error;
-  }
+  const { data } = await client.request("GET /v1/copies", options);
+  const { peers } = await client.request("GET /v1/peers", options);
+  // a pin without a share is meant for this node alone
+  const { shares } = data.some(({ kind }) => kind === "share")
+    ? await client.request("GET /v1/shares", options)
+    : { shares: [] };
+  const shared = new Set(shares.map(({ name }) => name));
+  return {
+    contents: data.filter(
+      ({ kind, name }) => kind === "folder" || (kind === "share" && shared.has(name)),
+    ),
+    neighbours: peers.map(({ peerId }) => peerId),
+  };
 }
 
 /**

@@ -83,7 +83,7 @@ type Scan = { readonly key: string; readonly index: number; readonly name: strin
 function scansFor(answers: readonly NodeData[]): Scan[] {
   return answers.flatMap((node) =>
     commonFolders(node, answers)
-      .filter(({ state }) => node.contents !== null && state !== "stopped")
+      .filter(({ state }) => state !== "stopped")
       .map(({ name }) => ({ key: `${node.index} ${name}`, index: node.index, name })),
   );
 }

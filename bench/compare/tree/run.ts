@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- compare many-files --tree DIR [--tenth] [--steps A,B] [--systems current,65b09879,syncthing] [--rounds N]`: a day with a copy of a
+ * `npm run bench -- compare many-files --tree DIR [--tenth] [--steps A,B] [--systems current,COMMIT,syncthing] [--rounds N]`: a day with a copy of a
  * real tree, such as Debian's `linux-source`. A system is this build, a release, a built checkout, or the name or path of a Syncthing program. The two
  * directories are compared after each step. With several rounds, the systems take turns at each step, and the table has medians.
  */
@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { join } from "node:path";
 import { median } from "../../../src/core/percentile.ts";
-import { buildRelease, recordedReleases } from "../../../test/releases/build.ts";
+import { buildRelease, recordedReleases, lastRelease } from "../../../test/releases/build.ts";
 import { requireThat, withTemporaryFolder } from "../../measurement.ts";
 import { number } from "../../speed/report.ts";
 import { timed } from "../../speed/runs.ts";
@@ -21,7 +21,7 @@ export const treeOptions = {
   tree: { type: "string" },
   tenth: { type: "boolean", default: false },
   steps: { type: "string", default: laterSteps.map(({ name }) => name).join() },
-  systems: { type: "string", default: "current,65b09879,syncthing" },
+  systems: { type: "string", default: `current,${lastRelease},syncthing` },
   rounds: { type: "string", default: "1" },
   renamed: { type: "string", default: "fs" },
   deleted: { type: "string", default: "arch" },

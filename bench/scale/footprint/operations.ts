@@ -96,7 +96,7 @@ function measureMembership(
     signRecord({ incarnation: 1, offline: false }, one, network.id),
   );
   const updates = records.map((record) => ({ record, suspected: false }));
-  const frames = pushPullFrames(updates, false).map((frame) => encodeProbeFrame(frame));
+  const frames = pushPullFrames(updates).map((frame) => encodeProbeFrame(frame));
   const recordsMs = elapsedMs(() => {
     // each from another peer, so that no rate limit applies
     for (const [at, bytes] of frames.entries()) {
@@ -106,7 +106,7 @@ function measureMembership(
 
   const { peer } = others.at(-1)!;
   detector.handle({ kind: "peer", peer, up: true }, 0);
-  const request = encodeProbeFrame({ kind: "pushPull", isRequest: true, updates: [] });
+  const request = encodeProbeFrame({ kind: "hello", digest: 0n });
   const pushPullBytes = detector
     .handle({ kind: "frame", peer, bytes: request }, 0)
     .reduce((sum, effect) => sum + (effect.kind === "send" ? effect.frame.length : 0), 0);

@@ -127,7 +127,7 @@ export class Lives {
 
   #tell(node: number, teller: number, statements: readonly MemberRecord[]): void {
     const news: MemberUpdate[] = statements.map((record) => ({ record, suspected: false }));
-    const bytes = encodeProbeFrame({ kind: "pushPull", isRequest: false, updates: news });
+    const bytes = encodeProbeFrame({ kind: "pushPull", updates: news });
     this.#feed(node, { kind: "frame", peer: this.#deps.members.peer(teller), bytes });
   }
 

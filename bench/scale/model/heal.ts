@@ -69,7 +69,7 @@ export function runHeal(options: HealOptions): HealResult {
     epochMs: wallMs,
     progressed: (node) => {
       if (!Number.isNaN(wholeMs[node]!)) return;
-      const { count } = stateFingerprint(states[node]!.store);
+      const { count } = stateFingerprint(states[node]!.signed);
       const mergeMs = (count - counts[node]!) * costs.mergeMs;
       counts[node] = count;
       world.work(node, mergeMs, () => {

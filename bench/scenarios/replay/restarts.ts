@@ -150,7 +150,9 @@ export function replayWithRestarts(trace: Trace, restarts: number): Promise<Repo
       "all have one text",
       async () => {
         const documents = await Promise.all(
-          daemons.map(({ client }) => client.docGet("default", key)),
+          daemons.map(({ client }) =>
+            client.request("GET /v1/doc/{ns}/{key}", { ns: "default", key }),
+          ),
         );
         texts = [...documents.map(({ text }) => text), ...editors.map(({ text }) => text.toJSON())];
         return new Set(texts).size === 1 && editors.every(({ binding }) => !binding.hasUnsent);

@@ -52,7 +52,6 @@ function checkInput(call: Call): RawInput {
   const promised = promisedOptions[route] ?? [];
   if (promised.every((option) => input[option] === undefined)) return input;
   const { copies, ttlMs, dryRun, ...rest } = input;
-  // Zero copies ask for nothing, and the daemon would refuse them.
-  const { query, ...options } = writeInputOf({ ...rest, copies: copies || undefined, ttlMs });
+  const { query, ...options } = writeInputOf({ ...rest, copies, ttlMs });
   return { ...options, query: { ...rest.query, ...query, ...(!!dryRun && { dryRun: true }) } };
 }

@@ -90,10 +90,6 @@ export const functionOptions = {
       "onProgress",
     ],
   },
-  runDaemon: {
-    after: 0,
-    takes: ["dataDir", "flags", "enableFaults", "lifeline", "joinTicket", "onReady"],
-  },
   TextBinding: { after: 0, takes: ["node", "namespace", "key", "text", "onStatus"] },
   DocProvider: {
     after: 0,

@@ -4,7 +4,6 @@ import type { RouteName } from "../route.ts";
 import { stringifyExactly } from "../stored-json.ts";
 import { valueTypes } from "../plain-value.ts";
 import { typeTagOf } from "../value-json.ts";
-import { eitherSignal } from "./either-signal.ts";
 import { badBodyError, checkedBody, checkJsonValues } from "./request-values.ts";
 
 export type CallOptions = {
@@ -146,7 +145,8 @@ export function startDeadline(options: CallOptions): { signal: AbortSignal; canc
   };
   const timer = setTimeout(giveUp, Math.min(timeoutMs, timerMsMax));
   if (typeof timer === "object") timer.unref(); // in browsers it is a number
-  return { signal: eitherSignal(late.signal, options.signal), cancel: () => clearTimeout(timer) };
+  const signal = options.signal ? AbortSignal.any([options.signal, late.signal]) : late.signal;
+  return { signal, cancel: () => clearTimeout(timer) };
 }
 
 /** The error for what a signal has ended. */

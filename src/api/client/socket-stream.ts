@@ -6,7 +6,7 @@ export const streamProtocol = "coterie.stream.1";
 /** A page cannot slow the daemon down, so a reader that is this far behind loses the connection. */
 const unreadBytesMax = 128 * 1024 * 1024;
 
-/** Resolves with undefined if no socket can be opened, such as to a daemon before 0.5.0. The caller then uses HTTP. */
+/** Resolves with undefined if no socket can be opened. The caller then uses HTTP. */
 export function fetchOverSocket(
   url: string,
   token: string,

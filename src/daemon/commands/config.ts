@@ -88,8 +88,7 @@ async function show(
   const settings = await readConfigView(call);
   if (call.out.json) return call.out.printJson(settings);
   const columns = origin ? [...configColumns, originColumn] : configColumns;
-  const shown = settings.items.filter(({ deprecated }) => !(deprecated && call.out.tty));
-  return call.out.printTable(columns, shown);
+  return call.out.printTable(columns, settings.items);
 }
 
 /** A setting, or one entry of a setting that is a table, such as `labels.os`. */

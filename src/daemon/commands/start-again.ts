@@ -63,7 +63,6 @@ async function checkInNewProcess(words: readonly string[]): Promise<void> {
   } catch (cause) {
     const { stderr = "", killed } = cause as ExecFileException;
     const error = lastErrorIn(stderr);
-    if (error?.code === "USAGE") return; // Releases before 0.4.0 have no --check.
     const reason = error?.message ?? `its checks ${killed ? "timed out" : "did not finish"}`;
     throw new CoterieError(error?.code ?? "BAD_RUNTIME", `the daemon keeps running: ${reason}`, {
       hint: error?.hint ?? "correct what this reports, then restart again: coterie up --check",

@@ -1,8 +1,8 @@
 /** Commands that stop the daemon, and start it again. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration } from "../../cli/format.ts";
-import { cannotRestartError, isMissingRoute, stopsOnlyAtOnce } from "../../compat/older-daemon.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { isLocked, lockHolder, unknownHolderError } from "../../host/data-dir/lock.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
@@ -84,7 +84,7 @@ async function statusOnceListening(call: CommandContext, timeoutMs: number): Pro
       const mayReturn = toCoterieError(error).code === "NOT_RUNNING" && isLocked(call.dataDir);
       if (!mayReturn || performance.now() > untilMs) throw error;
     }
-    await pause();
+    await sleep(pollMs);
   }
 }
 
@@ -96,10 +96,8 @@ async function requestStop(
   const timeoutMs = call.timeoutMs(downTimeoutMs);
   try {
     const status = await statusOnceListening(call, timeoutMs);
-    const isOld = stopsOnlyAtOnce(status);
-    if (isOld && query.restart) throw cannotRestartError();
     const checkMs = query.restart ? adminLimits.restartCheckMs : 0;
-    const input = { timeoutMs: timeoutMs + checkMs, query: isOld ? {} : query };
+    const input = { timeoutMs: timeoutMs + checkMs, query };
     await call.client.request("POST /v1/shutdown", input);
     return status;
   } catch (error) {
@@ -169,7 +167,7 @@ async function stopDaemon(call: CommandContext, options: StopOptions): Promise<S
         { hint: `wait, or end it with: ${killCommand(daemon.pid)}` },
       );
     }
-    if (!stopsOnlyAtOnce(status)) await report.show();
+    await report.show();
   }
   return status;
 }
@@ -239,12 +237,8 @@ async function restart(
 /** The daemon keeps its environment, which may date from a network without a proxy. */
 export async function passVariables({ client, io }: CommandContext): Promise<void> {
   const [json, kept] = [proxyVariables(io.env), keptVariables(io.env)];
-  try {
-    if (json !== undefined) await client.request("PUT /v1/proxy-variables", { json });
-    if (Object.keys(kept).length > 0) await client.request("PUT /v1/variables", { json: kept });
-  } catch (error) {
-    if (!isMissingRoute(error)) throw error; // The first route is from 0.4.0, and the second from 0.5.0.
-  }
+  if (json !== undefined) await client.request("PUT /v1/proxy-variables", { json });
+  if (Object.keys(kept).length > 0) await client.request("PUT /v1/variables", { json: kept });
 }
 
 type Restart = {
@@ -253,8 +247,6 @@ type Restart = {
   readonly startedMs: number;
   readonly deadline: StartDeadline;
 };
-
-const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, pollMs));
 
 /** Resolves when the new program answers. It may have the process id of the old one, but has run for less time. */
 async function untilStarted(
@@ -275,7 +267,7 @@ async function untilStarted(
       }
     }
     await report.show();
-    await pause();
+    await sleep(pollMs);
   }
   throw new CoterieError("TIMEOUT", `the daemon (process ${pid}) did not restart in time`, {
     hint: "see its log, and: coterie doctor",
@@ -302,6 +294,6 @@ async function untilHealthy(
       const hint = "for details, run: coterie doctor";
       throw new CoterieError("TIMEOUT", `${message}: ${health.summary}`, { hint });
     }
-    await pause();
+    await sleep(pollMs);
   }
 }

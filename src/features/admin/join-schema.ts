@@ -22,9 +22,8 @@ export type JoinRequest = Static<typeof JoinRequest>;
 
 export const JoinAnswer = Type.Object(
   {
-    outcome: Type.Enum(["joined", "merged", "renewed"], {
-      description:
-        "for this node's own network, merged: new addresses; renewed is no longer returned",
+    outcome: Type.Enum(["joined", "merged"], {
+      description: "for this node's own network, merged: new addresses",
     }),
     network: Type.Object({ id: Type.String(), name: Type.String() }),
   },

@@ -29,7 +29,6 @@ export const ConfigItemView = Type.Object(
     key: Type.String(),
     value: Type.Unknown(),
     origin: Type.String({ description: "flag, the variable's name, the file's path, or default" }),
-    deprecated: Type.Optional(Type.Literal(true)),
   },
   { title: "ConfigItem" },
 );

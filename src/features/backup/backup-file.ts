@@ -2,13 +2,13 @@
 import { type FileHandle, open } from "node:fs/promises";
 import { pipe } from "it-pipe";
 import type { Decryption } from "../../cli/age/decrypt.ts";
-import type { NamespaceDigest } from "../../compat/namespace-digests.ts";
 import { badFormat } from "../../core/codec.ts";
 import { fromHex } from "../../core/hex.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { Identity } from "../../core/identity.ts";
 import { decryptFile, passphraseOfEnvironment, unwrapKey } from "../../host/data-dir/passphrase.ts";
 import { errnoOf, fileError } from "../../host/files.ts";
+import type { NamespaceDigest } from "../../migrations/schema-2/backup-end.ts";
 import { fromSchema2 } from "../../migrations/schema-2/step.ts";
 import type { MigrationStep } from "../../migrations/step.ts";
 import type { StateHash } from "../../state/storage/fingerprints.ts";
@@ -18,7 +18,6 @@ import {
   BackupReader,
   type BackupRecord,
   namespacesFile,
-  namespacesIn,
   type ScopeSums,
   scopeSumsIn,
   secretFiles,
@@ -136,6 +135,7 @@ export type StoredContent = VerifiedFile & {
   readonly sum: StateHash;
   readonly scopeSums: ScopeSums;
   readonly files: ReadonlyMap<string, string>;
+  /** Only the first layout has them. */
   readonly namespaces: readonly NamespaceDigest[] | undefined;
   /** For a backup of an earlier release. `files` have passed through it. */
   readonly step: MigrationStep | undefined;
@@ -155,9 +155,7 @@ export type BackupContent = StoredContent & {
 export async function readBackupContent(backup: BackupFile): Promise<StoredContent> {
   const found: { info?: BackupInfo; end?: BackupRecord & { kind: "end" } } = {};
   const stored = new Map<string, string>();
-  let namespaces: BackupContent["namespaces"];
   const sound = await backup.read((record) => {
-    namespaces ??= namespacesIn(record);
     if (record.kind === "info") found.info = record.info;
     else if (record.kind === "file" && !isVoterFile(record.name))
       stored.set(record.name, record.text);
@@ -174,7 +172,7 @@ export async function readBackupContent(backup: BackupFile): Promise<StoredConte
       info,
       sum,
       scopeSums,
-      namespaces,
+      namespaces: ofSchema2,
       step,
       files,
       networkId: fromHex(info.network.id),

@@ -35,7 +35,7 @@ import { findLosses, printLosses } from "../losses/farewell.ts";
 import type { Loss } from "../losses/loss-schema.ts";
 import { withLosses } from "../losses/losses.ts";
 import { addBackup } from "./backup-folder.ts";
-import { BackupReader, type BackupRecord, namespacesIn } from "./format.ts";
+import { BackupReader, type BackupRecord } from "./format.ts";
 import type { BackupReport, RestoreReport } from "./restore.ts";
 
 const keepMax = 10_000;
@@ -143,7 +143,7 @@ function twoPassProgress(
   };
 }
 
-type WrittenBackup = Pick<BackupReport, "bytes" | "namespaces"> & { readonly sum: StateHash };
+type WrittenBackup = Pick<BackupReport, "bytes"> & { readonly sum: StateHash };
 
 /** Passes on what the daemon sends; resolves only if the backup is complete. */
 async function receiveBackup(
@@ -153,13 +153,11 @@ async function receiveBackup(
   const reader = new BackupReader();
   const progress = new ProgressLine(call.io.stderr);
   let entries = 0;
-  let namespaces: BackupReport["namespaces"];
   let last: BackupRecord | undefined;
   try {
     for await (const chunk of call.client.streamBytes("GET /v1/backup")) {
       for (const record of reader.push(chunk)) {
         if (record.kind === "bundles") entries += record.entries;
-        namespaces ??= namespacesIn(record);
         last = record;
       }
       await write(chunk);
@@ -177,7 +175,7 @@ async function receiveBackup(
     progress.clear();
   }
   if (last?.kind !== "end") throw new CoterieError("INTERNAL", "the backup is truncated");
-  return { bytes: reader.bytes, sum: last.sum, namespaces };
+  return { bytes: reader.bytes, sum: last.sum };
 }
 
 /** Readable by its owner alone: it holds keys. */
@@ -219,10 +217,10 @@ async function backupToFile(
   file: string,
   encryption?: Encryption,
 ): Promise<void> {
-  const { bytes, sum, namespaces } = await writeFile(call, file, encryption);
+  const { bytes, sum } = await writeFile(call, file, encryption);
   const losses = await warnOfOmissions(call);
   if (call.out.json) {
-    await call.out.printJson(withLosses({ file, bytes, ...sum, namespaces }, losses));
+    await call.out.printJson(withLosses({ file, bytes, ...sum }, losses));
     return;
   }
   const counted = plural(sum.entries, "entry", "entries");

@@ -4,7 +4,6 @@
  * later versions, so that any reader can tell a newer file from a damaged one. Layout: docs/reference/formats/storage.md, "Backup".
  */
 import { createHash } from "node:crypto";
-import type { NamespaceDigest } from "../../compat/namespace-digests.ts";
 import {
   badFormat,
   concatBytes,
@@ -21,7 +20,7 @@ import { checkJsonBudget } from "../../core/json-budget.ts";
 import { limits } from "../../core/limits.ts";
 import { parseObject } from "../../core/network-file.ts";
 import type { PeerId } from "../../core/ports.ts";
-import { readFirstLayoutEnd } from "../../migrations/schema-2/backup-end.ts";
+import { type NamespaceDigest, readFirstLayoutEnd } from "../../migrations/schema-2/backup-end.ts";
 import type { StateHash } from "../../state/storage/fingerprints.ts";
 
 /** Names the node that was backed up. */
@@ -245,14 +244,8 @@ function startsWithMagic(bytes: Uint8Array): boolean {
   return length > 0 && equals(bytes.subarray(0, length), backupMagic.subarray(0, length));
 }
 
-/** A file record that is not restored. It has the deprecated `namespaces` of reports, and the digests of private namespaces. */
+/** A file record that is not restored. It has the digests of private namespaces. */
 export const namespacesFile = "namespaces.json";
-
-export function namespacesIn(record: BackupRecord): readonly NamespaceDigest[] | undefined {
-  if (record.kind === "end") return record.ofSchema2;
-  if (record.kind !== "file" || record.name !== namespacesFile) return undefined;
-  return parseObject(record.text)["namespaces"] as NamespaceDigest[];
-}
 
 /** By the ids of the private namespaces. Releases up to 0.7.0 wrote none. */
 export type ScopeSums = Readonly<Record<string, StateHash>>;

@@ -5,7 +5,6 @@
  */
 import { join } from "node:path";
 import { equals } from "uint8arrays/equals";
-import { namespaceDigests } from "../../compat/namespace-digests.ts";
 import { badFormat } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { toHex } from "../../core/hex.ts";
@@ -91,8 +90,7 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
     }));
   }
   const sum = yield* stateRecords(state, (slice) => ({ kind: "bundles", ...slice }));
-  const digests = { namespaces: namespaceDigests(state), scopes: scopeSums };
-  yield { kind: "file", name: namespacesFile, text: JSON.stringify(digests) };
+  yield { kind: "file", name: namespacesFile, text: JSON.stringify({ scopes: scopeSums }) };
   yield { kind: "end", sum };
 }
 

@@ -9,7 +9,6 @@ import { readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Decryption } from "../../cli/age/decrypt.ts";
-import { digestOf } from "../../compat/namespace-digests.ts";
 import { equals } from "uint8arrays/equals";
 import { encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
@@ -30,8 +29,9 @@ import { openStore } from "../../host/store/store.ts";
 import { storeOrigin } from "../../host/store/store-origin.ts";
 import { acquireLock } from "../../host/data-dir/lock.ts";
 import { systemClock, systemRandom } from "../../host/system.ts";
+import { namespaceDigest } from "../../migrations/schema-2/backup-end.ts";
 import type { NodeFiles, StoreMigration } from "../../migrations/step.ts";
-import { namespaceFingerprint, type StateHash } from "../../state/storage/fingerprints.ts";
+import type { StateHash } from "../../state/storage/fingerprints.ts";
 import { State } from "../../state/state.ts";
 import { rosterNamespace } from "../../state/format/statements.ts";
 import { saveRecency } from "../../reconciliation/last-sync.ts";
@@ -58,10 +58,6 @@ export type BackupReport = BackupInfo &
   StateHash & {
     readonly file: string;
     readonly bytes: number;
-    /** @deprecated Absent for backups of 94175fe. */
-    readonly namespaces: BackupContent["namespaces"];
-    /** @deprecated True if the node was an owner. */
-    readonly owner: boolean;
   };
 
 /** `peerId` is that of the restored node. */
@@ -194,10 +190,9 @@ function duplicatedCommands({ files }: StoredContent): string[] {
 }
 
 function reportOf({ path }: BackupFile, content: StoredContent): BackupReport {
-  const { info, sum, bytes, namespaces } = content;
+  const { info, sum, bytes } = content;
   const { equalMs: _equalMs, ...shown } = info;
-  const owner = info.encrypted?.owner ?? grantIn(content)?.rank === ranks.owner;
-  return { file: path, bytes, ...shown, ...sum, namespaces, owner };
+  return { file: path, bytes, ...shown, ...sum };
 }
 
 async function restoreInto(
@@ -378,11 +373,7 @@ async function migrateBundles(
   const refusal = migration.flush();
   if (refusal !== undefined) throw backup.badBackup(`it is invalid: ${refusal}`);
   for (const { name, digest } of content.namespaces ?? []) {
-    if (
-      name === rosterNamespace ||
-      digestOf(name, namespaceFingerprint(store, name)).digest === digest
-    )
-      continue;
+    if (name === rosterNamespace || namespaceDigest(store, name) === digest) continue;
     throw backup.badBackup(`the entries of namespace ${name} do not match their digest`);
   }
   return migration.finish(content.files);

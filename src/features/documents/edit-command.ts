@@ -16,7 +16,7 @@ import { inputFileError, readInput } from "../../cli/input.ts";
 import { namespaceOption, type NamespaceOptions } from "../../cli/options.ts";
 import { openOutputFile } from "../../cli/output-file.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { encodeLike, encodingOf } from "../../core/text-file.ts";
+import { decodeTextFile, encodeLike } from "../../core/text-file.ts";
 import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import { errnoOf } from "../../host/files.ts";
 import { documentLimits } from "./limits.ts";
@@ -221,10 +221,7 @@ async function readText(file: string): Promise<string | undefined> {
   const bytes = await readBytes(file);
   if (bytes === undefined) return undefined;
   try {
-    const encoding = encodingOf(bytes);
-    return new TextDecoder(encoding, { fatal: true, ignoreBOM: encoding === "utf-8" }).decode(
-      bytes,
-    );
+    return decodeTextFile(bytes, { fatal: true, keepsMark: true });
   } catch (error) {
     throw new CoterieError("BAD_VALUE", `${file} is not UTF-8 text`, { cause: error });
   }

@@ -288,8 +288,6 @@ const shareColumns = (nameOf: NameOf): readonly Column<ShareView>[] => [
 async function ls(call: CommandContext, options: { readonly pins?: boolean }): Promise<void> {
   const { client, out } = call;
   const answer = await client.request("GET /v1/shares");
-  if (options.pins && answer.pins === undefined)
-    throw new CoterieError("NO_ROUTE", "it does not list its pins");
   const { shares, pins = [] } = answer;
   if (out.json) return out.printJson(options.pins ? { pins } : answer);
   if (options.pins) return out.printTable(pinColumns, pins);

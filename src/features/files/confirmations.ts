@@ -3,7 +3,6 @@ import { normalizeName } from "../../core/names.ts";
 import { pinText } from "./pins/pin-text.ts";
 import type { PinView, ShareStatus, ShareView } from "./schemas.ts";
 
-/** A daemon before 0.6.0 lists no pins. */
 type Listing = { readonly shares: readonly ShareView[]; readonly pins?: readonly PinView[] };
 
 const whyKept = {

@@ -148,8 +148,6 @@ export const fileLimits = {
   /** Proofs for dropping a copy that run at once, and a holder's time to read its own, in addition to `transferMs`. */
   proofsAtOnceMax: 4,
   proofMs: 6 * 3_600_000,
-  /** The most that is downloaded to check the copy of a member before 0.7.0, which cannot be asked to read it. */
-  proofDownloadBytesMax: 256 * MiB,
   /** How long a holder waits for its read before it answers, the pause until the next question, and the requests remembered. */
   readAnswerMs: 5_000,
   readPollMs: 1_000,

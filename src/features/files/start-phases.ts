@@ -1,7 +1,6 @@
 /** The phases in which `startFiles` builds the parts of shared files, in the order that they run. */
 import { BackgroundTask } from "../../core/background-task.ts";
 import { parseByteSize } from "../../core/units.ts";
-import { runsVersionBefore } from "../../membership/versions.ts";
 import type { FeatureContext } from "../feature.ts";
 import { Announcer } from "./copies/announcer.ts";
 import { BlockStore } from "./blocks/block-store.ts";
@@ -34,7 +33,7 @@ type Copies = ReplicatorDeps & RemoteCopiesDeps;
 
 /** Opens the block store, serves its blocks, and tracks which members have which copies. */
 export async function startCopies(context: FeatureContext, tools: TransferTools) {
-  const { clock, log, machine, members, metrics, node, paths, random, store } = context;
+  const { clock, log, machine, metrics, node, paths, random, store } = context;
   const folder = paths.blocks;
   const quotaBytes = (): number => parseByteSize(context.config().files.quota) ?? 0;
   const blocks = await BlockStore.open({ clock, log, metrics, store, folder, quotaBytes });
@@ -55,9 +54,8 @@ export async function startCopies(context: FeatureContext, tools: TransferTools)
     random,
     log,
     askerOf: (peer, signal) => node.durability.askerOf(peer, signal),
-    runsVersionBefore: runsVersionBefore.bind(undefined, members),
     concurrent: () => (machine.isMetered ? 0 : context.config().files.concurrent),
-  } satisfies RemoteCopiesDeps;
+  } satisfies RemoteCopiesDeps & Pick<ReplicatorDeps, "concurrent">;
   const proof = new DropProof({ ...remote, blocks, shares, held, local, metrics });
   const copies = { ...remote, blocks, shares, held, local, metrics, proof, announcer };
   return { copies, transfers, reads: new ReadRequests({ blocks, local, clock }) };

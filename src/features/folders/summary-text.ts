@@ -100,7 +100,6 @@ function copiesText(copies: DataCopies): string {
   const behind = asked.filter((member) => !hasConfirmed(member));
   const nameOf = memberNames(members, Infinity);
   const names = namesText(behind.map(({ peerId }) => nameOf(peerId)));
-  if (behind.some(({ contact }) => contact === "tooOld")) return `not confirmed by ${names}`;
   if (onlyHere.items > 0) return `${amountText(copies, onlyHere)} only here`;
   if (behind.length > 0) return `waiting for ${names}`;
   return asked.length === members.length ? "up to date" : "up to date with neighbours";
@@ -108,9 +107,9 @@ function copiesText(copies: DataCopies): string {
 
 /** The percentage of this node's files that a member has, by size. It is 100 only if nothing is missing, and null if it cannot say. */
 export function completionOf({ files, bytes }: JoinedFolder, member: Member): number | null {
-  const { lacks, checkedAt, contact } = member;
+  const { lacks, checkedAt } = member;
   if (isUnasked(member)) return null;
-  if (checkedAt === null || contact === "tooOld" || lacks.reason !== undefined) return null;
+  if (checkedAt === null || lacks.reason !== undefined) return null;
   if (isNothing(lacks)) return 100;
   const byCount = lacks.items / Math.max(1, files);
   const share = Math.max(
@@ -123,7 +122,6 @@ export function completionOf({ files, bytes }: JoinedFolder, member: Member): nu
 /** Such as `75%, lacks 1 file (40 MiB); offline`. */
 export function memberText(folder: JoinedFolder, member: Member): string {
   const { contact, lacks } = member;
-  if (contact === "tooOld") return "unconfirmed: its version is too old to answer";
   if (isUnasked(member)) return "not asked: reached through others";
   const percent = completionOf(folder, member);
   // A member that is away may have it from a keeper.

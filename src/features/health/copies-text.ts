@@ -35,7 +35,6 @@ const stateTexts = {
   complete: "lacks nothing",
   behind: "behind",
   unconfirmed: "unconfirmed",
-  tooOld: "unconfirmed (too old)",
 } as const;
 
 export function standingText({ state, lacks }: MemberStanding): string {
@@ -48,7 +47,6 @@ export function ownCopyLines(copies: CopiesSummary | undefined): string[] {
   if (copies === undefined || copies.members.length === 0) return [];
   return Object.entries({
     "Only on this machine": copies.onlyHere,
-    "Not confirmed by any member": copies.unconfirmed,
     "Still to fetch": copies.incoming,
   }).flatMap(([title, parts]) => (parts.length === 0 ? [] : `${title}: ${partsText(parts)}`));
 }

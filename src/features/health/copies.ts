@@ -25,12 +25,9 @@ export function summarizeCopies(
     reports.flatMap((data) => data.holders.map((holder) => ({ ...holder, data }))),
     ({ peer }) => peer,
   );
-  const { onlyHere = [], unconfirmed = [] } = Object.groupBy(reports, ({ holders }) =>
-    holders.some(({ contact }) => contact === "tooOld") ? "unconfirmed" : "onlyHere",
-  );
   return {
-    onlyHere: onlyHere.flatMap((data) => partOf(data, data.onlyHere)),
-    unconfirmed: unconfirmed.flatMap((data) => partOf(data, data.onlyHere)),
+    onlyHere: reports.flatMap((data) => partOf(data, data.onlyHere)),
+    unconfirmed: [],
     incoming: reports.flatMap((data) => partOf(data, data.incoming)),
     members: members.map((member) => {
       const held = holdings.get(member.peer) ?? [];
@@ -56,7 +53,6 @@ function lackOf({ contact, data, lacks, missed }: Holding): Lack {
 }
 
 function stateOf(member: ComparedMember, held: readonly Holding[]): MemberStanding["state"] {
-  if (held.some(({ contact }) => contact === "tooOld")) return "tooOld";
   const lacking = held.filter((holding) => !isNothing(lackOf(holding)));
   if (lacking.length > 0) {
     // a member that is reached through others gets changes without confirming them

@@ -38,7 +38,7 @@ export type DaemonDiagnostics = {
   /** True if this node has dialled a member over a WebSocket, as it does where TCP fails. */
   readonly dialsWeb?: boolean;
   /** Why no member admits this node; undefined if one does. */
-  readonly refusal: HealthProblem | undefined;
+  readonly refusal: Pick<HealthProblem, "message" | "hint"> | undefined;
   /** Peers besides this node that it has heard of: members, or addresses from a ticket. */
   readonly othersKnown: number;
   readonly routingTableSize: number;
@@ -53,8 +53,6 @@ export type DaemonDiagnostics = {
   readonly quotaProblems: readonly string[];
   /** Says which members have versions that cannot work with this node's; empty if none has. */
   readonly incompatible: readonly HealthProblem[];
-  /** True if the legacy handshake is only a fallback, and no member's version needs it. */
-  readonly hasNeedlessFallback?: boolean;
   /** True if another process has written with this node's identity since the daemon started. */
   readonly hasCopy: boolean;
   /** True if the daemon accepts injected faults, as in a testnet. */
@@ -333,7 +331,7 @@ function checkVersions({ incompatible: [problem] }: DaemonDiagnostics): CheckRes
     : fail(problem.message, problem.hint);
 }
 
-function checkHandshake({ counters, hasNeedlessFallback }: DaemonDiagnostics): CheckResult {
+function checkHandshake({ counters }: DaemonDiagnostics): CheckResult {
   const downgrades = counters["net.handshakes_downgraded"];
   if (downgrades !== undefined) {
     return warn(
@@ -341,9 +339,7 @@ function checkHandshake({ counters, hasNeedlessFallback }: DaemonDiagnostics): C
       "look for a proxy or firewall that alters the traffic between members",
     );
   }
-  return hasNeedlessFallback
-    ? ok("all members' versions support the standard handshake")
-    : ok("no downgrade has been detected");
+  return ok("no downgrade has been detected");
 }
 
 function checkDht(daemon: DaemonDiagnostics): CheckResult {

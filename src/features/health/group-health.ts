@@ -41,7 +41,7 @@ export async function groupHealth(
       const { code, message: reason } = toCoterieError(error);
       log.debug("a member did not report its health", { peer, code, reason });
       if (members.isDown(peer)) return { contact: "offline", report: null }; // it was just leaving
-      return { contact: code === "NO_ROUTE" ? "tooOld" : "silent", report: null };
+      return { contact: "silent", report: null };
     }
   };
   const others = asked.flatMap(({ peer, self }) => (self ? [] : peer));
@@ -66,7 +66,6 @@ const predicates: Readonly<Record<MemberCondition, readonly [one: string, many: 
   unhealthy: ["is unhealthy", "are unhealthy"],
   failed: ["has failed", "have failed"],
   silent: ["does not answer", "do not answer"],
-  tooOld: ["is too old to answer", "are too old to answer"],
   offline: ["is offline", "are offline"],
   healthy: ["is healthy", "are healthy"],
 };

@@ -6,7 +6,7 @@ import { wrap } from "../../cli/wrap.ts";
 import { namesText } from "../sync/text.ts";
 import { faultModeText, isFaultMode, withoutFaultMode } from "./fault-mode.ts";
 import {
-  conditionText,
+  conditionOf,
   dataTexts,
   inOrder,
   needsAttention,
@@ -76,7 +76,7 @@ export function groupLines(group: GroupHealth, look: PageLayout): string[] {
   const shown = members.length > room ? members.slice(0, room - 1) : members;
   const table = memberColumns(memberNames(members, nameColumns), now);
   const lines = tableLines(table, shown, { tty: true, paint });
-  const hidden = Map.groupBy(members.slice(shown.length), conditionText);
+  const hidden = Map.groupBy(members.slice(shown.length), conditionOf);
   if (hidden.size > 0) {
     const counts = Array.from(hidden, ([text, some]) => `${some.length} ${text}`).join(", ");
     lines.push(`and ${members.length - shown.length} more (${counts}); --verbose lists all`);
@@ -102,7 +102,7 @@ function memberColumns(nameOf: NameOf, now: number): Column<MemberHealth>[] {
     },
     {
       title: "VERDICT",
-      plain: conditionText,
+      plain: conditionOf,
       human: (member) => verdictText(member, now),
       style: verdictStyle,
     },

@@ -7,6 +7,9 @@ import { sumOf } from "../../durability/amount.ts";
 import type { DataReport } from "../../durability/auditor.ts";
 import { publicDhtAdvice } from "../../host/net/public-dht/causes.ts";
 import type { LinkFaults } from "../../host/net/types.ts";
+import { oldestRelease } from "../../core/versions.ts";
+import type { MemberView } from "../../membership/members.ts";
+import { runsVersionBefore } from "../../membership/versions.ts";
 import type { FeatureContext, Gauge } from "../feature.ts";
 import { memberName } from "../namespace-errors.ts";
 import type { Problem } from "../problem.ts";
@@ -130,7 +133,9 @@ export function refusalOf({
   admission,
   daemon,
   net,
-}: Pick<FeatureContext, "admission" | "daemon" | "net">): HealthProblem | undefined {
+}: Pick<FeatureContext, "admission" | "daemon" | "net">):
+  | Pick<HealthProblem, "message" | "hint">
+  | undefined {
   if (admission.isAdmitted) return undefined;
   const { refusal } = admission;
   if (refusal !== undefined) return { message: refusal.message, hint: refusal.hint ?? "" };
@@ -174,6 +179,12 @@ export function memberFacts({
   const own = net.protocolVersion(net.self);
   const { seen, reportedBy } = net.duplicates();
   const faults = net.linkFaults();
+  // A laptop in a drawer is no problem until it is started.
+  const isRefused = ({ peer, status, connected }: MemberView): boolean =>
+    !connected &&
+    runsVersionBefore(members, peer, oldestRelease) &&
+    (status !== "offline" || net.wasRefusedAsTooOld(peer));
+  const refused = new Map(listed.filter(isRefused).map(({ peer, version }) => [peer, version]));
   const others = listed.map(({ peer, status, connected }) => ({
     peer,
     name: nameOf(peer),
@@ -182,7 +193,8 @@ export function memberFacts({
     linkFault: linkFaultOf(faults, peer),
     outOfSyncForMs: node.outOfSyncForMs(peer),
     stuckForMs: node.stuckForMs(peer),
-    isIncompatible: (net.protocolVersion(peer) ?? own) !== own,
+    isIncompatible: refused.has(peer) || (net.protocolVersion(peer) ?? own) !== own,
+    oldRelease: refused.get(peer),
     runsTwice: seen.includes(peer),
     seesUsTwice: reportedBy.includes(peer),
   }));
@@ -240,7 +252,7 @@ export function healthGauges(context: FeatureContext): Gauge[] {
 
 function copyGauges({ onlyHere, members }: CopiesSummary, wallMs: number): Gauge[] {
   const { items, bytes, oldestAt = wallMs } = sumOf(onlyHere.map(({ amount }) => amount));
-  const states = { inSync: 0, complete: 0, behind: 0, unconfirmed: 0, tooOld: 0 };
+  const states = { inSync: 0, complete: 0, behind: 0, unconfirmed: 0 };
   for (const { state } of members) states[state]++;
   return [
     {

@@ -11,6 +11,7 @@ import { problemView } from "./status-problems.ts";
 import { clockProblem } from "./clock-problem.ts";
 import { humanDuration, plural, sentence, shortPeerId } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
+import { version } from "../../host/system.ts";
 import type { PeerId } from "../../core/ports.ts";
 import { stuckMsMax } from "../../reconciliation/agreement.ts";
 import type { MemberStatus } from "../../membership/effects.ts";
@@ -29,8 +30,10 @@ export type OtherMember = {
   readonly outOfSyncForMs: number | undefined;
   /** See `Agreement.stuckForMs`. */
   readonly stuckForMs?: number;
-  /** True if it speaks another version of the sync protocol than this node. */
+  /** True if it speaks another version of the sync protocol than this node, or has `oldRelease`. */
   readonly isIncompatible?: boolean;
+  /** What it last ran, if this node refuses that release. */
+  readonly oldRelease?: string | undefined;
   /** See `Duplicates`. */
   readonly runsTwice?: boolean;
   readonly seesUsTwice?: boolean;
@@ -40,7 +43,7 @@ export type OtherMember = {
 
 export type NodeFacts = {
   /** Why this node is not a member; undefined if it is one. */
-  readonly refusal: HealthProblem | undefined;
+  readonly refusal: Pick<HealthProblem, "message" | "hint"> | undefined;
   readonly writable: boolean;
   readonly clock: { readonly offsetMs: number | null; readonly neighbours: number };
   readonly quotaProblems: readonly string[];
@@ -111,9 +114,9 @@ function ownProblems(facts: NodeFacts): Problem[] {
       ),
     );
   }
-  const [incompatible] = incompatibleMembers(others);
-  if (isAlone(others) && incompatible !== undefined) {
-    found.push({ ...incompatible, severity: "error" });
+  const incompatible = incompatibleMembers(others);
+  if (isAlone(others) && incompatible.length > 0) {
+    for (const problem of incompatible) found.push({ ...problem, severity: "error" });
   } else if (isAlone(others)) {
     const absent = others.length + offline;
     const nobody = absent === 1 ? "the other member is not" : `none of the ${absent} others is`;
@@ -205,11 +208,26 @@ function stuckMembers(others: readonly OtherMember[]): Problem[] {
 
 /** Members whose versions cannot work with this node's. */
 export function incompatibleMembers(others: readonly OtherMember[]): Problem[] {
-  return problemOf(
-    "MEMBER_INCOMPATIBLE",
-    others.filter(({ isIncompatible }) => isIncompatible),
-    ["runs a version", "run versions"].map((run) => `${run} that cannot work with this node's`),
-    "install the same version on all members; to see their versions, run: coterie members",
+  const incompatible = others.filter(({ isIncompatible }) => isIncompatible);
+  return [...Map.groupBy(incompatible, ({ oldRelease }) => oldRelease)].flatMap(([release, some]) =>
+    release === undefined
+      ? problemOf(
+          "MEMBER_INCOMPATIBLE",
+          some,
+          ["runs a version", "run versions"].map(
+            (run) => `${run} that cannot work with this node's`,
+          ),
+          "install the same version on all members; to see their versions, run: coterie members",
+        )
+      : problemOf(
+          "MEMBER_INCOMPATIBLE",
+          some,
+          ["its", "their"].map(
+            (whose) =>
+              `last ran ${release}, which this node no longer talks to; ${whose} data is kept`,
+          ),
+          `install Coterie ${version} there, then run: coterie down; coterie up --detach`,
+        ),
   );
 }
 
@@ -301,10 +319,9 @@ function knownAgreement(
   const those = (state: MemberStanding["state"]): OtherMember[] =>
     alive.filter((member) => !isOutOfSync(member) && states.get(member.peer) === state);
   const [agreeing, behind] = [those("inSync").length, those("behind")];
-  const tooOld = clauseOf(those("tooOld"), ["is too old to confirm", "are too old to confirm"]);
   const living = `${share(alive.length + 1, total)} ${alive.length === 0 ? "is" : "are"} alive`;
-  if (own.length > 0) return [living, ...own, ...tooOld];
-  const rest = [...clauseOf(behind, ["is behind", "are behind"]), ...tooOld];
+  if (own.length > 0) return [living, ...own];
+  const rest = clauseOf(behind, ["is behind", "are behind"]);
   const isKnown = agreeing + behind.length + alive.filter(isOutOfSync).length === alive.length;
   if (isKnown) return [`${share(agreeing + 1, total)} agree`, ...rest];
   if (agreeing > 0) return [`${living}, ${agreeing + 1} are known to agree`, ...rest];

@@ -5,7 +5,7 @@ import { withoutFaultMode } from "./fault-mode.ts";
 import type { MemberHealth } from "./schema.ts";
 
 /** How a member that was asked is, in the order in which `status --all` lists them. */
-const conditions = ["unhealthy", "failed", "silent", "tooOld", "healthy", "offline"] as const;
+const conditions = ["unhealthy", "failed", "silent", "healthy", "offline"] as const;
 export type MemberCondition = (typeof conditions)[number];
 
 export function conditionOf({ contact, report, status }: MemberHealth): MemberCondition {
@@ -28,18 +28,13 @@ export function inOrder(members: readonly MemberHealth[]): MemberHealth[] {
   );
 }
 
-export function conditionText(member: MemberHealth): string {
-  const condition = conditionOf(member);
-  return condition === "tooOld" ? "too old" : condition;
-}
-
 export function verdictText(member: MemberHealth, now: number): string {
   const { contact, lastHeardAt, report } = member;
   const problems = withoutFaultMode(report?.problems);
   if (report?.healthy && problems.length > 0) return plural(problems.length, "warning");
-  if (contact !== "offline" || lastHeardAt === null) return conditionText(member);
+  if (contact !== "offline" || lastHeardAt === null) return conditionOf(member);
   const largestUnit = humanDuration(Math.max(0, now - lastHeardAt)).split(" ", 2);
-  return [conditionText(member), ...largestUnit].join(" ");
+  return [conditionOf(member), ...largestUnit].join(" ");
 }
 
 export function verdictStyle(member: MemberHealth): Style {

@@ -13,7 +13,7 @@ import { allProblems, verdictOf } from "./health.ts";
 import { healthLimits } from "./limits.ts";
 import { MemberReport } from "./schema.ts";
 
-export const reportProtocol = { purpose: "/coterie/health/1.0.0", since: "0.3.0" };
+export const reportProtocol = { purpose: "/coterie/health/1.0.0" };
 
 const fixElsewhere = "on that machine, run: coterie status";
 
@@ -33,8 +33,8 @@ export async function reportFor(context: FeatureContext, peer: PeerId): Promise<
   const facts = healthFacts(context, await node.durability.refresh());
   const all = allProblems(facts).map((each) => (peer === net.self ? each : redact(each, peer)));
   const { healthy, summary } = verdictOf(facts, all);
-  const { onlyHere, unconfirmed } = facts.copies;
-  const otherwise = onlyHere.length + unconfirmed.length > 0 ? "unconfirmed" : "copied";
+  const { onlyHere } = facts.copies;
+  const otherwise = onlyHere.length > 0 ? "unconfirmed" : "copied";
   return {
     healthy,
     summary: cut(summary),

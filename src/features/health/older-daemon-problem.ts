@@ -1,9 +1,9 @@
 /**
- * Lets `status` and `doctor` warn of a daemon that is older than the command. Releases up to 0.7.0 do not report that themselves, and
- * no daemon notices a version that is installed in another directory.
+ * Lets `status` and `doctor` warn of a daemon that is older than the command. No daemon notices a version that is installed in
+ * another directory.
  */
 import type { Client } from "../../client/client.ts";
-import { isOlder, upgradeHint } from "../../compat/older-daemon.ts";
+import { isOlder, upgradeHint } from "../../cli/older-daemon.ts";
 import { type Problem, warning } from "../problem.ts";
 import { checksOf } from "../reporting.ts";
 import type { Doctor, Health, Status } from "./schema.ts";

@@ -14,7 +14,6 @@ import { listRegisters, registerKeyRef } from "../../crdt/register.ts";
 import type { FeatureContext, DoctorCheckResult } from "../feature.ts";
 import { memberCalls } from "../member-calls.ts";
 import { checksOf } from "../reporting.ts";
-import { runsVersionBefore } from "../../membership/versions.ts";
 import { checkedCodes, runDoctor } from "./doctor.ts";
 import { groupHealth } from "./group-health.ts";
 import { currentHealth, memberFacts, nodeProblems, refusalOf } from "./health-facts.ts";
@@ -158,14 +157,6 @@ function hasCopy({ clock, identity, state }: FeatureContext, startedMs: number):
     });
 }
 
-/** Offline members count, and so do those whose version is unknown. */
-function hasNeedlessFallback({ clock, config, members }: FeatureContext): boolean {
-  const others = members.list(clock.wallMs()).filter(({ self }) => !self);
-  const isNew = ({ peer }: (typeof others)[number]): boolean =>
-    members.metadata(peer)?.version !== undefined && !runsVersionBefore(members, peer, "0.3.0");
-  return config().network.handshake === "both" && others.length > 0 && others.every(isNew);
-}
-
 /** Those of the node, then those of the features. */
 async function runChecks(context: FeatureContext, startedMs: number): Promise<DoctorCheckResult[]> {
   const { clock, daemon, members, metrics, net, node, paths, state } = context;
@@ -191,7 +182,6 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
       writable: node.writable,
       quotaProblems: quotaProblems(context),
       incompatible: incompatibleMembers(memberFacts(context).others).map(problemView),
-      hasNeedlessFallback: hasNeedlessFallback(context),
       hasCopy: hasCopy(context, startedMs),
       faultsEnabled: daemon.faultsEnabled,
       pendingSettings: daemon.pendingSettings?.(),

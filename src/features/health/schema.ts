@@ -21,14 +21,13 @@ const Severity = Type.Enum(["error", "warning"], {
   description: "an error makes a node unhealthy",
 });
 
-/** Daemons before 0.3.0 send only `message` and `hint`. */
 export const HealthProblem = Type.Object(
   {
-    code: Type.Optional(Type.String({ description: "stable, such as FOLDER_STOPPED" })),
-    severity: Type.Optional(Severity),
+    code: Type.String({ description: "stable, such as FOLDER_STOPPED" }),
+    severity: Severity,
     message: Type.String(),
-    fix: Type.Optional(Type.String({ description: "what to do about it" })),
-    hint: Type.String({ description: "the same as fix" }),
+    fix: Type.String({ description: "what to do about it" }),
+    hint: Type.String({ description: "deprecated: use fix", deprecated: true }),
   },
   { title: "HealthProblem" },
 );
@@ -43,7 +42,7 @@ export type DataPart = Static<typeof DataPart>;
 const MemberStanding = Type.Object({
   peerId: Type.String(),
   name: Type.String(),
-  state: Type.Enum(["inSync", "complete", "behind", "unconfirmed", "tooOld"], {
+  state: Type.Enum(["inSync", "complete", "behind", "unconfirmed"], {
     description: "complete: it lacks nothing, but this node may",
   }),
   lacks: Type.Array(DataPart, { description: "what it has not confirmed" }),
@@ -54,7 +53,8 @@ const CopiesSummary = Type.Object(
   {
     onlyHere: Type.Array(DataPart),
     unconfirmed: Type.Array(DataPart, {
-      description: "only here, unless a member that is too old to confirm it has it",
+      description: "deprecated: always empty",
+      deprecated: true,
     }),
     incoming: Type.Array(DataPart, { description: "what this node has yet to fetch" }),
     members: Type.Array(MemberStanding, { description: "all others" }),
@@ -254,8 +254,8 @@ const MemberHealth = Type.Object({
   name: Type.String(),
   self: Type.Boolean(),
   status: Type.Enum(["alive", "suspect", "failed", "offline"]),
-  contact: Type.Enum(["online", "offline", "silent", "tooOld"], {
-    description: "silent: it gave no valid answer in time; tooOld: its version cannot",
+  contact: Type.Enum(["online", "offline", "silent"], {
+    description: "silent: it gave no valid answer in time",
   }),
   version: Type.Union([Type.String(), Type.Null()]),
   lastHeardAt: NullableMs,

@@ -17,8 +17,7 @@ import { sealedStateText } from "../sync/keeper-text.ts";
 import { runnableFix } from "../sync/text.ts";
 import { namesText } from "../sync/text.ts";
 import { copyLines } from "./copies-text.ts";
-import { faultModeText } from "./fault-mode.ts";
-import { problemsOf } from "./status-problems.ts";
+import { faultModeText, withoutFaultMode } from "./fault-mode.ts";
 import { summaryStyle } from "./summary-style.ts";
 
 const titleColumns = 10;
@@ -219,7 +218,7 @@ export function statusPage(
   const deleted = deletedDirectoryText(status.folders?.list ?? [], look.now);
   const admission = health.problems.find(({ code }) => code === "NOT_ADMITTED")?.hint;
   const lines = [
-    ...problemsOf(health, status).map(({ message }) => line("warning", runnable(message))),
+    ...withoutFaultMode(health.problems).map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),
     ...statusRows(status, lastEqual).map(({ title, text }) =>
       truncate(line(title, text), look.columns),

@@ -10,10 +10,9 @@ import { joinableText, nextStepText, summaryText } from "../folders/summary-text
 import { quotaText } from "../keepers/text.ts";
 import { runnableFix } from "../sync/text.ts";
 import { ownCopyLines, standingText } from "./copies-text.ts";
-import { withFaultNote } from "./fault-mode.ts";
+import { withFaultNote, withoutFaultMode } from "./fault-mode.ts";
 import type { Health, MemberStanding, Status } from "./schema.ts";
 import type { PageLayout } from "./status-details.ts";
-import { problemsOf } from "./status-problems.ts";
 import { summaryStyle } from "./summary-style.ts";
 
 export type Overview = {
@@ -84,7 +83,7 @@ type MemberRow = {
   readonly member: Member;
   readonly name: string;
   readonly peer: Peer | undefined;
-  /** Undefined for this node, and with an older daemon. */
+  /** Undefined for this node. */
   readonly standing: MemberStanding | undefined;
   readonly condition: Condition;
 };
@@ -217,9 +216,9 @@ function joinableLines({ folders }: Status, { columns, runnable }: Layout): stri
   return text === undefined ? [] : wrap(escapeText(runnable(text)), columns);
 }
 
-function problemLines({ health, status }: Overview, look: Layout): string[] {
+function problemLines({ health }: Overview, look: Layout): string[] {
   const { columns, paint, runnable } = look;
-  const all = problemsOf(health, status);
+  const all = withoutFaultMode(health.problems);
   if (all.length === 0) return [];
   const lines = all
     .slice(0, problemsMax)

@@ -2,8 +2,8 @@
 import { humanDuration, plural } from "../../cli/format.ts";
 import { limits } from "../../core/limits.ts";
 import { type Problem, published, warning, type WarningCode } from "../problem.ts";
-import { faultModeText, withoutFaultMode } from "./fault-mode.ts";
-import type { Health, HealthProblem, Status } from "./schema.ts";
+import { faultModeText } from "./fault-mode.ts";
+import type { HealthProblem, Status } from "./schema.ts";
 
 /** A warning is shown when no more namespaces than this can be created. */
 const namespacesLeftMin = limits.namespacesMax / 8;
@@ -19,18 +19,6 @@ type Figures = {
 
 export function problemView({ code, severity, message, fix }: Problem): HealthProblem {
   return { code, severity, message, fix, hint: fix };
-}
-
-/** The most severe first. A verdict without `copies` is that of a daemon before 0.3.0, and lacks most problems. */
-export function problemsOf({ problems, copies }: Health, status: Status): HealthProblem[] {
-  if (copies !== undefined) return withoutFaultMode(problems);
-  const { files, services, hooks, schedules, council, namespaces, folders } = status;
-  const ofFeatures = [files, services, hooks, schedules, council, namespaces, folders]
-    .flatMap((part) => part?.problems ?? [])
-    .map((message) => ({ message, hint: "for the fix, run: coterie doctor" }));
-  const ofState = withoutFaultMode(stateProblems(status));
-  if (status.state.forks > 0) ofState.push(forkWarning([]));
-  return [...problems, ...ofState.map(problemView), ...ofFeatures];
 }
 
 /** `members` are the names of those whose writers forked, as far as they are known. */

@@ -1,8 +1,9 @@
 /** `coterie status`: an overview on a terminal, and the page of details elsewhere. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { parseDurationOption } from "../../cli/options.ts";
-import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { CoterieError } from "../../core/errors.ts";
 import { checkHealth } from "./check-command.ts";
 import type { Status } from "./schema.ts";
 import { detailLines, statusPage } from "./status-details.ts";
@@ -62,14 +63,8 @@ async function showStatus(
   return out.json ? out.printJson(await view.json()) : out.write(textOf(await view.lines()));
 }
 
-/** With the verdict, unless the daemon is older than 0.3.0 and refuses the parameter. */
-async function requestStatus({ client }: CommandContext): Promise<Status> {
-  try {
-    return await client.request("GET /v1/status", { query: { verdict: true } });
-  } catch (error) {
-    if (toCoterieError(error).code !== "BAD_REQUEST") throw error;
-    return client.request("GET /v1/status");
-  }
+function requestStatus({ client }: CommandContext): Promise<Status> {
+  return client.request("GET /v1/status", { query: { verdict: true } });
 }
 
 function ownView(call: CommandContext, verbose: boolean): StatusView {
@@ -136,6 +131,6 @@ async function watchStatus(
       const lines = (await view.lines()).slice(0, out.rows - 1);
       await out.write(`${cursorHome}${textOf(lines, clearLineEnd)}${clearToEnd}`);
     }
-    await new Promise((resolve) => setTimeout(resolve, intervalMs));
+    await sleep(intervalMs);
   }
 }

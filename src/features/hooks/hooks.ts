@@ -150,13 +150,8 @@ export class Hooks {
     });
   }
 
-  /** Releases before 0.8.0 read only version 1. They would run a hook with tags for every member. */
   #save(): Promise<void> {
-    const runners = [...this.#runners.values()];
-    const isNew = runners.some(
-      ({ settings }) => settings.tags || settings.event === "member-updated",
-    );
-    return this.#file.write(runners, isNew ? 2 : 1);
+    return this.#file.write([...this.#runners.values()], 2);
   }
 
   #start(name: string, settings: HookSettings, position: string | undefined): HookRunner {

@@ -129,7 +129,7 @@ export type SubmitterLine = Static<typeof SubmitterLine>;
 export const WorkerLine = Type.Object({
   /** The answer to `list`: all attempts of this submitter. A line for each of them follows, and then the first offer. */
   attempts: Type.Optional(Type.Array(Id)),
-  /** Beside `attempts`. Workers up to 0.7.0 do not say it, and ignore `keepsOutput`. */
+  /** Beside `attempts`. Without it, 0.8.0 gives up the output of a cancelled job. */
   canKeepOutput: Type.Optional(Type.Boolean()),
   attempt: Type.Optional(AttemptReport),
   offer: Type.Optional(Offer),

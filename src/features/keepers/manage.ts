@@ -5,7 +5,6 @@ import type { PeerId } from "../../core/ports.ts";
 import { isNothing } from "../../durability/amount.ts";
 import type { ReasonCode } from "../../durability/reasons.ts";
 import { quote } from "../../host/platform/shell.ts";
-import { runsVersionBefore } from "../../membership/versions.ts";
 import { keeperPrefix, type Policy, rulePrefix } from "../../scopes/policy.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { LossContext } from "../losses/holder-losses.ts";
@@ -31,7 +30,6 @@ import { copyOf, listCopies } from "./views.ts";
 type KeeperContext = ManageContext & ViewContext;
 export type RemovalContext = KeeperContext & LossContext & Pick<FeatureContext, "members">;
 
-const since = "0.8.0";
 /** How long `add` waits for the keeper's first answer, and other commands for a connection or for the rules to reach it. */
 const firstAnswerMs = 3_000;
 const patienceMs = 20_000;
@@ -74,11 +72,6 @@ function checkCanKeep(context: KeeperContext, policy: Policy, peer: PeerId): voi
       `${member} has a readable copy of ${name}`,
       `choose another member, or run there: coterie namespace purge ${quote(`@${policy.genesis.name}`)}`,
     );
-  if (runsVersionBefore(context.node.members, peer, since))
-    conflict(
-      `${member} runs a version before ${since}, which cannot keep sealed copies`,
-      "upgrade Coterie there",
-    );
   if (readersOf(policy).filter((reader) => reader !== peer).length > keeperLimits.readersMax)
     conflict(
       `more than ${keeperLimits.readersMax} members have access to ${name}`,
@@ -116,7 +109,7 @@ export async function addKeeper(
         ...(historyMs !== undefined && { historyMs }),
       },
     },
-    // Earlier releases know only this.
+    // The policy of 0.8.0 needs this rule as well.
     { scope: policy.id, name: rulePrefix + peer, fields: { access: "none" } },
   ]);
   keepers.update();

@@ -102,9 +102,7 @@ function* historyProblems(
     .holders()
     .filter(
       (peer) =>
-        policy.accessOf(peer) === "write" &&
-        runsVersionBefore(context.node.members, peer, "0.9.0") &&
-        !runsVersionBefore(context.node.members, peer, "0.8.0"),
+        policy.accessOf(peer) === "write" && runsVersionBefore(context.node.members, peer, "0.9.0"),
     );
   if (old.length === 0) return;
   const names = namesText(old.map((peer) => distinctName(context, peer)));

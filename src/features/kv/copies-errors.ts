@@ -14,7 +14,6 @@ const contactTexts: Readonly<Record<Contact, string>> = {
   online: "has not confirmed it",
   offline: "is offline",
   silent: "does not answer",
-  tooOld: "is too old to confirm",
 };
 
 export function tooFewCopiesError(

@@ -23,7 +23,6 @@ import {
   prefixOption,
 } from "../../cli/options.ts";
 import type { Output } from "../../cli/output.ts";
-import { isMissingRoute } from "../../compat/older-daemon.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
@@ -154,23 +153,14 @@ async function appendLines(
   else out.noteOnTerminal(`appended ${plural(written, "line")}`);
 }
 
-/** Returns the result of the last request. A daemon of 94175fe takes one item at a time. */
-async function appendItems(
+function appendItems(
   client: CommandContext["client"],
   log: { readonly ns: string; readonly key: string },
   items: readonly ValueInput[],
-): Promise<WriteResult | undefined> {
+): Promise<WriteResult> {
   const bytes = Buffer.concat(items.flatMap((item) => [item.bytes, lineFeed]));
-  try {
-    const body = valueBody({ kind: items[0]!.kind, bytes });
-    return await client.request("POST /v1/log/{ns}/{key}/lines", { ...log, ...body });
-  } catch (error) {
-    if (!isMissingRoute(error)) throw error;
-  }
-  let last: WriteResult | undefined;
-  for (const item of items)
-    last = await client.request("POST /v1/log/{ns}/{key}", { ...log, ...valueBody(item) });
-  return last;
+  const body = valueBody({ kind: items[0]!.kind, bytes });
+  return client.request("POST /v1/log/{ns}/{key}/lines", { ...log, ...body });
 }
 
 /** The lines of each chunk. Not by `node:readline`, which decodes them and also splits at other characters. Throws `TOO_LARGE`. */

@@ -8,7 +8,7 @@ import type { Client } from "../../client/client.ts";
 import { type PinnedNamespace, pinNamespace } from "../pin-namespace.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { AwarenessLink } from "./awareness-link.ts";
-import { type DocWait, waitForAnswers, waitForRest, waitForUpgrade } from "./doc-wait.ts";
+import { type DocWait, waitForAnswers, waitForRest } from "./doc-wait.ts";
 import { LogMirror } from "./log-mirror.ts";
 import type { RoomEvent } from "../../api/log-schema.ts";
 import type { LogItemView, LogTail } from "./routes.ts";
@@ -263,7 +263,7 @@ export class DocProvider {
     if (isEmpty && this.#ifEmpty === "wait") this.#ifEmpty = "search";
     if (isEmpty) this.#receive(session, []);
     let isOpen = false;
-    for await (const { item, seat, presence, awaited } of this.#events(session, isEmpty)) {
+    for await (const { item, seat, presence, awaited } of this.#events(session)) {
       target.signal.throwIfAborted();
       if (seat !== undefined) this.#takeSeat(session, seat);
       if (presence !== undefined) this.#link?.receive(presence);
@@ -279,24 +279,10 @@ export class DocProvider {
     }
   }
 
-  /** A daemon before 0.6.0 has no rooms, and streams only the log. */
-  async *#events(session: Session, isEmpty: boolean): AsyncGenerator<RoomEvent> {
+  #events({ lost: { signal } }: Session): AsyncIterable<RoomEvent> {
     const { node, ns, key } = this.#target;
-    const target = { ns, key, signal: session.lost.signal };
-    try {
-      const query = this.#ifEmpty === "search" ? ({ search: "ask" } as const) : {};
-      yield* node.client.stream("GET /v1/room/{ns}/{key}", { ...target, query });
-      return;
-    } catch (error) {
-      if (toCoterieError(error).code !== "NO_ROUTE") throw error;
-    }
-    target.signal.throwIfAborted();
-    if (this.#ifEmpty === "search") this.#ifEmpty = "wait";
-    if (isEmpty && this.#ifEmpty === "wait") this.#setWaiting(session, waitForUpgrade);
-    else if (isEmpty) this.#receive(session, []);
-    const input = { ...target, query: { tail: 1 } };
-    for await (const item of node.client.stream("GET /v1/log/{ns}/{key}/follow", input))
-      yield { item };
+    const query = this.#ifEmpty === "search" ? ({ search: "ask" } as const) : {};
+    return node.client.stream("GET /v1/room/{ns}/{key}", { ns, key, signal, query });
   }
 
   #takeSeat({ lost: { signal } }: Session, seat: string): void {

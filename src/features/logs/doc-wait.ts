@@ -3,7 +3,7 @@ import type { AwaitedMember } from "../../api/log-schema.ts";
 
 export type DocWait = {
   /** `incomplete`: the log has items, but none that Yjs can apply yet. */
-  readonly reason: "members" | "incomplete" | "daemonTooOld";
+  readonly reason: "members" | "incomplete";
   readonly members: readonly AwaitedMember[];
   /** For showing to the user. */
   readonly message: string;
@@ -14,7 +14,6 @@ const reasonTexts = {
   asking: "being asked",
   unreachable: "unreachable",
   syncing: "syncing",
-  tooOld: "needs an upgrade",
 };
 
 function namesOf(members: readonly AwaitedMember[]): string {
@@ -36,11 +35,4 @@ export const waitForRest: DocWait = {
   reason: "incomplete",
   members: [],
   message: "waiting for the rest of the document",
-};
-
-export const waitForUpgrade: DocWait = {
-  reason: "daemonTooOld",
-  members: [],
-  message:
-    "the daemon lacks the document, and is too old to ask other members; upgrade it to 0.6.0 or later",
 };

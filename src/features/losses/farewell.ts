@@ -25,7 +25,6 @@ export type Farewell = {
 
 export const yesHelp = "do not ask, even if data would lose its last copy";
 
-const tooOld = unchecked("the running daemon is too old");
 const isKnown = ({ risk }: Loss): boolean => risk !== "unchecked";
 
 /** The farewell itself reports these better. */
@@ -52,7 +51,7 @@ export async function findLosses(
   } catch (error) {
     const { code, message } = toCoterieError(error);
     if (refusals.includes(code)) return [];
-    return [code === "NO_ROUTE" ? tooOld : unchecked(message)];
+    return [unchecked(message)];
   }
 }
 
@@ -114,7 +113,8 @@ export async function revoke<T extends Partial<Losses>>(
   const folderCaveat = "not covered: .git and ignored files in folders, which are never copied";
   const shown = found.some(isKnown) ? found : [];
   await warnOrAsk(call, { ...revocation, folderCaveat, losses: shown, recheck: find });
-  const { losses = [tooOld], ...result } = await revocation.apply();
+  const { losses = [unchecked("the running daemon is too old")], ...result } =
+    await revocation.apply();
   const seen = new Set(shown.map(({ message }) => message));
   const added = losses.filter(({ message }) => !seen.has(message));
   await warnOrAsk(call, { ...revocation, folderCaveat, losses: added, yes: true });

@@ -2,7 +2,7 @@
 import { isNothing } from "../../durability/amount.ts";
 import type { Loss } from "./loss-schema.ts";
 import type { DataCopies } from "../sync/schema.ts";
-import { dataTitle, lackText, namesText } from "../sync/text.ts";
+import { dataTitle, lackText } from "../sync/text.ts";
 
 export function lossOf(
   { kind, name }: Pick<Loss, "kind" | "name">,
@@ -40,19 +40,11 @@ export function withLosses<T extends object>(
 /** What would be lost with this node's copies. `lead` follows the name in each message. */
 export function lossesOf(copies: readonly DataCopies[], lead = ""): Loss[] {
   return copies.flatMap((data) => {
-    const { onlyHere: amount, members } = data;
+    const { onlyHere: amount } = data;
     if (isNothing(amount)) return [];
     if (amount.items === 0)
       return lossOf(data, "unchecked", `${lead}not checked: ${amount.reason}`);
     const what = [lackText(data, amount), amount.reason].filter(Boolean).join("; ");
-    const old = members.filter(({ contact }) => contact === "tooOld").map(({ name }) => name);
-    return old.length === 0 || amount.reason !== undefined
-      ? lossOf(data, "lastCopy", `${lead}only this machine has ${what}`, amount)
-      : lossOf(
-          data,
-          "unconfirmed",
-          `${lead}${namesText(old)} must be upgraded to confirm ${what}`,
-          amount,
-        );
+    return lossOf(data, "lastCopy", `${lead}only this machine has ${what}`, amount);
   });
 }

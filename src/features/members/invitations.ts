@@ -24,7 +24,6 @@ import { hasUntrustedTag } from "../../trust/untrusted.ts";
 import type { FeatureContext } from "../feature.ts";
 import { requireIssuer } from "./ranks.ts";
 import { grantedTags, parseTags } from "./tags.ts";
-import { checkEnforced } from "./untrusted.ts";
 
 const expiresMsDefault = 24 * 3_600_000;
 
@@ -46,7 +45,8 @@ const InviteQuery = Type.Object(
     ),
     allowOlder: Type.Optional(
       Type.Boolean({
-        description: "with untrusted: invites even if members run a release that ignores it",
+        description: "deprecated: it has no effect",
+        deprecated: true,
       }),
     ),
     tag: Type.Optional(
@@ -118,7 +118,6 @@ async function invite(context: InvitationContext, query: InviteQuery): Promise<I
   const secret = random.bytes(invitationSecretBytes);
   const ticket = ticketWith(context, secret);
   const tags = grantedTags(parseTags(query.tag ?? []), untrusted);
-  if (untrusted && query.allowOlder !== true) checkEnforced(context);
   const signedAtMs = clock.wallMs();
   const invitation = signInvitation(issuer, {
     subject: identityFromSeed(secret).publicKey,

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanDuration, shortPeerId } from "../../cli/format.ts";
@@ -41,7 +42,7 @@ async function ping(
   const startedMs = performance.now();
   const pings: Ping[] = [];
   while (pings.length < count) {
-    if (pings.length > 0) await new Promise((resolve) => setTimeout(resolve, intervalMs));
+    if (pings.length > 0) await sleep(intervalMs);
     const needsAddress = address !== undefined && pings.every((one) => "error" in one);
     const result = await pingOnce(call, { member, ...(needsAddress && { address }) });
     pings.push(result);
@@ -78,9 +79,7 @@ async function failedPathsTo({ client }: CommandContext, member: string): Promis
   try {
     return (await client.request("GET /v1/failed-paths", { query: { member } })).failedPaths;
   } catch (error) {
-    const { code } = toCoterieError(error);
-    if (code === "NO_ROUTE") return []; // The daemon is older than 0.4.0.
-    if (code === "NOT_FOUND") return []; // The peer has not joined yet.
+    if (toCoterieError(error).code === "NOT_FOUND") return []; // The peer has not joined yet.
     throw error;
   }
 }

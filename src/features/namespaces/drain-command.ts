@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, plural } from "../../cli/format.ts";
 import { ProgressLine } from "../../cli/output.ts";
@@ -22,7 +23,7 @@ export async function drain(
         throw new CoterieError("TIMEOUT", `${left}; draining continues in the background`);
       }
       line.show(() => left);
-      await new Promise((resolve) => setTimeout(resolve, pollMs));
+      await sleep(pollMs);
       state = await client.request("GET /v1/placement");
     }
   } finally {

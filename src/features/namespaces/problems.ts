@@ -127,9 +127,7 @@ function* differencesFrom(
 ): Generator<Problem> {
   const name = `@${policy.genesis.name}`;
   const member = memberName(context, peer);
-  const hint = policy.legacyHolders().includes(peer)
-    ? `upgrade Coterie on ${member}: versions before 0.5.0 keep deletions that others have collected`
-    : "run coterie doctor on both machines";
+  const hint = "run coterie doctor on both machines";
   if (sync.runner.stuckForMs(peer) > stuckMsMax) {
     const message = `${member} is connected, but its copy of ${name} cannot get in sync with this node's`;
     yield failure("NAMESPACE_OUT_OF_SYNC", message, hint);

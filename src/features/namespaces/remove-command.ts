@@ -60,7 +60,7 @@ function printConsequences(call: CommandContext, removal: NamespaceRemoval): voi
 function* wayBack(call: CommandContext, removal: NamespaceRemoval): Generator<string> {
   if (!isUndoable(removal)) return;
   const { name, holders, retentionMs = 0 } = removal;
-  const older = holders.filter((each) => each.retainsNothing && !each.needsUpgrade);
+  const older = holders.filter((each) => each.retainsNothing);
   const days = plural(Math.round(retentionMs / 86_400_000), "day");
   if (older.length > 0)
     yield `  versions before 0.9.0 delete at once what this node has seen: ${older.map((each) => each.name).join(", ")}`;
@@ -72,8 +72,6 @@ function* consequences(removal: NamespaceRemoval): Generator<string> {
   const { name, id, creator, holders, keepers, values, bytes, isFolder } = removal;
   const names = (some: typeof holders): string => some.map((each) => each.name).join(", ");
   const away = uncounted(removal);
-  const savingLess = away.filter(({ savesOnlyOwn, needsUpgrade }) => savesOnlyOwn && !needsUpgrade);
-  const older = holders.filter(({ needsUpgrade }) => needsUpgrade);
   const amount =
     values === null ? "all its data" : `${plural(values, "value")} (${humanBytes(bytes ?? 0)})`;
   yield `${name}, created by ${creator}, id ${id.slice(0, 8)}`;
@@ -88,8 +86,4 @@ function* consequences(removal: NamespaceRemoval): Generator<string> {
     yield `  the count leaves out what is only on members that are away or not in sync: ${names(away)}`;
     yield "  they keep those writes until they restore or purge them";
   }
-  if (savingLess.length > 0)
-    yield `  versions before 0.7.0 save only their own writes: ${names(savingLess)}`;
-  if (older.length > 0)
-    yield `  older versions lose access, but keep their copy until they are upgraded: ${names(older)}`;
 }

@@ -17,8 +17,6 @@ import type { NamespaceRemoval } from "./schema.ts";
 
 export type RemoveContext = ResolverContext & Pick<FeatureContext, "net">;
 
-const followsRemovalsSince = "0.6.0";
-const savesAllUnseenSince = "0.7.0";
 const retainsSince = "0.9.0";
 /** For this node's own copy to go. */
 const waitLimits = { timeoutMs: 10_000, everyMs: 20 };
@@ -103,10 +101,7 @@ function describe(
       name: memberName(context, peerId),
       online: peerId === scopes.self || online.includes(peerId),
       isCounted: present.includes(peerId),
-      savesOnlyOwn:
-        peerId !== scopes.self && runsVersionBefore(members, peerId, savesAllUnseenSince),
-      needsUpgrade:
-        peerId !== scopes.self && runsVersionBefore(members, peerId, followsRemovalsSince),
+      needsUpgrade: false,
       retainsNothing: peerId !== scopes.self && runsVersionBefore(members, peerId, retainsSince),
     })),
     retentionMs: scopes.remover.retentionMs,

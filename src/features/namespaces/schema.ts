@@ -109,10 +109,7 @@ export const NamespaceRemoval = Type.Object(
         isCounted: Type.Optional(
           Type.Boolean({ description: "false if `values` leaves out what only it has" }),
         ),
-        savesOnlyOwn: Type.Optional(
-          Type.Boolean({ description: "its version saves no writes of other members" }),
-        ),
-        needsUpgrade: Type.Boolean({ description: "it keeps its copy until it is upgraded" }),
+        needsUpgrade: Type.Boolean({ description: "deprecated: always false", deprecated: true }),
         retainsNothing: Type.Optional(
           Type.Boolean({ description: "its version keeps no copy for the days of history" }),
         ),

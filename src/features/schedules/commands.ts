@@ -1,4 +1,3 @@
-import { unknownOptionOf } from "../../api/client/write-options.ts";
 import { quote } from "../../host/platform/shell.ts";
 import type { Command } from "../../cli/command.ts";
 import { readForNote } from "../../cli/confirmations.ts";
@@ -205,31 +204,11 @@ async function ls(call: CommandContext): Promise<void> {
   if (list.problem !== undefined) throw unreadableError(list.problem);
 }
 
-const pollMs = 250;
-
-/** Waits in one request, which a draining daemon answers before it stops. */
-async function runToEnd({ client }: CommandContext, name: string): Promise<Schedule> {
-  try {
-    const input = { name, query: { wait: true }, timeoutMs: Infinity };
-    return await client.request("POST /v1/schedules/{name}/runs", input);
-  } catch (error) {
-    if (unknownOptionOf(error) !== "wait") throw error;
-  }
-  // A daemon before 0.7.0 has to be polled.
-  let schedule = await client.request("POST /v1/schedules/{name}/runs", { name });
-  while (schedule.isRunning) {
-    await new Promise((done) => void setTimeout(done, pollMs));
-    const { schedules } = await client.request("GET /v1/schedules");
-    const found = schedules.find((one) => one.name === name);
-    if (found === undefined) throw new CoterieError("ABORTED", `${name} was removed meanwhile`);
-    schedule = found;
-  }
-  return schedule;
-}
-
 async function runNow(call: CommandContext, name: string): Promise<void> {
   const { out } = call;
-  const schedule = await runToEnd(call, name);
+  // It waits in one request, which a draining daemon answers before it stops.
+  const input = { name, query: { wait: true }, timeoutMs: Infinity };
+  const schedule = await call.client.request("POST /v1/schedules/{name}/runs", input);
   if (out.json) await out.printJson(schedule);
   if (schedule.problem !== null) {
     throw new CoterieError("INTERNAL", schedule.problem, {

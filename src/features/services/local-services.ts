@@ -98,7 +98,7 @@ export async function writeLocalServices(
   { exposed, forwards, shares, bindings = {} }: LocalServices,
 ): Promise<void> {
   const file: ServicesFile = {
-    version: 1,
+    version: 2,
     exposures: exposed.map((service) => ({
       name: service.name,
       ...settingsOf(service),
@@ -112,13 +112,6 @@ export async function writeLocalServices(
       bindings: bindings as Record<string, PeerId[]>,
     }),
   };
-  // earlier releases refuse version 2, instead of balancing a forward that is pinned to one member
-  if (
-    file.shares ||
-    file.exposures.some(({ remote }) => remote) ||
-    forwards.some(({ peer }) => peer)
-  )
-    file.version = 2;
   await writeJsonFile(path, file);
 }
 

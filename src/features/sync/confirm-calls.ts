@@ -13,10 +13,8 @@ import {
   callLimits,
   nextMessage,
 } from "../member-calls.ts";
-import { runsVersionBefore } from "../../membership/versions.ts";
 
 const purpose = "/coterie/confirm/1.0.0";
-const since = "0.4.0";
 /** The server waits longer, so it does not close a channel that is about to be used. */
 const idleMs = 5_000;
 
@@ -27,15 +25,14 @@ export class ConfirmCalls implements MemberCalls {
   readonly #audits: MemberCalls;
   readonly #idle = new Map<PeerId, OpenChannel & { readonly cancelClose: () => void }>();
 
-  /** Members without this protocol answer the same questions through `audits`. */
+  /** A member that has no channel left for these calls answers the same questions through `audits`. */
   constructor(context: CallContext, audits: MemberCalls) {
     this.#context = context;
     this.#audits = audits;
   }
 
   async call(peer: PeerId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    const { clock, members } = this.#context;
-    if (runsVersionBefore(members, peer, since)) return this.#audits.call(peer, request, signal);
+    const { clock } = this.#context;
     try {
       return await withDeadline(clock, callLimits.callMsMax, signal, (inTime) =>
         this.#exchange(peer, request, inTime),

@@ -47,8 +47,7 @@ export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): s
 }
 
 function fixThere(member: MemberProgress, kind: string, fixes: Fixes): string | undefined {
-  const { contact, lacks, offers, stallThere } = member;
-  if (contact === "tooOld") return "upgrade Coterie";
+  const { lacks, offers, stallThere } = member;
   const code = stallThere?.code ?? lacks.code ?? (offers?.isLocal ? undefined : offers?.code);
   if (code !== undefined) return fixOf(fixes, code);
   if (!lacks.declined) return undefined;

@@ -69,10 +69,7 @@ export function caveatLines({ data }: SyncProgress, hasNamedMembers: boolean): s
         ? []
         : `${name} keeps no full copy of ${namesText(skipped.map(dataTitle))}`;
     });
-  const old = all.filter(({ contact }) => contact === "tooOld");
-  return old.length === 0
-    ? lines
-    : [...lines, `not counted: ${namesOf(old)} (${contactTexts.tooOld})`];
+  return lines;
 }
 
 /** What no `sync` copies, in one line for each data set and notice. */
@@ -138,7 +135,6 @@ const contactTexts = {
   online: undefined,
   offline: "offline",
   silent: "no answer",
-  tooOld: "too old to confirm; upgrade to 0.3.0",
 };
 
 function situationOf(

@@ -38,8 +38,8 @@ const dataSet = {
 const member = {
   peerId: Type.String(),
   name: Type.String(),
-  contact: Type.Enum(["online", "offline", "silent", "tooOld"], {
-    description: "silent: it did not answer; tooOld: its version cannot",
+  contact: Type.Enum(["online", "offline", "silent"], {
+    description: "silent: it did not answer",
   }),
   lacks: Lack,
 };

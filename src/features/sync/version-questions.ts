@@ -12,7 +12,7 @@ import type { FeatureContext } from "../feature.ts";
 import { memberCalls } from "../member-calls.ts";
 import { versionQuestionsMax } from "./limits.ts";
 
-const protocol = { purpose: "/coterie/versions/1.0.0", since: "0.3.0" };
+const protocol = { purpose: "/coterie/versions/1.0.0" };
 
 export type VersionQuestion = { readonly key: string; readonly span: Span };
 

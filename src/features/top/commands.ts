@@ -1,4 +1,5 @@
 /** `coterie top`: members and the node's own figures, refreshed every second. It only reads. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { toCoterieError } from "../../core/errors.ts";
@@ -29,14 +30,12 @@ async function takeSample({ client }: CommandContext): Promise<Sample> {
   return { health, status, members, peers };
 }
 
-const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, intervalMs));
-
 async function top(call: CommandContext): Promise<void> {
   const { out } = call;
   const first = await takeSample(call);
   if (out.json) return out.printJson(first);
   if (out.tty) return new Screen(call, first).run();
-  await pause();
+  await sleep(intervalMs);
   const layout = { columns: 80, rows: Infinity, skipped: 0, paint: out.paint };
   const lines = frame(await takeSample(call), first, layout);
   await out.write(lines.slice(0, -1).join("\n").concat("\n")); // the last line is about keys
@@ -73,7 +72,7 @@ class Screen {
 
   async #refresh(): Promise<never> {
     for (;;) {
-      await pause();
+      await sleep(intervalMs);
       try {
         this.#samples = [await takeSample(this.#call), this.#samples[0]];
         this.#problem = undefined;

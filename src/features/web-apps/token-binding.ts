@@ -11,7 +11,7 @@ import type { TokenInfo, Tokens } from "./tokens.ts";
 export function namespaceIdFor(context: ResolverContext, token: TokenInfo): string | undefined {
   const name = parsePrivateName(token.namespace);
   if (name === undefined || name.setAside !== undefined) return undefined;
-  // A token of an earlier release may have outlived its namespace before the upgrade.
+  // The namespace may have been removed before the token got its id.
   const outlived = context.node.scopes.policies
     .removed()
     .find((each) => hasName(each, name) && timestampMs(each.removal!.position) > token.createdAt);

@@ -10,6 +10,7 @@
  */
 import { closeSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { DatabaseSync } from "node:sqlite";
+import { setTimeout as sleep } from "node:timers/promises";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.ts";
 import { dataDirPaths, type DataDirPaths } from "./data-dir.ts";
 import { addOwnDataDir } from "./own-files.ts";
@@ -93,7 +94,7 @@ async function waitForLock(
     const error = refusal(systemClock.monotonicMs() > giveUpMs);
     if (error !== undefined) throw error;
     // the timers of `systemClock` do not keep the process alive
-    await new Promise((resolve) => setTimeout(resolve, pollMs));
+    await sleep(pollMs);
   }
 }
 

@@ -39,7 +39,7 @@ export function hasPassphrase(paths: DataDirPaths): boolean {
 export async function passphraseOfEnvironment(env = process.env): Promise<string | undefined> {
   const { COTERIE_PASSPHRASE: passphrase, COTERIE_PASSPHRASE_FILE: file } = env;
   if (passphrase !== undefined || file === undefined) return passphrase;
-  const text = await readTextFile(file, { code: "BAD_PASSPHRASE" });
+  const text = await readTextFile(file, { code: "BAD_PASSPHRASE", keepsMark: true });
   if (text === undefined)
     throw new CoterieError("BAD_PASSPHRASE", `${file}: there is no such file`);
   return text.split(/\r?\n/, 1)[0];

@@ -232,6 +232,14 @@ class Libp2pNet implements RunningNet {
     this.#overlay.setPublished(peer, addresses);
   }
 
+  setTooOld(peer: PeerId, isTooOld: boolean): void {
+    this.#overlay.peers.oldReleases.set(peer, isTooOld);
+  }
+
+  wasRefusedAsTooOld(peer: PeerId): boolean {
+    return this.#overlay.peers.oldReleases.wasRefused(peer);
+  }
+
   addressesToPublish(): string[] {
     return publishedAddresses(this.self, this.#ownAddresses());
   }

@@ -4,7 +4,6 @@ export const syncProtocol = "/coterie/sync/1.0.0";
 export const pullProtocol = "/coterie/pull/1.0.0";
 export const scopeProtocol = "/coterie/scope/1.0.0";
 export const probeProtocol = "/coterie/probe/1.0.0";
-/** Releases before 0.3.0 lack it. */
 export const partProtocol = "/coterie/part/1.0.0";
 
 /**

@@ -34,6 +34,8 @@ export interface PeerConnection {
 export type Identification<Connection> = {
   readonly connection: Connection;
   readonly protocols: readonly string[];
+  /** The peer's user agent. */
+  readonly agent?: string | undefined;
   /** The bare address at which the peer sees this end; undefined unless it is plain TCP. */
   readonly observedAddress: string | undefined;
 };

@@ -1,10 +1,11 @@
 /**
  * Earlier releases would take a folder without their lmdb file for an empty store. So each store has such a file with only the row of
- * the schema, which makes them refuse it by name. Layout: see lmdb-file.ts.
+ * the schema, which makes them refuse it by name. Layout: see migrations/lmdb-file.ts.
  */
 import { addChecksum } from "./checksum.ts";
-import { lmdbMagic } from "./lmdb-file.ts";
 
+export const lmdbDataFile = "data.mdb";
+export const lmdbMagic = 0xbeefc0de;
 const pageBytes = 4_096;
 const key = Buffer.from("\x08schema");
 /** The first schema in SQLite. */

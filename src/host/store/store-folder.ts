@@ -19,9 +19,8 @@ import { scanDatabaseFile } from "./database-file.ts";
 import { checkStructure, Database, databaseFile, readUnlessDamaged } from "./database.ts";
 import { listJournals, readJournals, removeJournals, wasFlushed } from "./journal.ts";
 import { KeyFilter } from "./key-filter.ts";
-import { lmdbDataFile, scanLmdbFile } from "./lmdb-file.ts";
 import type { Memtable } from "./memtable.ts";
-import { schemaMarker } from "./schema-marker.ts";
+import { lmdbDataFile, schemaMarker } from "./schema-marker.ts";
 import { hasSeal, readSeal, removeSeal, sealedBytesMin, type Verification } from "./seal.ts";
 import { checkWhole, damageError, storeError, unmigratedError } from "./store-errors.ts";
 import { renameSync } from "../platform/files/rename.ts";
@@ -47,7 +46,7 @@ export const sizeOf = (path: string): number =>
   statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
 /** True if the rows are in the file of an earlier release. Beside a database, one that is no larger than a marker is a damaged marker. */
-function isLmdbStore(folder: string): boolean {
+export function isLmdbStore(folder: string): boolean {
   const [path, marker] = [join(folder, lmdbDataFile), schemaMarker()];
   const size = sizeOf(path);
   if (size > marker.length) return true;
@@ -69,10 +68,7 @@ export function storeBytes(folder: string): number {
 export function prepareStore(folder: string, checked?: CheckedStore): CheckedStore {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   accessSync(folder, constants.W_OK);
-  if (isLmdbStore(folder)) {
-    checkWhole(scanStore(folder)!, lmdbDataFile);
-    throw unmigratedError();
-  }
+  if (isLmdbStore(folder)) throw unmigratedError();
   const file = join(folder, databaseFile);
   if (!existsSync(file)) installDatabase(folder, buildDatabase(folder));
   const found = checked ?? checkStore(folder)!;
@@ -165,16 +161,9 @@ export function installStore(folder: string, builtFolder: string): void {
   installDatabase(folder, built);
 }
 
-/**
- * Calls `visit` with each row that can be read, also of schema 4. Returns undefined if there is no store. Throws `STORE_VERSION` for
- * schema 2, which has no checksums.
- */
+/** Calls `visit` with each row of the database that can be read. Returns undefined if there is none. */
 export function scanStore(folder: string, visit?: RowVisitor): FileScan | undefined {
-  if (!isLmdbStore(folder))
-    return existsSync(join(folder, databaseFile)) ? inspect(folder, visit).scan : undefined;
-  const scan = scanLmdbFile(join(folder, lmdbDataFile), visit)!;
-  if (scan.rows === 0 && scan.damagedRows > 0) throw unmigratedError();
-  return scan;
+  return existsSync(join(folder, databaseFile)) ? inspect(folder, visit).scan : undefined;
 }
 
 function inspect(folder: string, visit?: RowVisitor): CheckedStore {

@@ -15,13 +15,18 @@ import { memberQuotaDivisor } from "../../state/quota.ts";
 import { rosterNamespace } from "../../state/format/statements.ts";
 import { tables } from "../../state/storage/tables.ts";
 import { authorUsages } from "../../state/storage/usage.ts";
+import { migrateSettings } from "../settings.ts";
 import type { MigrationStep, NodeFiles, StoreMigration, Target } from "../step.ts";
 import { admitAuthors, migrateFounderFiles } from "./founder.ts";
 import { movedRoster, signAgain } from "./roster-entries.ts";
 
 export const fromSchema2: MigrationStep = {
   schema: 2,
-  migrateFiles: migrateFounderFiles,
+  migrateFiles(before) {
+    const files = new Map(migrateFounderFiles(before));
+    const [path, text] = ["config.toml", before.get("config.toml")];
+    return text === undefined ? files : files.set(path, migrateSettings({ path, text }));
+  },
   begin: (target) => new Schema2Store(target),
 };
 

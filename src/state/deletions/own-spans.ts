@@ -10,17 +10,16 @@
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter, concatBytes } from "../../core/codec.ts";
 import { writerBytes } from "../../core/ids.ts";
-import type { Row, Store, StoreReader, StoreWriter } from "../../core/ports.ts";
+import type { Row, StoreReader, StoreWriter } from "../../core/ports.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
 import { timestampMs } from "../hybrid-clock.ts";
 import { stateLimits } from "../limits.ts";
-import { putWithNext, readStoreId, storeIdBytes } from "../storage/metadata.ts";
+import { readStoreId, storeIdBytes } from "../storage/metadata.ts";
 import { isRecoverable } from "./recoverable.ts";
 import { metaKey, prefixEnd } from "../storage/tables.ts";
-import { addSpans, encodeVersion, laterSpanName, spansUpTo, versionKey } from "./version-vector.ts";
+import { addSpans, encodeVersion, laterSpanName, spansUpTo } from "./version-vector.ts";
 import type { WriterStamp } from "../write.ts";
 
-const migratedKey = metaKey("spans/1");
 const waitingPrefix = metaKey("spans/1/waiting/");
 
 type Span = {
@@ -113,11 +112,4 @@ export class OwnSpans {
 
 function waitingRows(store: StoreReader): Row[] {
   return [...store.range({ from: waitingPrefix, to: prefixEnd(waitingPrefix) })];
-}
-
-/** Releases up to 0.5.0 vouched for their own writer without a row. That claim becomes its first span, and is never extended. */
-export function migrateOwnSpan(store: Store, writer: Uint8Array | undefined, upTo: bigint): void {
-  if (store.get(migratedKey) !== undefined) return;
-  if (writer !== undefined) putWithNext(store, versionKey(writer), encodeVersion(upTo));
-  putWithNext(store, migratedKey, Uint8Array.of(1));
 }

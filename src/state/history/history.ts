@@ -180,11 +180,6 @@ export class History {
     }
   }
 
-  /** @deprecated Use `versionsOf`. */
-  versions(namespace: string, key: string): Generator<PastEntry> {
-    return this.versionsOf({ namespace, key });
-  }
-
   /** The latest first. It skips to the timestamp `upTo`, except among the rows of version 0.2.0. */
   *versionsOf(name: RegisterName, upTo = timestampMax): Generator<PastEntry> {
     if (!this.isOn) return;

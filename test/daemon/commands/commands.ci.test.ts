@@ -125,7 +125,7 @@ describe("doctor", () => {
       code: 1,
       // The stand-in has version 0.1.0.
       out: expect.stringMatching(
-        /^warn\tclock\t3 s off\tset the clock\nfail\tdisk\tfull\tfree some space\nwarn\thealth\ta newer version is installed.* restart\n$/,
+        /^warn\tclock\t3 s off\tset the clock\nfail\tdisk\tfull\tfree some space\nwarn\thealth\ta newer version is installed.* down; then: .* up .*\n$/,
       ),
     });
     const summary = /free some space.*3 checks: 1 failed \(disk\), 2 with .*\(clock, health\)/s;

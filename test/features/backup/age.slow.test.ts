@@ -18,10 +18,10 @@ async function setUp() {
   writeFileSync(at("key"), `${identity}\n`);
   writeFileSync(at("wrong"), await generateX25519Identity());
   const daemon = await daemonOfTest({ dataDir: at("node") });
-  await daemon.client.kvWrite(
-    "default",
-    ["a", "b", "c", "d"].map((key) => ({ key, value: secret })),
-  );
+  await daemon.client.request("POST /v1/kv/{ns}", {
+    ns: "default",
+    json: { ops: ["a", "b", "c", "d"].map((key) => ({ key, value: secret })) },
+  });
   const [to, key] = [
     ["--recipient", await identityToRecipient(identity)],
     ["--identity", at("key")],
@@ -76,7 +76,7 @@ test("an encrypted export is imported whole or not at all", async () => {
       err: expect.stringContaining(why),
     });
   expect((await coterie(["kv", "import", at("file")], info)).err).toContain("encrypted with age");
-  expect((await client.kvList("default", {})).items).toEqual([]);
+  expect((await client.request("GET /v1/kv/{ns}", { ns: "default" })).items).toEqual([]);
   expect(await coterieJson(["import", "-", ...key], { ...info, input: stdout })).toMatchObject({
     written: 4,
   });

@@ -15,7 +15,7 @@ const fixture = join(import.meta.dirname, "encrypted.backup");
 test("keys stay encrypted through a restore and in scheduled backups", async () => {
   const [dataDir, backups] = [join(temporaryFolder(), "node"), temporaryFolder()];
   const verified = await coterieJson<{ createdAt: number }>(["backup", "--verify", fixture]);
-  expect(verified).toMatchObject({ owner: true });
+  expect(verified).toMatchObject({ encrypted: { owner: true } });
   resumeAfter(verified.createdAt);
   for (const input of ["", "two"]) {
     expect(await coterie(["restore", fixture], { dataDir, input })).toMatchObject({ code: 6 });

@@ -6,7 +6,7 @@ import { decodeUtf8, encodeUtf8 } from "../../../src/core/codec.ts";
 import { mapRegisters } from "../../../src/features/council/proposing/majority.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { metaKeys } from "../../../src/state/storage/metadata.ts";
-import { buildRelease } from "../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../releases/build.ts";
 import { root, until } from "../../support/daemon-process.ts";
 import { inSync, type Laptop, switchOff, switchOn } from "../../support/laptops.ts";
 import { pauseProcess } from "../../support/paused-process.ts";
@@ -105,7 +105,7 @@ test("a swap during which the daemon is killed is unknown, in the library and on
   await ann.run("cas put other v1");
   const route = "PUT /v1/councils/{council}/registers/{key}";
   const { client } = ann.daemon;
-  await client.status(); // The swap reuses this connection.
+  await client.request("GET /v1/status"); // The swap reuses this connection.
   await pauseProcess(bob.daemon.pid);
   const json = { ifValue: "v1", value: "v2" };
   const swaps = Promise.allSettled([
@@ -153,37 +153,14 @@ test("a lease that has expired is not held again after a restart", async (contex
 });
 
 test("an upgrade keeps the vote although the disk is renumbered, and so does a downgrade", async (context) => {
-  const [ann] = await foundCouncil(context, ["ann"], buildRelease("2b4864b"));
+  const [ann] = await foundCouncil(context, ["ann"], buildRelease(lastRelease));
   await ann.stop();
   await renumberDisk(ann);
-  for (const build of [root, buildRelease("2b4864b"), root]) {
+  for (const build of [root, buildRelease(lastRelease), root]) {
     ann.build = build;
     await ann.start(0);
     expect(await deployed(ann)).toBe("v1\n");
     await ann.run("cas put deployed v1");
     await ann.stop();
   }
-});
-
-test("a voter of 0.4.0 votes, is chosen again, and survives a recovery", async (context) => {
-  const [ann, old, cy] = await foundCouncil(context, ["ann", "old", "cy"], buildRelease("2b4864b"));
-  await switchOff(ann, cy);
-  ann.build = cy.build = root;
-  await ann.start(0);
-  await inSync(ann, old);
-  await ann.run("cas swap deployed v1 v2");
-  await old.run("cas swap deployed v2 v3");
-  expect(await ann.run("cas ls")).toMatchObject({ registers: [{ value: "v3" }] });
-  await cy.start(0);
-  await inSync(ann, old, cy);
-  for (const voters of ["ann,cy", "old,cy"]) await ann.run(`council voters main ${voters}`);
-  await cy.stop();
-  expect(await ann.run("council recover main --voters ann,old --yes")).toMatchObject({
-    survivors: ["old"],
-    mayBeStale: false,
-  });
-  await inSync(ann, old);
-  await old.run("cas swap deployed v3 v4");
-  expect(await deployed(ann)).toBe("v4\n");
-  expect(await status(ann)).not.toContain("council main");
 });

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, type TestContext } from "vitest";
-import { buildRelease } from "../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../releases/build.ts";
 import { root, until } from "../../support/daemon-process.ts";
 import { inSync, type Laptop, switchOff, switchOn } from "../../support/laptops.ts";
 import { needsProgram } from "../../support/skipping.ts";
@@ -83,9 +83,9 @@ test("a voter keeps its vote without statx, and when statx returns", async (cont
   await expectVoteAfter(ann);
 });
 
-test("a voter keeps its vote through 0.5.0 and back, and notices a copy from before the upgrade", async (context) => {
-  const [ann] = await foundCouncil(context, ["ann"], buildRelease("db03673"));
-  for (const build of [root, buildRelease("db03673"), root]) {
+test("a voter keeps its vote through the last release and back, and notices a copy from before the upgrade", async (context) => {
+  const [ann] = await foundCouncil(context, ["ann"], buildRelease(lastRelease));
+  for (const build of [root, buildRelease(lastRelease), root]) {
     ann.build = build;
     await expectVoteAfter(ann, "[ -e ../copy ] || cp -a . ../copy");
   }
@@ -93,19 +93,6 @@ test("a voter keeps its vote through 0.5.0 and back, and notices a copy from bef
   shell(ann, "cp -a ../copy/. .");
   await ann.start(0);
   expect(await ann.attempt("cas get deployed")).toMatchObject({ code: 7 });
-});
-
-test("0.5.0 accepts the versions of a recovery, and can recover again", async (context) => {
-  const [ann, bob] = await foundCouncil(context, ["ann", "bob"]);
-  await bob.stop();
-  await ann.run("council recover main --voters ann --yes");
-  ann.build = buildRelease("db03673");
-  await expectVoteAfter(ann);
-  await ann.stop();
-  shell(ann, "cp -a store copy; rm -r store; mv copy store");
-  await ann.start(0);
-  await ann.run("council recover main --voters ann --yes");
-  await ann.run("cas swap deployed v1 v2");
 });
 
 test("a rollback that no file reveals is reported with its consequences", async (context) => {

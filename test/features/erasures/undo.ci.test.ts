@@ -2,7 +2,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease } from "../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../releases/build.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { sharedFolder, treeOf } from "../folders/folder-of-test.ts";
 
@@ -46,7 +46,7 @@ function commandsOf({ folder, run }: Network, ns: string) {
 test.each([
   ["default", undefined],
   ["@pay", undefined],
-  ["default", "fb7b96ea"],
+  ["default", lastRelease],
 ])(
   "work in %s that a deletion erased unseen comes back (eraser's release: %s)",
   async (ns, release) => {

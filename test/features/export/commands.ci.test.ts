@@ -68,7 +68,11 @@ test("another network gets every type, and a private namespace only once it has 
     `share add ${notes}`,
   ])
     await ok(one, words);
-  await daemons[0]!.client.docEdit("@pay", "notes", [[0, 0, "secret"]]);
+  await daemons[0]!.client.request("POST /v1/doc/{ns}/{key}/edit", {
+    ns: "@pay",
+    key: "notes",
+    json: { edits: [[0, 0, "secret"]] },
+  });
   await mkdir(join(folder, "photos"));
   writeFileSync(join(folder, "photos", "cat"), "a cat");
   await ok(one, `folder add ${join(folder, "photos")}`);
@@ -94,7 +98,9 @@ test("another network gets every type, and a private namespace only once it has 
   expect(await exported(other)).toEqual(lines);
   expect(await ok(other, "counter get visits")).toBe("12");
   expect(await ok(other, "kv get salary -n @pay")).toBe("100");
-  expect(await daemons[1]!.client.docGet("@pay", "notes")).toMatchObject({ text: "secret" });
+  expect(
+    await daemons[1]!.client.request("GET /v1/doc/{ns}/{key}", { ns: "@pay", key: "notes" }),
+  ).toMatchObject({ text: "secret" });
   for (const dataDir of [one, other])
     expect(await ok(dataDir, `import ${file}`)).toContain("0 entries written, 12 unchanged");
 });

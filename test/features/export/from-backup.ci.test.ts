@@ -2,7 +2,7 @@ import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { recordedReleases } from "../../releases/build.ts";
-import { expectedIn, surfaceOf, unpack } from "../../releases/fixture.ts";
+import { expectedIn, unpack } from "../../releases/fixture.ts";
 import { hasPrivateData } from "../../releases/private-data.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
@@ -42,7 +42,7 @@ test.each(bySuite(["4a53f3e"], recordedReleases()))(
     expect(of("doc")).toMatchObject([{ text: document }]);
     expect(of("register", "roster-old")).toHaveLength(roster?.registers.items.length ?? 0);
     const others = entries.filter(({ namespace }) => !/^(?:default|roster-old)$/.test(namespace));
-    const held = hasPrivateData(surfaceOf(release)) ? expectedIn(folder, "history.json")[0] : {};
+    const held = hasPrivateData(folder) ? expectedIn(folder, "history.json")[0] : {};
     expect(others.toSorted((a, b) => a.namespace.localeCompare(b.namespace))).toEqual(
       ["@metrics", "@pay"]
         .filter((namespace) => namespace in held)

@@ -57,11 +57,10 @@ export async function startMember(network: Network, peer: string, options: Membe
     metrics: createMetrics(),
     local: new LocalCopies({ blocks, clock }),
     askerOf: network.askerOf.bind(network, peer),
-    runsVersionBefore: (other: string) => network.outdated.has(other),
   };
   const catalog = new ShareCatalog(base);
   await catalog.start();
-  const proof = new DropProof({ ...base, catalog, concurrent });
+  const proof = new DropProof({ ...base, catalog });
   const parts = { ...base, catalog, proof };
   const replicator = new Replicator({ ...parts, concurrent });
   if (isReplicating) replicator.start();

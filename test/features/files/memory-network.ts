@@ -28,8 +28,6 @@ export class Network {
   /** Called when an answer to an audit is on its way back. */
   onAnswered: (asker: string, dataSet: string) => Promise<void> = async () => undefined;
   readonly answerers = new Map<string, readonly Answerer[]>();
-  /** The members that run a release before 0.7.0. */
-  readonly outdated = new Set<string>();
   readonly #shares = new Map<string, Share[]>();
   readonly #held = new Map<string, Set<string>>();
   readonly #leaving = new Set<string>();

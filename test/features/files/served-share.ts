@@ -32,10 +32,13 @@ export async function holderAndCache(quota = "4GiB") {
       endsWithinMs: 300_000,
     });
     await until("the share is known", async () =>
-      (await cache.client.shares()).shares.some((each) => each.root === root && each.copies > 0),
+      (await cache.client.request("GET /v1/shares")).shares.some(
+        (each) => each.root === root && each.copies > 0,
+      ),
     );
     return (await coterieJson<{ url: string }>(["share", "serve", name], cache.info)).url;
   };
-  const fetchedBytes = async () => (await cache.client.status()).counters["files.bytes_in"] ?? 0;
+  const fetchedBytes = async () =>
+    (await cache.client.request("GET /v1/status")).counters["files.bytes_in"] ?? 0;
   return { holder, cache, serve, fetchedBytes };
 }

@@ -15,6 +15,7 @@ import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { needsLinux } from "../../support/skipping.ts";
 import { setMode } from "../../support/file-mode.ts";
 import { listenOnPrivateSocket } from "../../../src/host/platform/network/control-socket.ts";
+import { fakeHealth } from "../../support/canned-answers.ts";
 
 const MiB = 1024 * 1024;
 
@@ -180,7 +181,7 @@ describe("a fault that the daemon knows is found:", () => {
       "a member with another protocol",
       "versions",
       "fail",
-      { incompatible: [{ message: "lena runs another version", hint: "update it" }] },
+      { incompatible: [{ ...fakeHealth.problems[0]!, hint: "update it" }] },
       /lena/,
       /update it/,
     ],

@@ -60,7 +60,7 @@ test("an invalid answer counts as none, and spoils no other", async () => {
     async () => encode({ ...report, summary: "x".repeat(10_000) }),
     () => Promise.reject(new CoterieError("NO_ROUTE", "old")),
   ]);
-  expect(contacts).toEqual(["online", "silent", "silent", "tooOld"]);
+  expect(contacts).toEqual(["online", "silent", "silent", "silent"]);
 });
 
 test("a limited number of members is asked at once, and one deadline ends all", async () => {
@@ -88,7 +88,6 @@ test("a member learns only the code of a problem that is not meant for it", asyn
 
 test.each<[string, Partial<MemberHealth>, boolean]>([
   ["is offline", { contact: "offline", status: "offline" }, true],
-  ["is too old to answer", { contact: "tooOld" }, true],
   ["has failed", { contact: "offline", status: "failed" }, false],
   ["does not answer", { contact: "silent" }, false],
   ["is unhealthy", { report: { ...report, healthy: false } }, false],

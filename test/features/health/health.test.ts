@@ -197,13 +197,6 @@ test.each<[string, Partial<DataReport>, Partial<HolderReport>, string, string]>(
     "Both members are alive, not compared yet.",
     "unconfirmed",
   ],
-  [
-    "is on an old member",
-    { onlyHere: file },
-    { lacks: file, contact: "tooOld" },
-    "Both members are alive; lena is too old to confirm.",
-    "unconfirmed (too old)",
-  ],
 ])("equal public states, and a folder that %s", (_name, data, holder, summary, standing) => {
   const holders = [
     {

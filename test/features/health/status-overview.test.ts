@@ -69,13 +69,6 @@ test("30 members fit 80x24 with what they lack, and what is only here", () => {
   ]);
 });
 
-test("the problems of an older daemon's features are listed", () => {
-  const { state, ...rest } = fakeStatus("/data");
-  const namespaces = { held: [], problems: ["@m has 1 of 2 copies online"] };
-  const status = { ...rest, namespaces, state: { ...state, quarantined: 0, forks: 0 } };
-  expect(page([member(0, "ann")], [], { status })).toContain(namespaces.problems[0]);
-});
-
 test("a node that is alone says how to add a machine, and shows no internals", () => {
   expect(page([member(0, "falcon")], [])).toEqual([
     "All agree.",
@@ -138,7 +131,7 @@ test("50 members with long and hostile names fit 80x24, with the failed one and 
 
 test("a long fix is wrapped, but not within its command", () => {
   const hint = `${"try this ".repeat(7)}or run: coterie members remove NAME`;
-  const health = { ...fakeHealth, problems: [{ message: "lena has failed", hint }] };
+  const health = { ...fakeHealth, problems: [{ ...fakeHealth.problems[0]!, hint }] };
   expect(page([member(0, "a")], [], { health }).at(-1)).toBe("  coterie members remove NAME");
 });
 

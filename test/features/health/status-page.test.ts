@@ -3,6 +3,7 @@ import { limits } from "../../../src/core/limits.ts";
 import { displayWidth, noPaint } from "../../../src/cli/table.ts";
 import { statusPage } from "../../../src/features/health/status-details.ts";
 import { fakeHealth, fakeStatus, peerA } from "../../support/canned-answers.ts";
+import { stateProblems } from "../../../src/features/health/status-problems.ts";
 
 const look = { columns: 80, rows: 24, now: 1_700_000_003_000, paint: noPaint };
 
@@ -27,8 +28,8 @@ test("the page cuts details to 80 columns", () => {
 
 test("the verdict and each warning are whole, on a line of their own", () => {
   const problems = Array.from({ length: 30 }, (_, n) => ({
+    ...fakeHealth.problems[0]!,
     message: `${"long ".repeat(30)}${n}`,
-    hint: "",
   }));
   const health = { healthy: false, summary: "Long. ".repeat(30), problems };
   const [verdict, , ...rest] = statusPage(health, fakeStatus("/data"), look);
@@ -64,7 +65,7 @@ test.each([
   const status = fakeStatus("/data");
   const namespaces = Array.from({ length: count }, (_, n) => ({ name: `n${n}`, values: 1 }));
   const state = { ...status.state, writable: true, namespaces };
-  const text = statusPage(fakeHealth, { ...status, state }, { ...look, columns: 200 }).join("\n");
+  const text = JSON.stringify(stateProblems({ ...status, state }));
   if (warning === undefined) expect(text).not.toMatch(/namespaces? (can|to)/);
   else expect(text).toContain(warning);
 });

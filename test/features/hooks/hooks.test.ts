@@ -2,7 +2,6 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmdirSync, writeFileSy
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { PeerId } from "../../../src/core/ports.ts";
-import { nodeTraps } from "../../../src/daemon/commands/downgrade-traps.ts";
 import { readPosition } from "../../../src/features/hooks/hook-runner.ts";
 import { Hooks } from "../../../src/features/hooks/hooks.ts";
 import { hookLimits } from "../../../src/features/hooks/limits.ts";
@@ -164,22 +163,6 @@ test("adding a hook again makes no second one, and other options replace its own
   await expect(scene.hooks.remove("member-failed")).rejects.toMatchObject({ code: "NOT_FOUND" });
   await scene.restart();
   expect(scene.hooks.list()).toHaveLength(2);
-});
-
-test("the file has version 2, of which a downgrade warns, only while a hook needs it", async () => {
-  const scene = await startScene();
-  const { paths } = scene.context;
-  const hook = shell(scene, "member-failed", "exit 0");
-  await scene.hooks.add(hook);
-  for (const newer of [{ tags: ["role=web"] }, { event: "member-updated" as const }]) {
-    await scene.hooks.add({ ...hook, ...newer, name: "newer" });
-    await scene.restart();
-    expect(scene.hooks.list()).toMatchObject([hook, newer]);
-    expect(nodeTraps(paths, "0.7.0")).toEqual([expect.stringContaining("would run no hooks")]);
-    await scene.hooks.remove("newer");
-    expect(JSON.parse(readFileSync(paths.hooks, "utf8"))).toMatchObject({ version: 1 });
-    expect(nodeTraps(paths, "0.7.0")).toEqual([]);
-  }
 });
 
 test("a change that could not be saved is saved when it is made again", async () => {

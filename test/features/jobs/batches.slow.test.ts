@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../sim/engine/prng.ts";
 import { lendingRefusal } from "../../../src/host/platform/refusals.ts";
-import { buildRelease, testedBuild } from "../../releases/build.ts";
+import { testedBuild } from "../../releases/build.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { daemonOfTest } from "../../support/daemon-of-test.ts";
 import { launchPair } from "../../support/daemon-pair.ts";
@@ -169,13 +169,6 @@ test("it says what it skips, labels and orders output, and says how to raise a l
   for (const skipped of [".DS_Store", "folder"]) expect(err).toContain(join(input, skipped));
   const greedy = await run(": {}; exec perl -e '$x = 1 x 1e8; sleep 60'", "--memory", "20MiB");
   expect(greedy.err).toMatch(/20.0 MiB of memory on other; raise that limit with --memory/);
-});
-
-test("a lender of 0.4.0 runs a batch, with inputs that have times and modes", async () => {
-  const { files, out, run } = await startBatches(["a", "b"], buildRelease("2b4864b"));
-  for (const options of [["--detach"], ["--resume", "--out", out]])
-    expect(await run(copy, ...options)).toMatchObject({ code: 0 });
-  expect(files()).toEqual(copies("a", "b"));
 });
 
 const firstSeed = Number(process.env["PROPERTY_SEED"]);

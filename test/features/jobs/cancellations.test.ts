@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { JobNetwork, type Member } from "./job-network.ts";
 
 /** A job that has been running on another member for some seconds. */
@@ -44,24 +44,6 @@ test("output that went with a crash of the worker is marked as lost", async () =
   await pass(20_000);
   const problem = "its output is lost: the member no longer has the job";
   expect(job().attempts).toMatchObject([{ output: "lost", problem }]);
-});
-
-test("a worker of an older release ends the program, and the loss is explained", async () => {
-  const { worker, job, pass, cancel } = await runningJob(({ worker: local }) => {
-    const connect = local.connect.bind(local);
-    vi.spyOn(local, "connect").mockImplementation((peer, send) => {
-      const session = connect(peer, ({ canKeepOutput: _unknown, ...line }) => send(line));
-      return {
-        ...session,
-        receive: (line) => session.receive("forget" in line ? { forget: line.forget } : line),
-      };
-    });
-  });
-  cancel();
-  await pass(5_000);
-  const problem = expect.stringContaining("older release");
-  expect(job().attempts).toMatchObject([{ output: "lost", problem }]);
-  expect(worker.worker.running()).toEqual([]);
 });
 
 test("a job that is removed before its output arrives leaves nothing behind", async () => {

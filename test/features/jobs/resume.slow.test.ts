@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { lendingRefusal } from "../../../src/host/platform/refusals.ts";
-import { buildRelease, testedBuild } from "../../releases/build.ts";
+import { buildRelease, testedBuild, lastRelease } from "../../releases/build.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { launchPair } from "../../support/daemon-pair.ts";
 import { skipAllFor } from "../../support/skipping.ts";
@@ -147,9 +147,9 @@ test("a project is recognised after it is moved, moved back or copied", async ()
   expect(await resume()).toContain("2 done");
 });
 
-test("a moved batch of 0.5.0 resumes, and 0.5.0 can continue it", async () => {
+test("a moved batch of the last release resumes, and that release can continue it", async () => {
   const { list, moveTo, run, write } = projectOf({ x: "1\n2\n", y: "1\n" });
-  const released = { build: buildRelease("db03673") };
+  const released = { build: buildRelease(lastRelease) };
   await run(split, "--out ./in", released);
   moveTo("other");
   write("in/x", "0\n");

@@ -3,7 +3,6 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { databaseFile } from "../../../src/host/store/database.ts";
-import { buildRelease } from "../../releases/build.ts";
 import { type KeptNotes, keptNotes } from "./kept-notes.ts";
 
 async function destroy({ folder, notesOf, stop }: KeptNotes, name: string): Promise<void> {
@@ -109,39 +108,4 @@ test("a holder whose store was repaired gets its lost entries back from the keep
   await run("ann", "namespace purge @pay --force");
   await run("ann", "namespace join @pay");
   await untilPrints("ann", "kv ls -n @pay", /after[^]*damaged[^]*first/);
-});
-
-test("a holder that runs 0.7.0 for a while sends and gets what it has missed", async () => {
-  const { builds, filesOf, joinBoth, notesOf, output, run, seal, start, stop, untilPrints, write } =
-    await keptNotes(["bob"]);
-  await joinBoth("bob");
-  expect(await output("ann", "downgrade 0.7.0")).toMatch(
-    /does not use keepers \(vps\)[^]*untrusted members \(vps\)/,
-  );
-  expect(await output("vps", "downgrade 0.7.0")).toMatch(
-    /cannot read keeper.quota[^]*does not serve the sealed copies/,
-  );
-  await stop("ann");
-  expect(await output("ann", "downgrade 0.7.0")).toContain("does not use keepers");
-  write("bob", "by bob");
-  await seal("bob");
-  await stop("bob");
-
-  builds["ann"] = buildRelease("8e77fefe");
-  await start("ann");
-  write("ann", "by ann");
-  rmSync(join(notesOf("ann"), "first"));
-  await run("ann", "kv put -n @pay second 2");
-  await run("ann", "kv del -n @pay first");
-  await untilPrints("ann", `folder history ${notesOf("ann")}`, "first");
-  await stop("ann");
-  delete builds["ann"];
-  await start("ann");
-  await seal("ann");
-  await stop("ann");
-  await start("bob");
-  await seal("bob");
-  for (const name of ["ann", "bob"])
-    expect(filesOf(name)).toEqual({ "by ann": "by ann", "by bob": "by bob" });
-  expect(await run("bob", "kv ls -n @pay")).toMatch(/^second[^\n]*\n$/);
 });

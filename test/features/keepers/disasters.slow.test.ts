@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease } from "../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../releases/build.ts";
 import { soon } from "../../support/named-daemons.ts";
 import { treeOf, write } from "../folders/folder-of-test.ts";
 import { onlyLaptop } from "./lost-laptop.ts";
@@ -103,7 +103,7 @@ for (const name of ["ann", "vps"])
     await checkpoint("one");
 
     await stop(name);
-    builds[name] = buildRelease("fb7b96ea");
+    builds[name] = buildRelease(lastRelease);
     await start(name);
     write(notesOf("ann"), { c: "with 0.8.0" });
     await seal();

@@ -25,7 +25,7 @@ async function withNotes(laptops: readonly string[]) {
   };
   const problemsOn = async (name: string) =>
     (await daemons.get(name)!.client.request("GET /v1/health")).problems.filter(({ code }) =>
-      /^(?:KEEPER|SEALED)_/.test(code!),
+      /^(?:KEEPER|SEALED)_/.test(code),
     );
   const untilWarns = (name: string, ...codes: string[]): Promise<void> =>
     expect.poll(async () => (await problemsOn(name)).map(({ code }) => code), soon).toEqual(codes);

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import * as Y from "yjs";
 import { connect } from "../../../src/browser.ts";
 import { DocProvider, type DocProviderOptions } from "../../../src/yjs.ts";
-import { buildRelease, testedBuild } from "../../releases/build.ts";
+import { testedBuild } from "../../releases/build.ts";
 import { joining } from "../../support/daemon-pair.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 
@@ -171,17 +171,6 @@ test("tokens limit presence as they limit the document, and a large state is ref
   expect([statesOf(editor).length, statesOf(stranger).length]).toEqual([1, 1]);
   await run("ann", "token rm editor");
   await untilSees(viewer, "viewer");
-});
-
-test("a member on 0.5.0 is audited instead of asked, and its own pages work without presence", async () => {
-  const { open } = await group(["ann", "old"], { old: buildRelease("db03673") });
-  const [ann, old] = [open("ann", "default", "doc"), open("old", "default", "doc")];
-  await untilWaitsFor(old, "too old");
-  await untilSaved(ann);
-  ann.doc.getText().insert(0, "text");
-  await untilSaved(old);
-  expect(old.doc.getText().toJSON()).toBe("text");
-  expect(statesOf(old)).toEqual([{ name: "old" }]);
 });
 
 test("in a larger group, members find each other through trackers", async () => {

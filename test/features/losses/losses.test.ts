@@ -84,12 +84,6 @@ test.for<[string, PeerId[], boolean, string]>([
 test.for<[string, DataReport, string]>([
   ["nothing", reportOf("a", 0), ""],
   ["changes", reportOf("a", 1), "lastCopy"],
-  ["changes that an old release cannot confirm", reportOf("a", 1, "tooOld"), "unconfirmed"],
-  [
-    "changes that it withholds from an old release",
-    { ...reportOf("a", 1, "tooOld"), onlyHere: { items: 1, bytes: 1, reason: "paused" } },
-    "lastCopy",
-  ],
   [
     "what could not be counted",
     { ...reportOf("a", 0), onlyHere: { items: 0, bytes: 0, reason: "paused" } },

@@ -21,7 +21,7 @@ test.each([
   expect(losses).toMatchObject([found, { risk: "unchecked" }]);
 });
 
-test("a terminal is not asked if the daemon is too old to check", async () => {
+test("a terminal is not asked if the daemon cannot check", async () => {
   let shown = "";
   const stderr = { isTTY: true, write: (text: string) => (shown += text) };
   const io = { stdin: { isTTY: true }, stdout: {}, stderr, env: {} } as unknown as Io;

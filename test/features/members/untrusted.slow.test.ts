@@ -8,8 +8,7 @@ import type { RoomEvent } from "../../../src/api/log-schema.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { openNode } from "../../../src/daemon/daemon.ts";
 import { Roster } from "../../../src/trust/roster.ts";
-import { buildRelease } from "../../releases/build.ts";
-import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
+import { runPiped } from "../../support/cli-terminal.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 
 const patient = { timeout: 180_000 };
@@ -23,7 +22,7 @@ async function withUntrusted(names: string[], builds?: Record<string, string>) {
   for (const name of names) await net.untilPrints(name, "members", "vps");
   await net.untilPrints("vps", "members", /vps.*untrusted/);
   const counter = async (name: string, key: string): Promise<number> =>
-    (await net.daemons.get(name)!.client.status()).counters[key] ?? 0;
+    (await net.daemons.get(name)!.client.request("GET /v1/status")).counters[key] ?? 0;
   return { ...net, vps, counter };
 }
 
@@ -91,7 +90,7 @@ test("its own commands refuse with the reason, and it stores and reads", patient
   await vps.run("share get site --output", join(folder, "fetched"));
   expect(await output("ann", "sync")).toMatch(/public state: on vps\nshare site: no other member/);
   const digests = [vps.open.client, daemons.get("ann")!.client].map((client) => async () => {
-    return (await client.status()).state.digest;
+    return (await client.request("GET /v1/status")).state.digest;
   });
   await expect.poll(async () => (await digests[0]!()) === (await digests[1]!()), soon).toBe(true);
 });
@@ -161,36 +160,6 @@ test("it cannot get an absent member's access by taking its name", patient, asyn
     "2 members have that",
   );
   expect(await run("ann", "service ls")).not.toContain("db");
-});
-
-test("a member on 0.7.0 is named, and not blamed for what it passes on", patient, async () => {
-  const net = await withUntrusted(["ann", "old"], { old: buildRelease("8e77fefe") });
-  const { run, output, untilPrints, folder, vps, counter } = net;
-  expect(await output("ann", "invite --untrusted")).toMatch(/before 0.8.0.*: old;.*--yes/);
-  const asked = (answer: string) =>
-    runOnTerminal(["invite", "--untrusted"], join(folder, "ann"), answer);
-  expect((await asked("n\n")).out).not.toContain("coterie1");
-  expect((await asked("y\n")).out).toContain("coterie1");
-  expect(await output("ann", "--json status")).toContain("UNTRUSTED_NOT_ENFORCED");
-
-  bypassGuards();
-  await vps.run("kv put deploy forged");
-  await untilPrints("old", "kv get deploy", "forged");
-  await vps.stop();
-  // What it writes meanwhile arrives by reconciliation, in the same shard as the forged key.
-  await net.stop("ann");
-  await run("old", "kv put missed honest");
-  await net.start("ann");
-  await untilPrints("ann", "kv get missed", "honest");
-  await run("old", "kv put live honest");
-  await untilPrints("ann", "kv get live", "honest");
-  expect(await output("ann", "kv get deploy")).not.toContain("forged");
-  expect(await counter("ann", "gossip.invalid")).toBe(0);
-  expect(JSON.stringify(net.daemons.get("ann")!.log())).not.toMatch(/banned|penal/);
-
-  await run("old", "members tag vps role=server");
-  await untilPrints("ann", "--json status", "UNTRUSTED_CAN_WRITE");
-  expect(await run("ann", "members")).toMatch(/vps.*untrusted/);
 });
 
 test("a forward between two members without a port works through it", patient, async () => {

@@ -8,7 +8,12 @@ import { resumeAfter } from "../../releases/fixture.ts";
 import { ask } from "../../support/api-server.ts";
 import { coterie, coterieJson } from "../../support/coterie-command.ts";
 import { joining } from "../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, until } from "../../support/daemon-process.ts";
+import {
+  fromSource,
+  type DaemonProcess,
+  launchDaemon,
+  until,
+} from "../../support/daemon-process.ts";
 import { nodeCommand } from "../../support/fake-programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
@@ -43,7 +48,8 @@ beforeAll(async () => {
   for (const pair of Object.entries(settings)) {
     await coterieJson(["config", "set", ...pair], { dataDir: join(folder, "eve") });
   }
-  eve = await start("eve", "--name", "eve", ...(await joining(ann)));
+  const words = ["--name", "eve", ...(await joining(ann))];
+  eve = await launchDaemon({ build: fromSource, dataDir: join(folder, "eve"), words });
   await until("all know each other", async () => {
     const statuses = await Promise.all(
       started.map(({ client }) => client.request("GET /v1/status")),
@@ -183,7 +189,7 @@ test("a member that is denied stops receiving, and keeps its copy for export", a
   expect((await run(bob, `counter get -n @pay.old-1 ${secret}`)).out).toBe("2\n");
   expect((await run(bob, "doctor")).out).toContain("lost access to @pay");
   const { problems } = await bob.client.request("GET /v1/health");
-  const { fix = "" } = problems.find(({ code }) => code === "NAMESPACE_ACCESS_LOST")!;
+  const { fix } = problems.find(({ code }) => code === "NAMESPACE_ACCESS_LOST")!;
   const [, save = ""] = /save it with: coterie (.*) \S+\.jsonl;/.exec(fix) ?? [];
   expect((await run(bob, save.replaceAll("'", ""))).out).toContain('"@pay","type":"counter"');
   expect((await run(bob, "namespace purge @pay")).err).toContain("--force");

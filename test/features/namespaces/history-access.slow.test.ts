@@ -3,9 +3,12 @@ import { expect, test } from "vitest";
 import { ask } from "../../support/api-server.ts";
 import { connected } from "../../support/daemon-pair.ts";
 import { namedDaemons } from "../../support/named-daemons.ts";
+import { fromSource } from "../../support/daemon-process.ts";
 
 test("only writers get the history of a namespace, and only readers learn of its versions", async () => {
-  const { daemons, start, stop, run, untilPrints } = await namedDaemons(["ann", "eve"]);
+  const { daemons, start, stop, run, untilPrints } = await namedDaemons(["ann", "eve"], {
+    eve: fromSource,
+  });
   await stop("eve");
   await run("eve", "config set plugins", join(import.meta.dirname, "history-plugin.ts"));
   await start("eve");

@@ -2,12 +2,12 @@
 import { Type } from "typebox";
 import { jsonReply } from "../../../src/api/reply.ts";
 import { defineRoute } from "../../../src/api/route.ts";
-import type { Feature } from "../../../src/features/feature.ts";
 import { versionAsker } from "../../../src/features/sync/version-questions.ts";
 import { decodeScopeFrame, encodeScopeFrame, historyRunBytes } from "../../../src/scopes/frames.ts";
 import { timestampMax } from "../../../src/state/hybrid-clock.ts";
+import { asBuiltIn } from "../../support/built-in-feature.ts";
 
-export const feature: Feature = {
+export const feature = asBuiltIn({
   name: "history-questions",
   start(context) {
     const { net, node } = context;
@@ -33,4 +33,4 @@ export const feature: Feature = {
     });
     return { routes: [route] };
   },
-};
+});

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, testedBuild } from "../../releases/build.ts";
+import { testedBuild } from "../../releases/build.ts";
 import { coterieJson } from "../../support/coterie-command.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 
@@ -58,30 +58,6 @@ test("a hook and a scheduled backup keep their copy, until the commands that dra
   await run("ann", commands[1]!);
   await run("ann", "namespace drain");
   expect(await details("ann", "@m")).toMatchObject({ copy: null });
-});
-
-test("a hook whose copy left under 0.5.0 gets it back, and the commands that status prints work", async () => {
-  const group = await startHooked(buildRelease("db03673"));
-  const { builds, daemons, drainAnn, expectEvent, run, start, stop } = group;
-  const advice = async (): Promise<string[] | undefined> => {
-    const { problems } = await daemons.get("ann")!.client.request("GET /v1/health");
-    const problem = problems.find(({ code }) => code === "HOOK_FAILING");
-    return problem && commandsIn(problem.fix ?? "");
-  };
-  expect(await drainAnn()).toContain("is drained");
-  await run("ann", "namespace allow @m ann --read");
-  await stop("ann");
-  builds.ann = testedBuild();
-  await start("ann");
-  expect(await advice()).toHaveLength(2);
-  await run("bob", (await advice())![0]!);
-  await expect.poll(advice, soon).toBeUndefined();
-  await expectEvent("after-upgrade");
-
-  await run("bob", "namespace deny @m ann");
-  await expect.poll(advice, soon).toHaveLength(2);
-  await run("ann", (await advice())![1]!);
-  expect(await advice()).toBeUndefined();
 });
 
 test("just after a start, a holder that crashed meanwhile is not called online", async () => {

@@ -117,7 +117,7 @@ describe("purge", () => {
     facts.reports = [reportOf(whole, 1)];
     await expect(purge()).rejects.toThrow("may be the only copy");
     await ann.put("it takes writes again");
-    facts.reports = [reportOf(whole, 1, "tooOld"), reportOf("another", 1)];
+    facts.reports = [reportOf(whole, 0), reportOf("another", 1)];
     await purge();
     expect(acts).toEqual(["purge"]);
   });

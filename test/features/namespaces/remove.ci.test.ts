@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, testedBuild } from "../../releases/build.ts";
+import { buildRelease, testedBuild, lastRelease } from "../../releases/build.ts";
 import { runOnTerminal } from "../../support/cli-terminal.ts";
 import { joining } from "../../support/daemon-pair.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
@@ -88,12 +88,12 @@ test("a member that was away keeps its unsent writes, and can bring them into a 
   await untilPrints("ann", "counter get -n @counts visits", /^7/);
 });
 
-test.for(bySuite(["this version"], ["this version", "0.6.0"]))(
+test.for(bySuite(["this version"], ["this version", "0.8.0"]))(
   "a holder keeps another member's writes that a manager of %s has not seen",
   async (version) => {
     const { daemons, start, stop, run, output, untilPrints } = await namedDaemons(
       ["ann", "bob", "nas"],
-      { ann: version === "0.6.0" ? buildRelease("65b09879") : testedBuild(), nas: testedBuild() },
+      { ann: version === "0.8.0" ? buildRelease(lastRelease) : testedBuild(), nas: testedBuild() },
     );
     const names = ["@keys", "@counts", "@seen"];
     for (const name of names) {
@@ -198,28 +198,4 @@ test("a hook says that its namespace was removed, and continues with the success
   await run("ann", "namespace create @m --copies 1");
   await run("ann", "kv put -n @m later v");
   await expect.poll(() => readFileSync(file, "utf8"), soon).toContain("later");
-});
-
-test("a member of 0.5.0 loses access, uses the successor, and deletes its copy once upgraded", async () => {
-  const builds: Record<string, string> = { old: buildRelease("db03673") };
-  const { folder, daemons, start, stop, run, output, untilPrints, details } = await namedDaemons(
-    ["ann", "old"],
-    builds,
-  );
-  await run("ann", "namespace create @m --write all --copies 2");
-  await untilPrints("ann", "namespace show @m", "2 of 2");
-  const { id } = await details("ann", "@m");
-  expect(await output("ann", "namespace rm @m --yes")).toContain("until they are upgraded: old");
-  await untilPrints("old", "--json status", "NAMESPACE_ACCESS_LOST");
-  expect(await output("old", "kv put -n @m k late")).toContain("may not write");
-  await run("ann", "namespace create @m --write all --copies 2");
-  await run("ann", "kv put -n @m k new");
-  await untilPrints("old", "kv get -n @m k", /^new/);
-  expect(storesOf(folder, "old")).toContain(id);
-
-  await stop("old");
-  delete builds["old"];
-  await start("old", await joining(daemons.get("ann")!));
-  await expect.poll(() => storesOf(folder, "old"), soon).not.toContain(id);
-  await untilPrints("old", "kv get -n @m k", /^new/);
 });

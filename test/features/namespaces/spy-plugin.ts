@@ -6,10 +6,10 @@ import { makeCareless } from "../../../sim/scopes/careless.ts";
 import { jsonReply } from "../../../src/api/reply.ts";
 import { defineRoute } from "../../../src/api/route.ts";
 import { Ok } from "../../../src/api/schema.ts";
-import type { Feature } from "../../../src/features/feature.ts";
 import type { Libp2pNode } from "../../../src/host/net/libp2p/libp2p.ts";
+import { asBuiltIn } from "../../support/built-in-feature.ts";
 
-export const feature: Feature = {
+export const feature = asBuiltIn({
   name: "spy",
   start({ net, node, paths }) {
     const { libp2p } = net as unknown as { libp2p: Libp2pNode };
@@ -32,4 +32,4 @@ export const feature: Feature = {
     });
     return { routes: [route] };
   },
-};
+});

@@ -9,7 +9,7 @@ import * as Y from "yjs";
 import { connect } from "../../../src/browser.ts";
 import { NodeClient } from "../../../src/client/node-client.ts";
 import { DocProvider, type DocProviderOptions, TextBinding } from "../../../src/yjs.ts";
-import { buildRelease, testedBuild } from "../../releases/build.ts";
+import { testedBuild } from "../../releases/build.ts";
 import { collect } from "../../support/api-server.ts";
 import { joining } from "../../support/daemon-pair.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
@@ -72,25 +72,6 @@ test("a token ends with its namespace, and a page's cache stays out of the succe
     expect([later.provider.synced, later.provider.hasUnsent]).toEqual([false, true]);
   }
   expect(await run("log ls -n @p")).toBe("");
-});
-
-test("a token of 0.6.0, or one that is older than its namespace, ends with it too", async () => {
-  const { run, restart, recreate, newToken, pageWith } = await withNamespace(
-    buildRelease("65b09879"),
-  );
-  await run("config set web.listen 127.0.0.1:0");
-  const tokens = [await newToken("unused -n @p"), await newToken("early -n @q")];
-  await restart(testedBuild());
-  await recreate();
-  await expect((await pageWith(tokens[0])).put("@p", "k", 1)).rejects.toThrow("was removed");
-  await run("namespace create @q");
-  await (await pageWith(tokens[1])).put("@q", "k", 1);
-  await restart(buildRelease("65b09879"));
-  expect(await (await pageWith(tokens[1])).get("@q", "k")).toBe(1);
-  await run("namespace rm @q --yes");
-  await run("namespace create @q");
-  await restart(testedBuild());
-  await expect((await pageWith(tokens[1])).put("@q", "k", 1)).rejects.toThrow("was removed");
 });
 
 test("editors without a token keep their text to themselves, unless they name the successor", async () => {
@@ -189,4 +170,15 @@ test("a page whose log was deleted says so, and its next edit is saved whole", a
   const fresh = open(node, { waitForMembers: true });
   await fresh.saved();
   expect(fresh.text.toJSON()).toBe("before and after");
+});
+
+test("a token that is older than its namespace ends with it too", async () => {
+  const { run, openPort, newToken, pageWith } = await withNamespace();
+  await openPort();
+  const page = await pageWith(await newToken("early -n @q"));
+  await run("namespace create @q");
+  await page.put("@q", "k", 1);
+  await run("namespace rm @q --yes");
+  await run("namespace create @q");
+  await expect(page.put("@q", "k", 1)).rejects.toThrow("was removed");
 });

@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease } from "../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../releases/build.ts";
 import { joining } from "../../support/daemon-pair.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { advice } from "./advice.ts";
@@ -171,7 +171,7 @@ test("a manager without a copy has seen nothing, and no new reader gets the data
 });
 
 test("a holder on 0.8.0 follows, and a node with a retained copy downgrades to it", async () => {
-  const builds: Record<string, string> = { bob: buildRelease("fb7b96ea") };
+  const builds: Record<string, string> = { bob: buildRelease(lastRelease) };
   const group = await namedDaemons(["ann", "bob"], builds);
   const { folder, daemons, run, output, untilPrints, start, stop, details } = group;
   const before = await fill(group);

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { nodeTraps } from "../../../src/daemon/commands/downgrade-traps.ts";
 import { parseHealthCheck } from "../../../src/features/services/health-check.ts";
 import { readLocalServices } from "../../../src/features/services/local-services.ts";
 import { parseServiceRecord } from "../../../src/features/services/registry.ts";
@@ -27,14 +26,13 @@ test("a provider whose check times out is used only while no other is healthy", 
   expect((await fetchBy(gateway, "notes")).body).toBe("slow");
 });
 
-test("chosen codes apply strictly, are stored, and are named before a downgrade", async () => {
+test("chosen codes apply strictly, and are stored", async () => {
   const { provider, program, gateway } = await web((_, reply) => void reply.writeHead(401).end());
   const check = { health: "http:/", healthCodes: "200,204", healthTimeoutMs: 9_000 };
   await provider.expose("notes", { ...open, ...check, tcp: program.address, hostHeader: "a.lan" });
   expect((await fetchBy(gateway, "notes")).body).toContain("answered HTTP 401");
   const { paths } = provider.context;
   expect((await readLocalServices(paths.services)).exposed).toEqual([...provider.exposed.values()]);
-  expect(nodeTraps(paths, "0.5.0")).toEqual([expect.stringContaining("service notes")]);
 });
 
 test.each([

@@ -54,7 +54,7 @@ test("the gateway has a host for each provider; a name that two members have is 
   expect(await answers(gateway, `web.${cluster.peer(1)}`)).toEqual(["1"]);
 });
 
-test("services.json has version 2 only while it uses what earlier releases lack", async () => {
+test("services.json keeps remote services and served shares", async () => {
   const cluster = await Cluster.start();
   const path = cluster.nodes[0]!.paths.services;
   const stored = {
@@ -80,7 +80,7 @@ test("services.json has version 2 only while it uses what earlier releases lack"
   await services.withdraw("printer");
   await services.unserveShare("photos");
   expect(JSON.parse(readFileSync(path, "utf8"))).toEqual({
-    version: 1,
+    version: 2,
     exposures: [],
     forwards: [],
   });

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
-import { poolTraps } from "../../../src/daemon/commands/downgrade-traps.ts";
+import { findTraps } from "../../../src/daemon/commands/downgrade-traps.ts";
 import { writeJsonFile } from "../../../src/features/json-file.ts";
 import { serviceProblem } from "../../../src/features/services/availability.ts";
 import { bindingFor, leadsTo } from "../../../src/features/services/pool.ts";
@@ -256,11 +256,11 @@ test.each([
 
 test("a downgrade names the forwards and pools that 0.8.0 would change, until its advice is followed", async () => {
   const { cluster, expose, user } = await scene();
-  const trapsOf = (index: number): string[] => poolTraps(cluster.nodes[index]!.paths, "0.8.0");
+  const trapsOf = (index: number) => findTraps(cluster.nodes[index]!.paths);
   await expose(0);
   await forward(user);
   await expose(1, { pool: true });
-  expect([0, 1, 2].map(trapsOf)).toEqual([
+  expect(await Promise.all([0, 1, 2].map(trapsOf))).toEqual([
     [],
     [expect.stringContaining("--weight 2")],
     [expect.stringContaining("db@MEMBER")],
@@ -268,7 +268,7 @@ test("a downgrade names the forwards and pools that 0.8.0 would change, until it
   await expose(1, { weight: 2 });
   await user.unforward("db");
   await user.forward(`db@${cluster.nodes[0]!.net.self}`, { listen: "0" });
-  expect([1, 2].flatMap(trapsOf)).toEqual([]);
+  expect(await Promise.all([1, 2].map(trapsOf))).toEqual([[], []]);
 });
 
 test("a weight in a record or a file of 0.8.0 stands for the pool, unless it is the default", async () => {

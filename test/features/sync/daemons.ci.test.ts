@@ -99,7 +99,7 @@ test("ends under continuous writes", async () => {
 
 test("times out in a partition; once it has succeeded, the node can be destroyed", async () => {
   await new NodeClient(one.client).sync();
-  await one.client.setFaults({ blockedPeers: [other.info.peerId] });
+  await one.client.request("PUT /v1/faults", { json: { blockedPeers: [other.info.peerId] } });
   await writeEverywhere("last");
   const photo = randomBytes(3_000_000);
   writeFileSync(at("photo"), photo);
@@ -111,7 +111,7 @@ test("times out in a partition; once it has succeeded, the node can be destroyed
   for (const title of ["folder notes", "share photo"]) expect(late.out).toContain(`${title}: `);
   expect(late.out).not.toContain(": on ");
 
-  await one.client.setFaults({ blockedPeers: [] });
+  await one.client.request("PUT /v1/faults", { json: { blockedPeers: [] } });
   await new NodeClient(one.client).sync();
   await Promise.all([one.kill(), other.kill()]);
   for (const name of ["one", "notes", "photo"]) rmSync(at(name), { recursive: true });

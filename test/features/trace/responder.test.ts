@@ -38,7 +38,7 @@ test("a member learns of a batch only by its header, which it must have itself",
   const responder = new TraceResponder(context);
   const { node, state } = context;
   await node.write("default", [register("k", "v")]);
-  const { bundle } = readBatchRecord(state.store, lastBatchNumber(state.store))!;
+  const { bundle } = readBatchRecord(state.signed, lastBatchNumber(state.signed))!;
   const known = await ask(responder, encodedHeaderOf(bundle));
   expect(known).toMatchObject({ isStored: true, arrival: { via: "local" } });
   expect(known.arrival?.durableMs).toBeGreaterThanOrEqual(known.arrival!.receivedMs);

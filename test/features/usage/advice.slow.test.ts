@@ -37,7 +37,11 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
       "coterie kv put k old; coterie kv put k new; coterie council create main --voters bob",
     );
     for (const [index, line] of writes.entries()) await shell(`coterie ${line} -n n${index}`);
-    await client.docEdit("docs", "k", [[0, 0, "text"]]);
+    await client.request("POST /v1/doc/{ns}/{key}/edit", {
+      ns: "docs",
+      key: "k",
+      json: { edits: [[0, 0, "text"]] },
+    });
     expect((await partAt("councils/live data"))!.advice).toMatch(
       /^Coterie maintains its own entries here; if you have added others, /,
     );

@@ -5,7 +5,7 @@ import type { Connection } from "@libp2p/interface";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes, encodeUtf8 } from "../../../src/core/codec.ts";
-import { encryptionProtocol } from "../../../src/compat/handshake.ts";
+import { encryptionProtocol } from "../../../src/host/net/libp2p/legacy-handshake.ts";
 import { encodeFrameLength } from "../../../src/host/net/channels/frame-stream.ts";
 import { netLimits } from "../../../src/host/net/limits.ts";
 import {

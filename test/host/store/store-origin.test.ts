@@ -6,11 +6,11 @@ import { initNode, loadNode } from "../../../src/daemon/setup.ts";
 import * as os from "../../../src/host/platform/os.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import * as origins from "../../../src/host/store/store-origin.ts";
-import { downgradeNode } from "../../../src/migrations/downgrade.ts";
 import { rowsOf } from "../../migrations/stored-rows.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { expectMode } from "../../support/file-mode.ts";
 import { failsUnderWine } from "../../support/skipping.ts";
+import { encodeSchema, metaKeys, previousSchema } from "../../../src/state/storage/metadata.ts";
 
 const { dataFileInode, storeOrigin } = origins;
 
@@ -75,7 +75,12 @@ test("where birth times repeat, a replaced data file gets a new writer, and an u
   };
   isLinux.mockReturnValue(false);
   const first = await writer();
-  await downgradeNode(dataDir, "0.2.0");
+  const old = openStore(folder); // It becomes a store of 0.2.0.
+  old.transaction((tx) => {
+    tx.remove(metaKeys.inode);
+    tx.put(metaKeys.schema, encodeSchema(previousSchema));
+  });
+  await old.close();
   expect(await writer(true)).toEqual(first);
   expect(rowsOf(folder).has("\x08inode")).toBe(false);
   expect([await writer(), await writer()]).toEqual([first, first]);

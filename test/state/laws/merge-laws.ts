@@ -85,7 +85,7 @@ type Seen = { readonly count: number; readonly sum: string; readonly entries: re
 
 /** All that others can tell about a state: its digest, and what lives, byte for byte. */
 function seen(state: State, subjects: readonly KeyRef[]): Seen {
-  const sum = stateFingerprint(state.store);
+  const sum = stateFingerprint(state.signed);
   const rows = subjects.flatMap((subject) => [...state.live(subject)]);
   const entries = rows.map(({ hash, encoded }) => `${toHex(hash)} ${toHex(encoded)}`);
   return { count: sum.count, sum: toHex(sum.bytes()), entries: entries.toSorted() };

@@ -8,7 +8,10 @@ import type { Store } from "../../../src/core/ports.ts";
 import { verifyUserEvent } from "../../../src/features/events/event.ts";
 import { decodeBundleMessage } from "../../../src/gossip/messages.ts";
 import { openStore } from "../../../src/host/store/store.ts";
-import { encryptionProtocol, legacyPrologueTag } from "../../../src/compat/handshake.ts";
+import {
+  encryptionProtocol,
+  legacyPrologueTag,
+} from "../../../src/host/net/libp2p/legacy-handshake.ts";
 import { noisePrologue } from "../../../src/host/net/libp2p/encryption.ts";
 import { decodeMetadata } from "../../../src/membership/metadata.ts";
 import { verifyBundle } from "../../../src/state/format/bundle.ts";

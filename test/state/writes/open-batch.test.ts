@@ -1,5 +1,4 @@
 import { describe, expect, test, vi } from "vitest";
-import { namespaceDigests } from "../../../src/compat/namespace-digests.ts";
 import { decodeUtf8 } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
@@ -58,7 +57,7 @@ test.each<[string, (state: State) => unknown]>([
   observe(state);
   expect(sealed).toMatchObject([{ entries: 2, stamp }]);
   expect(read(state, "a")).toEqual({ text: "v", stamp });
-  checkTables(state.store, [toHex(state.writer)]);
+  checkTables(state.signed, [toHex(state.writer)]);
 });
 
 test("a start signs what a crash left open, exactly as the crashed process would have", () => {
@@ -76,7 +75,7 @@ test("a start signs what a crash left open, exactly as the crashed process would
   const { state, sealed, store } = watched(crashed.store);
   expect(read(state, "a")?.text).toBe("new");
   expect(sealed).toEqual(whole.sealed.slice(1));
-  expect([...state.history.versions("default", "a")]).toHaveLength(1);
+  expect([...state.history.versionsOf({ namespace: "default", key: "a" })]).toHaveLength(1);
   expect(readOpenRows(store)).toEqual([]);
 });
 
@@ -128,8 +127,7 @@ describe("while the disk refuses a seal", () => {
     expect(listCounters(state, "default", page).items).toEqual([]);
     expect(getCounter(state, "default", "a")).toBeUndefined();
     expect(state.changesAfter(0n, 10)).toHaveLength(1);
-    expect(namespaceDigests(state)).not.toEqual([]);
-    expect(readOpenRows(state.store)).toHaveLength(1);
+    expect(readOpenRows(state.signed)).toHaveLength(1);
   });
 });
 

@@ -55,7 +55,7 @@ function contents(state: State): unknown {
 }
 
 function stamps(state: State): number[] {
-  checkTables(state.store, [toHex(state.writer)]);
+  checkTables(state.signed, [toHex(state.writer)]);
   const replica = new LocalReplica(state, (error) => expect.fail(error.message));
   return replica
     .items(shardOf(namespace), startBound, endBound, 1_000)

@@ -11,6 +11,7 @@ import {
   veryPatient,
 } from "./roaming-of-test.ts";
 import { serverAndLaptops } from "./worlds.ts";
+import { lastRelease } from "../../releases/build.ts";
 
 /** Three consecutive seeds have one group of each size. */
 const seeds = [1, 2, 3].map((offset) => Number(process.env["PROPERTY_SEED"]) + offset);
@@ -32,10 +33,10 @@ test.for(seeds)("members work together after each step of seed %i", veryPatient,
 });
 
 test.for([
-  { relay: "current", builds: "current,6784030" },
-  { relay: "released", builds: "6784030,current" },
+  { relay: "current", builds: `current,${lastRelease}` },
+  { relay: "released", builds: `${lastRelease},current` },
 ])(
-  "a group that is half 0.3.0 carries all traffic through a $relay relay",
+  "a group that is half on the last release carries all traffic through a $relay relay",
   veryPatient,
   async ({ builds }) => {
     const net = await startWorkingGroup(serverAndLaptops("server", "home", "cafe", "flat"), builds);

@@ -13,7 +13,6 @@ import { Semaphore } from "../../../core/semaphore.ts";
 import { logKeyRef, logPages } from "../../../crdt/log.ts";
 import { isNothing } from "../../../durability/amount.ts";
 import { scopeDataId } from "../../../durability/scope-data.ts";
-import { runsVersionBefore } from "../../../membership/versions.ts";
 import { scopeNamespace } from "../../../scopes/genesis.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { callLimits, memberCalls } from "../../member-calls.ts";
@@ -95,8 +94,6 @@ export class LogSearch {
     signal.throwIfAborted();
     checkShared(this.#context, id, peer);
     if (members.isDown(peer)) return "unreachable";
-    if (runsVersionBefore(members, peer, searchProtocol.since))
-      return this.#audit(id, peer, signal);
     const answer = decodeMessage(
       SearchAnswer,
       await this.#calls.call(peer, encodeMessage(id), signal),
@@ -117,7 +114,7 @@ export class LogSearch {
       signal,
     })) {
       const member = dataSets[0]?.members.find((each) => each.peer === peer);
-      if (member === undefined || member.contact === "tooOld") return "tooOld";
+      if (member === undefined) return "unreachable";
       if (member.offers !== undefined && isNothing(member.offers))
         return this.#hasLog(id) === true ? "delivered" : "lacks";
       if (member.contact === "offline") return "unreachable";
@@ -154,8 +151,8 @@ export class LogSearch {
   }
 }
 
-/** True if a member has sent all that it has, or is too old to say so, and no other is still sending. */
+/** True if a member has sent all that it has, and no other is still sending. */
 function isDelivered(findings: ReadonlyMap<PeerId, Finding>): boolean {
   const found = new Set(findings.values());
-  return !found.has("syncing") && (found.has("delivered") || found.has("tooOld"));
+  return !found.has("syncing") && found.has("delivered");
 }

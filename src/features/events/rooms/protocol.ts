@@ -7,8 +7,8 @@ import { limits } from "../../../core/limits.ts";
 import { roomLimits } from "./limits.ts";
 import { Presence } from "../../../api/log-schema.ts";
 
-export const presenceProtocol = { purpose: "/coterie/presence/1.0.0", since: "0.6.0" };
-export const searchProtocol = { purpose: "/coterie/log-search/1.0.0", since: "0.6.0" };
+export const presenceProtocol = { purpose: "/coterie/presence/1.0.0" };
+export const searchProtocol = { purpose: "/coterie/log-search/1.0.0" };
 
 const Name = Type.String({ minLength: 1, maxLength: limits.keyBytesMax });
 

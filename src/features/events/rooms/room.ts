@@ -8,19 +8,11 @@ import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
 import { sha256 } from "../../../core/identity.ts";
 import type { MemberCalls, PeerId } from "../../../core/ports.ts";
-import { runsVersionBefore } from "../../../membership/versions.ts";
 import { byRendezvous } from "../../../scopes/placement.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { roomLimits } from "./limits.ts";
 import { mayMeet } from "./access.ts";
-import {
-  decodeMessage,
-  encodeMessage,
-  presenceProtocol,
-  type RoomId,
-  type Visit,
-  VisitAnswer,
-} from "./protocol.ts";
+import { decodeMessage, encodeMessage, type RoomId, type Visit, VisitAnswer } from "./protocol.ts";
 import type { Presence } from "../../../api/log-schema.ts";
 
 /** A local client, for as long as its stream is open. */
@@ -134,7 +126,6 @@ export class Room {
       peer !== net.self &&
       members.isPresent(peer) &&
       !members.isDown(peer) &&
-      !runsVersionBefore(members, peer, presenceProtocol.since) &&
       mayMeet(this.#context, this.#id, peer)
     );
   }

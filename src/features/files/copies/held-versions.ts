@@ -6,14 +6,10 @@ import { decodeUtf8 } from "../../../core/codec.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import { freeingSpace } from "../../../core/headroom.ts";
 import type { Clock, Log, Store } from "../../../core/ports.ts";
-import type { State } from "../../../state/state.ts";
 import { metaKey, prefixEnd } from "../../../state/storage/tables.ts";
-import { BlockIndex } from "../blocks/block-index.ts";
-import { keyFromCid, parseRootCid } from "../blocks/cid.ts";
 import { decodeU48, encodeU48, type RootRow } from "../blocks/index-rows.ts";
-import { sharePages } from "../shares.ts";
 
-type HeldVersionsDeps = {
+export type HeldVersionsDeps = {
   readonly store: Store;
   readonly clock: Pick<Clock, "wallMs">;
   readonly log: Log;
@@ -91,24 +87,5 @@ export class HeldVersions {
       const { code, message: reason } = toCoterieError(error);
       log.warn("could not save the names of a share's copy", { root, code, reason });
     }
-  }
-}
-
-/**
- * Records the copies that releases before 0.6.0 have made. It must run before the node receives
- * anything, since the first message may replace a share.
- */
-export function recordHeldVersions(deps: HeldVersionsDeps, state: State): void {
-  try {
-    const held = new HeldVersions(deps);
-    const index = new BlockIndex(deps.store);
-    for (const page of sharePages(state)) {
-      for (const { root, name } of page)
-        if (isHeld(index.root(keyFromCid(parseRootCid(root))))) held.add(root, name);
-    }
-  } catch (error) {
-    // The daemon also runs without files, and repairs a damaged store once it has started.
-    const { code, message: reason } = toCoterieError(error);
-    deps.log.warn("could not read which shares this node holds", { code, reason });
   }
 }

@@ -21,9 +21,6 @@ export type RemoteCopiesDeps = {
   readonly random: Random;
   readonly log: Log;
   askerOf(peer: PeerId, signal: AbortSignal): Ask;
-  runsVersionBefore(peer: PeerId, version: string): boolean;
-  /** Returns 0 on a metered connection. */
-  concurrent(): number;
 };
 
 type Content = Pick<CatalogEntry, "root" | "bytes">;
@@ -35,13 +32,12 @@ export class RemoteCopies {
     this.#deps = deps;
   }
 
-  /** The other members that report a copy, and could prove it now. */
-  holdersOf({ root, bytes }: Content): PeerId[] {
-    const { candidates, catalog, concurrent } = this.#deps;
-    const mayDownload = bytes <= fileLimits.proofDownloadBytesMax && concurrent() > 0;
-    return (catalog.get(root)?.holders ?? [])
-      .filter((peer) => peer !== candidates.self && catalog.members.get(peer)?.status === "alive")
-      .filter((peer) => mayDownload || this.#readsOnRequest(peer));
+  /** The other members that report a copy, and are alive. */
+  holdersOf({ root }: Content): PeerId[] {
+    const { candidates, catalog } = this.#deps;
+    return (catalog.get(root)?.holders ?? []).filter(
+      (peer) => peer !== candidates.self && catalog.members.get(peer)?.status === "alive",
+    );
   }
 
   /** Returns the members that know of no damage to their copy, and are not about to drop it. */
@@ -57,21 +53,13 @@ export class RemoteCopies {
 
   /** True if every block of the member's copy was read after this call, and matched its CID. */
   async isIntact(share: Content, peer: PeerId, signal: AbortSignal): Promise<boolean> {
-    const { probeMs, proofMs, proofDownloadBytesMax } = fileLimits;
-    const readMs = proofMs + transferMs(share.bytes);
-    const sends = (withinMs: number, allUpToBytes?: number): Promise<boolean> =>
-      this.#passes(peer, withinMs, signal, async (inner) => {
-        const root = parseRootCid(share.root);
-        return (await this.#deps.fetcher.probe(root, peer, inner, allUpToBytes)).copy === "present";
-      });
-    if (!this.#readsOnRequest(peer)) return sends(readMs, proofDownloadBytesMax);
+    const { probeMs, proofMs } = fileLimits;
+    const sends = async (inner: AbortSignal): Promise<boolean> =>
+      (await this.#deps.fetcher.probe(parseRootCid(share.root), peer, inner)).copy === "present";
     // The result of a read is only the member's word, so it has to send random blocks as well.
-    if (!(await sends(probeMs))) return false;
+    if (!(await this.#passes(peer, probeMs, signal, sends))) return false;
+    const readMs = proofMs + transferMs(share.bytes);
     return this.#passes(peer, readMs, signal, (inner) => this.#reads(share, peer, inner));
-  }
-
-  #readsOnRequest(peer: PeerId): boolean {
-    return !this.#deps.runsVersionBefore(peer, "0.7.0");
   }
 
   async #reads(share: Content, peer: PeerId, signal: AbortSignal): Promise<boolean> {

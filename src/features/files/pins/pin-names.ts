@@ -12,10 +12,7 @@ import { readRoot } from "../copies/share-questions.ts";
 import type { ShareState } from "../shares.ts";
 import type { Pins } from "./pins.ts";
 
-type PinNamesDeps = Pick<
-  RemoteCopiesDeps,
-  "askerOf" | "candidates" | "catalog" | "log" | "runsVersionBefore"
-> & {
+type PinNamesDeps = Pick<RemoteCopiesDeps, "askerOf" | "candidates" | "catalog" | "log"> & {
   readonly pins: Pins;
   readonly protection: ShareProtection;
   readonly shares: ShareState;
@@ -39,10 +36,9 @@ export class PinNames implements Answerer {
 
   /** Rounds must not overlap. */
   async round(signal: AbortSignal): Promise<void> {
-    const { candidates, catalog, log, runsVersionBefore } = this.#deps;
+    const { candidates, catalog, log } = this.#deps;
     for (const { peer, status } of catalog.members.values()) {
       if (peer === candidates.self || status !== "alive" || this.#asked.has(peer)) continue;
-      if (runsVersionBefore(peer, "0.7.0")) continue;
       try {
         await this.#ask(peer, signal);
         this.#asked.add(peer);

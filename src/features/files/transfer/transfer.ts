@@ -35,11 +35,8 @@ export interface DagFetcher {
       onProgress(progress: FetchProgress): void;
     },
   ): Promise<void>;
-  /**
-   * Requests a few random blocks of the DAG from one member, and stores nothing. With `allUpToBytes`, it
-   * requests every block, and gives up after that many bytes.
-   */
-  probe(root: CID, peer: PeerId, signal: AbortSignal, allUpToBytes?: number): Promise<ProbeResult>;
+  /** Requests a few random blocks of the DAG from one member, and stores nothing. */
+  probe(root: CID, peer: PeerId, signal: AbortSignal): Promise<ProbeResult>;
 }
 
 export type ProbeResult = {
@@ -125,13 +122,12 @@ export function startTransfers(deps: TransfersDeps): Transfers {
   return {
     fetcher: {
       fetch: (root, options) => (options.only ? fetch : fetchWhole)(root, options),
-      probe: (root, peer, signal, allUpToBytes) =>
+      probe: (root, peer, signal) =>
         probePeer(prober, root, {
           ...transportFor(root, deps),
           sources: [peer],
-          ...(allUpToBytes === undefined
-            ? { links: randomPaths(root, random), signal }
-            : abortingAfter(allUpToBytes, signal)),
+          links: randomPaths(root, random),
+          signal,
         }),
     },
     providers: {
@@ -146,20 +142,6 @@ export function startTransfers(deps: TransfersDeps): Transfers {
     },
     stopServing: net.bulk.on(blocksProtocol, server),
     serving: () => server.open,
-  };
-}
-
-/** A probe stores nothing, so it downloads a repeated block again, and may exceed the size of the share. */
-function abortingAfter(
-  bytesMax: number,
-  signal: AbortSignal,
-): Pick<FetchOptions, "signal" | "onProgress"> {
-  const tooLarge = new AbortController();
-  return {
-    signal: AbortSignal.any([signal, tooLarge.signal]),
-    onProgress: ({ bytes }) => {
-      if (bytes > bytesMax) tooLarge.abort();
-    },
   };
 }
 

@@ -3,7 +3,7 @@ import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, plural } from "../../../cli/format.ts";
 import { confirm as askToConfirm } from "../../../cli/input.ts";
 import { quote } from "../../../cli/next-steps.ts";
-import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { CoterieError } from "../../../core/errors.ts";
 import { because } from "../../../durability/reasons.ts";
 import { wouldAsk } from "../../losses/farewell.ts";
 import type { ConfirmQuery } from "../schema.ts";
@@ -66,21 +66,15 @@ async function ask(
   return { ...(chosen.rejoin && { rejoin: true }), ...agreed };
 }
 
-/** An older daemon does not list the paths. */
 async function waitingIn({ client }: CommandContext, name: string): Promise<Waiting[]> {
-  try {
-    const found = await client.request("GET /v1/folders/{name}/paths", { name });
-    const held = found.withheldPaths.filter(
-      ({ reason }) => reason === because("deletionsHeld").reason,
-    );
-    const unconfirmed = found.problemList.filter(({ kind }) => kind === "unconfirmed");
-    const all: Waiting[] = [
-      { question: "deletions", paths: held.map(({ path }) => path).toSorted() },
-      { question: "unignored", paths: unconfirmed.map(({ path }) => path) },
-    ];
-    return all.filter(({ paths }) => paths.length > 0);
-  } catch (error) {
-    if (toCoterieError(error).code === "NO_ROUTE") return [];
-    throw error;
-  }
+  const found = await client.request("GET /v1/folders/{name}/paths", { name });
+  const held = found.withheldPaths.filter(
+    ({ reason }) => reason === because("deletionsHeld").reason,
+  );
+  const unconfirmed = found.problemList.filter(({ kind }) => kind === "unconfirmed");
+  const all: Waiting[] = [
+    { question: "deletions", paths: held.map(({ path }) => path).toSorted() },
+    { question: "unignored", paths: unconfirmed.map(({ path }) => path) },
+  ];
+  return all.filter(({ paths }) => paths.length > 0);
 }

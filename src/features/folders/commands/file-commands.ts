@@ -28,11 +28,8 @@ export async function conflicts(call: CommandContext, given: string | undefined)
   const { client, out } = call;
   const rows: ConflictRow[] = [];
   for (const { name } of await findFolders(call, given)) {
-    const route = "GET /v1/folders/{name}/conflicts";
-    const first = await client.request(route, { name });
-    // A daemon before 0.8.0 refuses the option, so it is given only if needed.
-    const isCut = first.conflicts.length === folderLimits.listedMax;
-    const answer = isCut ? await client.request(route, { name, query: { all: true } }) : first;
+    const input = { name, query: { all: true } };
+    const answer = await client.request("GET /v1/folders/{name}/conflicts", input);
     for (const conflict of answer.conflicts) rows.push({ folder: name, ...conflict });
   }
   if (out.json) return out.printJson({ conflicts: rows });

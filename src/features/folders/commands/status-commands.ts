@@ -1,10 +1,11 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanBytes, humanCount } from "../../../cli/format.ts";
 import { listNames, withNames } from "../../../cli/member-names.ts";
 import { requestNames } from "../../../cli/request-names.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { type Column, truncate } from "../../../cli/table.ts";
-import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
+import { CoterieError, exitCodes } from "../../../core/errors.ts";
 import { lackText, runnableFix } from "../../sync/text.ts";
 import type { FolderDetails, FolderPaths, FolderSpace } from "../schema.ts";
 import {
@@ -79,30 +80,19 @@ export async function status(
   return wait && isAmiss ? exitCodes.partial : exitCodes.ok;
 }
 
-/** An older daemon does not measure it. */
 async function withSpace(call: CommandContext, folder: FolderDetails): Promise<MeasuredFolder> {
-  try {
-    const space = await call.client.request("GET /v1/folders/{name}/space", { name: folder.name });
-    return { ...folder, space };
-  } catch (error) {
-    if (toCoterieError(error).code === "NO_ROUTE") return folder;
-    throw error;
-  }
+  const space = await call.client.request("GET /v1/folders/{name}/space", { name: folder.name });
+  return { ...folder, space };
 }
 
-/** Adds the whole lists. Without `scan`, an older daemon's first 1,000 problems have to do. */
+/** Adds the whole lists. */
 async function withPaths(
   call: CommandContext,
   folder: MeasuredFolder,
   scan: boolean,
 ): Promise<MeasuredFolder> {
   const request = { name: folder.name, query: { scan: scan && folder.state !== "stopped" } };
-  try {
-    return { ...folder, ...(await call.client.request("GET /v1/folders/{name}/paths", request)) };
-  } catch (error) {
-    if (toCoterieError(error).code === "NO_ROUTE" && !scan) return folder;
-    throw error;
-  }
+  return { ...folder, ...(await call.client.request("GET /v1/folders/{name}/paths", request)) };
 }
 
 /** Shows progress meanwhile. */
@@ -122,7 +112,7 @@ export async function untilSettled(
       line.show(() =>
         truncate(`${folder.name}: ${summaryText(folder)}`, (io.stderr.columns || 80) - 1),
       );
-      await new Promise((resolve) => setTimeout(resolve, pollMs));
+      await sleep(pollMs);
       folder = await client.request("GET /v1/folders/{name}", { name: folder.name });
     }
     return folder;
@@ -136,9 +126,7 @@ function* copiesRows(folder: FolderDetails, membersMax: number): Generator<[stri
   const { copies } = folder;
   if (copies === undefined) return;
   const { onlyHere, members } = copies;
-  const isUnsure =
-    members.some(({ contact }) => contact === "tooOld") && onlyHere.reason === undefined;
-  if (onlyHere.items > 0 && !isUnsure) yield ["only here", lackText(copies, onlyHere)];
+  if (onlyHere.items > 0) yield ["only here", lackText(copies, onlyHere)];
   const shown = members
     .toSorted(
       (a, b) => Number(isUnasked(a)) - Number(isUnasked(b)) || b.lacks.items - a.lacks.items,

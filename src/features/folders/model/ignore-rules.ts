@@ -11,17 +11,12 @@ export const isGitignore = (path: string): boolean => nameOf(path) === gitignore
 /** The name of Finder's file for a directory's icon ends with a carriage return. */
 const finderIcon = "Icon[[:cntrl:]]";
 
-/** The defaults that 0.2.0 has too. */
-export const firstDefaults: readonly string[] = [
+/** What systems and editors leave behind. A folder's own rules can include them again with `!`. */
+export const defaultPatterns: readonly string[] = [
   [".DS_Store", "._*", ".Spotlight-V100", ".fseventsd", ".Trashes", ".TemporaryItems"],
   ["Thumbs.db", "desktop.ini", "$RECYCLE.BIN", "System Volume Information"],
   ["lost+found", ".Trash-*", ".nfs[0-9a-f]*", ".fuse_hidden*", ".goutputstream-*"],
   [".*.sw[a-px]", "*~", ".#*", "\\#*#", "~$*", ".~lock.*#", "*___jb_tmp___", "*___jb_old___"],
-].flat();
-
-/** What systems and editors leave behind. A folder's own rules can include them again with `!`. */
-export const defaultPatterns: readonly string[] = [
-  firstDefaults,
   [finderIcon, ".*.icloud", "$Recycle.Bin", "@eaDir", "\\#recycle", "*.crdownload"],
   [
     ".stfolder",

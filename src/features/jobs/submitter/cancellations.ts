@@ -18,13 +18,10 @@ type CancellationsDeps = {
 
 type Awaited = { readonly job: Job; readonly attempt: Attempt; isFetching: boolean };
 
-const olderRelease = "the member runs an older release, which does not keep it";
-
 export class Cancellations {
   readonly #deps: CancellationsDeps;
   /** By the ids of the attempts. */
   readonly #awaited = new Map<string, Awaited>();
-  readonly #olderWorkers = new Set<PeerId>();
 
   constructor(deps: CancellationsDeps) {
     this.#deps = deps;
@@ -46,7 +43,6 @@ export class Cancellations {
     attempt.problem = isConnected
       ? null
       : "the member cannot be reached, so the program may still run";
-    if (isConnected && this.#olderWorkers.has(attempt.peerId)) this.#settle(awaited, olderRelease);
   }
 
   remove(job: Job): void {
@@ -56,14 +52,11 @@ export class Cancellations {
   }
 
   /** Takes the first line of a worker. */
-  connected(peer: PeerId, { attempts = [], canKeepOutput }: WorkerLine): void {
-    if (canKeepOutput === true) this.#olderWorkers.delete(peer);
-    else this.#olderWorkers.add(peer);
+  connected(peer: PeerId, { attempts = [] }: WorkerLine): void {
     for (const awaited of this.#awaited.values()) {
       const { id, peerId } = awaited.attempt;
       if (peerId !== peer || awaited.isFetching) continue;
-      if (canKeepOutput !== true) this.#settle(awaited, olderRelease);
-      else if (!attempts.includes(id)) this.#settle(awaited, "the member no longer has the job");
+      if (!attempts.includes(id)) this.#settle(awaited, "the member no longer has the job");
     }
   }
 

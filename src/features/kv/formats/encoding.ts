@@ -1,41 +1,12 @@
 /** The text of an imported file. A legacy encoding is never guessed: the same bytes are valid in most of them. */
 import { isUtf8 } from "node:buffer";
-import { badFormat, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { asUtf8, encodingOf } from "../../../core/text-file.ts";
 import { countLineEnds } from "./converted-lines.ts";
 
-/** The chunks as UTF-8. A byte order mark overrides `encoding`. Throws `USAGE` or `BAD_FORMAT`. */
-export function recode(
-  chunks: AsyncIterable<Uint8Array>,
-  encoding?: string,
-): AsyncGenerator<Uint8Array> {
-  return asUtf8(encoding === undefined ? chunks : fromEncoding(chunks, encoding));
-}
-
-async function* fromEncoding(
-  chunks: AsyncIterable<Uint8Array>,
-  encoding: string,
-): AsyncGenerator<Uint8Array> {
-  const decoder = decoderFor(encoding);
-  const convert = (chunk?: Uint8Array): Uint8Array => {
-    try {
-      return encodeUtf8(decoder.decode(chunk, { stream: chunk !== undefined }));
-    } catch {
-      return badFormat(`the file is not valid ${decoder.encoding}`);
-    }
-  };
-  let isMarked: boolean | undefined;
-  for await (const chunk of chunks) {
-    isMarked ??= encodingOf(chunk) !== "utf-8" || Buffer.from(chunk).indexOf("\ufeff") === 0;
-    yield isMarked ? chunk : convert(chunk);
-  }
-  yield convert();
-}
-
-function decoderFor(encoding: string): InstanceType<typeof TextDecoder> {
+/** Returns the standard name of what the user gave as `--encoding`. Throws `USAGE`. */
+export function parseEncoding(encoding = "utf-8"): string {
   try {
-    return new TextDecoder(encoding, { fatal: true });
+    return new TextDecoder(encoding).encoding;
   } catch {
     throw new CoterieError("USAGE", `unknown encoding ${JSON.stringify(encoding)}`, {
       hint: "try one such as windows-1252, windows-1251, macintosh, shift_jis or utf-16le",

@@ -10,8 +10,9 @@ import { badFormat } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import { suggest } from "../../../core/suggest.ts";
+import { asUtf8 } from "../../../core/text-file.ts";
 import type { ConvertedLines } from "../formats/converted-lines.ts";
-import { recode, requireText } from "../formats/encoding.ts";
+import { parseEncoding, requireText } from "../formats/encoding.ts";
 import { readEnv, startsLikeEnv } from "../formats/env.ts";
 import {
   isObject,
@@ -50,7 +51,7 @@ export async function openImportFile(
   options: FileOptions,
 ): Promise<ImportFile> {
   const format = givenFormat(options);
-  const file = new Lookahead(recode(source, options.encoding));
+  const file = new Lookahead(asUtf8(source, parseEncoding(options.encoding)));
   try {
     const head = (await file.readFirstLine()).toString().trimStart();
     const first = tryJson(head.split("\n", 1)[0]!);

@@ -1,5 +1,5 @@
-import type { RouteClient } from "../../../client/client.ts";
+import type { Client } from "../../../client/client.ts";
 import { createPageClient } from "../../../pages/shared/client.ts";
 
 /** Calls the routes in `page-routes.ts`. */
-export const client: RouteClient = createPageClient();
+export const client: Client = createPageClient();

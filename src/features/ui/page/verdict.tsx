@@ -44,7 +44,7 @@ function toneOf(health: HealthView | undefined): "good" | "warn" | "bad" | "unkn
 
 /** Each problem with its fix. Those beyond the first few are folded away. */
 export function Problems({ problems }: { readonly problems: readonly Problem[] }): JSX.Element {
-  const items = withoutFaultMode(problems).map(({ code, severity = "warning", message, fix }) => (
+  const items = withoutFaultMode(problems).map(({ code, severity, message, fix }) => (
     <li key={`${code} ${message}`}>
       <span class={severity} title={code}>
         {severity}:

@@ -12,6 +12,7 @@ import { type Sighting, unknownIp } from "../nat/reachability.ts";
 import { type PathKind, rankOf } from "../paths/choice.ts";
 import { syncProtocol, syncVersionOf } from "../protocol-ids.ts";
 import type { Identification, PeerConnection, Swarm } from "../swarm.ts";
+import { OldReleases } from "./old-releases.ts";
 
 export type PeerHandler = (peer: PeerId, up: boolean, isAgreed: boolean) => void;
 type IdentifiedHandler = (connection: PeerConnection) => void;
@@ -24,6 +25,7 @@ export class HungUpError extends CoterieError {
 }
 
 export class ConnectedPeers<Connection extends PeerConnection = PeerConnection> {
+  readonly oldReleases: OldReleases;
   readonly #swarm: Swarm<Connection>;
   readonly #log: Log;
   readonly #up = new Set<PeerId>();
@@ -40,6 +42,7 @@ export class ConnectedPeers<Connection extends PeerConnection = PeerConnection> 
   constructor(swarm: Swarm<Connection>, log: Log) {
     this.#swarm = swarm;
     this.#log = log;
+    this.oldReleases = new OldReleases(swarm, log);
     swarm.onIdentify((identification) => this.#onIdentify(identification));
     swarm.onDisconnect((peer) => this.#onDisconnect(peer));
     swarm.onClose((connection) => this.#notifyPathChange(connection));
@@ -244,11 +247,13 @@ export class ConnectedPeers<Connection extends PeerConnection = PeerConnection> 
     }
   }
 
-  #onIdentify({ connection, observedAddress, protocols }: Identification<Connection>): void {
+  #onIdentify(identification: Identification<Connection>): void {
+    const { connection, observedAddress, protocols } = identification;
     const name = connection.remotePeer.toString();
     this.#versions.set(name, syncVersionOf(protocols));
     if (connection.status !== "open" || !protocols.includes(syncProtocol)) return;
     if (this.#identified.has(connection)) return; // the peer has new addresses
+    if (!this.oldReleases.admits(identification)) return;
     const isNew = !this.#up.has(name);
     this.#identified.set(connection, observedAddress);
     this.#up.add(name);

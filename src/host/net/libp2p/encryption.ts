@@ -10,7 +10,7 @@ import {
   serviceCapabilities,
 } from "@libp2p/interface";
 import { noise, type NoiseComponents, type NoiseInit } from "@libp2p/noise";
-import { legacyHandshake, legacyPrologueTag } from "../../../compat/handshake.ts";
+import { legacyHandshake, legacyPrologueTag } from "./legacy-handshake.ts";
 import { concatBytes, BinaryWriter } from "../../../core/codec.ts";
 import { domainTag, sha256 } from "../../../core/identity.ts";
 import type { Gate, Metrics, NetworkKeys } from "../../../core/ports.ts";

@@ -26,6 +26,8 @@ import { toHex } from "../../../core/hex.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Identity } from "../../../core/identity.ts";
 import type { Clock, Gate, Log, Metrics, NetworkKeys, Random } from "../../../core/ports.ts";
+import { version } from "../../system.ts";
+import { userAgent } from "../connections/old-releases.ts";
 import { bareAddress, relayIn } from "../addresses.ts";
 import { addressRanking } from "../interfaces.ts";
 import { BoundedDatastore } from "../kademlia/bounded-datastore.ts";
@@ -159,8 +161,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     start: false,
     logger: { forComponent: () => silentLogger },
     privateKey,
-    // names this process, for `DuplicateDetector`
-    nodeInfo: { name: "coterie", userAgent: `coterie/${toHex(deps.random.bytes(8))}` },
+    nodeInfo: { name: "coterie", userAgent: userAgent(version, toHex(deps.random.bytes(8))) },
     addresses: {
       listen: [...deps.listen, relayedListenAddress],
       appendAnnounce: [...deps.announce],

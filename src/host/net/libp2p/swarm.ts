@@ -62,10 +62,11 @@ export class Libp2pSwarm implements Swarm<Connection> {
 
   onIdentify(handler: (identification: Identification<Connection>) => void): void {
     this.#node.addEventListener("peer:identify", ({ detail }) => {
-      const { connection, protocols, observedAddr } = detail;
+      const { connection, protocols, agentVersion, observedAddr } = detail;
       handler({
         connection,
         protocols,
+        agent: agentVersion,
         observedAddress: observedAddr && bareAddress(observedAddr),
       });
     });

@@ -25,7 +25,7 @@ export type Link = {
   readonly isRecent: boolean;
   /** The peer has asked this node to find another neighbour. */
   readonly isReferred: boolean;
-  /** False for older releases, and for a while after a refusal. */
+  /** False for a while after a refusal. */
   readonly mayAsk: boolean;
 };
 

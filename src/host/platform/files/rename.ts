@@ -1,5 +1,6 @@
 /** Renames as rename(2) does. Windows refuses while a reader or a virus scanner has one of the files open, so there it is retried. */
 import fs from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isWindows } from "../os.ts";
 
 /** About 2.5 s in all. */
@@ -16,7 +17,7 @@ export async function rename(from: string, to: string): Promise<void> {
       return await fs.promises.rename(from, to);
     } catch (error) {
       throwUnlessInUse(error);
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      await sleep(pauseMs);
     }
   }
   return fs.promises.rename(from, to);

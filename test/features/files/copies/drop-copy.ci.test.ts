@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { parseRootCid } from "../../../../src/features/files/blocks/cid.ts";
 import { Handover } from "../../../../src/features/files/copies/handover.ts";
-import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
 import { damageBlock } from "../damage.ts";
 import { leaf, MiB } from "../fixture.ts";
@@ -125,14 +124,4 @@ test("a slow holder reads once for many questions, and a pin made meanwhile keep
   damageBlock(ann, parseRootCid(root));
   bob.proof.hurry();
   expect(await bob.proof.dropReplica(root)).toBe(false);
-});
-
-test("a large copy on an earlier release counts only after the upgrade", async () => {
-  const { network, ann, bob, root } = await pair();
-  const large = { ...ann.shares.get("photos")[0]!, bytes: fileLimits.proofDownloadBytesMax + 1 };
-  await ann.shares.put("photos", large, () => undefined);
-  network.outdated.add("ann");
-  expect(await bob.proof.dropReplica(root)).toBe(false);
-  network.outdated.clear();
-  expect(await bob.proof.dropReplica(root)).toBe(true);
 });

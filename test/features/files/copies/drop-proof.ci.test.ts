@@ -2,7 +2,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Handover } from "../../../../src/features/files/copies/handover.ts";
 import { RemoteCopies } from "../../../../src/features/files/copies/remote-copies.ts";
-import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { takeViolations } from "../../../support/violations.ts";
 import { damageBlock } from "../damage.ts";
 import { signal } from "../member-of-test.ts";
@@ -38,20 +37,12 @@ type Trio = Awaited<ReturnType<typeof trio>>;
 type Cases = Record<string, (group: Trio) => unknown>;
 
 const missing = { copy: "missing", detail: "", bytes: 0 } as const;
-const large = { bytes: fileLimits.proofDownloadBytesMax + 1 };
 
 describe("a replica", () => {
   const goes: Cases = {
     "two others prove theirs": () => undefined,
     "it is also cached and used": ({ bob }) => bob.hold(v1, "cached", "used"),
-    "a holder runs an earlier release": ({ network, catAnswers }) => {
-      network.outdated.add("cat");
-      catAnswers("lost", "lost", "lost");
-    },
-    "it is large, and the connection metered": ({ share, settings }) => {
-      share("photos", [v1], large);
-      settings.concurrent = 0;
-    },
+    "the connection is metered": ({ settings }) => void (settings.concurrent = 0),
     "a few questions are lost during a long read": ({ catAnswers }) =>
       catAnswers("lost", "lost", "reading", "lost", "lost"),
     "a third holder stands in for a damaged one": async ({ cat, join, share }) => {
@@ -84,18 +75,6 @@ describe("a replica", () => {
     "a holder finds damage when it reads": ({ cat }) => damageBlock(cat, v1.blocks[1]!.cid),
     "a holder sends no blocks": ({ bob }) =>
       vi.spyOn(bob.fetcher, "probe").mockResolvedValueOnce(missing),
-    "a holder of an earlier release sends no blocks": ({ bob, network }) => {
-      network.outdated.add("cat");
-      vi.spyOn(bob.fetcher, "probe").mockResolvedValueOnce(missing);
-    },
-    "a copy would have to be downloaded on a metered connection": ({ network, settings }) => {
-      network.outdated.add("cat");
-      settings.concurrent = 0;
-    },
-    "a copy is too large to be downloaded": ({ network, share }) => {
-      network.outdated.add("cat");
-      share("photos", [v1], large);
-    },
     "a holder stops answering during its read": ({ catAnswers }) =>
       catAnswers("lost", "lost", "lost"),
     "a holder withdraws its report during its read": ({ cat, catAnswers, network }) => {

@@ -18,21 +18,17 @@ function limitReaders(readersMax: number): void {
   onTestFinished(() => void Object.assign(keeperLimits, before));
 }
 
-story(
-  "no manager, holder or old release becomes a keeper, and none keeps shards",
-  async (world) => {
-    const { admit, ann, bob, done, manage, vps } = world;
-    await expect(add(world, ann)).rejects.toThrow("could give itself access");
-    await expect(add(world, bob)).rejects.toThrow("has a readable copy");
-    await expect(add(world, await admit("released"))).rejects.toThrow("a version before 0.8.0");
-    await manage(keeperPrefix + bob.peer, { on: true });
-    await manage(`whatever${(await admit()).peer}`, { on: true });
-    expect(ann.policy!.keepers()).toEqual([vps.peer]);
-    const { scopes } = ann.node.process!.node;
-    const { id } = await done(scopes.create("shards", [{ name: "copies", fields: { count: 2 } }]));
-    await expect(add(world, vps, scopes.policies.get(id))).rejects.toThrow("is sharded");
-  },
-);
+story("no manager or holder becomes a keeper, and none keeps shards", async (world) => {
+  const { admit, ann, bob, done, manage, vps } = world;
+  await expect(add(world, ann)).rejects.toThrow("could give itself access");
+  await expect(add(world, bob)).rejects.toThrow("has a readable copy");
+  await manage(keeperPrefix + bob.peer, { on: true });
+  await manage(`whatever${(await admit()).peer}`, { on: true });
+  expect(ann.policy!.keepers()).toEqual([vps.peer]);
+  const { scopes } = ann.node.process!.node;
+  const { id } = await done(scopes.create("shards", [{ name: "copies", fields: { count: 2 } }]));
+  await expect(add(world, vps, scopes.policies.get(id))).rejects.toThrow("is sharded");
+});
 
 story("a new keeper loses its access, and does not count among the readers", async (world) => {
   const { admit, allow, ann, cat } = world;

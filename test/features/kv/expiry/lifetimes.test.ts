@@ -54,7 +54,10 @@ test("the library gives a lifetime to puts and batches, and refuses it for other
   const options = { ttlMs: hourMs, timeoutMs: 30_000 };
   await node.put("library", "a", 1, options);
   await node.write("library", { put: { b: 2 }, delete: ["c"] }, options);
-  await node.client.kvWrite("library", [{ key: "d", value: 3, ttlMs: hourMs }]);
+  await node.client.request("POST /v1/kv/{ns}", {
+    ns: "library",
+    json: { ops: [{ key: "d", value: 3, ttlMs: hourMs }] },
+  });
   const item = { expiresAt: expect.any(Number) };
   expect(await Array.fromAsync(node.list("library"))).toMatchObject([item, item, item]);
   await expect(node.updateRecord("library", "r", { f: 1 }, options)).rejects.toThrow("ttlMs");

@@ -15,7 +15,10 @@ import { concatBytes } from "../../../../src/core/codec.ts";
 import { toHex } from "../../../../src/core/hex.ts";
 import { sha256 } from "../../../../src/core/identity.ts";
 import { peerIdOf } from "../../../../src/core/ids.ts";
-import { cryptoWithSecret, encryptionProtocol } from "../../../../src/compat/handshake.ts";
+import {
+  cryptoWithSecret,
+  encryptionProtocol,
+} from "../../../../src/host/net/libp2p/legacy-handshake.ts";
 import { noisePrologue } from "../../../../src/host/net/libp2p/encryption.ts";
 import { noiseCrypto } from "../../../../src/host/net/libp2p/noise-crypto.ts";
 import { codedError } from "../../../support/coded-error.ts";

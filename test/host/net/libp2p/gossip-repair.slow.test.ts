@@ -12,7 +12,7 @@ import type { PingableConnection } from "../../../../src/host/net/libp2p/libp2p.
 import { type GossipRouter, gossipsubProtocol } from "../../../../src/host/net/libp2p/gossipsub.ts";
 import { startNet } from "../../../../src/host/net/network.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { buildRelease } from "../../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../../releases/build.ts";
 import { bySuite, slowTest } from "../../../support/suite.ts";
 import { insideOf, node, testNetwork, type TestNode, until } from "../fixture.ts";
 
@@ -115,7 +115,7 @@ function silence(connection: Connection): void {
   });
 }
 
-describe.each(bySuite(["this build"], ["this build", "6784030"]))(
+describe.each(bySuite(["this build"], ["this build", lastRelease]))(
   "with a peer of %s",
   (release) => {
     test.each([
@@ -144,7 +144,7 @@ describe.each(bySuite(["this build"], ["this build", "6784030"]))(
       silence(atDesk);
       atLaptop.abort(new Error("the address has changed"));
       await connect(laptop, desk);
-      if (release === "this build") await expectGossip(laptop, desk);
+      await expectGossip(laptop, desk);
       atDesk.abort(new Error("no answer to a ping"));
       await expectGossip(laptop, desk);
     });

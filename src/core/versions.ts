@@ -1,0 +1,13 @@
+/** The oldest release that this one talks to, and can return to. */
+export const oldestRelease = "0.8.0";
+
+/** `localeCompare` would compare numbers too, but loads ICU's data, which takes 3 MiB. */
+export function isVersionBefore(version: string, other: string): boolean {
+  const [own, others] = [numbersOf(version), numbersOf(other)];
+  const at = others.findIndex((number, index) => number !== own[index]);
+  return at >= 0 && own[at]! < others[at]!;
+}
+
+function numbersOf(version: string): number[] {
+  return version.split(".").map((part) => Number.parseInt(part, 10));
+}
