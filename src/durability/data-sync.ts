@@ -35,13 +35,11 @@ export type MemberProgress = {
   readonly lacks: Lack;
   /** What this node lacks of its data. */
   readonly offers: Lack | undefined;
-  /** @internal Why the member does not take `lacks`, and why this node does not take `offers`. */
+  /** Why the member does not take `lacks`, and why this node does not take `offers`. */
   readonly stallThere?: Reason | undefined;
-  /** @internal */
   readonly stallHere?: Reason | undefined;
-  /** @internal */
   readonly isKeeper?: true;
-  /** @internal See `DataSet.activityOf`. */
+  /** See `DataSet.activityOf`. */
   readonly activity?: string;
 };
 
@@ -52,7 +50,7 @@ export type DataProgress = Pick<DataSet, "id" | "kind" | "name"> & {
   readonly copiesWanted: number;
   /** What this node does not offer, or why it has no snapshot. */
   readonly withheld: Lack;
-  /** @internal See `DataSet.uncovered`. */
+  /** See `DataSet.uncovered`. */
   readonly uncovered?: string | undefined;
   readonly members: readonly MemberProgress[];
 };

@@ -64,10 +64,8 @@ export type ReasonCode =
   | "readersEdit"
   | "unsupported";
 
-/** @internal */
 export type KeeperReasonCode = keyof typeof keeperTexts;
 
-/** @internal */
 export const isKeeperReason = (code: ReasonCode | undefined): code is KeeperReasonCode =>
   code !== undefined && code in keeperTexts;
 

@@ -112,10 +112,7 @@ export class SyncRunner {
     return this.#agreement.outOfSyncForMs(peer, this.#deps.clock.monotonicMs());
   }
 
-  /**
-   * See `Agreement.stuckForMs`.
-   * @internal
-   */
+  /** See `Agreement.stuckForMs`. */
   stuckForMs(peer: PeerId): number {
     return this.#agreement.stuckForMs(peer, this.#deps.clock.monotonicMs());
   }

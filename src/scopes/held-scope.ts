@@ -34,10 +34,7 @@ const copyMoved = (): CoterieError =>
 
 export class HeldScope {
   readonly id: ScopeId;
-  /**
-   * False for a copy that this process has made, until a backup or a full export reads it.
-   * @internal
-   */
+  /** False for a copy that this process has made, until a backup or a full export reads it. */
   mayBeInBackup = false;
   readonly #deps: HeldScopeDeps;
   /** In ascending order; opened on demand. */
@@ -71,7 +68,7 @@ export class HeldScope {
     return isRefilling ? this.#open(previous) : copy;
   }
 
-  /** @internal True while a write that was let in has not ended. */
+  /** True while a write that was let in has not ended. */
   get isWriting(): boolean {
     return this.#writing > 0;
   }

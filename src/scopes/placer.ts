@@ -22,13 +22,11 @@ type PlacerDeps = {
   readonly self: PeerId;
   readonly members: MemberList;
   readonly policies: Policies;
-  /** @internal */
   readonly needs: CopyNeeds;
-  /** @internal */
   readonly downtimes: Downtimes;
   readonly stores: ScopeStores;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
-  /** @internal The copies that count against the limit. */
+  /** The copies that count against the limit. */
   readonly heldCount: () => number;
   readonly take: (policy: Policy) => void;
   readonly drop: (id: ScopeId) => Promise<void>;

@@ -77,7 +77,6 @@ export class Policies {
     return this.#known().filter(({ removal }) => removal === undefined);
   }
 
-  /** @internal */
   removed(): Policy[] {
     return this.#known().filter(({ removal }) => removal !== undefined);
   }

@@ -29,13 +29,11 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
   readonly net: Net;
   /** The public state. */
   readonly state: State;
-  /** @internal */
   readonly store: Store;
   readonly replication: Replication;
   readonly roster: Roster;
   readonly members: MemberList;
   readonly syncIntervalMs: () => number;
-  /** @internal */
   readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed">;
 };
 
@@ -49,13 +47,10 @@ const joinedRegister = (keep: boolean): Omit<PolicyWrite, "scope"> => ({
 
 export class Scopes {
   readonly self: PeerId;
-  /** @internal */
   readonly remover: Remover;
   readonly policies: Policies;
   readonly placer: Placer;
-  /** @internal */
   readonly needs: CopyNeeds;
-  /** @internal */
   readonly downtimes: Downtimes;
   readonly #deps: ScopesDeps;
   readonly #streams: ScopeStreams;
@@ -150,12 +145,11 @@ export class Scopes {
     return [...this.#held.values()].filter(({ id }) => !this.isRetained(id));
   }
 
-  /** @internal */
   isRetained(id: ScopeId): boolean {
     return this.remover.retainedUntilMs(id) !== undefined;
   }
 
-  /** @internal The removed scopes of which this node has a copy. */
+  /** The removed scopes of which this node has a copy. */
   removedCopies(): { readonly held: HeldScope; readonly policy: Policy }[] {
     return this.policies
       .removed()
@@ -177,7 +171,7 @@ export class Scopes {
     return this.policies.write([{ scope: id, name: "joined", fields: { on: false } }]);
   }
 
-  /** @internal Tells the members whether this node's copy of a folder has no directory. */
+  /** Tells the members whether this node's copy of a folder has no directory. */
   setListOnly(id: ScopeId, isListOnly: boolean): void {
     this.#announcer.setListOnly(id, isListOnly);
   }
@@ -250,7 +244,7 @@ export class Scopes {
     this.#updateSoon();
   }
 
-  /** @internal True until the copy of a removed scope is off the disk, or has to stay. */
+  /** True until the copy of a removed scope is off the disk, or has to stay. */
   isDeleting(id: ScopeId): boolean {
     if (this.#purging.has(id)) return true;
     return this.#held.has(id) && !this.remover.obstacleOf(id) && !this.isRetained(id);

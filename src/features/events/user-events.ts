@@ -69,10 +69,7 @@ export class UserEvents {
     }
   }
 
-  /**
-   * Fills the queue until the returned function is called.
-   * @internal
-   */
+  /** Fills the queue until the returned function is called. */
   listen(topic: string, queue: EventQueue, onEvent?: (isQueued: boolean) => void): () => void {
     const receive = (event: UserEvent): void => {
       if (event.topic !== topic) return;

@@ -90,7 +90,7 @@ export class Notices {
     this.onChange();
   }
 
-  /** @internal Lets `dismiss` clear these too. */
+  /** Lets `dismiss` clear these too. */
   include(list: () => ReportedNotice[]): void {
     this.#reporters.push(list);
   }

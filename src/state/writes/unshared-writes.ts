@@ -45,9 +45,8 @@ type UnsharedWritesDeps = {
   readonly store: Store;
   readonly clock: HybridClock;
   readonly history: History;
-  /** @internal */
   readonly spans: OwnSpans;
-  /** @internal Runs in the transaction after which no write is signed again. */
+  /** Runs in the transaction after which no write is signed again. */
   readonly onShared: (tx: StoreWriter) => void;
   readonly seal: () => void;
   readonly signer: () => Signer;
@@ -67,7 +66,7 @@ export class UnsharedWrites {
   #exist: boolean;
   /** True at first: the clock may have been set since the last run. */
   #isClockChanged = true;
-  /** @internal How often timestamps were moved. The change feed does not show that the earlier entries are gone. */
+  /** How often timestamps were moved. The change feed does not show that the earlier entries are gone. */
   moveCount = 0;
 
   constructor(deps: UnsharedWritesDeps) {

@@ -146,7 +146,7 @@ export class BlockStore implements Blocks {
     return this.#packs.commit();
   }
 
-  /** @internal Throws `STORE_LOST` if a pack is no longer at its path. */
+  /** Throws `STORE_LOST` if a pack is no longer at its path. */
   checkFiles(): void {
     this.#packs.checkFiles();
   }
@@ -196,13 +196,13 @@ export class BlockStore implements Blocks {
     if (row !== undefined) this.#updateRoot(cid, () => ({ ...row, complete: false }));
   }
 
-  /** @internal Records that all blocks under a root are on disk again. */
+  /** Records that all blocks under a root are on disk again. */
   markComplete(cid: CID): void {
     const row = this.root(cid);
     if (row?.complete === false) this.#updateRoot(cid, () => ({ ...row, complete: true }));
   }
 
-  /** @internal Calls the listener whenever a read finds a damaged block. */
+  /** Calls the listener whenever a read finds a damaged block. */
   onDamage(listener: () => void): void {
     this.#packs.damageListeners.push(listener);
   }
@@ -244,15 +244,12 @@ export class BlockStore implements Blocks {
     return this.#collector.collectAll(signal);
   }
 
-  /** @internal See `GarbageCollector.trim`. */
+  /** See `GarbageCollector.trim`. */
   trim(signal: AbortSignal): Promise<number> {
     return this.#collector.trim(signal);
   }
 
-  /**
-   * Turns all that is only cached into garbage.
-   * @internal
-   */
+  /** Turns all that is only cached into garbage. */
   evictAll(signal: AbortSignal): Promise<void> {
     return this.#collector.evictAll(signal);
   }
@@ -265,18 +262,12 @@ export class BlockStore implements Blocks {
     }
   }
 
-  /**
-   * As `verify`, for one block. Unlike `get`, it never answers from the cache.
-   * @internal
-   */
+  /** As `verify`, for one block. Unlike `get`, it never answers from the cache. */
   async isIntact(cid: CID): Promise<boolean> {
     return (await this.#check(keyFromCid(cid)))?.intact === true;
   }
 
-  /**
-   * As `verify`, for the blocks of packs that are missing, too short, or have shown damage.
-   * @internal
-   */
+  /** As `verify`, for the blocks of packs that are missing, too short, or have shown damage. */
   async verifySuspects(signal: AbortSignal): Promise<void> {
     const packs = this.#packs;
     const breathe = createYielder(this.#deps.clock);

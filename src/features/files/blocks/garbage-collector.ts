@@ -81,7 +81,7 @@ export class GarbageCollector {
     return this.#task.stop();
   }
 
-  /** @internal Rebuilds the reference counts, even if none is known to be wrong. */
+  /** Rebuilds the reference counts, even if none is known to be wrong. */
   recount(signal: AbortSignal): Promise<void> {
     return this.#steps.add(() => this.#recount(signal));
   }

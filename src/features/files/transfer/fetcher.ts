@@ -53,9 +53,9 @@ export type FetchOptions = {
   readonly transport?: "libp2p";
   /** Skips blocks that no peer has, instead of failing. */
   readonly skipsUnavailable?: boolean;
-  /** @internal A wrong block counts as damage on the peer's disk, and the peer stays a source of the other blocks. */
+  /** A wrong block counts as damage on the peer's disk, and the peer stays a source of the other blocks. */
   readonly forgivesWrongBlocks?: boolean;
-  /** @internal Fetches all other blocks before it fails for one that no peer has. */
+  /** Fetches all other blocks before it fails for one that no peer has. */
   readonly failsLast?: boolean;
 };
 

@@ -78,10 +78,7 @@ export class MissingBlocks {
     this.#taken.delete(cidMapKey(cid));
   }
 
-  /**
-   * Gives up a block that was taken, and with it the blocks that only it links.
-   * @internal
-   */
+  /** Gives up a block that was taken, and with it the blocks that only it links. */
   skip(cid: CID): void {
     this.stored(cid);
     if (!isLeaf(cid)) this.#open--;

@@ -66,9 +66,9 @@ type FolderMeta = {
   readonly holdAt?: number | undefined;
   /** True if the disk takes names that differ in case for the same. */
   readonly foldsCase?: boolean;
-  /** @internal True if the last search for collected deletions found an entry for each base. */
+  /** True if the last search for collected deletions found an entry for each base. */
   readonly hasAllEntries?: boolean;
-  /** @internal The counters from and up to which a release that maintains the caches has written the index. */
+  /** The counters from and up to which a release that maintains the caches has written the index. */
   readonly tracked?: { readonly from: number; readonly to: number };
 };
 
@@ -113,13 +113,9 @@ export class FolderIndex {
   readonly intents: JsonTable<Intent>;
   readonly conflicts: JsonTable<ConflictKind>;
   readonly shelf: JsonTable<Shelved>;
-  /** @internal */
   readonly stats: StatCache;
-  /** @internal */
   readonly gaps: GapRows;
-  /** @internal */
   readonly rot: RotRows;
-  /** @internal */
   readonly notices: PathNotices;
   readonly #clock: Clock;
   readonly #bases: JsonTable<Base>;
@@ -163,7 +159,6 @@ export class FolderIndex {
   /**
    * Rows that derive from the bases are valid within one epoch. A new one begins when the folder joins, and when a release before 0.7.0
    * has changed bases, since that raises the counter but not `tracked`.
-   * @internal
    */
   get epoch(): number {
     if (this.#epoch !== undefined) return this.#epoch;
@@ -181,13 +176,12 @@ export class FolderIndex {
     this.#meta.set("formerRules", [...new Set(texts)]);
   }
 
-  /** @internal The same for each directory's `.gitignore`. */
+  /** The same for each directory's `.gitignore`. */
   *formerGitignores(): Generator<[directory: string, texts: string[]]> {
     for (const [key, texts] of this.#meta.entries(formerGitignorePrefix))
       yield [key.slice(formerGitignorePrefix.length), texts as string[]];
   }
 
-  /** @internal */
   setFormerGitignores(directory: string, texts: readonly string[] | undefined): void {
     this.#meta.set(formerGitignorePrefix + directory, texts);
   }
@@ -235,7 +229,7 @@ export class FolderIndex {
     }
   }
 
-  /** @internal The files whose base has this hash. */
+  /** The files whose base has this hash. */
   *filesWith(hash: string): Generator<[path: string, base: Base]> {
     for (const { path, id } of this.blocks.holders(hash)) {
       const base = this.base(path);
@@ -254,7 +248,7 @@ export class FolderIndex {
     return Array.from(this.#history.entries(`${path}\0`), ([, past]) => past);
   }
 
-  /** @internal The base, or else the last one that the path had. */
+  /** The base, or else the last one that the path had. */
   lastAt(path: string): Base | undefined {
     return this.base(path) ?? this.history(path).findLast(({ isDamaged }) => !isDamaged);
   }
@@ -323,7 +317,7 @@ export class FolderIndex {
     this.addPast(path, { ...version, id, untilMs: id }, text ? [text] : []);
   }
 
-  /** @internal Records that a damaged file has gone to history. Its empty vector keeps merges from taking it for an ancestor. */
+  /** Records that a damaged file has gone to history. Its empty vector keeps merges from taking it for an ancestor. */
   rememberDamaged(path: string, file: string, blocks: readonly HeldBlock[]): PastVersion {
     const base = this.base(path)!;
     const { found: content = base.content, stat: seen } = this.rot.all.get(path)!;
