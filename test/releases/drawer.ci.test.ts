@@ -67,7 +67,7 @@ test("it is refused with advice, and once upgraded brings its writes and nothing
     expect.objectContaining({
       code: "MEMBER_INCOMPATIBLE",
       message: expect.stringMatching(/^laptop last ran 0\.5\.0, .* its data is kept$/),
-      fix: expect.stringMatching(/^install Coterie [\d.]+ there/),
+      fix: expect.stringMatching(/^on that machine, install Coterie/),
     }),
   );
   expect((await ann.daemon.client.request("GET /v1/peers")).peers).toEqual([]);

@@ -226,7 +226,7 @@ export function incompatibleMembers(others: readonly OtherMember[]): Problem[] {
             (whose) =>
               `last ran ${release}, which this node no longer talks to; ${whose} data is kept`,
           ),
-          `install Coterie ${version} there, then run: coterie down; coterie up --detach`,
+          `on ${some.length > 1 ? "each of them" : "that machine"}, install Coterie ${version}, and run: coterie down; then: coterie up --detach`,
         ),
   );
 }

@@ -74,8 +74,10 @@ function createGuards(options: NetDeps) {
   const shaper = options.faults ? new TrafficShaper({ clock, random }) : undefined;
   const handshakes = new Handshakes(clock);
   const bans = new DenyList(clock);
-  const isBlocked = (peer: PeerId): boolean => faults.isBlocked(peer) || bans.has(peer);
-  return { faults, shaper, handshakes, bans, isBlocked };
+  const pauses = new DenyList(clock);
+  const isBlocked = (peer: PeerId): boolean =>
+    faults.isBlocked(peer) || bans.has(peer) || pauses.has(peer);
+  return { faults, shaper, handshakes, bans, pauses, isBlocked };
 }
 
 /**
@@ -113,6 +115,7 @@ async function createConnectivity(context: Context, books: AddressBooks, guards:
     hasChannels: (peer) => bulk.directChannels(peer).length > 0,
   });
   dialMdnsPeers(context, guards, overlay);
+  overlay.peers.oldReleases.onRefused((peer) => guards.pauses.add(peer, netLimits.tooOldPauseMs));
   const { budget, neighbours, peers, relayAnswers, stopping } = overlay;
   const shared = { ...base, node, peers };
   const port = options.bulkPort ?? 0;

@@ -5,6 +5,8 @@ export const netLimits = {
   // trust
   gateFrameBytesMax: 64 * KiB + 4 * KiB,
   gateLingerMs: 300,
+  /** A member that is refused after identify dials again at once. It backs off only while its handshakes fail, as they do for this long. */
+  tooOldPauseMs: 10_000,
 
   // gossip
   bodyRequestStreamsMax: 4,

@@ -36,14 +36,13 @@ const refOf = (name: string) => ({
   key: new Uint8Array(32),
 });
 
-/** A version is a string whose letters name its blocks. With `?`, its list of blocks cannot be read. */
+/** A version is a string whose letters name its blocks. With `?`, its list of blocks cannot be read. `@` is a link. */
 function scene(versions: readonly string[], ledger: object = {}, log: object = {}) {
   const listed = new Map(versions.map((blocks) => [idFor(blocks), blocks]));
   const refs = new Map(Array.from("abcd", (name) => [idFor(name), refOf(name)]));
   const entries = versions.map((blocks) => {
-    const body = encodeUtf8(
-      JSON.stringify({ kind: "file", hash: idFor(blocks), size: blocks.length }),
-    );
+    const file = { kind: "file", hash: idFor(blocks), size: blocks.length };
+    const body = encodeUtf8(JSON.stringify(blocks === "@" ? { kind: "link", target: "a" } : file));
     const entry = { class: mergeClasses.multiValue, type: "path", key: "file", body };
     const stamps = { stamp: 1n, leftAtMs: nowMs, untilMs: nowMs };
     return {
@@ -77,7 +76,7 @@ function scene(versions: readonly string[], ledger: object = {}, log: object = {
   };
   const blocks = {
     blocksOf: async ({ hash }: { hash: string }) => ({
-      blocks: Array.from(listed.get(hash)!.replace("?", ""), refOf),
+      blocks: Array.from(listed.get(hash)!.replace("?", "") || "x", refOf),
       isWhole: !listed.get(hash)!.includes("?"),
     }),
     readAnywhere: async (some: unknown[]) => some.map(() => new Uint8Array(10)),
@@ -108,6 +107,7 @@ test.each([
   ["a full section is followed by another", ["ab", "c"], ["ab", "c"]],
   ["versions that share a block stay together", ["ab", "bc"], ["abc"]],
   ["an empty file needs no block", [""], [""]],
+  ["nor does a link", ["@"], [""]],
   ["a version that has lost a block is left out", ["ax", "b"], ["b"]],
   ["a version whose list cannot be read keeps all blocks", ["a?"], ["abcd"]],
 ])("%s", async (_what, versions, sections) => {

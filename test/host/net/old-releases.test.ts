@@ -22,11 +22,14 @@ test.each([undefined, "coterie/0123456789abcdef", "coterie/0.9.0/"])(
   "the agent %s is refused only while the metadata is too old, with one warning",
   (agent) => {
     const { connect, log, open, releases } = scene();
+    const refused: string[] = [];
+    releases.onRefused((peer) => refused.push(peer));
     releases.set("ann", true);
     expect(releases.wasRefused("ann")).toBe(false);
     expect([connect(agent), connect(agent), open.size]).toEqual([false, false, 0]);
     releases.set("ann", true);
     expect(releases.wasRefused("ann")).toBe(true);
+    expect(refused).toEqual(["ann", "ann"]);
     expect(log.warn).toHaveBeenCalledOnce();
     releases.set("ann", false);
     expect([connect(agent), releases.wasRefused("ann")]).toEqual([true, false]);

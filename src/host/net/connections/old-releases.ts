@@ -1,7 +1,7 @@
 /**
  * Refuses the connections of members whose release is too old. Up to 0.8.0, a peer does not name its release when it connects, so only
  * its replicated metadata tells. That is outdated after an upgrade until the peer has synced, so a release in the user agent overrides it.
- * Nobody is banned, and the writes of a refused member still arrive through others.
+ * The writes of a refused member still arrive through others.
  */
 import type { Log, PeerId } from "../../../core/ports.ts";
 import type { Identification, PeerConnection, Swarm } from "../swarm.ts";
@@ -18,6 +18,7 @@ export class OldReleases {
   /** The members whose metadata has such a release. They are `refused` once they have connected with it. */
   readonly #members = new Map<PeerId, "unseen" | "refused">();
   readonly #unnamed = new WeakSet<PeerConnection>();
+  #onRefused: ((peer: PeerId) => void) | undefined;
 
   constructor(swarm: Swarm, log: Log) {
     this.#swarm = swarm;
@@ -30,6 +31,10 @@ export class OldReleases {
     if (!this.#members.has(peer)) this.#members.set(peer, "unseen");
     for (const connection of this.#swarm.connections(peer))
       if (this.#unnamed.has(connection)) this.#refuse(connection);
+  }
+
+  onRefused(handler: (peer: PeerId) => void): void {
+    this.#onRefused = handler;
   }
 
   wasRefused(peer: PeerId): boolean {
@@ -51,6 +56,7 @@ export class OldReleases {
       this.#log.warn("refused a member whose release is too old", { peer });
     this.#members.set(peer, "refused");
     this.#unnamed.delete(connection);
+    this.#onRefused?.(peer);
     connection.abort(new Error("its release is too old"));
   }
 }
