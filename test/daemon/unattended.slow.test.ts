@@ -104,10 +104,11 @@ test("set-up commands can be repeated, but not with other arguments", async () =
   await connected(ann, bob);
   const [here, there] = [temporaryFolder(), temporaryFolder()];
   writeFileSync(join(here, "file"), "text");
+  const council = (voters: string) => ["council", "create", "main", "--voters", voters];
   for (const [{ info }, words, other] of [
     [ann, ["folder", "add", here, "--name", "docs"], ["--read", "bob"]],
     [ann, ["namespace", "create", "@pay", "--write", "bob", "--copies", "2"], ["--read", "all"]],
-    [ann, ["council", "create", "main", "--voters", "ann"], ["--voters", "ann,bob"]],
+    [ann, council("ann")],
     [ann, ["share", "add", join(here, "file")]],
     [bob, ["folder", "join", "docs", there], ["--only", "part"]],
     [bob, ["namespace", "join", "@pay"]],
@@ -117,6 +118,7 @@ test("set-up commands can be repeated, but not with other arguments", async () =
     if (other)
       expect((await coterie(["--json", ...words, ...other], info)).err).toContain("CONFLICT");
   }
+  expect((await coterie(["--json", ...council("ann,bob")], ann.info)).err).toContain("CONFLICT");
   await until("the file has arrived", () => existsSync(join(there, "file")));
   expect(await coterie(["folder", "join", "docs", there], bob.info)).toMatchObject({ code: 0 });
 });

@@ -50,7 +50,10 @@ test.each(
     expect(calls).toBeGreaterThan(schema === 2 ? 30 : 10);
     const whole = await contentAfterMigration(copy());
     if (schema === 2)
-      expect(whole).toMatchObject({ namespace: expectedIn(network)[0].namespace, grants: 3 });
+      expect(whole).toEqual({
+        namespace: { digest: expectedIn(network)[0].namespace.digest },
+        grants: 3,
+      });
     for (let nth = 1; nth <= calls; nth++) {
       const dataDir = copy();
       const ended = await run(process.execPath, [child, dataDir, how, `${nth}`]).catch(
@@ -96,8 +99,8 @@ test("a node of 4a53f3e starts on a full disk, and is migrated once it can write
   const [network, disk] = [unpack("4a53f3e", "network"), await smallDisk()];
   const [program = "", ...words] = disk.through!;
   await run(program, [...words, "cp", "-aT", join(network, "ann"), disk.dataDir]);
-  // A store that was copied must first save a new writer. The check does that, and leaves the schema as it is.
-  expect(await coterie(["up", "--check"], disk)).toMatchObject({ code: 0 });
+  const newWriter = join(import.meta.dirname, "new-writer-child.ts");
+  await run(program, [...words, process.execPath, newWriter, disk.dataDir]);
   disk.fill(500_000);
   const daemon = await daemonOfTest(disk);
   const names = ["default", "@pay"];

@@ -1,4 +1,4 @@
-/** `run --resume` in projects that change. `COTERIE_TEST_BUILDS=db03673` runs the stories on that release. */
+/** `run --resume` in projects that change. */
 import {
   cpSync,
   mkdirSync,
@@ -47,8 +47,12 @@ function projectOf(inputs: Record<string, string>) {
     list: (folder: string) => readdirSync(join(root, folder)).toSorted().join(" "),
     moveTo: (name: string) => renameSync(root, (root = join(parent, name))),
     copyTo: (name: string) => cpSync(root, (root = join(parent, name)), { recursive: true }),
-    run: async (script: string, options: string, { code = 0, build = testedBuild() } = {}) => {
-      const words = `run --each ./in --retries 0 ${options}`
+    run: async (
+      script: string,
+      options: string,
+      { code = 0, build = testedBuild(), each = "./in" } = {},
+    ) => {
+      const words = `run --each ${each} --retries 0 ${options}`
         .split(" ")
         .map((word) => (word.startsWith("./") ? join(root, word) : word));
       const outcome = await coterie([...words, "--", "sh", "-c", script], {
@@ -77,7 +81,7 @@ test("results beside their inputs are no inputs, even if edited", async () => {
 test("the results of an earlier stage are inputs", async () => {
   const { list, run } = projectOf({ a: "1" });
   await run(unique, "--out ./out");
-  await run(unique, "--each ./out --out ./out --resume");
+  await run(unique, "--out ./out --resume", { each: "./out" });
   expect(list("out")).toBe("a.r a.r.r");
 });
 
@@ -153,8 +157,8 @@ test("a moved batch of the last release resumes, and that release can continue i
   await run(split, "--out ./in", released);
   moveTo("other");
   write("in/x", "0\n");
-  expect(await run(split, "--out ./in --resume")).toMatch(/1 done.*1 to run.*remain:.*x\.ab/s);
-  expect(list("in")).toBe("x x.aa x.ab y y.aa");
+  expect(await run(split, "--out ./in --resume")).toMatch(/1 done.*1 to run.*removed.*x\.ab/s);
+  expect(list("in")).toBe("x x.aa y y.aa");
   expect(await run(split, "--out ./in --resume --detach", released)).toContain("2 done");
 });
 
