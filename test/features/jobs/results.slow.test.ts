@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Writable } from "node:stream";
+import { Readable, Writable } from "node:stream";
 import { expect, test } from "vitest";
 import { main } from "../../../src/cli/main.ts";
 import type { Io } from "../../../src/cli/output.ts";
@@ -112,7 +112,7 @@ slowTest("a restart keeps what was delivered apart from output whose reader had 
   const stderr = new Writable({ write: (_chunk, _encoding, done) => done() });
   const stdout = new Writable().destroy();
   const env = { COTERIE_DATA_DIR: join(folder, "ann") };
-  const io = { stdin: {}, stdout, stderr, env, script: "" };
+  const io = { stdin: Readable.from([]), stdout, stderr, env, script: "" };
   await main(["run", "--", "sh", "-c", prints], commands, io as unknown as Io);
   await stop("ann");
   await start("ann");

@@ -93,8 +93,9 @@ story("a damaged log of another branch is read before it is replaced", async (wo
 });
 
 story("the keeper restores a missing spare at its start", async (world) => {
-  const { ann, corrupt, paths, put, restart, vps } = world;
+  const { ann, corrupt, paths, put, restart, stop, vps } = world;
   await put(ann, { long: "x".repeat(1_000) });
+  stop(ann);
   const spare = paths("object")
     .map(spareOf)
     .find((path) => vps.disk.files.has(path))!;
@@ -104,31 +105,52 @@ story("the keeper restores a missing spare at its start", async (world) => {
   expect(vps.disk.files.has(spare)).toBe(true);
 });
 
-story(
-  "a writer appends to a log with a gap that it has not read, and vouches for nothing",
-  async (world) => {
-    const { ann, bob, collect, incidentOf, log, overwrite, paths, put, restart, stop, turn, vps } =
-      world;
-    await put(ann, { gone: "1" });
-    await turn(bob);
-    for (const key of ["a", "b"]) await put(bob, { [key]: key });
-    stop(bob);
-    const missing = paths("commit").at(-2)!;
-    const before = new Map(vps.disk.files);
-    overwrite(missing);
-    await restart(vps);
-    await turn(ann);
-    expect([incidentOf(ann), world.exchange(ann).status.damage]).toEqual(["damaged", "unread"]);
-    await put(ann, { gone: undefined });
-    await collect(ann);
-    await restart(ann);
-    await put(ann, { later: "1" });
-    for (const path of [missing, spareOf(missing)]) vps.disk.files.set(path, before.get(path)!);
-    const { items, vectors } = log();
-    expect(items.map(({ entry }) => entry.key)).toEqual(["gone", "a", "b", "gone", "later"]);
-    expect(vectors.filter((each) => each.items > 3 && each.spans.length > 0)).toEqual([]);
-  },
-);
+for (const deletion of ["sent", "missed"])
+  story(
+    `a writer appends to a log with a gap that it has not read, and vouches for nothing: a ${deletion} deletion`,
+    async (world) => {
+      const {
+        ann,
+        bob,
+        collect,
+        incidentOf,
+        log,
+        overwrite,
+        paths,
+        put,
+        restart,
+        stop,
+        turn,
+        vps,
+      } = world;
+      await put(ann, { gone: "1" });
+      await turn(bob);
+      for (const key of ["a", "b"]) await put(bob, { [key]: key });
+      stop(bob);
+      const missing = paths("commit").at(-2)!;
+      const before = new Map(vps.disk.files);
+      overwrite(missing);
+      await restart(vps);
+      await turn(ann);
+      expect([incidentOf(ann), world.exchange(ann).status.damage]).toEqual(["damaged", "unread"]);
+      if (deletion === "missed") stop(vps);
+      await put(ann, { gone: undefined });
+      await collect(ann);
+      if (deletion === "missed") await restart(vps);
+      await restart(ann);
+      await put(ann, { later: "1" });
+      for (const path of [missing, spareOf(missing)]) vps.disk.files.set(path, before.get(path)!);
+      const { items, vectors } = log();
+      expect(items.map(({ entry }) => entry.key)).toEqual([
+        "gone",
+        "a",
+        "b",
+        ...(deletion === "sent" ? ["gone"] : []),
+        "later",
+      ]);
+      expect(vectors.filter((each) => each.items > 3 && each.spans.length > 0)).toEqual([]);
+    },
+  );
 
 story("a checkpoint yields to a damaged commit that arrives while it is made", async (world) => {
   const { allow, ann, before, bob, cat, commitBy, damage, paths, put, send } = world;
@@ -162,16 +184,20 @@ story(
   },
 );
 
-story("a recovery names the file whose block is damaged", async (world) => {
-  const { ann, bob, damage, done, log, paths, save, turn } = world;
-  await save(ann, { a: text("a") });
-  const [pack] = paths("object").filter((path) => log().packs.has(path.slice(-64)));
-  await save(ann, { b: text("b") });
-  damage(pack!);
-  await turn(bob);
-  const { lostFiles } = await done(recoverFromKeepers(bob.context, bob.policy!, [], signal));
-  expect(lostFiles).toEqual(["a"]);
-});
+for (const role of ["writer", "reader"])
+  story(`a ${role}'s recovery names the file whose block is damaged`, async (world) => {
+    const { ann, bob, cat, damage, done, log, paths, save, turn } = world;
+    const laptop = role === "writer" ? bob : cat;
+    await save(ann, { a: text("a") });
+    const [pack] = paths("object").filter((path) => log().packs.has(path.slice(-64)));
+    await save(ann, { b: text("b") });
+    damage(pack!);
+    await turn(laptop);
+    const { lostFiles } = await done(
+      recoverFromKeepers(laptop.context, laptop.policy!, [], signal),
+    );
+    expect(lostFiles).toEqual(["a"]);
+  });
 
 story("a change of access deletes no pack, even without history", async (world) => {
   const { ann, checkpoint, keepHistory, paths, save } = world;
