@@ -96,6 +96,8 @@ story("the keeper restores a missing spare at its start", async (world) => {
   const { ann, corrupt, paths, put, restart, stop, vps } = world;
   await put(ann, { long: "x".repeat(1_000) });
   stop(ann);
+  // The first start scrubs the copy, which the next one need not.
+  await restart(vps);
   const spare = paths("object")
     .map(spareOf)
     .find((path) => vps.disk.files.has(path))!;
@@ -184,18 +186,22 @@ story(
   },
 );
 
-for (const role of ["writer", "reader"])
-  story(`a ${role}'s recovery names the file whose block is damaged`, async (world) => {
-    const { ann, bob, cat, damage, done, log, paths, save, turn } = world;
-    const laptop = role === "writer" ? bob : cat;
+for (const log of ["whole", "damaged"])
+  story(`a recovery from a ${log} log names the file whose block is damaged`, async (world) => {
+    const { ann, bob, damage, done, paths, restart, save, stop, turn, vps } = world;
     await save(ann, { a: text("a") });
-    const [pack] = paths("object").filter((path) => log().packs.has(path.slice(-64)));
+    const [pack] = paths("object").filter((path) => world.log().packs.has(path.slice(-64)));
     await save(ann, { b: text("b") });
+    const commit = paths("commit").at(-1)!;
+    await save(ann, { c: text("c") });
     damage(pack!);
-    await turn(laptop);
-    const { lostFiles } = await done(
-      recoverFromKeepers(laptop.context, laptop.policy!, [], signal),
-    );
+    if (log === "damaged") {
+      stop(ann);
+      damage(commit);
+      await restart(vps);
+    }
+    await turn(bob);
+    const { lostFiles } = await done(recoverFromKeepers(bob.context, bob.policy!, [], signal));
     expect(lostFiles).toEqual(["a"]);
   });
 
