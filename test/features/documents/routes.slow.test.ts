@@ -112,8 +112,8 @@ describe("refused is", () => {
   test.each([
     ['{"edits":[]}', "body/edits"],
     ['{"edits":[[0,0]]}', "body/edits/0"],
-    ['{"edits":[[-1,0,""]]}', "body/edits/0/0"],
-    ['{"edits":[[0,0.5,""]]}', "body/edits/0/1"],
+    ['{"edits":[[-1,0,""]]}', "edits/0/0"],
+    ['{"edits":[[0,0.5,""]]}', "edits/0/1"],
     ['{"edits":[[0,0,"",1]]}', "body"],
     [many, "body/edits must not have more than 10000 items"],
   ])("the body %.30s", async (body, message) => {
