@@ -62,7 +62,9 @@ export abstract class Recovering extends Group {
     // Without its only commit, a copy is empty.
     if (typeof result === "string")
       return damage.length > 1 ? undefined : this.report(`recovery: ${result}`);
-    if (result.isUnreadable && damage.length < 2)
+    // The result also covers the other keeper, which may be hostile.
+    const { status } = heir.keepers!.exchanges().find(({ place }) => place.keeper === keeper.peer)!;
+    if (status.damage === "unread" && damage.length < 2)
       this.report("recovery: one damaged file has cost a part of the log");
     if (
       damage.length > 1 &&

@@ -23,7 +23,8 @@ export class Deletions {
   readonly #backlog: Backlog;
   readonly #wake: () => void;
   readonly #pending = new Set<string>();
-  readonly #released = new Set<string>();
+  /** The paths that may be published, each with the time at which its wait began, if it has waited. */
+  readonly #released = new Map<string, number | undefined>();
   /** The pending paths that still have a file. */
   readonly #truncated = new Set<string>();
   /** How many files were lost at which times within `massDeletionMs`, and how many of those have left the index. */
@@ -91,9 +92,14 @@ export class Deletions {
   }
 
   /** For a path that was renamed or moved aside. */
-  release(path: string): void {
+  release(path: string, beganMs?: number): void {
     this.forget(path);
-    this.#released.add(path);
+    this.#released.set(path, beganMs);
+  }
+
+  /** When a released path began to wait, in Unix ms. That was long ago if the machine has slept, or the user had to confirm. */
+  waitedSinceMs(path: string): number | undefined {
+    return this.#released.get(path);
   }
 
   /** Further deletions postpone the next review only briefly. */
@@ -214,7 +220,7 @@ export class Deletions {
     this.#heldFiles = 0;
     // Neighbours then share a batch, and a directory comes after its children.
     for (const path of [...this.#pending].toSorted().toReversed()) {
-      this.release(path);
+      this.release(path, this.#beganMs);
       this.#backlog.add(path);
     }
   }

@@ -144,12 +144,12 @@ export class Publisher {
 
   #writeOf(task: Task, onWritten: () => void): DeferredWrite {
     const { path, seen, base, winner } = task;
-    const { backlog, clock, downloads, index } = this.#deps;
+    const { backlog, clock, deletions, downloads, index } = this.#deps;
     const { stat, isRacy, blocks } = seen;
     const isDeleted = seen.content.kind === "deleted";
     const edit = {
       content: isDeleted ? deletionOf(path, base?.content ?? absent) : seen.content,
-      mtimeMs: Math.floor(stat?.mtimeMs ?? clock.wallMs()),
+      mtimeMs: Math.floor(stat?.mtimeMs ?? deletions.waitedSinceMs(path) ?? clock.wallMs()),
       isMerge: base?.stat === undefined && base?.isMerge === true,
       ...this.#lineageOf(task),
       ...(base === undefined && isConflictCopy(path) && this.#originOf(path, seen.content)),

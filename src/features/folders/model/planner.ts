@@ -24,7 +24,7 @@ export type Version = {
   readonly author: string;
   /** Of a conflict copy that another member made: who wrote the version that lost, according to that member. */
   readonly editor?: string | undefined;
-  /** When it was published, and the file's modification time. Unix ms. */
+  /** When it was published, and when the file was modified or found missing. Unix ms. */
   readonly atMs: number;
   readonly mtimeMs: number;
   readonly isMerge: boolean;

@@ -3,7 +3,7 @@
  * is held back. That is so if the file
  *
  *  - names the deleted path as a former one, or has its name or its bytes; or
- *  - has the same author, and is later than the deletion or was published with it.
+ *  - has the same author, and is later than the deletion or was found with it.
  *
  * Other deletions pass, which lets a user make room on a full keeper.
  */
@@ -29,7 +29,7 @@ export function sourceOf({ entry: { key }, version }: Item): Half | undefined {
   if (version?.content.kind !== "deleted" || version.content.removed === undefined)
     return undefined;
   const traits = [`path ${key}`, `name ${nameOf(key)}`, `bytes ${version.content.removed}`];
-  return { traits, author: version.author, atMs: version.atMs };
+  return { traits, author: version.author, atMs: Math.min(version.mtimeMs, version.atMs) };
 }
 
 /** Returns undefined unless the item is a version of a file or link. */
@@ -52,7 +52,7 @@ export function mayBeFound({ clock, contents }: Parts, item: Item): boolean {
   const source = sourceOf(item);
   return (
     source !== undefined &&
-    clock.wallMs() - source.atMs < keeperLimits.moveMs &&
+    clock.wallMs() - item.version!.atMs < keeperLimits.moveMs &&
     contents()?.isScanning() === true
   );
 }

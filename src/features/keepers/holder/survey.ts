@@ -48,10 +48,7 @@ export class Survey {
     return this.#files(async (file, entryHash) => {
       if (!ledger.hasEntry(entryHash) && contents()?.has(file)) return false;
       const { blocks, isWhole } = await this.#blocks.blocksOf(file);
-      return (
-        !isWhole ||
-        blocks.some(({ hash }) => !ledger.hasBlock(hash) || this.#blocks.hasFailed(hash))
-      );
+      return !isWhole || blocks.some(({ hash }) => !this.#blocks.isKept(hash));
     });
   }
 

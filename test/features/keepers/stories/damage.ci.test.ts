@@ -205,6 +205,22 @@ for (const log of ["whole", "damaged"])
     expect(lostFiles).toEqual(["a"]);
   });
 
+story("a writer sends damaged blocks again although it cannot replace the log", async (world) => {
+  const { ann, bob, damage, files, paths, restart, round, save, stop, turn, vps } = world;
+  await save(ann, { a: text("a") });
+  const [pack] = paths("object").filter((path) => world.log().packs.has(path.slice(-64)));
+  await turn(bob);
+  await save(bob, { b: text("b") });
+  const commit = paths("commit").at(-1)!;
+  await save(bob, { c: text("c") });
+  stop(bob);
+  for (const path of [pack!, commit]) damage(path);
+  await restart(vps);
+  await turn(ann);
+  expect((await round(ann, { verifies: true })).failure?.code).toBe("unreadable");
+  expect(world.sealedFiles()["a"]).toBe(files(ann)["a"]);
+});
+
 story("a change of access deletes no pack, even without history", async (world) => {
   const { ann, checkpoint, keepHistory, paths, save } = world;
   await keepHistory(0);

@@ -26,6 +26,12 @@ describe.each(Object.keys(obstacles))("while the keeper is %s", (obstacle) => {
       move(ann, "thesis", "final");
       saveNow(ann, "final", edited, "by rename");
     },
+    "converts a file, deletes it, and closes the lid at once": async (world) => {
+      saveNow(world.ann, "final.md", edited);
+      remove(world.ann, "thesis");
+      await world.wait(1_000);
+      await world.age(3_600_000);
+    },
     "moves a file over another one, and edits it": async ({ ann }) => {
       move(ann, "thesis", "other");
       saveNow(ann, "other", edited, "by rename");
