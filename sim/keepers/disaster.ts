@@ -45,6 +45,8 @@ export abstract class Recovering extends Group {
   protected async surviveDisaster(keeper: Member): Promise<void> {
     this.chances = { crash: 0, loss: 0 };
     keeper.quotaBytes = ampleBytes;
+    // A laptop that has just crashed would restart after it was lost.
+    await this.pass(2_500);
     const lost = this.laptops;
     const heir = await this.heirBeside(keeper, this.prng.pick(["laptop", "partial"]));
     const before = this.oracle.witnessOf(keeper);
@@ -59,17 +61,16 @@ export abstract class Recovering extends Group {
       ]);
     await this.pass(turnMs / 4);
     const result = await this.recoverOn(heir);
+    const isOfHistory = (path: string): boolean =>
+      before.history?.sections.some(({ segments }) => segments.has(path.slice(-64))) === true;
+    const hasGap = damage.length > 1 && !damage.some(isOfHistory);
     // Without its only commit, a copy is empty.
-    if (typeof result === "string")
-      return damage.length > 1 ? undefined : this.report(`recovery: ${result}`);
+    if (typeof result === "string") return hasGap ? undefined : this.report(`recovery: ${result}`);
     // The result also covers the other keeper, which may be hostile.
     const { status } = heir.keepers!.exchanges().find(({ place }) => place.keeper === keeper.peer)!;
-    if (status.damage === "unread" && damage.length < 2)
-      this.report("recovery: one damaged file has cost a part of the log");
-    if (
-      damage.length > 1 &&
-      intact.some((path) => before.needs(path) && !keeper.disk.files.has(path))
-    )
+    if (status.damage === "unread" && !hasGap)
+      this.report("recovery: a part of the log is unread, although none has lost both twins");
+    if (hasGap && intact.some((path) => before.needs(path) && !keeper.disk.files.has(path)))
       this.report("recovery: it has deleted an intact file of a damaged log");
     if (!result.isUnreadable) await this.#checkFiles(heir, keeper, before, result);
   }
