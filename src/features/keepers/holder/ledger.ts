@@ -26,7 +26,7 @@ import type { Damage } from "./next-step.ts";
 import { type LoggedPath, PathRows } from "./path-rows.ts";
 
 const format = 2;
-const entryHashBytes = 16;
+export const entryHashBytes = 16;
 const present = Uint8Array.of(1);
 
 /** The keeper has lost what it had confirmed. This stays on record until `keeper verify`. */
@@ -178,6 +178,12 @@ export class Ledger {
         this.#setHistory(fact.history);
       }
     });
+  }
+
+  /** True if `add` would bring an entry or a block. */
+  lacks(fact: Fact): boolean {
+    if (fact.kind === "entries") return !fact.hashes.every((hash) => this.hasEntry(hash));
+    return fact.kind === "pack" && !fact.blocks.every(({ hash }) => this.hasBlock(hash));
   }
 
   hasEntry(hash: Uint8Array): boolean {

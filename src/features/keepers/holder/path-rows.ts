@@ -1,4 +1,5 @@
 /** The ledger's rows for a folder's paths. A store forgets a version once it is replaced, so only these tell what the log has of the past. */
+import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../../core/codec.ts";
 import { sha256 } from "../../../core/identity.ts";
 import { hashBytes } from "../../../core/ids.ts";
@@ -54,6 +55,7 @@ export class PathRows {
     const next = versioned(added);
     const name = sha256(encodeUtf8(next.entry.key)).subarray(0, nameBytes);
     const known = decodePaths(this.#rows.get("paths", name));
+    if (known.some(({ hash }) => equals(hash, added.hash))) return;
     const successor = known.find((each) => supersedesEntry(versioned(each), next));
     if (successor !== undefined) return this.#addPast(added, successor, nowMs);
     const out = new BinaryWriter();

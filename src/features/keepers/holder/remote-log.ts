@@ -117,7 +117,7 @@ export class RemoteLog {
    * Reads the commits from this number on again, and notes any damage. The keeper may send others than before, so only entries that the
    * ledger has can be trusted.
    */
-  async *bundles(from: number): AsyncGenerator<Uint8Array, void> {
+  async *records(from: number): AsyncGenerator<LogRecord, void> {
     let [next, hash] = [from, noHash];
     let isWhole = true;
     for await (const stored of this.#stored(from)) {
@@ -126,7 +126,7 @@ export class RemoteLog {
       [next, hash] = [stored.number + 1, idOf(stored.bytes)];
       for await (const record of commit ? this.#records(commit) : []) {
         isWhole &&= record !== undefined;
-        if (record?.kind === "bundle") yield record.bundle;
+        if (record !== undefined) yield record;
       }
     }
     if (isWhole && hash === this.#parts.ledger.position.hash) return;
@@ -134,18 +134,37 @@ export class RemoteLog {
     this.#markDamage("repairable");
   }
 
-  /** Starts over if all of the log can be read by now, as after a passing error, or once a file was put back. */
+  /** As `records`, but only their bundles. */
+  async *bundles(from: number): AsyncGenerator<Uint8Array, void> {
+    for await (const record of this.records(from))
+      if (record.kind === "bundle") yield record.bundle;
+  }
+
+  /**
+   * Takes in what can be read by now, as after a passing error, or once a file was put back. It starts over only if that is all of the
+   * log, since the ledger may have the only keys from a commit that is damaged now.
+   */
   async retryUnread(): Promise<void> {
-    let next = this.kept.first;
+    const { ledger } = this.#parts;
+    const missed: SignedCommit[] = [];
+    let [next, isWhole] = [this.kept.first, true];
     for await (const stored of this.#stored(next)) {
       const commit = this.#verify(stored);
-      if (commit?.number !== next++ || (stored.number === this.kept.first && !commit.isCheckpoint))
-        return;
-      for await (const record of this.#records(commit)) if (record === undefined) return;
+      isWhole &&=
+        commit?.number === next++ && (stored.number > this.kept.first || commit.isCheckpoint);
+      let isMissed = false;
+      for await (const record of commit ? this.#records(commit) : []) {
+        isWhole &&= record !== undefined;
+        isMissed ||= record !== undefined && ledger.lacks(factOf(record));
+      }
+      if (isMissed) missed.push(commit!);
     }
-    if (next <= this.kept.last) return;
-    await this.#restart(this.kept.first);
-    await this.read();
+    if (isWhole && next > this.kept.last) {
+      await this.#restart(this.kept.first);
+      return this.read();
+    }
+    for (const commit of missed) await this.#ingest(commit, undefined);
+    this.#parts.contents()?.onNewBlocks();
   }
 
   /** Call it before replacing a damaged log. That may be another branch than the ledger's, with entries that this node has never had. */
@@ -328,7 +347,8 @@ export class RemoteLog {
     throw new Obstacle(because("formerWriter"));
   }
 
-  async #ingest(commit: SignedCommit, hash: string): Promise<void> {
+  /** `hash` marks the commit as partly read. One that the ledger has passed already has none. */
+  async #ingest(commit: SignedCommit, hash: string | undefined): Promise<void> {
     const { breathe, clock, ledger, sync } = this.#parts;
     this.#senderOf(commit);
     for await (const record of this.#records(commit)) {

@@ -5,6 +5,7 @@ import type { BlockReader } from "./block-reader.ts";
 import { Batch } from "./items.ts";
 import { Outdated, type Parts } from "./parts.ts";
 import type { RemoteLog } from "./remote-log.ts";
+import { forgetUnreadable } from "./unreadable.ts";
 
 export class Survey {
   readonly #parts: Parts;
@@ -20,8 +21,9 @@ export class Survey {
   /** Downloads everything, and notes what is damaged. History is checked by its hashes, since this node may lack its keys. */
   async readBack(): Promise<void> {
     const { breathe, ledger, remote } = this.#parts;
-    const { first } = ledger.position;
-    if (first > 0) for await (const _ of this.#log.bundles(first)) await breathe();
+    const { damage, first } = ledger.position;
+    if (damage === "unread") await forgetUnreadable(this.#parts, this.#log.records(first));
+    else if (first > 0) for await (const _ of this.#log.records(first)) await breathe();
     await this.#readPacks(() => true);
     const sections = ledger.history?.sections ?? [];
     for (const [id, length] of new Map(
