@@ -76,7 +76,9 @@ export class Deletions {
   /** True if the deletion may be published now. Otherwise the path comes back to the backlog when it may. */
   offer({ path, seen, base }: Task): boolean {
     if (this.#released.has(path)) return true;
-    if (this.#pending.size === 0) this.#beganMs = this.#deps.clock.wallMs();
+    const { clock, index } = this.#deps;
+    if (this.#pending.size === 0) this.#beganMs = clock.wallMs();
+    if (index.meta?.waitsSinceMs === undefined) index.update({ waitsSinceMs: this.#beganMs });
     if (!this.#pending.has(path)) this.#reviewSoon();
     this.#pending.add(path);
     if (base && seen.content.kind === "file") this.#truncated.add(path);
@@ -92,12 +94,12 @@ export class Deletions {
   }
 
   /** For a path that was renamed or moved aside. */
-  release(path: string, beganMs?: number): void {
+  release(path: string, sinceMs?: number): void {
     this.forget(path);
-    this.#released.set(path, beganMs);
+    this.#released.set(path, sinceMs);
   }
 
-  /** When a released path began to wait, in Unix ms. That was long ago if the machine has slept, or the user had to confirm. */
+  /** When a released path began to wait, in Unix ms. That was long ago if the machine has slept or restarted, or the user had to confirm. */
   waitedSinceMs(path: string): number | undefined {
     return this.#released.get(path);
   }
@@ -116,6 +118,8 @@ export class Deletions {
   async review(): Promise<void> {
     const { clock, index } = this.#deps;
     this.#wasHeld = false;
+    if (this.#pending.size === 0 && index.meta?.waitsSinceMs !== undefined)
+      index.update({ waitsSinceMs: undefined });
     if (!this.#isDue) return;
     this.#isDue = false;
     // The wait ends only here, or a deletion just before the review would start it over.
@@ -220,7 +224,7 @@ export class Deletions {
     this.#heldFiles = 0;
     // Neighbours then share a batch, and a directory comes after its children.
     for (const path of [...this.#pending].toSorted().toReversed()) {
-      this.release(path, this.#beganMs);
+      this.release(path, index.meta?.waitsSinceMs);
       this.#backlog.add(path);
     }
   }

@@ -64,6 +64,8 @@ type FolderMeta = {
   readonly revision: string;
   /** Set while a mass deletion waits: with fewer deleted files than this, it no longer is one. */
   readonly holdAt?: number | undefined;
+  /** Set while deletions wait: when the first of them was found, in Unix ms. */
+  readonly waitsSinceMs?: number | undefined;
   /** True if the disk takes names that differ in case for the same. */
   readonly foldsCase?: boolean;
   /** True if the last search for collected deletions found an entry for each base. */

@@ -246,12 +246,12 @@ story("verify takes in a commit that is back, although another stays damaged", a
   for (const name of ["a", "b", "c"]) await save(bob, { [name]: text(name) });
   stop(bob);
   const [returning, lost] = paths("commit").slice(-3);
-  const bytes = vps.disk.files.get(returning!);
+  const bytes = vps.disk.files.get(returning!)!;
   for (const path of [returning!, lost!]) overwrite(path);
   await restart(vps);
   await turn(ann);
   expect(Object.keys(files(ann))).toEqual(["c", "first"]);
-  overwrite(returning!, bytes);
+  vps.disk.files.set(returning!, bytes);
   await restart(vps);
   expect((await round(ann, { verifies: true })).failure?.code).toBe("unreadable");
   await world.wait();

@@ -32,6 +32,14 @@ describe.each(Object.keys(obstacles))("while the keeper is %s", (obstacle) => {
       await world.wait(1_000);
       await world.age(3_600_000);
     },
+    "converts a file, deletes it, and shuts down at once": async (world) => {
+      saveNow(world.ann, "final.md", edited);
+      remove(world.ann, "thesis");
+      await world.wait(1_000);
+      world.stop(world.ann);
+      await world.age(3_600_000);
+      await world.restart(world.ann);
+    },
     "moves a file over another one, and edits it": async ({ ann }) => {
       move(ann, "thesis", "other");
       saveNow(ann, "other", edited, "by rename");
