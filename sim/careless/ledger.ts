@@ -4,7 +4,7 @@
  */
 import { isShown, type Key, type Shown, type Token } from "./tokens.ts";
 
-/** The copies of a disk share this, since a rollback does not take back what the user has done on the other disks. */
+/** The copies of a disk share this, since a rollback does not take back what has reached the other disks. */
 type Revert = { state: "open" | "answered" | "erased again" };
 
 /** What the user of one disk has seen, and when they erased some of it. */
@@ -55,6 +55,8 @@ export class Ledger {
     nowMs: number,
   ): void {
     const { seen, erasedAtMs, reverted } = this.memories[laptop]!;
+    for (const token of aimedAt.filter((each) => reverted.has(each) && !isShown(after, each)))
+      reverted.get(token)!.state = "erased again";
     for (const token of aimedAt) reverted.delete(token);
     for (const token of aimedAt.filter((each) => seen.has(each) && !isShown(after, each))) {
       const wasOwed = this.#authors.get(token) === laptop && !this.#settled.has(token);

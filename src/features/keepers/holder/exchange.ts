@@ -347,7 +347,9 @@ export class Exchange {
   /** With `wantedBytes`, it frees space. */
   async #checkpoint(wantedBytes?: number): Promise<void> {
     const write = (addsSections: boolean): Promise<void> => {
-      if (this.#parts.ledger.position.damage === "unread") throw new Outdated();
+      // Either may have changed since the round chose its step.
+      if (this.#parts.ledger.position.damage === "unread" || !mayAppend(this.#parts))
+        throw new Outdated();
       return new Checkpoint(this.#parts, this.#log, this.blocks, this.past, {
         wantedBytes,
         addsSections,
