@@ -166,7 +166,7 @@ export class Appender {
   }
 
   #has({ draft }: Step, { hash }: Block): boolean {
-    return draft.blocks.has(hash) || this.#blocks.isKept(hash);
+    return draft.blocks.has(hash) || this.#parts.ledger.hasBlock(hash);
   }
 
   /** Uploads the blocks of a batch's items, the smallest first. */

@@ -150,7 +150,7 @@ export class Backlog {
       const { blocks = [], isWhole = true } = item.file
         ? await this.#blocks.blocksOf(item.file)
         : {};
-      const hasBlocks = isWhole && blocks.every(({ hash }) => this.#blocks.isKept(hash));
+      const hasBlocks = isWhole && blocks.every(({ hash }) => ledger.hasBlock(hash));
       if (!hasBlocks || !ledger.hasEntry(item.hash)) unsent.push(item);
     }
     return unsent;

@@ -69,11 +69,9 @@ export class BlockReader {
     return this.#failures.objects;
   }
 
-  /** True if the log lists this block, unless the last read of it has failed. */
-  isKept(hash: string): boolean {
-    const [{ ledger }, { blocks }] = [this.#parts, this.#failures];
-    if (!ledger.hasBlock(hash)) return false;
-    return blocks.size === 0 || !blocks.has(`${ledger.find(hash)?.object} ${hash}`);
+  /** True if the last read of this block has failed. */
+  hasFailed(hash: string): boolean {
+    return this.#failures.blocks.has(`${this.#parts.ledger.find(hash)?.object} ${hash}`);
   }
 
   noteFailed(object: string): void {

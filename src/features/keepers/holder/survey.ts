@@ -22,9 +22,10 @@ export class Survey {
   async readBack(): Promise<void> {
     const { breathe, ledger, remote } = this.#parts;
     const { damage, first } = ledger.position;
-    if (damage === "unread") await forgetUnreadable(this.#parts, this.#log.records(first));
-    else if (first > 0) for await (const _ of this.#log.records(first)) await breathe();
     await this.#readPacks(() => true);
+    if (damage === "unread")
+      await forgetUnreadable(this.#parts, this.#log.records(first), this.#blocks);
+    else if (first > 0) for await (const _ of this.#log.records(first)) await breathe();
     const sections = ledger.history?.sections ?? [];
     for (const [id, length] of new Map(
       sections.flatMap(({ packs, segments }) => [...packs, ...segments]),
@@ -50,7 +51,10 @@ export class Survey {
     return this.#files(async (file, entryHash) => {
       if (!ledger.hasEntry(entryHash) && contents()?.has(file)) return false;
       const { blocks, isWhole } = await this.#blocks.blocksOf(file);
-      return !isWhole || blocks.some(({ hash }) => !this.#blocks.isKept(hash));
+      return (
+        !isWhole ||
+        blocks.some(({ hash }) => !ledger.hasBlock(hash) || this.#blocks.hasFailed(hash))
+      );
     });
   }
 
