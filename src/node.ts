@@ -85,9 +85,9 @@ export type NodeDeps = {
   /** Of each store. Without them, no history is kept. */
   readonly historyLimits?: HistoryLimits;
   readonly scopeStores: ScopeStores;
-  /** Without it, values that are presumed deleted are dropped without a copy. */
+  /** @internal Without it, values that are presumed deleted are dropped without a copy. */
   readonly saveDropped?: SaveDropped;
-  /** True unless this node founded the network. */
+  /** @internal True unless this node founded the network. */
   readonly hasJoined?: boolean;
 };
 
@@ -124,6 +124,7 @@ export class Node implements Replication {
   /** Knows which members have this node's data, once its host has started it. */
   readonly durability: Durability;
   readonly publicData: DataSet;
+  /** @internal */
   readonly firstSync: FirstSync;
   readonly #sync: SyncRunner;
   readonly #gossip: StateGossip;
@@ -354,7 +355,10 @@ export class Node implements Replication {
     return this.#sync.outOfSyncForMs(peer);
   }
 
-  /** See `Agreement.stuckForMs`. */
+  /**
+   * See `Agreement.stuckForMs`.
+   * @internal
+   */
   stuckForMs(peer: PeerId): number {
     return this.#sync.stuckForMs(peer);
   }
@@ -364,7 +368,10 @@ export class Node implements Replication {
     return this.#sync.inSyncAgoMs();
   }
 
-  /** See `Recency.outdatedSince`. */
+  /**
+   * See `Recency.outdatedSince`.
+   * @internal
+   */
   outdatedSince(): LastSync | undefined {
     return this.#recency.outdatedSince(this.#deps.clock.wallMs());
   }

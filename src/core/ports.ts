@@ -13,8 +13,12 @@ export interface Clock {
   after(delayMs: number, run: () => void): () => void;
   /** Resolves after `delayMs`, or rejects with the signal's reason. */
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
-  /** The factor of `Slowdown`, if this clock measures it. */
+  /**
+   * The factor of `Slowdown`, if this clock measures it.
+   * @internal
+   */
   slowdown?(): number;
+  /** @internal */
   lastingSlowdown?(): number;
 }
 
@@ -80,11 +84,11 @@ export interface Store extends StoreReader {
    * waits for the next flush instead of causing one, for a few seconds at most.
    */
   flushed(isUrgent?: boolean): Promise<void>;
-  /** Throws unless the store's files are still at their paths. `flushed` includes this check. */
+  /** @internal Throws unless the store's files are still at their paths. `flushed` includes this check. */
   checkFiles?(): void;
-  /** Returns `STORE_FULL` while the disk is too full for ordinary transactions. */
+  /** @internal Returns `STORE_FULL` while the disk is too full for ordinary transactions. */
   spaceProblem?(): CoterieError | undefined;
-  /** If the disk is too full for the store to release free pages, returns the free space that this needs. */
+  /** @internal If the disk is too full for the store to release free pages, returns the free space that this needs. */
   bytesNeededToShrink?(): number | undefined;
   /**
    * While the disk lags behind, a promise that resolves once it has made progress. Writers that do not wait for `flushed` wait for
@@ -99,7 +103,7 @@ export interface Store extends StoreReader {
 export type TransactionOptions = {
   /** It completes writes that were acknowledged, so it may use the disk space that others must leave free. */
   readonly usesHeadroom?: boolean;
-  /** The free disk space below which it is refused, see headroom.ts. */
+  /** @internal The free disk space below which it is refused, see headroom.ts. */
   readonly leavesBytes?: number;
 };
 
@@ -125,7 +129,7 @@ export interface StoreReader {
    * consistent snapshot only inside `transaction`.
    */
   range(options: RangeOptions): Iterable<Row>;
-  /** Fails the store, since its rows contradict each other. The next start repairs it. Throws `STORE_DAMAGED`. */
+  /** @internal Fails the store, since its rows contradict each other. The next start repairs it. Throws `STORE_DAMAGED`. */
   reportInconsistency?(problem: string): never;
 }
 
@@ -140,7 +144,7 @@ export type RangeOptions = {
   readonly to: Uint8Array;
   readonly reverse?: boolean;
   readonly limit?: number;
-  /** True if damage may hide rows from this ascending read, which makes it cheaper. No write or confirmation may rest on it. */
+  /** @internal True if damage may hide rows from this ascending read, which makes it cheaper. No write or confirmation may rest on it. */
   readonly mayMiss?: boolean;
 };
 
@@ -169,9 +173,15 @@ export interface Net {
   roundTripMs(peer: PeerId): number;
   /** A counter that grows while anything arrives from the peer. Absent where messages cannot queue behind bulk data. */
   bytesArrived?(peer: PeerId): number;
-  /** True while a connection with the peer is being set up, and gets answers. */
+  /**
+   * True while a connection with the peer is being set up, and gets answers.
+   * @internal
+   */
   isConnecting?(peer: PeerId): boolean;
-  /** True while this node is too busy to dial the peer in the background. */
+  /**
+   * True while this node is too busy to dial the peer in the background.
+   * @internal
+   */
   isDialDeferred?(peer: PeerId): boolean;
   /** When anything last arrived from the peer, in Unix ms; still known when it goes down. */
   lastArrivalAt?(peer: PeerId): number | undefined;
@@ -233,6 +243,7 @@ export interface BulkChannel {
   /**
    * Fills a buffer with the next bytes of `chunks`, at less cost, and calls `onBytes` whenever some
    * arrive. Rejects if the channel ends or is lost first.
+   * @internal
    */
   fill?(buffer: Uint8Array, onBytes: () => void): Promise<void>;
   readonly bytesIn: number;

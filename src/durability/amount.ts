@@ -14,15 +14,15 @@ export type Amount = {
 export type Lack = Amount & {
   /** Those of `items` that it will never take, such as paths that it ignores. */
   readonly declined?: number | undefined;
-  /** Those of a folder's `items` that do not count as files, such as directories and deletions. */
+  /** @internal Those of a folder's `items` that do not count as files, such as directories and deletions. */
   readonly nonFiles?: number | undefined;
   /** Why waiting may not help, such as `the folder is paused`. */
   readonly reason?: string | undefined;
-  /** The code of `reason`. */
+  /** @internal The code of `reason`. */
   readonly code?: ReasonCode | undefined;
-  /** In what a member offers: true if `reason` is about this node. */
+  /** @internal In what a member offers: true if `reason` is about this node. */
   readonly isLocal?: boolean | undefined;
-  /** The amounts by reason, if there are several. A sum has none. */
+  /** @internal The amounts by reason, if there are several. A sum has none. */
   readonly parts?: readonly Lack[] | undefined;
   /** A few of the paths. */
   readonly examples?: readonly string[] | undefined;

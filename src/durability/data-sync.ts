@@ -35,11 +35,13 @@ export type MemberProgress = {
   readonly lacks: Lack;
   /** What this node lacks of its data. */
   readonly offers: Lack | undefined;
-  /** Why the member does not take `lacks`, and why this node does not take `offers`. */
+  /** @internal Why the member does not take `lacks`, and why this node does not take `offers`. */
   readonly stallThere?: Reason | undefined;
+  /** @internal */
   readonly stallHere?: Reason | undefined;
+  /** @internal */
   readonly isKeeper?: true;
-  /** See `DataSet.activityOf`. */
+  /** @internal See `DataSet.activityOf`. */
   readonly activity?: string;
 };
 
@@ -50,7 +52,7 @@ export type DataProgress = Pick<DataSet, "id" | "kind" | "name"> & {
   readonly copiesWanted: number;
   /** What this node does not offer, or why it has no snapshot. */
   readonly withheld: Lack;
-  /** See `DataSet.uncovered`. */
+  /** @internal See `DataSet.uncovered`. */
   readonly uncovered?: string | undefined;
   readonly members: readonly MemberProgress[];
 };

@@ -21,7 +21,7 @@ export type CheckRequest = {
   readonly select?: Selection | undefined;
   /** Also dials holders when another one has confirmed everything. */
   readonly asksAll?: boolean;
-  /** Leaves the keepers out, since a readable copy is never given up for a sealed one. */
+  /** @internal Leaves the keepers out, since a readable copy is never given up for a sealed one. */
   readonly isForPurge?: boolean;
   readonly withinMs: number;
   readonly signal: AbortSignal;
@@ -189,12 +189,18 @@ export class Durability {
     return runSync(this.#deps, this.#auditor, { ...request, signal });
   }
 
-  /** Waits until other members have on disk what was just written to some keys, or what replaces it. */
+  /**
+   * Waits until other members have on disk what was just written to some keys, or what replaces it.
+   * @internal
+   */
   async awaitCopies(request: CopiesRequest): Promise<CopiesResult> {
     return new CopyWait(this.#started.copyWaits, request).run();
   }
 
-  /** Asks a member about public data, for decisions that must not rest on a receipt. */
+  /**
+   * Asks a member about public data, for decisions that must not rest on a receipt.
+   * @internal
+   */
   askerOf(peer: PeerId, signal: AbortSignal): Ask {
     return this.#auditor.askerOf(peer, signal);
   }

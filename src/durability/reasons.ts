@@ -64,8 +64,10 @@ export type ReasonCode =
   | "readersEdit"
   | "unsupported";
 
+/** @internal */
 export type KeeperReasonCode = keyof typeof keeperTexts;
 
+/** @internal */
 export const isKeeperReason = (code: ReasonCode | undefined): code is KeeperReasonCode =>
   code !== undefined && code in keeperTexts;
 

@@ -14,14 +14,14 @@ export type SyncRequest = SyncGoal & {
   readonly select?: ((data: DataSet) => boolean) | undefined;
   /** Without one, it waits as long as it makes progress. */
   readonly timeoutMs?: number | undefined;
-  /** For farewells: scans here may check less to meet the timeout, so `synced` guarantees less. */
+  /** @internal For farewells: scans here may check less to meet the timeout, so `synced` guarantees less. */
   readonly isHurried?: boolean;
   readonly signal: AbortSignal;
 };
 
 export type SyncProgress = {
   readonly outcome: "waiting" | "synced" | "timeout";
-  /** With `timeout`: true if it ended early, since no wait can cure what remains. */
+  /** @internal With `timeout`: true if it ended early, since no wait can cure what remains. */
   readonly isBlocked?: boolean;
   readonly dataSets: readonly DataProgress[];
 };

@@ -37,9 +37,9 @@ export type AddOptions = {
   readonly onLeftOut?: (path: string) => void;
   /** Also adds what a synchronized folder ignores. */
   readonly includeIgnored?: boolean | undefined;
-  /** Called for each path that is left out because a synchronized folder ignores it. */
+  /** @internal Called for each path that is left out because a synchronized folder ignores it. */
   readonly onIgnored?: (path: string) => void;
-  /** Overrules `followsLinks`. */
+  /** @internal Overrules `followsLinks`. */
   readonly links?: "refuse" | "skip" | "follow";
 };
 
@@ -47,7 +47,7 @@ export type WriteOptions = {
   /** Members that are asked first. */
   readonly holders: readonly PeerId[];
   readonly signal: AbortSignal;
-  /** The user and group that get the files whose modes are restored. */
+  /** @internal The user and group that get the files whose modes are restored. */
   readonly owner?: number | undefined;
   onWritten?(bytes: number): void;
 };

@@ -49,7 +49,7 @@ export type RunningFeature<Api = unknown> = {
   status?(): unknown;
   /** Its measurements in `GET /v1/metrics`: few, and cheap to compute. */
   gauges?(): readonly Gauge[];
-  /** Gets the names of its gauges that the metrics have left out as duplicates. */
+  /** @internal Gets the names of its gauges that the metrics have left out as duplicates. */
   onDuplicateGauges?(names: readonly string[]): void;
   /** What is wrong now, for all verdicts. Cheap to compute, and without I/O: health hooks poll it. */
   problems?(): readonly Problem[];
@@ -57,15 +57,15 @@ export type RunningFeature<Api = unknown> = {
   checks?(): Promise<readonly DoctorCheckResult[]>;
   /** The data that it replicates and that this node has, for `coterie sync` and all verdicts. Cheap to compute. */
   dataSets?(): readonly DataSet[];
-  /** Sees each data set of any feature, and may add holders to it. */
+  /** @internal Sees each data set of any feature, and may add holders to it. */
   readonly extendData?: (data: DataSet) => DataSet;
-  /** For the commands that change access, or give data up. */
+  /** @internal For the commands that change access, or give data up. */
   readonly sealedCopies?: SealedCopies;
-  /** Takes the questions of audits that are addressed to none of its data sets. */
+  /** @internal Takes the questions of audits that are addressed to none of its data sets. */
   answerers?(): readonly Answerer[];
   /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */
   holdings?(): Iterable<Holding>;
-  /** What no data set covers, and would be lost with this machine, for a `coterie sync` of all data. */
+  /** @internal What no data set covers, and would be lost with this machine, for a `coterie sync` of all data. */
   wipeRisks?(): readonly WipeRisk[];
   /** Names of its files in the data directory that a backup holds, such as `services.json`. They must be text. */
   readonly backupFiles?: readonly string[];
@@ -78,7 +78,7 @@ export type RunningFeature<Api = unknown> = {
   stop?(): void | Promise<void>;
 };
 
-/** What other features may ask of keepers (features/keepers), which import them. Namespaces are given by their ids. */
+/** @internal What other features may ask of keepers (features/keepers), which import them. Namespaces are given by their ids. */
 export type SealedCopies = {
   /** The namespaces of which this node has a sealed copy on its disk. */
   keptHere(): string[];
@@ -113,7 +113,7 @@ export type Holding = {
   readonly needsMajority?: boolean;
 };
 
-/** With a fix, `sync` fails until that is done. Without one, it lists the message as not covered. */
+/** @internal With a fix, `sync` fails until that is done. Without one, it lists the message as not covered. */
 export type WipeRisk = { readonly message: string; readonly fix?: string };
 
 /** A value that goes up and down. */
@@ -159,7 +159,7 @@ export type DaemonControl = {
   /** Addresses from a ticket or the address book. */
   readonly bootstrap: readonly string[];
   settings(): LoadedConfig;
-  /** The settings that the last reload found changed, and that need a restart. */
+  /** @internal The settings that the last reload found changed, and that need a restart. */
   pendingSettings?(): readonly string[];
   reloadConfig(): Promise<{
     changed: { key: string; from: unknown; to: unknown }[];
@@ -169,7 +169,7 @@ export type DaemonControl = {
   shutdown(drainMs: number): void;
   /** As `shutdown`, but then starts the program again. Rejects if this process cannot do that. */
   restart(drainMs: number): Promise<void>;
-  /** False for a node inside another program. */
+  /** @internal False for a node inside another program. */
   readonly canRestart?: boolean;
   /** Moves the node into the network of a ticket; absent if this process cannot do that. */
   readonly joins?: Joins;

@@ -53,7 +53,7 @@ type Running = {
   readonly state: State;
   readonly replication: Replication;
   readonly net: Pick<Net, "connected" | "hangUp">;
-  /** Called when a peer is added to `waiting`. */
+  /** @internal Called when a peer is added to `waiting`. */
   readonly onWaiting?: (peer: PeerId) => void;
 };
 

@@ -90,7 +90,7 @@ export class MemberList {
     return { ...(metadata ?? emptyMetadata), ...view };
   }
 
-  /** Also of a member that is no longer listed. */
+  /** @internal Also of a member that is no longer listed. */
   lastHeardAt(peer: PeerId, wallMs: number): number | undefined {
     const known = this.#heardAt.get(peer);
     if (!this.#connected.has(peer)) return known;
@@ -131,6 +131,7 @@ export class MemberList {
     return peer === this.#self ? "alive" : (this.#statuses.get(peer) ?? "suspect");
   }
 
+  /** @internal */
   isUntrusted(peer: PeerId): boolean {
     return this.#roster?.isUntrusted(peer) === true;
   }

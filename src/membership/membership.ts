@@ -143,6 +143,7 @@ export class Membership {
     return this.#metadata.setLabels(labels);
   }
 
+  /** @internal */
   setAddresses(addresses: readonly string[]): Promise<void> {
     return this.#metadata.setAddresses(addresses);
   }

@@ -17,7 +17,7 @@ export type MemberMetadata = {
   readonly offline: boolean;
   /** Absent if there are none. */
   readonly labels?: Tags;
-  /** Where it could last be reached, as unchecked multiaddrs. Absent if there are none, as before 0.5.0. */
+  /** @internal Where it could last be reached, as unchecked multiaddrs. Absent if there are none, as before 0.5.0. */
   readonly addresses?: readonly string[];
 };
 

@@ -32,6 +32,7 @@ type ClockCorrectionDeps = {
   /**
    * Returns the time of the latest timestamp that can no longer be moved. Undefined turns rule 5 off, as for two members: no third one's
    * write can win there, and the neighbour would refuse the writes as coming from the future.
+   * @internal
    */
   readonly settledMs?: () => number | undefined;
 };
@@ -90,7 +91,10 @@ export class ClockCorrection {
     return this.#offsets;
   }
 
-  /** As `offsets`, with the offset that writes go by in the place of one that is not believed. */
+  /**
+   * As `offsets`, with the offset that writes go by in the place of one that is not believed.
+   * @internal
+   */
   believedOffsets(): ReadonlyMap<PeerId, number> {
     const offsets = this.offsets();
     if (!this.#isNeighbourBehind()) return offsets;
@@ -113,7 +117,10 @@ export class ClockCorrection {
     return 0 - sorted[Math.floor((sorted.length - 1) / 2)]!;
   }
 
-  /** Returns the time by the median clock. Of this clock and a single neighbour's, the earlier counts. */
+  /**
+   * Returns the time by the median clock. Of this clock and a single neighbour's, the earlier counts.
+   * @internal
+   */
   medianMs(): number {
     this.#checkWallClock();
     const aheadMs = this.offsetMs() ?? 0;

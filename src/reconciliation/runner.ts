@@ -112,7 +112,10 @@ export class SyncRunner {
     return this.#agreement.outOfSyncForMs(peer, this.#deps.clock.monotonicMs());
   }
 
-  /** See `Agreement.stuckForMs`. */
+  /**
+   * See `Agreement.stuckForMs`.
+   * @internal
+   */
   stuckForMs(peer: PeerId): number {
     return this.#agreement.stuckForMs(peer, this.#deps.clock.monotonicMs());
   }

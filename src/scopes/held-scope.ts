@@ -34,7 +34,10 @@ const copyMoved = (): CoterieError =>
 
 export class HeldScope {
   readonly id: ScopeId;
-  /** False for a copy that this process has made, until a backup or a full export reads it. */
+  /**
+   * False for a copy that this process has made, until a backup or a full export reads it.
+   * @internal
+   */
   mayBeInBackup = false;
   readonly #deps: HeldScopeDeps;
   /** In ascending order; opened on demand. */
@@ -68,7 +71,7 @@ export class HeldScope {
     return isRefilling ? this.#open(previous) : copy;
   }
 
-  /** True while a write that was let in has not ended. */
+  /** @internal True while a write that was let in has not ended. */
   get isWriting(): boolean {
     return this.#writing > 0;
   }

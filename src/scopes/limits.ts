@@ -39,6 +39,7 @@ export const scopeLimits = {
   /** Receipts asked of one peer at a time. */
   receiptsPerPeerMax: 8,
 
+  /** @internal */
   removal: {
     /** For a holder to answer the manager, or it counts as away. */
     answerMs: 3_000,

@@ -22,11 +22,13 @@ type PlacerDeps = {
   readonly self: PeerId;
   readonly members: MemberList;
   readonly policies: Policies;
+  /** @internal */
   readonly needs: CopyNeeds;
+  /** @internal */
   readonly downtimes: Downtimes;
   readonly stores: ScopeStores;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
-  /** The copies that count against the limit. */
+  /** @internal The copies that count against the limit. */
   readonly heldCount: () => number;
   readonly take: (policy: Policy) => void;
   readonly drop: (id: ScopeId) => Promise<void>;

@@ -77,6 +77,7 @@ export class Policies {
     return this.#known().filter(({ removal }) => removal === undefined);
   }
 
+  /** @internal */
   removed(): Policy[] {
     return this.#known().filter(({ removal }) => removal !== undefined);
   }

@@ -51,7 +51,7 @@ export class Receipts {
     for (const waiter of this.#waiting) waiter.end(false);
   }
 
-  /** Resolves with true once this copy has all that the peer has now. */
+  /** @internal Resolves with true once this copy has all that the peer has now. */
   fetchAll(peer: PeerId, withinMs: number = scopeLimits.handoffMs): Promise<boolean> {
     const { clock, syncWith } = this.#deps;
     const { promise, resolve } = Promise.withResolvers<boolean>();

@@ -29,11 +29,13 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
   readonly net: Net;
   /** The public state. */
   readonly state: State;
+  /** @internal */
   readonly store: Store;
   readonly replication: Replication;
   readonly roster: Roster;
   readonly members: MemberList;
   readonly syncIntervalMs: () => number;
+  /** @internal */
   readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed">;
 };
 
@@ -47,10 +49,13 @@ const joinedRegister = (keep: boolean): Omit<PolicyWrite, "scope"> => ({
 
 export class Scopes {
   readonly self: PeerId;
+  /** @internal */
   readonly remover: Remover;
   readonly policies: Policies;
   readonly placer: Placer;
+  /** @internal */
   readonly needs: CopyNeeds;
+  /** @internal */
   readonly downtimes: Downtimes;
   readonly #deps: ScopesDeps;
   readonly #streams: ScopeStreams;
@@ -145,11 +150,12 @@ export class Scopes {
     return [...this.#held.values()].filter(({ id }) => !this.isRetained(id));
   }
 
+  /** @internal */
   isRetained(id: ScopeId): boolean {
     return this.remover.retainedUntilMs(id) !== undefined;
   }
 
-  /** The removed scopes of which this node has a copy. */
+  /** @internal The removed scopes of which this node has a copy. */
   removedCopies(): { readonly held: HeldScope; readonly policy: Policy }[] {
     return this.policies
       .removed()
@@ -171,7 +177,7 @@ export class Scopes {
     return this.policies.write([{ scope: id, name: "joined", fields: { on: false } }]);
   }
 
-  /** Tells the members whether this node's copy of a folder has no directory. */
+  /** @internal Tells the members whether this node's copy of a folder has no directory. */
   setListOnly(id: ScopeId, isListOnly: boolean): void {
     this.#announcer.setListOnly(id, isListOnly);
   }
@@ -244,7 +250,7 @@ export class Scopes {
     this.#updateSoon();
   }
 
-  /** True until the copy of a removed scope is off the disk, or has to stay. */
+  /** @internal True until the copy of a removed scope is off the disk, or has to stay. */
   isDeleting(id: ScopeId): boolean {
     if (this.#purging.has(id)) return true;
     return this.#held.has(id) && !this.remover.obstacleOf(id) && !this.isRetained(id);

@@ -34,7 +34,7 @@ export type Change = Pick<
   LiveEntry,
   "revision" | "keyRef" | "writer" | "stamp" | "index" | "range" | "encoded"
 > & {
-  /** The feed has to decode each entry, which spares its readers that work. */
+  /** @internal The feed has to decode each entry, which spares its readers that work. */
   readonly decoded?: Entry;
 };
 
@@ -63,6 +63,7 @@ export function changesAfter(store: StoreReader, after: bigint, limit: number): 
 
 /**
  * Yields the batches with revisions over `after` as they are stored, including any superseded entries, and the revision at the end of each.
+ * @internal
  */
 export function* bundlesAfter(
   store: StoreReader,

@@ -58,7 +58,10 @@ export class Quota {
     return Math.floor(this.stateBytes / (this.#isShared ? 1 : memberQuotaDivisor));
   }
 
-  /** The limits of values and deletions together. */
+  /**
+   * The limits of values and deletions together.
+   * @internal
+   */
   get footprintBytes(): { readonly member: number; readonly state: number } {
     const member = shares.footprint * this.memberBytes;
     return { member, state: this.#isShared ? member : this.#safeFootprintBytes };
@@ -72,6 +75,7 @@ export class Quota {
   /**
    * True if the author may sign the deletion of a stale value again. The limit keeps a hostile member from spending so much of its quota
    * that others would refuse its deletions of live values.
+   * @internal
    */
   hasRoomToDeleteAgain(author: Uint8Array): boolean {
     return this.usage(author).deletions + this.usage().values < this.#safeFootprintBytes;
@@ -98,7 +102,10 @@ export class Quota {
     );
   }
 
-  /** Returns the budget of one transaction. Values may cross their quota in it, so that a batch which begins below is written whole. */
+  /**
+   * Returns the budget of one transaction. Values may cross their quota in it, so that a batch which begins below is written whole.
+   * @internal
+   */
   budget(author: Uint8Array): Budget {
     const [own, all] = [this.usage(author), this.usage()];
     const valuesProblem = this.#valuesProblem(own, all, 0);

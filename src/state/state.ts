@@ -101,7 +101,7 @@ export type StateDeps = {
   readonly origin: string;
   /** Of the data file, where the origin can miss that it was replaced. */
   readonly inode?: string | undefined;
-  /** Tells whether a store with another origin was only remounted. */
+  /** @internal Tells whether a store with another origin was only remounted. */
   readonly place?: StorePlace;
   /**
    * The members of the network; the state adds the statements that it receives. Entries by others are not accepted. Without
@@ -114,7 +114,7 @@ export type StateDeps = {
   readonly isQuotaShared?: boolean;
   /** Also asked when a batch leaves the quarantine. */
   readonly accepts?: AcceptanceRule;
-  /** While it returns true, the archive also keeps the signatures of deletions. */
+  /** @internal While it returns true, the archive also keeps the signatures of deletions. */
   readonly keepsProofs?: () => boolean;
   /** For a check, after which the previous release must still open its store. */
   readonly keepsSchema?: boolean;
@@ -155,14 +155,18 @@ export class State {
   readonly #boundaries: BoundaryHasher;
   readonly clock: HybridClock;
   readonly #own: LocalWriter;
+  /** @internal */
   readonly runWriter: RunWriter;
+  /** @internal */
   readonly startWriter: StartWriter;
   /** Writers for which proofs were searched. */
   readonly #provenForks = new QuickLRU<string, true>({ maxSize: stateLimits.forkMemoryMax });
   readonly unshared: UnsharedWrites;
+  /** @internal */
   readonly spans: OwnSpans;
   readonly quota: Quota;
   readonly history: History;
+  /** @internal */
   readonly erasures: Erasures;
   readonly #skipped: SkippedNumbers;
   /** No entry with a later revision has been superseded. */
@@ -176,7 +180,10 @@ export class State {
   readonly #signings = { committed: 0, flushed: 0 };
   #forks: number;
   #events: StateEvents | undefined;
-  /** The time by which reads hide expired values. A node sets it; a state without one hides nothing. */
+  /**
+   * The time by which reads hide expired values. A node sets it; a state without one hides nothing.
+   * @internal
+   */
   nowMs: () => number = () => 0;
 
   /** Throws `STORE_VERSION` if the store has a schema that it cannot read. */
@@ -261,13 +268,17 @@ export class State {
   /**
    * Returns the store with all acknowledged puts to a namespace, or to one of its types or keys.
    * It seals the open batch only if that has such a put, and then throws errors of the store.
+   * @internal
    */
   reader(namespace: string, type?: string, key?: string): StoreReader {
     if (this.#open.affects(namespace, type, key)) this.seal();
     return this.#store;
   }
 
-  /** The store without the open batch, for what only signed batches affect, such as reconciliation. */
+  /**
+   * The store without the open batch, for what only signed batches affect, such as reconciliation.
+   * @internal
+   */
   get signed(): StoreReader {
     return this.#store;
   }
@@ -286,13 +297,13 @@ export class State {
     return this.#quarantine.entriesOf(namespace, key);
   }
 
-  /** True for the public state of an untrusted member, whose writes the others refuse; see untrusted-writes.ts. */
+  /** @internal True for the public state of an untrusted member, whose writes the others refuse; see untrusted-writes.ts. */
   get isUntrusted(): boolean {
     const { identity, roster } = this.#options;
     return roster?.isUntrusted(identity.peer) === true;
   }
 
-  /** True for the public state of a node that knows of its own removal. */
+  /** @internal True for the public state of a node that knows of its own removal. */
   get isRemoved(): boolean {
     const { identity, roster } = this.#options;
     return roster?.standingOf(identity.peer)?.kind === "removed";
@@ -335,6 +346,7 @@ export class State {
   /**
    * Flushes the store, or returns undefined if the feed after this revision omits no superseded entry. A cursor must not pass such an
    * entry before: a power failure would make it live again, where the reader never looks.
+   * @internal
    */
   flushSuperseded(after: bigint): Promise<void> | undefined {
     return this.#lastSuperseded > after ? this.#store.flushed() : undefined;
@@ -436,6 +448,7 @@ export class State {
   /**
    * Seals unless the disk refuses, which `PutStream` retries and reports. That suits digests and
    * the change feed, where a put that is sealed later gets a later revision.
+   * @internal
    */
   trySeal(): void {
     try {
@@ -502,7 +515,10 @@ export class State {
     return this.ingestSifted(bundles, from, wallMs, ({ entries }) => entries);
   }
 
-  /** As `ingestAll`. The entries that the sieve holds back count as known. */
+  /**
+   * As `ingestAll`. The entries that the sieve holds back count as known.
+   * @internal
+   */
   ingestSifted(
     bundles: readonly Uint8Array[],
     from: PeerId,

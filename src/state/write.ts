@@ -26,7 +26,7 @@ export type WriterStamp = { readonly writer: Uint8Array; readonly stamp: bigint 
 /** The live entries of a key. `select` reads only some of them, see `liveEntries`. */
 export type KeyEntries = Iterable<LiveEntry> & {
   select(filter: EntryFilter): Iterable<LiveEntry>;
-  /** Returns the timestamps after which this node's own entries may be missing, see restarts.ts. */
+  /** @internal Returns the timestamps after which this node's own entries may be missing, see restarts.ts. */
   restarts?(): readonly bigint[];
 };
 
@@ -35,7 +35,7 @@ export type DeferredWrite = Omit<KeyRef, "namespace"> & {
   readonly bytes: number;
   /** Class `appendOnly`: the batch must have no other entry of the same key. */
   readonly alone?: true;
-  /** The run's writer signs it (run-writer.ts). */
+  /** @internal The run's writer signs it (run-writer.ts). */
   readonly usesRunWriter?: true;
   /** It only removes content, so it is allowed at the quota. */
   readonly onlyRemoves?: boolean;
@@ -55,9 +55,10 @@ export function isDeferred(write: Write): write is DeferredWrite {
   return "make" in write;
 }
 
-/** Writes share a batch only with their like, since they may get another writer: run-writer.ts and start-writer.ts. */
+/** @internal Writes share a batch only with their like, since they may get another writer: run-writer.ts and start-writer.ts. */
 export type WriterKind = "lasting" | "run" | "start";
 
+/** @internal */
 export function writerKindOf(write: Write): WriterKind {
   if (isDeferred(write) && write.usesRunWriter === true) return "run";
   return write.class === mergeClasses.perWriter ? "start" : "lasting";
@@ -78,7 +79,7 @@ export type ResolvedWrites = {
   readonly entries: readonly Entry[];
   /** Errors of refused writes, by index in the batch. */
   readonly refused: ReadonlyMap<number, CoterieError>;
-  /** The live entries of the registers and records whose writes have read them. */
+  /** @internal The live entries of the registers and records whose writes have read them. */
   readonly read: ReadonlyMap<Entry, readonly LiveEntry[]>;
 };
 

@@ -143,12 +143,13 @@ export class Roster {
   /**
    * True if the key (32 bytes) was ever granted a rank without the untrusted tag. Further statements never make it false, so what a
    * node accepts does not depend on their order.
+   * @internal
    */
   isTrustedAuthor(key: Uint8Array): boolean {
     return this.isAuthor(key) && !this.#untrustedAuthors.has(bytesKey(key));
   }
 
-  /** True if any grant, in force or not, has the untrusted tag. */
+  /** @internal True if any grant, in force or not, has the untrusted tag. */
   get knowsUntrusted(): boolean {
     return this.#knowsUntrusted;
   }
@@ -177,7 +178,7 @@ export class Roster {
     return this.standingOf(peer)?.kind === "member";
   }
 
-  /** True if the peer was invited as untrusted. A removal does not end that. */
+  /** @internal True if the peer was invited as untrusted. A removal does not end that. */
   isUntrusted(peer: PeerId): boolean {
     const standing = this.#knowsUntrusted ? this.standingOf(peer) : undefined;
     if (standing === undefined) return false;

@@ -23,7 +23,7 @@ export type Standing =
       readonly kind: "member";
       readonly rank: Rank;
       readonly grant: Grant;
-      /** Set if a grant in force for this rank has the untrusted tag, even if a later one lacks it. */
+      /** @internal Set if a grant in force for this rank has the untrusted tag, even if a later one lacks it. */
       readonly isUntrusted?: true;
     }
   | { readonly kind: "removed"; readonly removal: Removal }

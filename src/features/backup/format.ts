@@ -29,7 +29,7 @@ export type BackupInfo = {
   readonly version: string;
   /** Unix ms when the backup began. */
   readonly createdAt: number;
-  /** Unix ms when the node was last in sync with another, or 0 if never. Releases up to 0.4.0 omit it. */
+  /** @internal Unix ms when the node was last in sync with another, or 0 if never. Releases up to 0.4.0 omit it. */
   readonly equalMs?: number;
   readonly peerId: PeerId;
   readonly name: string;

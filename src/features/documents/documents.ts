@@ -84,7 +84,7 @@ export class Documents {
     return { key, text, stamp, entries, refused: log.refused + refused, partly };
   }
 
-  /** Returns the text that erased entries of a document had. Throws as `get`. */
+  /** @internal Returns the text that erased entries of a document had. Throws as `get`. */
   async textOf(namespace: string, key: string, entries: readonly ReadEntry[]): Promise<string> {
     const { thread, metrics, random } = this.#deps;
     const keyRef = docKeyRef(namespace, key);

@@ -69,7 +69,10 @@ export class UserEvents {
     }
   }
 
-  /** Fills the queue until the returned function is called. */
+  /**
+   * Fills the queue until the returned function is called.
+   * @internal
+   */
   listen(topic: string, queue: EventQueue, onEvent?: (isQueued: boolean) => void): () => void {
     const receive = (event: UserEvent): void => {
       if (event.topic !== topic) return;

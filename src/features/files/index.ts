@@ -47,7 +47,7 @@ type FilesApi = ContentStore &
     readonly cache: ContentCache;
     /** True if this node keeps the root only as an earlier version of a share. */
     readonly isEarlierVersion: (root: string) => boolean;
-    /** True while a share or pin on this node is known to be damaged. */
+    /** @internal True while a share or pin on this node is known to be damaged. */
     readonly hasDamage?: () => boolean;
     /** Absent while the block store cannot be used. */
     readonly blocks?: Pick<BlockStore, "roots" | "usage">;

@@ -99,7 +99,7 @@ export class JsonRows<T> {
     return texts.map((text) => JSON.parse(text) as T);
   }
 
-  /** Reads the store, and so misses changes that are not saved. */
+  /** @internal Reads the store, and so misses changes that are not saved. */
   get(id: string): T | undefined {
     const name = `${this.#prefix}/${id}`;
     const [text] = this.#writer.read(name, `${name}\0`);

@@ -90,7 +90,7 @@ export class Notices {
     this.onChange();
   }
 
-  /** Lets `dismiss` clear these too. */
+  /** @internal Lets `dismiss` clear these too. */
   include(list: () => ReportedNotice[]): void {
     this.#reporters.push(list);
   }

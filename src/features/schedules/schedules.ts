@@ -79,7 +79,7 @@ export class Schedules {
     return this.#runners.size;
   }
 
-  /** Why the stored schedules could not be read, if so. */
+  /** @internal Why the stored schedules could not be read, if so. */
   get fileProblem(): string | undefined {
     return this.#file.problem;
   }
@@ -129,7 +129,7 @@ export class Schedules {
     return runner.view();
   }
 
-  /** As `run`, but resolves when the command has ended. */
+  /** @internal As `run`, but resolves when the command has ended. */
   async runToEnd(name: string): Promise<Schedule> {
     const runner = this.#find(name);
     await runner.runNow();

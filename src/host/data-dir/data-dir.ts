@@ -78,7 +78,7 @@ export type DataDirPaths = {
   readonly schedules: string;
   /** Whose jobs this node accepts. */
   readonly lending: string;
-  /** The shares that this node has pinned. */
+  /** @internal The shares that this node has pinned. */
   readonly pins: string;
   /** Working folders of jobs, and the files that they read. */
   readonly jobs: string;
@@ -87,19 +87,19 @@ export type DataDirPaths = {
   /** Port and sessions of the page in the browser. */
   readonly page: string;
   readonly addresses: string;
-  /** The addresses that other members advertise. */
+  /** @internal The addresses that other members advertise. */
   readonly advertised: string;
   /** What other members have confirmed of this node's data. */
   readonly receipts: string;
   /** What only this node had when its daemon stopped. */
   readonly losses: string;
-  /** What this node relies on, and which of it other members have ended. */
+  /** @internal What this node relies on, and which of it other members have ended. */
   readonly notices: string;
-  /** Exports of the values that this node dropped because others had deleted them. */
+  /** @internal Exports of the values that this node dropped because others had deleted them. */
   readonly dropped: string;
-  /** The marks by which voters of councils notice a restore. */
+  /** @internal The marks by which voters of councils notice a restore. */
   readonly votes: string;
-  /** The optional package for the public DHT. */
+  /** @internal The optional package for the public DHT. */
   readonly hyperdht: string;
   readonly startFaults: string;
   readonly store: string;
@@ -107,7 +107,7 @@ export type DataDirPaths = {
   readonly scopes: string;
   /** Blocks of shared files. */
   readonly blocks: string;
-  /** The sealed copies that this node keeps for others. */
+  /** @internal The sealed copies that this node keeps for others. */
   readonly sealed: string;
   /** What migrations have replaced, in a folder for each schema. */
   readonly originals: string;

@@ -476,6 +476,7 @@ class Libp2pNet implements RunningNet {
   }
 
   /** At the rendezvous port any member of the network is accepted. */
+  /** @internal */
   async dialOne(text: string, signal: AbortSignal): Promise<PeerId> {
     const { rendezvous } = this.#deps;
     const { dialer } = this.#overlay;

@@ -54,7 +54,7 @@ export type NetDeps = {
   /** Multiaddrs ending in `/p2p/<peer id>`, from a ticket. */
   readonly bootstrap: readonly string[];
   readonly mdns: boolean;
-  /** Present if `network.publicDht` is on. */
+  /** @internal Present if `network.publicDht` is on. */
   readonly publicDht?: PublicDhtSettings | undefined;
   /** Asks the router to let others in while nobody can be reached from outside; false by default. */
   readonly portMapping?: boolean;
@@ -83,7 +83,7 @@ export type LinkShape = {
   readonly bitsPerSecond?: number;
   /** Keeps the connection open but delivers nothing. */
   readonly stall?: boolean;
-  /** Dials time out, and a close by the peer goes unnoticed. */
+  /** @internal Dials time out, and a close by the peer goes unnoticed. */
   readonly silent?: boolean;
   /** The probability per second that a connection is reset. */
   readonly resetPerSecond?: number;
@@ -98,9 +98,9 @@ export type ConnectedPeer = {
   readonly path: "direct" | "punched" | "relayed";
   /** The member that relays the connection. */
   readonly relay: PeerId | null;
-  /** Present for a WebSocket, whose `path` is `direct`, and for the public DHT, whose is `punched`. */
+  /** @internal Present for a WebSocket, whose `path` is `direct`, and for the public DHT, whose is `punched`. */
   readonly transport?: "websocket" | "public-dht";
-  /** The proxy through which this node opened the WebSocket, without its password. */
+  /** @internal The proxy through which this node opened the WebSocket, without its password. */
   readonly proxy?: string;
   readonly connectedMs: number;
   readonly rttMs: number | null;
@@ -116,7 +116,7 @@ export type FailedPath = Pick<ConnectedPeer, "path" | "relay"> & {
   readonly reason: string;
   /** What to do about a web address or a call through the public DHT that failed. */
   readonly hint?: string;
-  /** The time since the attempt failed. */
+  /** @internal The time since the attempt failed. */
   readonly ageMs?: number;
 };
 
@@ -167,6 +167,7 @@ export type LinkFaults = {
   readonly withoutGossip: readonly PeerId[];
 };
 
+/** @internal */
 export type PublicDhtReport = {
   readonly state: DhtState;
   readonly pid: number | undefined;
@@ -175,18 +176,18 @@ export type PublicDhtReport = {
 };
 
 export interface RunningNet extends Net {
-  /** Undefined unless the node started with `network.publicDht`. */
+  /** @internal Undefined unless the node started with `network.publicDht`. */
   readonly publicDht?: (() => PublicDhtReport) | undefined;
   readonly pubsub: PubSub;
   /** Calls `handler` when a peer was disconnected because it sent far more requests than it may. */
   onFlood(handler: (peer: PeerId) => void): void;
   /** Neighbours are chosen among these members. Undefined is for a peer that is no member any more. */
   setPresence(peer: PeerId, presence: Presence | undefined): void;
-  /** The addresses that a member has published in its metadata; none for a peer that is no member any more. */
+  /** @internal The addresses that a member has published in its metadata; none for a peer that is no member any more. */
   setPublished(peer: PeerId, addresses: readonly string[]): void;
-  /** The addresses that this node should publish. */
+  /** @internal The addresses that this node should publish. */
   addressesToPublish(): string[];
-  /** Calls `handler` when those may have changed. */
+  /** @internal Calls `handler` when those may have changed. */
   onOwnAddresses(handler: () => void): void;
   /** True while the peer is banned. */
   isBanned(peer: PeerId): boolean;
@@ -198,28 +199,29 @@ export interface RunningNet extends Net {
   addresses(): string[];
   /** Up to `limits.ticketAddressesMax` addresses: own ones, those of live members, then web addresses. */
   ticketAddresses(): string[];
-  /** The known web addresses of other members, without peer ids. */
+  /** @internal The known web addresses of other members, without peer ids. */
   webAddresses(): Map<PeerId, string[]>;
-  /** Completes a handshake with a member, or this node, at a web address. Throws `UNREACHABLE`. */
+  /** @internal Completes a handshake with a member, or this node, at a web address. Throws `UNREACHABLE`. */
   probeWeb(address: string, peer: PeerId, signal: AbortSignal): Promise<WebRoute>;
   duplicates(): Duplicates;
   peers(): ConnectedPeer[];
   /** Resolves with the round-trip time, after connecting if necessary. Throws `UNREACHABLE`, `TIMEOUT` or `WRONG_NETWORK`. */
   ping(peer: PeerId, signal: AbortSignal): Promise<number>;
-  /** For a user's command: tries all paths to the member now, despite back-offs, within a rate limit. */
+  /** @internal For a user's command: tries all paths to the member now, despite back-offs, within a rate limit. */
   retryPaths(peer: PeerId): void;
-  /** As `retryPaths`, for a command that any absent member might help. */
+  /** @internal As `retryPaths`, for a command that any absent member might help. */
   retryAbsent(): void;
-  /** True if the address books show an earlier connection to the peer. */
+  /** @internal True if the address books show an earlier connection to the peer. */
   hasMet(peer: PeerId): boolean;
-  /** The paths that failed in the latest attempt to reach the peer, or to reach it directly. */
+  /** @internal The paths that failed in the latest attempt to reach the peer, or to reach it directly. */
   failedPaths(peer: PeerId): FailedPath[];
+  /** @internal */
   linkFaults(): LinkFaults;
   /** The version of the sync protocol that a peer spoke when it was last connected; undefined if it has not been. */
   protocolVersion(peer: PeerId): string | undefined;
-  /** Says whether the member's metadata has a release before `oldestRelease`. */
+  /** @internal Says whether the member's metadata has a release before `oldestRelease`. */
   setTooOld(peer: PeerId, isTooOld: boolean): void;
-  /** True if such a member has connected since this node started. */
+  /** @internal True if such a member has connected since this node started. */
   wasRefusedAsTooOld(peer: PeerId): boolean;
   reachability(): {
     /** Whether others can reach this node from where they are; undefined until it is known. */
@@ -230,10 +232,11 @@ export interface RunningNet extends Net {
     readonly mapped: string | undefined;
   };
   dht(): { mode: string; routingTableSize: number };
+  /** @internal */
   dhtEntries(): Promise<DhtEntry[]>;
-  /** Asks the DHT for a member's addresses, and connects to it. Resolves with the addresses that are known afterwards. */
+  /** @internal Asks the DHT for a member's addresses, and connects to it. Resolves with the addresses that are known afterwards. */
   lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]>;
-  /** Like `dial`, but resolves with the peer that answers at the address. */
+  /** @internal Like `dial`, but resolves with the peer that answers at the address. */
   dialOne(address: string, signal: AbortSignal): Promise<PeerId>;
   /** Resolves when one of the addresses is connected. Throws `UNREACHABLE`, `TIMEOUT`, `WRONG_NETWORK` or `BAD_REQUEST`. */
   dial(addresses: readonly string[], signal: AbortSignal): Promise<void>;

@@ -105,7 +105,7 @@ export function forkProofProblem(network: Uint8Array, entry: Entry): string | un
   }
 }
 
-/** Returns the earlier header's timestamp in a valid proof. After a rollback, that is the forgotten write. */
+/** @internal Returns the earlier header's timestamp in a valid proof. After a rollback, that is the forgotten write. */
 export function earlierStampInProof(body: Uint8Array): bigint {
   return decodeForkProof(body)
     .map(({ header }) => header.stamp)

@@ -16,10 +16,11 @@ export type PastEntry = {
   /** See predecessors.ts. */
   readonly predecessor: bigint | undefined;
   readonly body: Uint8Array | undefined;
+  /** @internal */
   readonly lifetimeMs?: number | undefined;
 };
 
-/** An expiry has the timestamp and the lifetime of the value that it ends. */
+/** @internal An expiry has the timestamp and the lifetime of the value that it ends. */
 export function isExpiry({ body, lifetimeMs }: PastEntry): boolean {
   return body === undefined && lifetimeMs !== undefined;
 }

@@ -62,6 +62,7 @@ const queueKey = (position: number): Uint8Array =>
 const positionOf = (key: Uint8Array): number => new BinaryReader(key.subarray(1)).u48();
 
 export class History {
+  /** @internal */
   readonly unseen: UnseenWork;
   readonly #store: Store;
   readonly #author: Uint8Array;
@@ -187,7 +188,7 @@ export class History {
       yield readVersion(this.#store, row);
   }
 
-  /** Yields the names that have versions and begin like `prefix`, in order, from the key `from`. */
+  /** @internal Yields the names that have versions and begin like `prefix`, in order, from the key `from`. */
   *namesFrom({ namespace, key: prefix }: RegisterName, from: string): Generator<RegisterName> {
     const start = (key: string): Uint8Array =>
       versionsPrefix({ namespace, key }).finish().subarray(0, -1);
@@ -234,13 +235,13 @@ export class History {
     return { versions, completeSinceMs, next, hasMore: isFull() };
   }
 
-  /** False for an erasure that would push out its own beginning. */
+  /** @internal False for an erasure that would push out its own beginning. */
   canKeep(bytes: number): boolean {
     return this.isOn && bytes <= 0.9 * this.#limits.bytes;
   }
 
   /**
-   * Stores versions without queueing them, so that they do not expire. All holds together may take as much again as the
+   * @internal Stores versions without queueing them, so that they do not expire. All holds together may take as much again as the
    * history. Returns false if there is no room, as for an erasure that is too large to have versions.
    */
   hold(tx: StoreWriter, hold: Omit<Hold, "bytes">, versions: readonly PastEntry[]): boolean {
@@ -252,7 +253,7 @@ export class History {
     return true;
   }
 
-  /** Queues held versions, so that they expire. Throws errors of the store. */
+  /** @internal Queues held versions, so that they expire. Throws errors of the store. */
   release(hold: Hold, replacedMs = timestampMs(hold.stamp)): void {
     const { name } = hold;
     this.#store.transaction((tx) => {
@@ -268,19 +269,19 @@ export class History {
     );
   }
 
-  /** The size that counts for the limit. */
+  /** @internal The size that counts for the limit. */
   get bytes(): number {
     return this.#next - this.#first;
   }
 
-  /** Yields what each version in a namespace adds to `bytes`. */
+  /** @internal Yields what each version in a namespace adds to `bytes`. */
   *sizesIn(namespace: string): Generator<number> {
     const from = new BinaryWriter().u8(tables.history).text(namespace).u8(0).finish();
     for (const row of this.#store.range({ from, to: prefixEnd(from) }))
       yield sizeOf(row.key, decodeRow(row).version);
   }
 
-  /** Returns the namespace of the version that has this one of the `bytes`. */
+  /** @internal Returns the namespace of the version that has this one of the `bytes`. */
   namespaceAt(offset: number): string | undefined {
     const range = { from: queueKey(0), to: queueKey(this.#first + offset + 1) };
     const [queued] = this.#store.range({ ...range, reverse: true, limit: 1 });
@@ -330,6 +331,7 @@ export class History {
     this.add(tx, replaced);
   }
 
+  /** @internal */
   add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion): void {
     if (isExpiry(version)) return; // The lifetime of its value tells the same.
     const { key, value } = encodeRow(name, version);

@@ -201,7 +201,7 @@ export class BatchLogWriter {
     return this.#last + 1;
   }
 
-  /** The numbers of the batches that have lost an entry. Their records stay until `finish`. */
+  /** @internal The numbers of the batches that have lost an entry. Their records stay until `finish`. */
   get shrinking(): Iterable<number> {
     return this.#pending.keys();
   }

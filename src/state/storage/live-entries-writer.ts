@@ -108,7 +108,7 @@ export class LiveEntriesWriter {
   }
 
   /**
-   * Returns the numbers of the batches that may have this timestamp, from up to `limit` live entries. It adds all batches
+   * @internal Returns the numbers of the batches that may have this timestamp, from up to `limit` live entries. It adds all batches
    * that have lost an entry in this transaction, since the range index may no longer list them.
    */
   candidateBatches(namespace: string, stamp: bigint, limit: number): Set<number> {

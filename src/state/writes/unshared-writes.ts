@@ -45,8 +45,9 @@ type UnsharedWritesDeps = {
   readonly store: Store;
   readonly clock: HybridClock;
   readonly history: History;
+  /** @internal */
   readonly spans: OwnSpans;
-  /** Runs in the transaction after which no write is signed again. */
+  /** @internal Runs in the transaction after which no write is signed again. */
   readonly onShared: (tx: StoreWriter) => void;
   readonly seal: () => void;
   readonly signer: () => Signer;
@@ -66,7 +67,7 @@ export class UnsharedWrites {
   #exist: boolean;
   /** True at first: the clock may have been set since the last run. */
   #isClockChanged = true;
-  /** How often timestamps were moved. The change feed does not show that the earlier entries are gone. */
+  /** @internal How often timestamps were moved. The change feed does not show that the earlier entries are gone. */
   moveCount = 0;
 
   constructor(deps: UnsharedWritesDeps) {

@@ -13,7 +13,7 @@ export type QueuedEntry<Entry> = {
   readonly keyId: string;
   /** True for log items: a batch can have several of one key. */
   readonly allowsDuplicates: boolean;
-  /** A batch has one signature, so all its entries agree in this. */
+  /** @internal A batch has one signature, so all its entries agree in this. */
   readonly writerKind?: string;
   readonly bytes: number;
 };

@@ -70,9 +70,9 @@ export class BlockIndex {
 
   /** True until `markCreated` was called for this store. */
   readonly isNew: boolean;
-  /** How often since the start a count was found or left wrong. */
+  /** @internal How often since the start a count was found or left wrong. */
   miscounts = 0;
-  /** Called for each block that was written, once it has its row. */
+  /** @internal Called for each block that was written, once it has its row. */
   onStored: ((key: Uint8Array, links: readonly Uint8Array[]) => void) | undefined;
 
   constructor(store: Store) {
@@ -125,7 +125,7 @@ export class BlockIndex {
     this.#change((tx) => this.#tally(tx, pack, 0, to));
   }
 
-  /** Records that a pack will be truncated. No live block may lie beyond `size`. */
+  /** @internal Records that a pack will be truncated. No live block may lie beyond `size`. */
   markTruncated(pack: number, size: number): void {
     this.#change((tx) => {
       const row = { live: this.#packs.get(pack)?.live ?? 0, indexedTo: size };
@@ -208,7 +208,7 @@ export class BlockIndex {
     });
   }
 
-  /** The blocks that are still missing after a failed read, and where they were. It forgets the others. */
+  /** @internal The blocks that are still missing after a failed read, and where they were. It forgets the others. */
   unreadable(): { key: Uint8Array; place: BlockLocation }[] {
     const rows = Array.from(this.#store.range(rowRange(rowKinds.unreadable)), ({ key, value }) => ({
       key: keySuffix(key),
@@ -225,28 +225,29 @@ export class BlockIndex {
     return missing;
   }
 
-  /** Takes back an unreadable block that has been read after all, unless it was forgotten meanwhile. */
+  /** @internal Takes back an unreadable block that has been read after all, unless it was forgotten meanwhile. */
   markReadable(block: Omit<AppendedBlock, "epoch">): void {
     const isRemembered = this.#store.get(rowKey(rowKinds.unreadable, block.key)) !== undefined;
     if (isRemembered) this.commit([{ ...block, epoch: 0 }]);
   }
 
-  /** True for a block that has a row, but is not on this node. */
+  /** @internal True for a block that has a row, but is not on this node. */
   isAbsent(key: Uint8Array): boolean {
     const row = this.block(key);
     return row !== undefined && row.place === undefined;
   }
 
-  /** True until a recount has made all counts exact. */
+  /** @internal True until a recount has made all counts exact. */
   get isMiscounted(): boolean {
     return this.#store.get(miscountedKey) !== undefined;
   }
 
+  /** @internal */
   markCounted(): void {
     this.#change((tx) => tx.remove(miscountedKey));
   }
 
-  /** Records that the references of these lost blocks are about to be taken back. */
+  /** @internal Records that the references of these lost blocks are about to be taken back. */
   forgetLinks(keys: readonly Uint8Array[]): void {
     this.#change((tx) => {
       for (const key of keys) {
@@ -257,7 +258,7 @@ export class BlockIndex {
     });
   }
 
-  /** Sets the counts of rows that were just read. `countOf` returns the number of blocks that link one. */
+  /** @internal Sets the counts of rows that were just read. `countOf` returns the number of blocks that link one. */
   correctCounts(
     rows: readonly KeyedBlock[],
     countOf: (key: Uint8Array) => number,
@@ -312,7 +313,7 @@ export class BlockIndex {
     }
   }
 
-  /** As `blocks`, for a caller that waits between pages. Each page is read when it is requested. */
+  /** @internal As `blocks`, for a caller that waits between pages. Each page is read when it is requested. */
   *blockPages(from?: Uint8Array): Generator<readonly KeyedBlock[], void> {
     const size = fileLimits.collectBlocks;
     do {

@@ -146,7 +146,7 @@ export class BlockStore implements Blocks {
     return this.#packs.commit();
   }
 
-  /** Throws `STORE_LOST` if a pack is no longer at its path. */
+  /** @internal Throws `STORE_LOST` if a pack is no longer at its path. */
   checkFiles(): void {
     this.#packs.checkFiles();
   }
@@ -196,13 +196,13 @@ export class BlockStore implements Blocks {
     if (row !== undefined) this.#updateRoot(cid, () => ({ ...row, complete: false }));
   }
 
-  /** Records that all blocks under a root are on disk again. */
+  /** @internal Records that all blocks under a root are on disk again. */
   markComplete(cid: CID): void {
     const row = this.root(cid);
     if (row?.complete === false) this.#updateRoot(cid, () => ({ ...row, complete: true }));
   }
 
-  /** Calls the listener whenever a read finds a damaged block. */
+  /** @internal Calls the listener whenever a read finds a damaged block. */
   onDamage(listener: () => void): void {
     this.#packs.damageListeners.push(listener);
   }
@@ -244,12 +244,15 @@ export class BlockStore implements Blocks {
     return this.#collector.collectAll(signal);
   }
 
-  /** See `GarbageCollector.trim`. */
+  /** @internal See `GarbageCollector.trim`. */
   trim(signal: AbortSignal): Promise<number> {
     return this.#collector.trim(signal);
   }
 
-  /** Turns all that is only cached into garbage. */
+  /**
+   * Turns all that is only cached into garbage.
+   * @internal
+   */
   evictAll(signal: AbortSignal): Promise<void> {
     return this.#collector.evictAll(signal);
   }
@@ -262,12 +265,18 @@ export class BlockStore implements Blocks {
     }
   }
 
-  /** As `verify`, for one block. Unlike `get`, it never answers from the cache. */
+  /**
+   * As `verify`, for one block. Unlike `get`, it never answers from the cache.
+   * @internal
+   */
   async isIntact(cid: CID): Promise<boolean> {
     return (await this.#check(keyFromCid(cid)))?.intact === true;
   }
 
-  /** As `verify`, for the blocks of packs that are missing, too short, or have shown damage. */
+  /**
+   * As `verify`, for the blocks of packs that are missing, too short, or have shown damage.
+   * @internal
+   */
   async verifySuspects(signal: AbortSignal): Promise<void> {
     const packs = this.#packs;
     const breathe = createYielder(this.#deps.clock);

@@ -18,7 +18,10 @@ export interface Blocks {
   /** True if the block is here. It is then kept until the write sessions end that are open now. */
   claim(cid: CID): boolean;
   get(cid: CID, signal?: AbortSignal): Promise<Uint8Array | undefined>;
-  /** Reads a block from disk and compares it with its CID. If it is damaged, `get` no longer returns it. */
+  /**
+   * Reads a block from disk and compares it with its CID. If it is damaged, `get` no longer returns it.
+   * @internal
+   */
   isIntact?(cid: CID): Promise<boolean>;
   /**
    * Stores verified blocks. Resolves when they are written to a pack (but not flushed); the buffers may be reused then,

@@ -81,7 +81,7 @@ export class GarbageCollector {
     return this.#task.stop();
   }
 
-  /** Rebuilds the reference counts, even if none is known to be wrong. */
+  /** @internal Rebuilds the reference counts, even if none is known to be wrong. */
   recount(signal: AbortSignal): Promise<void> {
     return this.#steps.add(() => this.#recount(signal));
   }

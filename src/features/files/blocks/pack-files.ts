@@ -99,7 +99,7 @@ export class PackFiles {
     });
   }
 
-  /** Throws `STORE_LOST` if a pack is no longer at its path. */
+  /** @internal Throws `STORE_LOST` if a pack is no longer at its path. */
   checkFiles(): void {
     this.#held.checkAll();
   }
@@ -152,7 +152,7 @@ export class PackFiles {
     return (await this.tryRead(pack, at, length)) ?? Buffer.alloc(0);
   }
 
-  /** As `read`, with zeros in place of the sectors that cannot be read. */
+  /** @internal As `read`, with zeros in place of the sectors that cannot be read. */
   async readAroundErrors(pack: number, at: number, length: number): Promise<Buffer> {
     const bytes = await this.tryRead(pack, at, length);
     if (bytes !== undefined) return bytes;
@@ -165,7 +165,7 @@ export class PackFiles {
     ]);
   }
 
-  /** As `read`, but undefined if the disk fails. */
+  /** @internal As `read`, but undefined if the disk fails. */
   async tryRead(pack: number, at: number, length: number): Promise<Buffer | undefined> {
     if (this.#isClosed) throw new CoterieError("ABORTED", "the block store is closed");
     const buffer = Buffer.allocUnsafeSlow(length);
@@ -208,7 +208,7 @@ export class PackFiles {
     });
   }
 
-  /** Cuts off the end of a complete pack. */
+  /** @internal Cuts off the end of a complete pack. */
   async truncate(id: number, size: number): Promise<void> {
     this.#held.checkActive();
     await withStoreErrors("truncate", this.#path(id), () => truncate(this.#path(id), size));

@@ -68,7 +68,7 @@ export class PackLog {
   /** How many were found since the start. */
   damagedBlocks = 0;
   readonly damagedPacks = new Set<number>();
-  /** Called with the key of each block that is found damaged. */
+  /** @internal Called with the key of each block that is found damaged. */
   readonly damageListeners: ((key: Uint8Array) => void)[] = [];
 
   private constructor(
@@ -157,7 +157,7 @@ export class PackLog {
     return isInnerKey(key) && !hasValidHash({ key, bytes }) ? "damaged" : bytes;
   }
 
-  /** Tries the reads that have failed once more. A loose cable fails them too, and the blocks may exist nowhere else. */
+  /** @internal Tries the reads that have failed once more. A loose cable fails them too, and the blocks may exist nowhere else. */
   async retryUnreadable(signal: AbortSignal): Promise<void> {
     for (const { key, place } of this.index.unreadable()) {
       signal.throwIfAborted();
@@ -214,7 +214,7 @@ export class PackLog {
     this.checkFiles();
   }
 
-  /** See `PackFiles.checkFiles`. */
+  /** @internal See `PackFiles.checkFiles`. */
   checkFiles(): void {
     this.#files.checkFiles();
   }
@@ -265,7 +265,7 @@ export class PackLog {
     return next;
   }
 
-  /** Copies one block to the current pack, unless it is damaged. */
+  /** @internal Copies one block to the current pack, unless it is damaged. */
   async moveBlock(key: Uint8Array, from: BlockLocation): Promise<void> {
     const bytes = await this.read(key);
     if (bytes === undefined) return;
@@ -278,6 +278,7 @@ export class PackLog {
   /**
    * Empties a pack on a disk that has no room for a copy of it: moves the last part, truncates the pack, and repeats.
    * A pack with a live block that cannot be read stays as it is. No block may be collected or moved meanwhile.
+   * @internal
    */
   async emptyFromEnd(pack: number): Promise<void> {
     await this.commit();

@@ -63,6 +63,7 @@ export type ExtractOptions = {
   /**
    * Called before a folder appears that lacks entries because their blocks are unavailable; throws to give it up. The paths are
    * relative, and a directory's path stands for any of its entries. Without it, the first such entry is an error.
+   * @internal
    */
   readonly checkMissing?: (paths: string[], cause: CoterieError) => void;
   /** Called with the number of bytes written since the last call. */

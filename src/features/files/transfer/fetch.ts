@@ -44,7 +44,7 @@ export class FetchSession {
   #waiting: (() => void)[] = [];
   #blocks = 0;
   #bytes = 0;
-  /** The first block that `skipUnavailable` has given up. */
+  /** @internal The first block that `skipUnavailable` has given up. */
   skipped: CID | undefined;
 
   constructor(roots: readonly CID[], { blocks, clock, links, onProgress }: FetchSessionDeps) {

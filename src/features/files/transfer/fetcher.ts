@@ -53,9 +53,9 @@ export type FetchOptions = {
   readonly transport?: "libp2p";
   /** Skips blocks that no peer has, instead of failing. */
   readonly skipsUnavailable?: boolean;
-  /** A wrong block counts as damage on the peer's disk, and the peer stays a source of the other blocks. */
+  /** @internal A wrong block counts as damage on the peer's disk, and the peer stays a source of the other blocks. */
   readonly forgivesWrongBlocks?: boolean;
-  /** Fetches all other blocks before it fails for one that no peer has. */
+  /** @internal Fetches all other blocks before it fails for one that no peer has. */
   readonly failsLast?: boolean;
 };
 

@@ -78,7 +78,10 @@ export class MissingBlocks {
     this.#taken.delete(cidMapKey(cid));
   }
 
-  /** Gives up a block that was taken, and with it the blocks that only it links. */
+  /**
+   * Gives up a block that was taken, and with it the blocks that only it links.
+   * @internal
+   */
   skip(cid: CID): void {
     this.stored(cid);
     if (!isLeaf(cid)) this.#open--;

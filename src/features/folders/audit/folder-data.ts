@@ -32,6 +32,7 @@ export const folderDataId = (scope: string): string => `folder/${scope}`;
 
 /** It lasts as long as the index, through pauses. */
 export class FolderData {
+  /** @internal */
   readonly headStart: HeadStart;
   readonly #deps: AuditDeps;
   readonly #barrier: Barrier;
@@ -52,7 +53,7 @@ export class FolderData {
     this.headStart = new HeadStart(deps, this.#gaps);
   }
 
-  /** As `DataSet.changesSince`. */
+  /** @internal As `DataSet.changesSince`. */
   readonly changesSince = (
     version: string | undefined,
     isRough?: boolean,

@@ -110,7 +110,7 @@ export class Engine extends EngineStatus {
     );
   }
 
-  /** See `History.rescue`. Rejects while the folder has stopped, since intents may be open then. */
+  /** @internal See `History.rescue`. Rejects while the folder has stopped, since intents may be open then. */
   rescue(files: readonly string[]): Promise<void> {
     return this.#request(async () => {
       if (this.failure !== undefined) throw this.failure;

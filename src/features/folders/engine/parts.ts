@@ -43,9 +43,9 @@ export type EngineDeps = {
   readonly source: BlockSource;
   readonly mayWrite: boolean;
   readonly only: readonly string[];
-  /** True if `.gitignore` files apply. */
+  /** @internal True if `.gitignore` files apply. */
   readonly followsGit?: boolean;
-  /** The folder's directory, to correct patterns that spell it out. */
+  /** @internal The folder's directory, to correct patterns that spell it out. */
   readonly root?: string;
   /** The files whose concurrent edits are merged. */
   readonly mergeable: Patterns;
@@ -59,9 +59,9 @@ export type EngineDeps = {
   openWatcher(listener: WatchListener): Watcher;
   /** Called once the index knows the directory. */
   onJoined(): void;
-  /** Throws `UnknownDirectory` if the directory must be left alone. */
+  /** @internal Throws `UnknownDirectory` if the directory must be left alone. */
   beforeOpen?(): void;
-  /** Called whenever the marker has proved the directory to be this node's. */
+  /** @internal Called whenever the marker has proved the directory to be this node's. */
   onOpened?(): Promise<void>;
   onFailure?(): void;
   /** Called after each pass, even one that fails. */

@@ -56,7 +56,7 @@ export abstract class EngineStatus {
     };
   }
 
-  /** True while changes on the disk or by other members wait for their turn. */
+  /** @internal True while changes on the disk or by other members wait for their turn. */
   get hasUnexamined(): boolean {
     const { backlog, feed, scanner } = this.#parts;
     if (this.#rulesProblem !== undefined) return false;
@@ -131,11 +131,12 @@ export abstract class EngineStatus {
     return this.#parts.observer.unread();
   }
 
+  /** @internal */
   isDamaged(path: string): boolean {
     return this.#parts.index.rot.all.has(path);
   }
 
-  /** True while a damaged file's repair has neither ended nor failed. */
+  /** @internal True while a damaged file's repair has neither ended nor failed. */
   isRepairing(path: string): boolean {
     const { backlog, downloads, observer } = this.#parts;
     if (observer.isReading(path) || backlog.isDue(path)) return true;

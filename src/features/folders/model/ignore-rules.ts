@@ -74,6 +74,7 @@ function parseRules(text: string): Rule[] | string {
 export class Patterns {
   /** Why the text is refused, if it is. None of its patterns apply then. */
   readonly problem: string | undefined;
+  /** @internal */
   readonly matcher: GlobMatcher;
 
   constructor(text: string, builtIn: readonly string[] = [], spell = (glob: string) => glob) {
@@ -99,7 +100,7 @@ type Reading = {
   readonly builtIn?: readonly string[];
 };
 
-/** Patterns as one disk reads them. */
+/** @internal Patterns as one disk reads them. */
 export class RuleSet {
   readonly text: string;
   readonly foldsCase: boolean;
@@ -125,7 +126,7 @@ export class RuleSet {
   }
 }
 
-/** The versions of each directory's `.gitignore`. A path is ignored if some choice among them ignores it. */
+/** @internal The versions of each directory's `.gitignore`. A path is ignored if some choice among them ignores it. */
 export type Gitignores = ReadonlyMap<
   string,
   readonly (Pick<RuleSet, "verdictOf"> & { readonly id: string })[]
@@ -149,6 +150,7 @@ export class IgnoreRules {
 
   /** Unless `only` is empty, everything outside its paths is ignored. */
   constructor(text: string, only?: readonly string[], foldsCase?: boolean);
+  /** @internal */
   constructor(like: IgnoreRules, only: readonly string[], foldsCase: boolean, git?: Gitignores);
   constructor(
     own: string | IgnoreRules,
@@ -165,12 +167,12 @@ export class IgnoreRules {
     this.#gitignores = gitignores;
   }
 
-  /** The same patterns with these files of git. Undefined is for a folder that does not follow git. */
+  /** @internal The same patterns with these files of git. Undefined is for a folder that does not follow git. */
   withGit(gitignores: Gitignores | undefined): IgnoreRules {
     return new IgnoreRules(this, this.#only, this.#own.foldsCase, gitignores);
   }
 
-  /** Rules with the same id ignore the same children of the directory. */
+  /** @internal Rules with the same id ignore the same children of the directory. */
   idIn(directory: string): string {
     this.#id ??= hashOf(
       JSON.stringify([defaultPatterns, this.text, this.#only, this.#own.foldsCase]),

@@ -33,7 +33,7 @@ export class BlockRows {
     return [...this.holders(hash, { limit: holdersMax, mayMiss: true })];
   }
 
-  /** The versions that have the block, the latest first. */
+  /** @internal The versions that have the block, the latest first. */
   *holders(
     hash: string,
     options: Pick<RangeOptions, "limit" | "mayMiss"> = {},

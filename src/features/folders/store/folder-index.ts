@@ -68,9 +68,9 @@ type FolderMeta = {
   readonly waitsSinceMs?: number | undefined;
   /** True if the disk takes names that differ in case for the same. */
   readonly foldsCase?: boolean;
-  /** True if the last search for collected deletions found an entry for each base. */
+  /** @internal True if the last search for collected deletions found an entry for each base. */
   readonly hasAllEntries?: boolean;
-  /** The counters from and up to which a release that maintains the caches has written the index. */
+  /** @internal The counters from and up to which a release that maintains the caches has written the index. */
   readonly tracked?: { readonly from: number; readonly to: number };
 };
 
@@ -115,9 +115,13 @@ export class FolderIndex {
   readonly intents: JsonTable<Intent>;
   readonly conflicts: JsonTable<ConflictKind>;
   readonly shelf: JsonTable<Shelved>;
+  /** @internal */
   readonly stats: StatCache;
+  /** @internal */
   readonly gaps: GapRows;
+  /** @internal */
   readonly rot: RotRows;
+  /** @internal */
   readonly notices: PathNotices;
   readonly #clock: Clock;
   readonly #bases: JsonTable<Base>;
@@ -161,6 +165,7 @@ export class FolderIndex {
   /**
    * Rows that derive from the bases are valid within one epoch. A new one begins when the folder joins, and when a release before 0.7.0
    * has changed bases, since that raises the counter but not `tracked`.
+   * @internal
    */
   get epoch(): number {
     if (this.#epoch !== undefined) return this.#epoch;
@@ -178,12 +183,13 @@ export class FolderIndex {
     this.#meta.set("formerRules", [...new Set(texts)]);
   }
 
-  /** The same for each directory's `.gitignore`. */
+  /** @internal The same for each directory's `.gitignore`. */
   *formerGitignores(): Generator<[directory: string, texts: string[]]> {
     for (const [key, texts] of this.#meta.entries(formerGitignorePrefix))
       yield [key.slice(formerGitignorePrefix.length), texts as string[]];
   }
 
+  /** @internal */
   setFormerGitignores(directory: string, texts: readonly string[] | undefined): void {
     this.#meta.set(formerGitignorePrefix + directory, texts);
   }
@@ -231,7 +237,7 @@ export class FolderIndex {
     }
   }
 
-  /** The files whose base has this hash. */
+  /** @internal The files whose base has this hash. */
   *filesWith(hash: string): Generator<[path: string, base: Base]> {
     for (const { path, id } of this.blocks.holders(hash)) {
       const base = this.base(path);
@@ -250,7 +256,7 @@ export class FolderIndex {
     return Array.from(this.#history.entries(`${path}\0`), ([, past]) => past);
   }
 
-  /** The base, or else the last one that the path had. */
+  /** @internal The base, or else the last one that the path had. */
   lastAt(path: string): Base | undefined {
     return this.base(path) ?? this.history(path).findLast(({ isDamaged }) => !isDamaged);
   }
@@ -319,7 +325,7 @@ export class FolderIndex {
     this.addPast(path, { ...version, id, untilMs: id }, text ? [text] : []);
   }
 
-  /** Records that a damaged file has gone to history. Its empty vector keeps merges from taking it for an ancestor. */
+  /** @internal Records that a damaged file has gone to history. Its empty vector keeps merges from taking it for an ancestor. */
   rememberDamaged(path: string, file: string, blocks: readonly HeldBlock[]): PastVersion {
     const base = this.base(path)!;
     const { found: content = base.content, stat: seen } = this.rot.all.get(path)!;

@@ -31,7 +31,7 @@ export type SchedulerDeps = {
   changed(job: Job): void;
   /** Fetches the result, and then calls `collected` or `notCollected`. */
   collect(job: Job, attempt: Attempt, outcome: Outcome): void;
-  /** A worker could not get the inputs of the job. Calls `fail` if nobody can. */
+  /** @internal A worker could not get the inputs of the job. Calls `fail` if nobody can. */
   checkInputs?(job: Job): void;
   /** Whether a job may run on a member, by `Job.on`. */
   isWanted(job: Job, peer: PeerId): boolean;
@@ -101,7 +101,7 @@ export class Scheduler {
     return true;
   }
 
-  /** Ends a job that cannot run anywhere, unless it has begun to run after all. */
+  /** @internal Ends a job that cannot run anywhere, unless it has begun to run after all. */
   fail(job: Job, problem: string): void {
     const hasBegun = job.attempts.some(({ state }) =>
       ["running", "paused", "ended"].includes(state),

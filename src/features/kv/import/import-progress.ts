@@ -65,7 +65,7 @@ export class ImportStats {
     }
   }
 
-  /** The last line of an import that writes each line on its own. */
+  /** @internal The last line of an import that writes each line on its own. */
   resultLine(stopped?: Error): string {
     const namesAll = this.#failed === this.#errors.length;
     return this.#line(true, stopped, namesAll ? undefined : this.#failedLines.toString());
