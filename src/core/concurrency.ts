@@ -3,7 +3,8 @@ import { raceSignal } from "race-signal";
 import { CoterieError } from "./errors.ts";
 import type { Clock } from "./ports.ts";
 
-export { raceSignal };
+/** @internal */
+export { raceSignal } from "race-signal";
 
 /** Returns a function to await between steps of work. It yields to the event loop once a turn has lasted `turnMs`. */
 export function createYielder(clock: Clock, turnMs = 8): () => Promise<void> {
