@@ -32,7 +32,7 @@ export type Section = {
 export type Cut = { readonly atMs: number; readonly bytes: number };
 
 export type History = {
-  /** The writers when the checkpoint was made. Whoever gets access later must not open what was deleted before. */
+  /** The writers when the checkpoint was made. A member that gains access later must not decrypt earlier deletions. */
   readonly writers: readonly PeerId[];
   readonly cut: Cut;
   /** The objects of the sections that are known to be damaged. They stay for the sake of their intact blocks. */

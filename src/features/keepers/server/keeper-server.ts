@@ -324,7 +324,7 @@ export class KeeperServer {
   async #mend(scope: ScopeId, copy: KeptCopy): Promise<void> {
     const files = await copy.mend();
     if (files > 0)
-      this.#deps.log.warn("mended damaged files of a sealed copy; check the disk", {
+      this.#deps.log.warn("repaired damaged files of a sealed copy; check the disk", {
         scope,
         files,
       });
