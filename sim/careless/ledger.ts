@@ -4,15 +4,12 @@
  */
 import { isShown, type Key, type Shown, type Token } from "./tokens.ts";
 
-/** The copies of a disk share this, since a rollback does not take back what has reached the other disks. */
-type Revert = { state: "open" | "answered" | "erased again" };
-
 /** What the user of one disk has seen, and when they erased some of it. */
 export type Memory = {
   readonly seen: Set<Token>;
   readonly erasedAtMs: Map<Token, number>;
   /** What their imports took away, although it was stored after the export. */
-  readonly reverted: Map<Token, Revert>;
+  readonly reverted: Set<Token>;
 };
 
 /** `shown`: every member shows it. `named`: or else `status` names a command that brings it back. `history`: or else an undo does. */
@@ -23,13 +20,12 @@ export class Ledger {
   readonly #authors = new Map<Token, number>();
   /** The tokens that a user who had seen them has erased, restored or given up. */
   readonly #settled = new Set<Token>();
-  readonly #reverts: [Token, Revert][] = [];
 
   constructor(laptops: number) {
     this.memories = Array.from({ length: laptops }, () => ({
       seen: new Set(),
       erasedAtMs: new Map(),
-      reverted: new Map(),
+      reverted: new Set(),
     }));
   }
 
@@ -55,33 +51,17 @@ export class Ledger {
     nowMs: number,
   ): void {
     const { seen, erasedAtMs, reverted } = this.memories[laptop]!;
-    for (const token of aimedAt.filter((each) => reverted.has(each) && !isShown(after, each)))
-      reverted.get(token)!.state = "erased again";
     for (const token of aimedAt) reverted.delete(token);
     for (const token of aimedAt.filter((each) => seen.has(each) && !isShown(after, each))) {
       const wasOwed = this.#authors.get(token) === laptop && !this.#settled.has(token);
       if (isShown(before, token) || wasOwed) erasedAtMs.set(token, nowMs);
       this.#settled.add(token);
-      for (const [each, revert] of isShown(before, token) ? this.#reverts : [])
-        if (each === token && revert.state === "answered") revert.state = "erased again";
     }
-  }
-
-  /** An import has taken the token away. */
-  reverted(laptop: number, token: Token): void {
-    const revert: Revert = { state: "open" };
-    this.memories[laptop]!.reverted.set(token, revert);
-    this.#reverts.push([token, revert]);
   }
 
   /** The user has dealt with the notices of a key. */
   answered(laptop: number, key: Key): void {
-    const { reverted } = this.memories[laptop]!;
-    for (const token of this.tokensOf(key)) {
-      const revert = reverted.get(token);
-      if (revert?.state === "open") revert.state = "answered";
-      reverted.delete(token);
-    }
+    for (const token of this.tokensOf(key)) this.memories[laptop]!.reverted.delete(token);
   }
 
   /** The user has restored or dismissed these, which ends the promise for their own. */
@@ -94,13 +74,12 @@ export class Ledger {
     for (const [token, author] of this.#authors) {
       const isRecent = ({ erasedAtMs }: Memory): boolean =>
         (erasedAtMs.get(token) ?? -Infinity) > historySinceMs;
-      const isReverted = ({ reverted }: Memory): boolean =>
-        reverted.has(token) && reverted.get(token)!.state !== "erased again";
       if (token.key.addOnly) {
         if (this.memories.some(({ seen }) => seen.has(token))) promises.set(token, "shown");
       } else if (!this.#settled.has(token) && this.memories[author]!.seen.has(token))
         promises.set(token, "named");
-      else if (this.memories.some(isReverted)) promises.set(token, "named");
+      else if (this.memories.some(({ reverted }) => reverted.has(token)))
+        promises.set(token, "named");
       else if (this.memories.some(isRecent)) promises.set(token, "history");
     }
     return promises;
@@ -110,5 +89,5 @@ export class Ledger {
 export const copyOf = ({ seen, erasedAtMs, reverted }: Memory): Memory => ({
   seen: new Set(seen),
   erasedAtMs: new Map(erasedAtMs),
-  reverted: new Map(reverted),
+  reverted: new Set(reverted),
 });

@@ -47,8 +47,8 @@ export const carelessPlants: Readonly<Record<string, Plant>> = {
   /** Each member that undoes the deletion of a counter adds its count. */
   "count-restored-twice": {
     file: "src/crdt/counter-restore.ts",
-    from: "each.get(subject) ?? 0n",
-    to: "0n",
+    from: "addTo(present, listedIn(decodeEntry(encoded)))",
+    to: "decodeEntry(encoded)",
     found: found(/^restored twice/),
   },
 };

@@ -158,7 +158,7 @@ class CarelessSimulation extends World<Outcome> {
       const reverted = tokens.filter(
         (each) => !olderTokens.has(each) && isShown(before, each) && !isShown(after, each),
       );
-      for (const token of reverted) this.#ledger.reverted(node.index, token);
+      for (const token of reverted) this.#ledger.memories[node.index]!.reverted.add(token);
     } else if (draw < 0.98) {
       const stamps = await this.#during(desk.history(key));
       if (stamps.length === 0) return;

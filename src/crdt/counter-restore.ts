@@ -1,46 +1,104 @@
 /**
- * Adds an erased count to a counter again, so what was counted since stays. Several members may restore one erasure, each knowing
- * other additions. So the entry marks how much of each writer's sums is back (state/history/marks.ts), and adds only the rest.
+ * Adds an erased count to a counter again, so what was counted since stays. Several members may restore one erasure, each knowing other
+ * additions, and a later erasure may contain a restored count. So an entry lists the sources of what it has restored, and a restore adds
+ * only what no live entry has. The list is field 11, and ends with its epoch. Layout: docs/reference/formats/state.md, "Entry".
  */
-import { decodeEntry } from "../state/format/entry.ts";
+import { decodeEntry, type Entry } from "../state/format/entry.ts";
+import { unknownField, withLastField } from "../state/format/unknown-fields.ts";
 import type { Erasure } from "../state/history/erasure-rows.ts";
-import { marksOf, subjectOf, withMarks } from "../state/history/marks.ts";
+import { decodeMarks, encodeMarks, subjectOf } from "../state/history/marks.ts";
 import { isLater } from "../state/merge.ts";
+import type { ReadEntry } from "../state/storage/live-entries.ts";
 import type { DeferredWrite } from "../state/write.ts";
-import { counterAdd, decodeCounterSums } from "./counter.ts";
+import { counterAdd, counterAddSums, decodeCounterSums } from "./counter.ts";
 
-/** The marks have room for so many writers. One more mark has the timestamp up to which all older ones are back. */
-const markedWritersMax = 100;
+/** The lowest two bits of a subject say what its number is: a part of either sum, or the timestamp up to which an epoch is restored. */
+const kinds = { added: 0, taken: 1, upTo: 2 } as const;
+type Kind = keyof typeof kinds;
+type Sources = Map<number, bigint>;
+
+const field = 11;
+/** The list must fit beside the marks. The oldest writers of an erasure share the last three places. */
+const sourcesMax = 80;
+const namedSourcesMax = sourcesMax - 3;
+const sharedWriter = new Uint8Array(0);
+const parts = ["added", "taken"] as const;
+
+const isKind = (subject: number, kind: Kind): boolean => (subject & 3) === kinds[kind];
+
+function sourceOf(writer: Uint8Array, epoch: bigint, kind: Kind): number {
+  return ((subjectOf(writer, String(epoch)) & ~3) | kinds[kind]) >>> 0;
+}
+
+const listedIn = (entry: Entry): Sources =>
+  decodeMarks(unknownField(entry, field) ?? new Uint8Array(0));
+
+function addTo(total: Sources, sources: Iterable<readonly [number, bigint]>): Sources {
+  for (const [subject, amount] of sources) {
+    const known = total.get(subject) ?? 0n;
+    if (amount > (isKind(subject, "upTo") ? known : 0n))
+      total.set(subject, isKind(subject, "upTo") ? amount : known + amount);
+  }
+  return total;
+}
+
+function sumOf(sources: Sources, kind: Kind): bigint {
+  return [...sources].reduce(
+    (sum, [subject, amount]) => (isKind(subject, kind) ? sum + amount : sum),
+    0n,
+  );
+}
+
+/** Returns the sources of an entry's sums. What it has not restored, its writer has counted. */
+function sourcesOf({ writer, encoded }: ReadEntry): Sources {
+  const entry = decodeEntry(encoded);
+  const sums = decodeCounterSums(entry.body);
+  if (sums === undefined) return new Map();
+  const listed = listedIn(entry);
+  const counted = parts.map(
+    (part) =>
+      [sourceOf(writer, entry.epoch ?? 0n, part), sums[part] - sumOf(listed, part)] as const,
+  );
+  return addTo(listed, counted);
+}
+
+/** Returns what the erased entries have beyond `present`, under at most `room` subjects and the three shared ones. */
+function missingOf(entries: readonly ReadEntry[], present: Sources, room: number): Sources {
+  // Members that were away date one erasure differently, so subjects name the epoch that it ended.
+  const { epoch = 0n } = decodeEntry(entries[0]!.encoded);
+  const upTo = sourceOf(sharedWriter, epoch, "upTo");
+  const [erased, missing, shared]: [Sources, Sources, Sources] = [new Map(), new Map(), new Map()];
+  for (const row of entries.toSorted((a, b) => (isLater(a, b) ? -1 : 1))) {
+    if (row.stamp <= (present.get(upTo) ?? 0n)) break;
+    const lacked: Sources = new Map();
+    for (const [subject, amount] of sourcesOf(row)) {
+      const beyond =
+        addTo(erased, [[subject, amount]]).get(subject)! - (present.get(subject) ?? 0n);
+      if (beyond > 0n)
+        lacked.set(subject, isKind(subject, "upTo") || amount < beyond ? amount : beyond);
+    }
+    if (shared.size === 0 && missing.size + lacked.size <= room) addTo(missing, lacked);
+    else if (lacked.size > 0) {
+      const sums = parts.map(
+        (part) => [sourceOf(sharedWriter, epoch, part), sumOf(lacked, part)] as const,
+      );
+      addTo(shared, [...sums, [upTo, row.stamp]]);
+    }
+  }
+  return addTo(missing, shared);
+}
 
 /** Writes nothing if all of it is back already. */
 export function counterRestore(key: string, { entries }: Erasure): DeferredWrite {
-  const latestFirst = entries.toSorted((a, b) => (isLater(a, b) ? -1 : 1));
-  // Members that were away date one erasure differently, so the marks name the epoch that it ended.
-  const { epoch = 0n } = decodeEntry(entries[0]!.encoded);
   const make: DeferredWrite["make"] = (live, at) => {
-    const known = Array.from(live, ({ encoded }) => marksOf(decodeEntry(encoded)));
-    const marked = (subject: number): bigint =>
-      known.map((each) => each.get(subject) ?? 0n).reduce((a, b) => (a > b ? a : b), 0n);
-    const floor = subjectOf(new Uint8Array(0), `restored ${epoch}`);
-    const marks = new Map<number, bigint>();
-    let by = 0n;
-    for (const [index, row] of latestFirst.entries()) {
-      const sums = decodeCounterSums(decodeEntry(row.encoded).body);
-      if (sums === undefined || row.stamp <= marked(floor)) continue;
-      for (const [part, sign] of [
-        ["added", 1n],
-        ["taken", -1n],
-      ] as const) {
-        const subject = subjectOf(row.writer, `${part} ${epoch}`);
-        if (sums[part] <= marked(subject)) continue;
-        by += sign * (sums[part] - marked(subject));
-        if (index < markedWritersMax) marks.set(subject, sums[part]);
-        else marks.set(floor, latestFirst[markedWritersMax]!.stamp);
-      }
-    }
-    if (marks.size === 0) return undefined;
-    const entry = counterAdd(key, by).make(live, at)!;
-    return withMarks(entry, [marksOf(entry), marks]);
+    const present: Sources = new Map();
+    for (const { encoded } of live) addTo(present, listedIn(decodeEntry(encoded)));
+    const own = listedIn(counterAdd(key, 0n).make(live, at)!);
+    const missing = missingOf(entries, present, namedSourcesMax - own.size);
+    if (missing.size === 0) return undefined;
+    const sums = { added: sumOf(missing, "added"), taken: sumOf(missing, "taken") };
+    const listed = [...addTo(own, missing)].slice(-sourcesMax);
+    return withLastField(counterAddSums(key, sums).make(live, at)!, field, encodeMarks(listed));
   };
   return { ...counterAdd(key, 0n), make };
 }

@@ -8,7 +8,6 @@ import { CoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { mergeClasses, decodeEntry } from "../state/format/entry.ts";
-import { marksOf, noMarks, withMarks } from "../state/history/marks.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { ReadEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
@@ -61,19 +60,19 @@ export function sumsOf(amount: bigint): CounterSums {
   return amount < 0n ? { added: 0n, taken: -amount } : { added: amount, taken: 0n };
 }
 
-function counterAddSums(key: string, by: CounterSums): DeferredWrite {
+/** The new entry keeps the marks and restored sources of the one that it replaces. */
+export function counterAddSums(key: string, by: CounterSums): DeferredWrite {
   const make: DeferredWrite["make"] = (live, { writer }) => {
     let sums: CounterSums = { added: 0n, taken: 0n };
-    let marks = noMarks;
+    let unknownFields: Uint8Array | undefined;
     for (const { encoded } of live.select({ rows: "items", writer })) {
       const own = decodeEntry(encoded);
       sums = decodeCounterSums(own.body) ?? sums;
-      marks = marksOf(own);
+      ({ unknownFields } = own);
     }
     const body = encodeCounterSums(addSums(sums, by));
     const epoch = epochField(epochOf(live));
-    const entry = { class: mergeClasses.perWriter, type: counterType, key, body, epoch };
-    return marks.size === 0 ? entry : withMarks(entry, [marks]);
+    return { class: mergeClasses.perWriter, type: counterType, key, body, epoch, unknownFields };
   };
   return counterWrite(key, make);
 }

@@ -50,6 +50,8 @@ export class Erasures {
   readonly #author: Uint8Array;
   /** See `expectRevert`. */
   readonly #reverts = new Set<string>();
+  /** The timestamp of the latest local write, which tells it from one that returns after a rollback. */
+  #writtenStamp = 0n;
 
   constructor(store: Store, history: History, author: Uint8Array) {
     this.#store = store;
@@ -83,6 +85,7 @@ export class Erasures {
     at: WriterStamp,
     known?: readonly LiveEntry[],
   ): Entry {
+    this.#writtenStamp = at.stamp;
     const keyRef = keyRefOf(namespace, entry);
     const isRegister = entry.class === mergeClasses.lastWriterWins;
     // A register's deletion has an epoch if it is only signed again.
@@ -209,6 +212,7 @@ export class Erasures {
     const marks = marksOf(arrival.entry);
     const rewritten = this.#isOwn(arrival.writer) ? this.#subjectsWritten(arrival) : [];
     for (const hold of holds) {
+      if (hold.eraser === "import" && arrival.stamp !== this.#writtenStamp) continue;
       const left = [...hold.unproven].filter(([subject, state]) => {
         // A write that this node had forgotten can be older than the work. The state of a field is its timestamp.
         const writtenAt = arrival.keyRef.type === recordType ? state : hold.stamp;

@@ -6,6 +6,7 @@
 import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../core/codec.ts";
 import { sha256 } from "../../core/identity.ts";
 import { type Entry, mergeClasses } from "../format/entry.ts";
+import { unknownField, withLastField } from "../format/unknown-fields.ts";
 import { stateLimits } from "../limits.ts";
 
 /** For each subject, a number that identifies the state of the work. The newest mark is the last. */
@@ -36,13 +37,13 @@ export function decodeMarks(bytes: Uint8Array): Map<number, bigint> {
 }
 
 export function marksOf(entry: Entry): Marks {
-  const { content } = split(entry);
+  const content = unknownField(entry, field);
   return content === undefined ? noMarks : decodeMarks(content);
 }
 
 /** True if an entry names all that it knowingly replaces. Earlier releases write no marks, and the oldest ones make room. */
 export function hasAllMarks(entry: Entry): boolean {
-  const { content } = split(entry);
+  const content = unknownField(entry, field);
   return content !== undefined && content.length < marksMaxOf(entry) * markBytes;
 }
 
@@ -58,21 +59,5 @@ export function withMarks(entry: Entry, all: readonly Marks[]): Entry {
       union.set(subject, state);
     }
   }
-  const kept = [...union].slice(-marksMaxOf(entry));
-  const out = new BinaryWriter().bytes(split(entry).before).u8(field).prefixed(encodeMarks(kept));
-  return { ...entry, unknownFields: out.finish() };
-}
-
-/** `decodeEntry` has checked the framing of the unknown fields. */
-function split({ unknownFields: fields = new Uint8Array(0) }: Entry): {
-  readonly before: Uint8Array;
-  readonly content?: Uint8Array;
-} {
-  const reader = new BinaryReader(fields);
-  while (reader.remaining > 0) {
-    const start = reader.offset;
-    const [number, content] = [reader.varint(), reader.prefixed(fields.length)];
-    if (number === field) return { before: fields.subarray(0, start), content };
-  }
-  return { before: fields };
+  return withLastField(entry, field, encodeMarks([...union].slice(-marksMaxOf(entry))));
 }

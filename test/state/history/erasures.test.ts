@@ -1,4 +1,5 @@
 /** What the history keeps of erased values, and when it holds them. `npm run sim -- --careless` tries whole lives. */
+import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { peerIdOf } from "../../../src/core/ids.ts";
 import { counterAdd, counterDelete } from "../../../src/crdt/counter.ts";
@@ -389,6 +390,35 @@ describe("a deleted counter", () => {
     },
   );
 
+  test("that was restored and deleted again returns once, whatever is undone in which order", () => {
+    const step = fc.tuple(fc.nat(2), fc.constantFrom("add", "delete", "undo"), fc.nat(5));
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 16, size: "max" }), (steps) => {
+        const all = members();
+        // Each addition is one digit in base 4, so that one that returns twice shows.
+        let [shown, next] = [0n, 1n];
+        const erased: bigint[] = [];
+        for (const [at, action, which] of steps) {
+          const node = all[at]!;
+          if (action === "add") {
+            node.write(counterAdd("k", 2n * next), counterAdd("k", -next));
+            [shown, next] = [shown | next, next * 4n];
+          } else if (action === "delete" && shown > 0n) {
+            node.write(counterDelete("k"));
+            erased.unshift(shown);
+            shown = 0n;
+          } else if (action === "undo" && which < erased.length) {
+            node.write(counterRestore("k", erasures(node, "counter")[which]!));
+            shown |= erased[which]!;
+          }
+          meet(...all);
+          expect(node.count() ?? 0n).toBe(shown);
+        }
+      }),
+      { seed: 131, numRuns: 150 },
+    );
+  });
+
   test("is written only if something is missing, and without malformed sums", () => {
     const [ann] = members();
     fromOldRelease(
@@ -413,6 +443,11 @@ describe("a deleted counter", () => {
     restore(ann);
     restore(ann);
     expect(ann.count()).toBe(600n);
+    ann.write(counterAdd("k", 1n));
+    ann.write(counterDelete("k"));
+    for (const erasure of erasures(ann, "counter").toReversed())
+      ann.write(counterRestore("k", erasure));
+    expect(ann.count()).toBe(601n);
   });
 });
 
@@ -684,6 +719,18 @@ describe("what an import reverts", () => {
     expect(holds(ann)).toMatchObject([{ eraser: "import" }]);
     ann.write(register("k", "decided"));
     expect(holds(ann)).toEqual([]);
+  });
+
+  test("stays held if a write returns that this node has forgotten", () => {
+    const [ann] = members();
+    const forgotten = new Node("ann");
+    ann.write(register("k", "newer"));
+    revert(ann, "older");
+    forgotten.state.renewWriter();
+    forgotten.nowMs = ann.nowMs + 1;
+    forgotten.write(register("k", "decided"));
+    ann.take(forgotten);
+    expect(holds(ann)).toMatchObject([{ eraser: "import" }]);
   });
 
   test("is told from what a member erases", () => {
