@@ -7,6 +7,7 @@ import { toCoterieError } from "../../src/core/errors.ts";
 import { ifFound } from "../../src/core/if-found.ts";
 import { toHex } from "../../src/core/hex.ts";
 import { authorBytes, peerIdOf } from "../../src/core/ids.ts";
+import { hasSameBytes } from "../../src/features/folders/model/content.ts";
 import type { Item } from "../../src/features/keepers/holder/items.ts";
 import { keeperLimits } from "../../src/features/keepers/limits.ts";
 import { removeKeeper } from "../../src/features/keepers/manage.ts";
@@ -307,7 +308,14 @@ class KeeperSimulation extends Recovering {
     for (const { place, status, survey } of this.#owner.keepers!.exchanges()) {
       const keeper = this.keepers.find(({ peer }) => peer === place.keeper)!;
       const cure = async (): Promise<void> => {
-        if (status.damage === "unread") return this.#replaceCopy(keeper);
+        const isUnread = status.damage === "unread";
+        const named = [
+          ...(status.lack.code === "noContent" ? (status.lack.examples ?? []) : []),
+          ...(isUnread ? await survey.filesOnlyThere() : []),
+        ];
+        for (const path of named)
+          if (this.#hasOnlyDemotedRivals(path)) this.#keep(this.#owner, path);
+        if (isUnread) return this.#replaceCopy(keeper);
         const live = liveItems(this.#owner.held!.current);
         for (const path of status.hasLostBlocks ? await survey.lostFiles() : [])
           if (live.some((item) => item.entry.key === path && this.#isByDemoted(item)))
@@ -315,6 +323,16 @@ class KeeperSimulation extends Recovering {
       };
       await this.runUntilDone(cure(), 120_000, "4: a cure never ends");
     }
+  }
+
+  /** True if `folder keep` would give up nothing but versions of demoted authors. */
+  #hasOnlyDemotedRivals(path: string): boolean {
+    const { copy, parts } = this.#owner.folder!;
+    const own = parts.index.base(path)?.content;
+    const rivals = liveItems(copy).filter(
+      ({ entry, file }) => entry.key === path && file && !(own && hasSameBytes(own, file)),
+    );
+    return rivals.length > 0 && rivals.every((item) => this.#isByDemoted(item));
   }
 
   /** The laptop wakes alone, and its user follows the advice of `status`. One without keepers needs the owner beside it. */

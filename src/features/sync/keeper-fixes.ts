@@ -27,7 +27,8 @@ export function keeperFixes(name: string, keeper: string): Record<KeeperReasonCo
     tooManyReaders: `on a manager's machine, give fewer members access with: coterie namespace deny ${namespace} MEMBER`,
     entriesRefused: `${onThisMachine}look for a wrong clock or a used-up quota with: coterie doctor`,
     clockUnchecked: onThisMachine + doctor,
-    noContent: "on a member that has those files, run: coterie sync",
+    noContent:
+      "on a member that has those files, run: coterie sync; if none is left, give up each one with: coterie folder keep PATH",
     authorFirst: "on the member that made those changes, keep the daemon running",
     readOnly: `on a manager's machine, let the author of those changes write again with: coterie namespace allow ${namespace} MEMBER --write; if it still may, run on a writer's: coterie sync`,
     meteredUpload: `${onThisMachine}use another network, or run: coterie config set network.cost free; then run: coterie config reload`,

@@ -62,7 +62,7 @@ test("a deletion waits for its author's latest held file, but on a full keeper o
     why: because(why),
   });
   const obstacle = (...all: ReturnType<typeof held>[]) =>
-    new Destinations(all).obstacleOf(deletion)?.code;
+    new Destinations(all).obstacleOf(deletion)?.why?.code;
   expect(obstacle(held(3_600_000, "meteredUpload"), held(0, "meteredUpload"))).toBe(
     "meteredUpload",
   );

@@ -151,9 +151,12 @@ export class Appender {
     return offered.flatMap(({ batch, number, whole }) => {
       const passing = whole.filter((item) => {
         const source = sourceOf(item);
-        const why = source && destinations!.obstacleOf(source);
-        if (why !== undefined) left.get(number)!.push({ item, why, waitsForMove: true });
-        return why === undefined;
+        const held = source && destinations!.obstacleOf(source);
+        if (held === undefined) return true;
+        left
+          .get(number)!
+          .push({ item, why: held.why ?? because("moveWaits"), waitsFor: held.path });
+        return false;
       });
       return passing.length > 0 ? [batch.only(passing)] : [];
     });

@@ -13,8 +13,8 @@ export type Unsent = {
   readonly item: Item;
   readonly why?: Reason | undefined;
   readonly doneBytes?: number;
-  /** Set for a deletion that has the reason of its destination. */
-  readonly waitsForMove?: true;
+  /** The destination of a deletion that has its reason. */
+  readonly waitsFor?: string;
   /** The room that it lacks on the keeper, in all. */
   readonly wantedBytes?: number | undefined;
 };
@@ -179,7 +179,9 @@ export class Backlog {
         Infinity,
       ),
       destinations: this.#destinationsOf(left),
-      sources: left.flatMap(({ item, waitsForMove }) => (waitsForMove ? sourceOf(item)! : [])),
+      sources: left.flatMap(({ item, waitsFor }) =>
+        waitsFor === undefined ? [] : sourceOf(item)!,
+      ),
     });
   }
 
@@ -230,9 +232,11 @@ export class Backlog {
         ...(why?.code !== "authorFirst" && why),
       })),
     );
-    const examples = own.filter(({ item }) => item.file).slice(0, examplesMax);
-    return examples.length === 0
+    const paths = own.flatMap(({ item, waitsFor }) =>
+      item.file ? item.entry.key : (waitsFor ?? []),
+    );
+    return paths.length === 0
       ? lack
-      : { ...lack, examples: examples.map(({ item }) => item.entry.key) };
+      : { ...lack, examples: [...new Set(paths)].slice(0, examplesMax) };
   }
 }

@@ -7,7 +7,7 @@
  *
  * Other deletions pass, which lets a user make room on a full keeper.
  */
-import { because, type Reason } from "../../../durability/reasons.ts";
+import type { Reason } from "../../../durability/reasons.ts";
 import { bytesId } from "../../folders/model/content.ts";
 import { nameOf } from "../../folders/model/paths.ts";
 import { keeperLimits } from "../limits.ts";
@@ -22,7 +22,7 @@ export type Half = {
 };
 
 /** Without a reason, it is simply not its turn yet. */
-export type Destination = Half & { readonly why: Reason | undefined };
+export type Destination = Half & { readonly path: string; readonly why: Reason | undefined };
 
 /** Returns undefined unless the item deletes a file. */
 export function sourceOf({ entry: { key }, version }: Item): Half | undefined {
@@ -44,7 +44,7 @@ export function destinationOf(
     `bytes ${bytesId(content)}`,
     ...formerPaths.map((path) => `path ${path}`),
   ];
-  return { traits, author, atMs, why };
+  return { traits, author, atMs, path: key, why };
 }
 
 /** True for a fresh deletion whose destination the folder may still be hashing. */
@@ -74,12 +74,12 @@ export class Destinations {
     }
   }
 
-  /** Returns why the deletion waits, if it does. */
-  obstacleOf({ atMs, author, traits }: Half): Reason | undefined {
+  /** Returns the file for which the deletion waits, if it does. */
+  obstacleOf({ atMs, author, traits }: Half): Destination | undefined {
     const latest = this.#latest.get(author);
-    const held =
+    return (
       traits.map((trait) => this.#byTrait.get(trait)).find(Boolean) ??
-      (latest !== undefined && atMs <= latest.untilMs ? latest.held : undefined);
-    return held && (held.why ?? because("moveWaits"));
+      (latest !== undefined && atMs <= latest.untilMs ? latest.held : undefined)
+    );
   }
 }

@@ -146,7 +146,6 @@ export class RemoteLog {
    */
   async retryUnread(): Promise<void> {
     const { ledger } = this.#parts;
-    const missed: SignedCommit[] = [];
     let [next, isWhole] = [this.kept.first, true];
     for await (const stored of this.#stored(next)) {
       const commit = this.#verify(stored);
@@ -157,13 +156,12 @@ export class RemoteLog {
         isWhole &&= record !== undefined;
         isMissed ||= record !== undefined && ledger.lacks(factOf(record));
       }
-      if (isMissed) missed.push(commit!);
+      if (isMissed) await this.#ingest(commit!, undefined);
     }
     if (isWhole && next > this.kept.last) {
       await this.#restart(this.kept.first);
       return this.read();
     }
-    for (const commit of missed) await this.#ingest(commit, undefined);
     this.#parts.contents()?.onNewBlocks();
   }
 

@@ -40,7 +40,7 @@ export type KeptSummary = Pick<LogState, "isBroken" | "damaged"> & {
 /** Has the time at which the copy was last found intact. */
 const checkedFile = "checked";
 const upkeepMs = 3_600_000;
-const mendingMs = 1_000;
+const repairMs = 1_000;
 /** Between two files of a scrub, which leaves most of a slow disk to the holders. */
 const scrubPauseMs = 50;
 
@@ -130,7 +130,7 @@ export class KeeperServer {
       return { status: "rulesDiffer" };
     if (request.kind === "state") {
       this.#noteWant(scope, peer, request.wantedBytes);
-      if (copy.needsMending) this.#upkeep.within(mendingMs);
+      if (copy.needsRepair) this.#upkeep.within(repairMs);
       return this.#state(scope, copy, room);
     }
     if (request.kind === "append") return this.#append(peer, scope, copy, request.bytes, room);
@@ -296,12 +296,12 @@ export class KeeperServer {
         // A read error may have passed, or the operator may have put a file back.
         if (copy.state.isBroken) await copy.load();
         await copy.sweep((uploader) => this.#isConnected(uploader));
-        await this.#mend(scope, copy);
+        await this.#repair(scope, copy);
         kept.checkAtMs ??= await this.#checkedAtMs(copy);
         if (Math.abs(clock.wallMs() - kept.checkAtMs) < keeperLimits.scrubMs) continue;
         const isIntact = await copy.scrub(() => clock.sleep(scrubPauseMs, signal));
         kept.checkAtMs = Math.floor(clock.wallMs());
-        await this.#mend(scope, copy);
+        await this.#repair(scope, copy);
         // Without the file, the next start finds the damage again.
         if (isIntact) {
           await files.write(
@@ -321,8 +321,8 @@ export class KeeperServer {
     }
   }
 
-  async #mend(scope: ScopeId, copy: KeptCopy): Promise<void> {
-    const files = await copy.mend();
+  async #repair(scope: ScopeId, copy: KeptCopy): Promise<void> {
+    const files = await copy.repair();
     if (files > 0)
       this.#deps.log.warn("repaired damaged files of a sealed copy; check the disk", {
         scope,

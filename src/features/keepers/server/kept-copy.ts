@@ -77,8 +77,8 @@ export class KeptCopy {
     return withSpares(this.#log);
   }
 
-  get needsMending(): boolean {
-    return this.#spares.needsMending;
+  get needsRepair(): boolean {
+    return this.#spares.needsRepair;
   }
 
   /** All that it has on disk, or is writing. */
@@ -90,9 +90,9 @@ export class KeptCopy {
     return this.#turns.run(() => this.#load());
   }
 
-  /** See `Spares.mend`. */
-  mend(): Promise<number> {
-    return this.#turns.run(() => this.#mend());
+  /** See `Spares.repair`. */
+  repair(): Promise<number> {
+    return this.#turns.run(() => this.#repair());
   }
 
   /** Notices if the directory was deleted or rolled back under the running daemon. */
@@ -171,7 +171,7 @@ export class KeptCopy {
       this.#extend(commit.number, bytes, commit, sizeOf);
       this.#spares.doubt(commitName(commit.number), hasId(this.#log.lastHash));
       for (const id of segments) this.#spares.doubt(id, hasId(id));
-      await this.#mend();
+      await this.#repair();
       // Uploads for the replaced log are of no use either.
       if (commit.isCheckpoint) await this.#sweep(() => false);
       return "ok";
@@ -220,8 +220,8 @@ export class KeptCopy {
     }
   }
 
-  #mend(): Promise<number> {
-    return this.#spares.mend((name) => this.#logFiles.has(name));
+  #repair(): Promise<number> {
+    return this.#spares.repair((name) => this.#logFiles.has(name));
   }
 
   /** A holder may still have the keys of an object whose commit is damaged. */

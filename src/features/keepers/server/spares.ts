@@ -20,11 +20,11 @@ export class Spares {
     this.#copy = copy;
   }
 
-  get needsMending(): boolean {
+  get needsRepair(): boolean {
     return this.#doubted.size > 0;
   }
 
-  /** Makes the next `mend` look at this file. */
+  /** Makes the next `repair` look at this file. */
   doubt(name: string, isIntact: IsIntact): void {
     this.#doubted.set(name, isIntact);
   }
@@ -38,7 +38,7 @@ export class Spares {
   }
 
   /** Rewrites each bad twin from the intact one. Resolves with the number of those that were there, but damaged. */
-  async mend(isNeeded: (name: string) => boolean): Promise<number> {
+  async repair(isNeeded: (name: string) => boolean): Promise<number> {
     let damaged = 0;
     for (const [name, isIntact] of this.#doubted) {
       const { intact, bad = [] } = isNeeded(name) ? await this.#inspect(name, isIntact) : {};

@@ -144,7 +144,7 @@ test("a recorded directory is served whole, and the root key alone leads to its 
   await copy.load();
   expect(await copy.scrub(async () => undefined)).toBe(true);
   expect(copy.state).toMatchObject({ first: 1, last: 2, lastHash: idOf(commits[1]!) });
-  await copy.mend();
+  await copy.repair();
   const spares = readdirSync(join(sealed, name)).filter((file) => !(file in files));
   expect(spares.toSorted()).toEqual(
     [vectors.segment, "commit-000000000001", "commit-000000000002"].map((file) => `${file}.spare`),

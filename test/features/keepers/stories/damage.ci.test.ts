@@ -7,7 +7,7 @@ import { story, text } from "./story.ts";
 const { signal } = new AbortController();
 
 for (const twin of [(path: string) => path, spareOf])
-  story(`the keeper mends ${twin("a commit or segment")} from its twin`, async (world) => {
+  story(`the keeper repairs ${twin("a commit or segment")} from its twin`, async (world) => {
     const { ann, cat, corrupt, incidentOf, keys, put, turn, vps } = world;
     await put(ann, { long: "x".repeat(1_000) });
     const before = new Map(vps.disk.files);

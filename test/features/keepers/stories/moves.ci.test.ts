@@ -111,3 +111,30 @@ story(
     expect(keys(vps)).toEqual(["a"]);
   },
 );
+
+story("a deletion names the destination that nobody has, and keep releases it", async (world) => {
+  const { ann, bob, done, files, restart, round, save, sealedFiles, stop, turn, vps } = world;
+  await save(ann, { thesis: text("thesis") });
+  await turn(bob);
+  stop(vps);
+  move(bob, "thesis", "final");
+  await save(bob, { final: edited });
+  await world.wait(15_000);
+  const bundles = bob
+    .held!.current.state.batchRecordsAfter(0, Infinity)
+    .map(({ bundle }) => bundle);
+  await turn(ann);
+  await save(ann, { final: text("ann's") });
+  // Bob's entries arrive, but he is lost before he has moved his losing version aside.
+  for (const bundle of bundles) ann.held!.current.state.ingest(bundle, bob.peer, ann.node.wallMs());
+  await restart(vps, 40_000);
+  expect((await round(ann, { isUrgent: true })).lack).toMatchObject({
+    code: "noContent",
+    examples: ["final"],
+  });
+  expect(Object.keys(sealedFiles())).toContain("thesis");
+  await done(ann.folder!.engine.keep("final"));
+  await world.wait();
+  expect((await round(ann, { isUrgent: true })).lack.items).toBe(0);
+  expect(sealedFiles()).toEqual(files(ann));
+});
