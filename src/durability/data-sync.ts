@@ -275,8 +275,10 @@ export class DataSync {
     if (this.#snapshot === undefined) return this.#askToScan(data, peer, exchange);
     const [snapshot, beganMs] = [this.#snapshot, clock.monotonicMs()];
     const known: Lack | undefined = data.isImmutable ? nothing : exchange.offers;
+    // A keeper's lack includes what this node lacks of the log, which a scan may have found since the keeper's answer.
+    const mayBeStale = data.keepers?.includes(peer) && !isSettled(exchange.lacks ?? nothing);
     const answered =
-      known && isSettled(known)
+      known && isSettled(known) && !mayBeStale
         ? known
         : await auditor.reverseAudit(data, this.#token, peer, signal);
     const offers = answered ?? known;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { nothing } from "../../src/durability/amount.ts";
 import { Obstacle } from "../../src/durability/data-set.ts";
+import { because } from "../../src/durability/reasons.ts";
 import { Group } from "./group.ts";
 
 function trio() {
@@ -363,4 +364,23 @@ describe("the report", () => {
     expect(group.calls).toBe(0);
     expect(group.members.filter(({ clock }) => clock.pending > 0)).toHaveLength(0);
   });
+});
+
+test("a sync with a keeper ends if a deletion is held only after the keeper's first answer", async () => {
+  const [ann, vps] = new Group(2).members;
+  const missing = { items: 200, bytes: 1_500 };
+  const { snapshot } = ann!.data;
+  const offers = [nothing];
+  ann!.put("a");
+  Object.assign(ann!.data, {
+    keepers: [vps!.peer],
+    offersOf: async () => offers.pop() ?? missing,
+    whyStalled: () => because("deletionsHeld"),
+    snapshot: async (options: Parameters<typeof snapshot>[0]) => ({
+      ...(await snapshot(options)),
+      audit: async () => missing,
+      withheld: () => ({ ...missing, ...because("deletionsHeld") }),
+    }),
+  });
+  expect(await ann!.sync({ members: [vps!.peer] })).toMatchObject({ isBlocked: true });
 });
