@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { nothing } from "../../src/durability/amount.ts";
-import { Obstacle } from "../../src/durability/data-set.ts";
+import { type DataSet, Obstacle } from "../../src/durability/data-set.ts";
 import { because } from "../../src/durability/reasons.ts";
 import { Group } from "./group.ts";
 
@@ -371,16 +371,22 @@ test("a sync with a keeper ends if a deletion is held only after the keeper's fi
   const missing = { items: 200, bytes: 1_500 };
   const { snapshot } = ann!.data;
   const offers = [nothing];
-  ann!.put("a");
-  Object.assign(ann!.data, {
+  const withheld = () => ({ ...missing, ...because("deletionsHeld") });
+  const folder: DataSet = {
+    ...ann!.data,
+    id: "folder",
     keepers: [vps!.peer],
     offersOf: async () => offers.pop() ?? missing,
     whyStalled: () => because("deletionsHeld"),
-    snapshot: async (options: Parameters<typeof snapshot>[0]) => ({
+    withheld,
+    snapshot: async (options) => ({
       ...(await snapshot(options)),
       audit: async () => missing,
-      withheld: () => ({ ...missing, ...because("deletionsHeld") }),
+      withheld,
     }),
-  });
+  };
+  ann!.put("a");
+  ann!.sendTo(vps!);
+  ann!.more = [folder];
   expect(await ann!.sync({ members: [vps!.peer] })).toMatchObject({ isBlocked: true });
 });

@@ -3,7 +3,13 @@ import { simulateCareless } from "../../sim/careless/simulation.ts";
 
 test("careless users get back what they were promised", async () => {
   const happened = new Set<string>();
-  for (let seed = 1; seed <= 30; seed++) {
+  // In the last three, a restored count is deleted again or reverted by an import.
+  for (const seed of [
+    ...Array.from({ length: 30 }, (_, at) => at + 1),
+    62000276,
+    64001068,
+    64002461,
+  ]) {
     const outcome = await simulateCareless(seed);
     expect(outcome.violations, `seed ${seed}`).toEqual([]);
     for (const [event, times] of Object.entries(outcome.happened!))

@@ -120,7 +120,7 @@ function counterWrite(
     if (held === undefined) return entry;
     // The loss gets an epoch of its own, which keeps it apart from the sums that a deletion erases.
     const body = encodeCounterSums(sumsOf(held - value));
-    const encoded = encodeEntry({ ...entry, body, epoch: at.stamp });
+    const encoded = encodeEntry({ ...entry, body, epoch: at.stamp, unknownFields: undefined });
     const entries = [{ ...at, index: 0, hash: zeroHash, encoded }];
     keepLoss = () => state.erasures.keep({ namespace, type, key }, { stamp: at.stamp, entries });
     return entry;
