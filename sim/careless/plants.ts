@@ -26,7 +26,7 @@ export const carelessPlants: Readonly<Record<string, Plant>> = {
   /** The history keeps nothing of a counter or a document that an import reverts. */
   "import-erases-for-good": {
     file: "src/state/history/erasures.ts",
-    from: "this.#encode({ ...erasure, author: this.#author }) ?? []",
+    from: "this.#encode(erasure) ?? []",
     to: "[]",
     found: found(/^erased (unseen|lately)/, 400),
   },

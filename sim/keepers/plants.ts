@@ -46,8 +46,8 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
   /** A deletion enters the log while the file that it has moved to is held back. */
   "half-a-move": {
     file: "src/features/keepers/holder/moves.ts",
-    from: "return held && (",
-    to: "return undefined && (",
+    from: "obstacleOf({ atMs, author, traits }: Half): Destination | undefined {",
+    to: "obstacleOf({ atMs, author, traits }: Half): Destination | undefined { return undefined;",
     found: found(13, /^2: .* has no current version/),
   },
   /** `keeper rm` takes a laptop with a part of the folder for a source of all files. */

@@ -4,7 +4,7 @@
  * only what no live entry has. The list is field 11, and ends with its epoch. Layout: docs/reference/formats/state.md, "Entry".
  */
 import { decodeEntry, type Entry } from "../state/format/entry.ts";
-import { unknownField, withLastField } from "../state/format/unknown-fields.ts";
+import { unknownField, withUnknownField } from "../state/format/unknown-fields.ts";
 import type { Erasure } from "../state/history/erasure-rows.ts";
 import { decodeMarks, encodeMarks, subjectOf } from "../state/history/marks.ts";
 import { isLater } from "../state/merge.ts";
@@ -18,8 +18,8 @@ type Kind = keyof typeof kinds;
 type Sources = Map<number, bigint>;
 
 const field = 11;
-/** The list must fit beside the marks. The oldest writers of an erasure share the last three places. */
-const sourcesMax = 80;
+/** The list must fit beside the marks and declared losses. The oldest writers of an erasure share the last three places. */
+const sourcesMax = 76;
 const namedSourcesMax = sourcesMax - 3;
 const sharedWriter = new Uint8Array(0);
 const parts = ["added", "taken"] as const;
@@ -98,7 +98,7 @@ export function counterRestore(key: string, { entries }: Erasure): DeferredWrite
     if (missing.size === 0) return undefined;
     const sums = { added: sumOf(missing, "added"), taken: sumOf(missing, "taken") };
     const listed = [...addTo(own, missing)].slice(-sourcesMax);
-    return withLastField(counterAddSums(key, sums).make(live, at)!, field, encodeMarks(listed));
+    return withUnknownField(counterAddSums(key, sums).make(live, at)!, field, encodeMarks(listed));
   };
   return { ...counterAdd(key, 0n), make };
 }

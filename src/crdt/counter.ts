@@ -60,7 +60,7 @@ export function sumsOf(amount: bigint): CounterSums {
   return amount < 0n ? { added: 0n, taken: -amount } : { added: amount, taken: 0n };
 }
 
-/** The new entry keeps the marks and restored sources of the one that it replaces. */
+/** The new entry keeps the marks, restored sources and declared losses of the one that it replaces. */
 export function counterAddSums(key: string, by: CounterSums): DeferredWrite {
   const make: DeferredWrite["make"] = (live, { writer }) => {
     let sums: CounterSums = { added: 0n, taken: 0n };

@@ -3,12 +3,12 @@ import { simulateCareless } from "../../sim/careless/simulation.ts";
 
 test("careless users get back what they were promised", async () => {
   const happened = new Set<string>();
-  // In the last three, a restored count is deleted again or reverted by an import.
+  // In the last three, a restored count is deleted again or reverted, and an importer is rolled back.
   for (const seed of [
     ...Array.from({ length: 30 }, (_, at) => at + 1),
     62000276,
     64001068,
-    64002461,
+    65000689,
   ]) {
     const outcome = await simulateCareless(seed);
     expect(outcome.violations, `seed ${seed}`).toEqual([]);

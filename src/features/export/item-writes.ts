@@ -6,8 +6,8 @@ import { multiValuesWrite, readMultiValue } from "../../crdt/multi-value.ts";
 import { readRecord, recordChange } from "../../crdt/record.ts";
 import { registerEntry } from "../../crdt/register.ts";
 import { setAdd } from "../../crdt/set.ts";
-import { decodeEntry, encodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
-import { zeroHash } from "../../state/format/header.ts";
+import { decodeEntry, entryBytesUpperBound } from "../../state/format/entry.ts";
+import { withLoss } from "../../state/history/declared-losses.ts";
 import { deadlineOf, lifetimeOf, withLifetime } from "../../state/lifetimes.ts";
 import type { LiveEntry } from "../../state/storage/live-entries.ts";
 import { anyBody, type DeferredWrite, hasBody, type KeyEntries } from "../../state/write.ts";
@@ -75,7 +75,7 @@ function plainWrites(open: OpenNamespace, item: KeyItem): DeferredWrite[] {
     case "register":
       return [registerWrite(open, item)];
     case "counter":
-      return [counterWrite(open, item)];
+      return [counterWrite(item)];
     case "set":
       return [unless(anyBody, setAdd(state, namespace, key, item.element))];
     case "record": {
@@ -107,25 +107,16 @@ function plainWrites(open: OpenNamespace, item: KeyItem): DeferredWrite[] {
   }
 }
 
-/** Adds the difference. Nothing tells that from an ordinary addition, so the history is told what the counter loses. */
-function counterWrite(
-  { state, namespace }: OpenNamespace,
-  { type, key, value }: Extract<Item, { type: "counter" }>,
-): DeferredWrite {
-  let keepLoss: (() => void) | undefined;
+/** Adds the difference. Nothing tells that from an ordinary addition, so the entry declares what the counter loses. */
+function counterWrite({ key, value }: Extract<Item, { type: "counter" }>): DeferredWrite {
   const make: DeferredWrite["make"] = (live, at) => {
     const held = readCounter(key, live)?.value;
     if (held === value) return undefined;
     const entry = counterAdd(key, value - (held ?? 0n)).make(live, at)!;
     if (held === undefined) return entry;
-    // The loss gets an epoch of its own, which keeps it apart from the sums that a deletion erases.
-    const body = encodeCounterSums(sumsOf(held - value));
-    const encoded = encodeEntry({ ...entry, body, epoch: at.stamp, unknownFields: undefined });
-    const entries = [{ ...at, index: 0, hash: zeroHash, encoded }];
-    keepLoss = () => state.erasures.keep({ namespace, type, key }, { stamp: at.stamp, entries });
-    return entry;
+    return withLoss(entry, { stamp: at.stamp, body: encodeCounterSums(sumsOf(held - value)) });
   };
-  return { ...counterAdd(key, 0n), make, onAccepted: () => keepLoss?.() };
+  return { ...counterAdd(key, 0n), make };
 }
 
 /** A deadline becomes a lifetime and back, which moves it by the time that the write takes. */

@@ -2,24 +2,19 @@
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
 import type { Entry } from "./entry.ts";
 
-export const unknownField = (entry: Entry, field: number): Uint8Array | undefined =>
-  split(entry, field).content;
+export function unknownField(entry: Entry, field: number): Uint8Array | undefined {
+  return entry.unknownFields && fieldsOf(entry).get(field);
+}
 
-/** Replaces the field and all that follow it. */
-export function withLastField(entry: Entry, field: number, content: Uint8Array): Entry {
-  const out = new BinaryWriter().bytes(split(entry, field).before).u8(field).prefixed(content);
+export function withUnknownField(entry: Entry, field: number, content: Uint8Array): Entry {
+  const out = new BinaryWriter();
+  const fields = [...fieldsOf(entry).set(field, content)].toSorted(([a], [b]) => a - b);
+  for (const [number, bytes] of fields) out.varint(number).prefixed(bytes);
   return { ...entry, unknownFields: out.finish() };
 }
 
-function split(
-  { unknownFields: fields = new Uint8Array(0) }: Entry,
-  field: number,
-): { readonly before: Uint8Array; readonly content?: Uint8Array } {
-  const reader = new BinaryReader(fields);
-  while (reader.remaining > 0) {
-    const before = fields.subarray(0, reader.offset);
-    const [number, content] = [reader.varint(), reader.prefixed(fields.length)];
-    if (number >= field) return number === field ? { before, content } : { before };
-  }
-  return { before: fields };
+function fieldsOf({ unknownFields = new Uint8Array(0) }: Entry): Map<number, Uint8Array> {
+  const [reader, fields] = [new BinaryReader(unknownFields), new Map<number, Uint8Array>()];
+  while (reader.remaining > 0) fields.set(reader.varint(), reader.prefixed(unknownFields.length));
+  return fields;
 }

@@ -15,6 +15,7 @@ import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
 import type { Arrival } from "../storage/live-entries-writer.ts";
 import { type KeyRef, keyRefOf } from "../storage/tables.ts";
 import type { WriterStamp } from "../write.ts";
+import { newLosses } from "./declared-losses.ts";
 import { type Erased, erasedBy, type NewEntry, type Work } from "./erased-work.ts";
 import {
   decodeErasures,
@@ -66,10 +67,12 @@ export class Erasures {
 
   /** Keeps what a write is about to replace although it looks like any other change, as an import does. Throws errors of the store. */
   keep(key: TypedKey, erasure: Omit<Erasure, "author">): void {
-    const { stamp } = erasure;
-    const versions = this.#encode({ ...erasure, author: this.#author }) ?? [];
-    const kept = { stamp, erasedAt: stamp, versions, unseen: [] };
-    this.#store.transaction((tx) => this.#add(tx, key, kept));
+    this.#store.transaction((tx) => this.#keep(tx, key, { ...erasure, author: this.#author }));
+  }
+
+  #keep(tx: StoreWriter, key: TypedKey, erasure: Erasure): void {
+    const [{ stamp }, versions] = [erasure, this.#encode(erasure) ?? []];
+    this.#add(tx, key, { stamp, erasedAt: stamp, versions, unseen: [] });
   }
 
   /** Announces that the write with this timestamp is an import's, and replaces work that is newer than the export. */
@@ -123,6 +126,8 @@ export class Erasures {
     if (!this.#history.isOn || !isCovered(keyRef)) return;
     this.#prove(tx, arrival);
     if (keyRef.class === mergeClasses.lastWriterWins) return this.#recordRegister(tx, arrival);
+    for (const loss of keyRef.type === "counter" ? newLosses(arrival) : [])
+      this.#keep(tx, keyRef, { ...loss, author: arrival.writer.subarray(0, authorBytes) });
     const erased = erasedBy(arrival, superseded, live);
     if (erased === undefined) return;
     if (erased.kind !== "epoch" && isBookkeeping(keyRef.namespace)) return;

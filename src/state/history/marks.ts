@@ -6,7 +6,7 @@
 import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../core/codec.ts";
 import { sha256 } from "../../core/identity.ts";
 import { type Entry, mergeClasses } from "../format/entry.ts";
-import { unknownField, withLastField } from "../format/unknown-fields.ts";
+import { unknownField, withUnknownField } from "../format/unknown-fields.ts";
 import { stateLimits } from "../limits.ts";
 
 /** For each subject, a number that identifies the state of the work. The newest mark is the last. */
@@ -59,5 +59,5 @@ export function withMarks(entry: Entry, all: readonly Marks[]): Entry {
       union.set(subject, state);
     }
   }
-  return withLastField(entry, field, encodeMarks([...union].slice(-marksMaxOf(entry))));
+  return withUnknownField(entry, field, encodeMarks([...union].slice(-marksMaxOf(entry))));
 }

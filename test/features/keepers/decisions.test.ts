@@ -59,6 +59,7 @@ test("a deletion waits for its author's latest held file, but on a full keeper o
   const held = (atMs: number, why: "meteredUpload" | "keeperFull") => ({
     ...deletion,
     atMs,
+    path: "held",
     why: because(why),
   });
   const obstacle = (...all: ReturnType<typeof held>[]) =>

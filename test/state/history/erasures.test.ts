@@ -2,7 +2,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { peerIdOf } from "../../../src/core/ids.ts";
-import { counterAdd, counterDelete } from "../../../src/crdt/counter.ts";
+import {
+  counterAdd,
+  counterDelete,
+  encodeCounterSums,
+  readCounter,
+  sumsOf,
+} from "../../../src/crdt/counter.ts";
 import { counterRestore } from "../../../src/crdt/counter-restore.ts";
 import { itemsOf, logAppend, logAppends, logCompact, logDelete } from "../../../src/crdt/log.ts";
 import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
@@ -11,6 +17,7 @@ import { noteConfirmation } from "../../../src/state/deletions/confirmations.ts"
 import { decodeBundle } from "../../../src/state/format/bundle.ts";
 import { decodeEntry, encodeEntry, mergeClasses } from "../../../src/state/format/entry.ts";
 import { encodeFields } from "../../../src/state/format/record-fields.ts";
+import { withLoss } from "../../../src/state/history/declared-losses.ts";
 import { typedKeyOf } from "../../../src/state/history/erasure-rows.ts";
 import { marksOf } from "../../../src/state/history/marks.ts";
 import { withPredecessor } from "../../../src/state/history/predecessors.ts";
@@ -417,6 +424,31 @@ describe("a deleted counter", () => {
       }),
       { seed: 131, numRuns: 150 },
     );
+  });
+
+  test("has what an import took on every member, once, even if only a later entry arrives", () => {
+    const [ann, bob] = members();
+    const take = (by: bigint): void =>
+      ann.write({
+        ...counterAdd("k", 0n),
+        make: (live, at) =>
+          withLoss(counterAdd("k", -by).make(live, at)!, {
+            stamp: at.stamp,
+            body: encodeCounterSums(sumsOf(by)),
+          }),
+      });
+    ann.write(counterAdd("k", 100n));
+    for (const by of [1n, 2n, 4n, 8n, 16n]) take(by);
+    ann.write(counterAdd("k", 1_000n));
+    takeLast(bob, ann);
+    const lost = (node: Node) =>
+      erasures(node, "counter").map(({ entries }) => readCounter("k", entries)!.value);
+    expect([lost(ann), lost(bob)]).toEqual([
+      [16n, 8n, 4n, 2n, 1n],
+      [16n, 8n, 4n, 2n],
+    ]);
+    restore(bob);
+    expect(bob.count()).toBe(1_085n);
   });
 
   test("is written only if something is missing, and without malformed sums", () => {

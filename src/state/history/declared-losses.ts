@@ -1,0 +1,46 @@
+/**
+ * An import changes a counter by an ordinary addition, so its entry declares what the counter loses, and every member can keep that. The
+ * writer's later entries carry the latest losses on, in field 12. Layout: docs/reference/formats/state.md, "Entry".
+ */
+import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
+import { decodeEntry, encodeEntry, type Entry } from "../format/entry.ts";
+import { zeroHash } from "../format/header.ts";
+import { unknownField, withUnknownField } from "../format/unknown-fields.ts";
+import type { Arrival } from "../storage/live-entries-writer.ts";
+import type { Erasure } from "./erasure-rows.ts";
+
+/** `body` is that of a counter's entry. */
+type Loss = { readonly stamp: bigint; readonly body: Uint8Array };
+
+const field = 12;
+const bodyBytes = 16;
+const lossesMax = 4;
+
+export function withLoss(entry: Entry, loss: Loss): Entry {
+  const out = new BinaryWriter();
+  for (const { stamp, body } of [...lossesOf(entry), loss].slice(-lossesMax))
+    out.u64(stamp).bytes(body);
+  return withUnknownField(entry, field, out.finish());
+}
+
+/** Returns the losses that an entry is the first to declare. Each has an epoch of its own, apart from the sums that a deletion erases. */
+export function newLosses({ entry, writer, superseded }: Arrival): Omit<Erasure, "author">[] {
+  const declared = lossesOf(entry);
+  if (declared.length === 0) return [];
+  const known = superseded.flatMap(({ encoded }) => lossesOf(decodeEntry(encoded)));
+  return declared
+    .filter(({ stamp }) => !known.some((each) => each.stamp === stamp))
+    .map(({ stamp, body }) => {
+      const encoded = encodeEntry({ ...entry, body, epoch: stamp, unknownFields: undefined });
+      return { stamp, entries: [{ writer, stamp, index: 0, hash: zeroHash, encoded }] };
+    });
+}
+
+function lossesOf(entry: Entry): Loss[] {
+  const content = unknownField(entry, field);
+  if (content === undefined) return [];
+  const [reader, losses] = [new BinaryReader(content), [] as Loss[]];
+  while (reader.remaining >= 8 + bodyBytes && losses.length < lossesMax)
+    losses.push({ stamp: reader.u64(), body: reader.bytes(bodyBytes) });
+  return losses;
+}
