@@ -3,12 +3,13 @@ import { simulateCareless } from "../../sim/careless/simulation.ts";
 
 test("careless users get back what they were promised", async () => {
   const happened = new Set<string>();
-  // In the last three, a restored count is deleted again or reverted, and an importer is rolled back.
+  // The large seeds mix the deletions, imports and undos of a counter with rollbacks.
   for (const seed of [
     ...Array.from({ length: 30 }, (_, at) => at + 1),
     62000276,
     64001068,
     65000689,
+    66003559,
   ]) {
     const outcome = await simulateCareless(seed);
     expect(outcome.violations, `seed ${seed}`).toEqual([]);

@@ -10,6 +10,7 @@ import type { WriteItems } from "../export/write-items.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
 import { erasuresOf, type KeyErasure, type TypePlace } from "./erased-keys.ts";
 import type { Restored, RestoreQuery } from "./schema.ts";
+import { hasImport } from "../../state/history/declared-losses.ts";
 
 export type RestoreDeps = {
   readonly documents: Documents;
@@ -43,10 +44,11 @@ export const commandOf = (type: string, verb: "history" | "undo"): string =>
 export async function restoreKey(
   deps: RestoreDeps,
   key: string,
-  erasures: readonly KeyErasure[],
+  chosen: readonly KeyErasure[],
   dryRun: boolean,
 ): Promise<Restored> {
   const { documents, place } = deps;
+  const erasures = place.type === "counter" ? withDeletedImports(place, key, chosen) : chosen;
   const contents: Item[][] = [];
   // Of values that replace each other, the earliest is wanted.
   const isWhole = place.type === "doc" || place.type === "multi";
@@ -69,6 +71,20 @@ export async function restoreKey(
   for (const { hold } of isWhole ? erasures.slice(-1) : erasures)
     if (hold) place.state.history.release(hold);
   return { key, action: isWritten ? "restore" : "none", content };
+}
+
+/** The undo of an import reverses its change, so it also undoes the deletion that has taken that change away. */
+function withDeletedImports(
+  place: TypePlace,
+  key: string,
+  chosen: readonly KeyErasure[],
+): KeyErasure[] {
+  const isChosen = (erasure: KeyErasure): boolean =>
+    chosen.some(({ stamp }) => stamp === erasure.stamp);
+  const deletions = erasuresOf(place, key).filter(
+    (erasure) => !isChosen(erasure) && chosen.some(({ stamp }) => hasImport(erasure, stamp)),
+  );
+  return [...deletions, ...chosen];
 }
 
 /** The eraser may have restored the record and changed it since, so only this node's own fields replace present ones. */

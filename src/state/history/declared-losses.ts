@@ -36,6 +36,13 @@ export function newLosses({ entry, writer, superseded }: Arrival): Omit<Erasure,
     });
 }
 
+/** True if the erasure has the change of the import with this timestamp. */
+export function hasImport({ entries }: Erasure, stamp: bigint): boolean {
+  return entries.some(({ encoded }) =>
+    lossesOf(decodeEntry(encoded)).some((loss) => loss.stamp === stamp),
+  );
+}
+
 function lossesOf(entry: Entry): Loss[] {
   const content = unknownField(entry, field);
   if (content === undefined) return [];

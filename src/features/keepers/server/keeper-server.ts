@@ -269,7 +269,7 @@ export class KeeperServer {
   }
 
   async #deleteDiscarded(signal: AbortSignal): Promise<void> {
-    const { files, log, node } = this.#deps;
+    const { log, node } = this.#deps;
     const suspected = this.#discarded();
     if (suspected.length === 0) return;
     await node.scopes.remover.checkRoster(signal);
@@ -279,7 +279,7 @@ export class KeeperServer {
         const policy = node.scopes.policies.get(scope)!;
         const { author } = policy.removal ?? policy.keeperSetting(node.scopes.self)!;
         invariant(policy.isManager(author), "only a manager discards a sealed copy");
-        await files.remove(this.#kept.get(scope)!.copy.name);
+        await this.#kept.get(scope)!.copy.discard();
         this.#kept.delete(scope);
         log.info("deleted a sealed copy", { name: policy.genesis.name, by: author });
       });

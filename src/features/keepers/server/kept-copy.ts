@@ -60,6 +60,8 @@ export class KeptCopy {
   #looseBytes = 0;
   /** Of the uploads that are being written. */
   #writingBytes = 0;
+  readonly #uploads = new Set<Promise<void>>();
+  #isDiscarded = false;
 
   constructor(files: SealedFiles, name: string, place: Place) {
     this.#files = files;
@@ -93,6 +95,15 @@ export class KeptCopy {
   /** See `Spares.repair`. */
   repair(): Promise<number> {
     return this.#turns.run(() => this.#repair());
+  }
+
+  /** Deletes all of it. Writes that are under way end first, since they would leave their files behind. */
+  discard(): Promise<void> {
+    this.#isDiscarded = true;
+    return this.#turns.run(async () => {
+      await Promise.allSettled(this.#uploads);
+      await this.#files.remove(this.name);
+    });
   }
 
   /** Notices if the directory was deleted or rolled back under the running daemon. */
@@ -138,11 +149,14 @@ export class KeptCopy {
     const id = idOf(bytes);
     if (this.#named.has(id)) return;
     this.#writingBytes += bytes.length;
+    const upload = this.#files.write(this.name, id, bytes);
+    this.#uploads.add(upload);
     try {
-      await this.#files.write(this.name, id, bytes);
+      await upload;
       if (!this.#named.has(id)) this.#addLoose(id, bytes.length, uploader);
     } finally {
       this.#writingBytes -= bytes.length;
+      this.#uploads.delete(upload);
     }
   }
 
@@ -154,6 +168,7 @@ export class KeptCopy {
   ): Promise<"ok" | "outdated" | "full"> {
     return this.#turns.run(async () => {
       const { last, lastHash } = this.#log;
+      if (this.#isDiscarded) return "outdated";
       if (commit.number !== last + 1 || commit.previous !== lastHash) return "outdated";
       const sizeOf = (id: string): number | undefined =>
         this.#named.get(id) ?? this.#loose.get(id)?.bytes;
