@@ -10,7 +10,8 @@ import { decodeMarks, encodeMarks, subjectOf } from "../state/history/marks.ts";
 import { isLater } from "../state/merge.ts";
 import type { ReadEntry } from "../state/storage/live-entries.ts";
 import type { DeferredWrite } from "../state/write.ts";
-import { counterAdd, counterAddSums, decodeCounterSums } from "./counter.ts";
+import { counterAdd, counterAddSums, decodeCounterSums, encodeCounterSums } from "./counter.ts";
+import { lossBy, withLoss } from "../state/history/declared-losses.ts";
 
 /** The lowest two bits of a subject say what its number is: a part of either sum, or the timestamp up to which an epoch is restored. */
 const kinds = { added: 0, taken: 1, upTo: 2 } as const;
@@ -89,16 +90,23 @@ function missingOf(entries: readonly ReadEntry[], present: Sources, room: number
 }
 
 /** Writes nothing if all of it is back already. */
-export function counterRestore(key: string, { entries }: Erasure): DeferredWrite {
+export function counterRestore(key: string, erasure: Erasure): DeferredWrite {
   const make: DeferredWrite["make"] = (live, at) => {
     const present: Sources = new Map();
     for (const { encoded } of live) addTo(present, listedIn(decodeEntry(encoded)));
     const own = listedIn(counterAdd(key, 0n).make(live, at)!);
-    const missing = missingOf(entries, present, namedSourcesMax - own.size);
+    const missing = missingOf(erasure.entries, present, namedSourcesMax - own.size);
     if (missing.size === 0) return undefined;
     const sums = { added: sumOf(missing, "added"), taken: sumOf(missing, "taken") };
     const listed = [...addTo(own, missing)].slice(-sourcesMax);
-    return withUnknownField(counterAddSums(key, sums).make(live, at)!, field, encodeMarks(listed));
+    const entry = withUnknownField(
+      counterAddSums(key, sums).make(live, at)!,
+      field,
+      encodeMarks(listed),
+    );
+    if (lossBy(erasure) === undefined) return entry;
+    const body = encodeCounterSums({ added: sums.taken, taken: sums.added });
+    return withLoss(entry, { stamp: at.stamp, body, isByUndo: true });
   };
   return { ...counterAdd(key, 0n), make };
 }

@@ -10,6 +10,7 @@ test("careless users get back what they were promised", async () => {
     64001068,
     65000689,
     66003559,
+    67002403,
   ]) {
     const outcome = await simulateCareless(seed);
     expect(outcome.violations, `seed ${seed}`).toEqual([]);

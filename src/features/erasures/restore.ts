@@ -10,7 +10,7 @@ import type { WriteItems } from "../export/write-items.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
 import { erasuresOf, type KeyErasure, type TypePlace } from "./erased-keys.ts";
 import type { Restored, RestoreQuery } from "./schema.ts";
-import { hasImport } from "../../state/history/declared-losses.ts";
+import { hasImport, lossBy } from "../../state/history/declared-losses.ts";
 
 export type RestoreDeps = {
   readonly documents: Documents;
@@ -28,8 +28,11 @@ export function chooseErasures(
   { to, since }: RestoreQuery,
 ): KeyErasure[] {
   const all = erasuresOf(place, key);
-  if (since !== undefined) return all.filter(({ stamp }) => timestampMs(stamp) >= since).toArray();
-  if (to === undefined) return all.take(1).toArray();
+  // Repeating the undo of a counter's import must not bring the import back.
+  const others = all.filter((erasure) => place.type !== "counter" || lossBy(erasure) !== "undo");
+  if (since !== undefined)
+    return others.filter(({ stamp }) => timestampMs(stamp) >= since).toArray();
+  if (to === undefined) return others.take(1).toArray();
   const chosen = all.filter(({ stamp }) => timestampText(stamp) === to).toArray();
   if (chosen.length > 0) return chosen;
   throw new CoterieError("NOT_FOUND", `this node has no erasure ${to} of the key`, {

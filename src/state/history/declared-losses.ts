@@ -1,5 +1,5 @@
 /**
- * An import changes a counter by an ordinary addition, so its entry declares what the counter loses, and every member can keep that. The
+ * An import and its undo change a counter by an ordinary addition, so their entries declare what it loses, and every member keeps that. The
  * writer's later entries carry the latest losses on, in field 12. Layout: docs/reference/formats/state.md, "Entry".
  */
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
@@ -10,7 +10,7 @@ import type { Arrival } from "../storage/live-entries-writer.ts";
 import type { Erasure } from "./erasure-rows.ts";
 
 /** `body` is that of a counter's entry. */
-type Loss = { readonly stamp: bigint; readonly body: Uint8Array };
+type Loss = { readonly stamp: bigint; readonly body: Uint8Array; readonly isByUndo?: boolean };
 
 const field = 12;
 const bodyBytes = 16;
@@ -18,8 +18,8 @@ const lossesMax = 4;
 
 export function withLoss(entry: Entry, loss: Loss): Entry {
   const out = new BinaryWriter();
-  for (const { stamp, body } of [...lossesOf(entry), loss].slice(-lossesMax))
-    out.u64(stamp).bytes(body);
+  for (const { stamp, body, isByUndo = false } of [...lossesOf(entry), loss].slice(-lossesMax))
+    out.u64(stamp).bytes(body).u8(Number(isByUndo));
   return withUnknownField(entry, field, out.finish());
 }
 
@@ -30,10 +30,19 @@ export function newLosses({ entry, writer, superseded }: Arrival): Omit<Erasure,
   const known = superseded.flatMap(({ encoded }) => lossesOf(decodeEntry(encoded)));
   return declared
     .filter(({ stamp }) => !known.some((each) => each.stamp === stamp))
-    .map(({ stamp, body }) => {
+    .map(({ stamp, body, isByUndo }) => {
       const encoded = encodeEntry({ ...entry, body, epoch: stamp, unknownFields: undefined });
-      return { stamp, entries: [{ writer, stamp, index: 0, hash: zeroHash, encoded }] };
+      return {
+        stamp,
+        entries: [{ writer, stamp, index: Number(isByUndo), hash: zeroHash, encoded }],
+      };
     });
+}
+
+/** Returns who has declared the loss, or undefined for an erasure that is none. */
+export function lossBy({ entries: [row], stamp }: Erasure): "import" | "undo" | undefined {
+  if (row?.stamp !== stamp || decodeEntry(row.encoded).epoch !== stamp) return undefined;
+  return row.index === 1 ? "undo" : "import";
 }
 
 /** True if the erasure has the change of the import with this timestamp. */
@@ -47,7 +56,11 @@ function lossesOf(entry: Entry): Loss[] {
   const content = unknownField(entry, field);
   if (content === undefined) return [];
   const [reader, losses] = [new BinaryReader(content), [] as Loss[]];
-  while (reader.remaining >= 8 + bodyBytes && losses.length < lossesMax)
-    losses.push({ stamp: reader.u64(), body: reader.bytes(bodyBytes) });
+  while (reader.remaining >= 8 + bodyBytes + 1 && losses.length < lossesMax)
+    losses.push({
+      stamp: reader.u64(),
+      body: reader.bytes(bodyBytes),
+      isByUndo: reader.u8() === 1,
+    });
   return losses;
 }
