@@ -18,6 +18,7 @@ const modes: Record<ModeFlag, string> = {
   years: "laptops live through two years; also with --private",
   rot: "disks damage stores, shares, folders, backups and JSON files",
   text: "authors edit one text at the same time, by every road to a merge",
+  untrusted: "laptops meet seldom, beside untrusted servers that may be upgraded, or hostile",
   careless: "users delete, import, roll back and work offline, and must get their values back",
 };
 const combinations = new Set(["--folders --sync", "--private --years"]);
@@ -71,6 +72,7 @@ export const { values } = parseFlags({
     years: { type: "boolean", default: false },
     rot: { type: "boolean", default: false },
     text: { type: "boolean", default: false },
+    untrusted: { type: "boolean", default: false },
     careless: { type: "boolean", default: false },
     absence: { type: "boolean", default: false },
     "stop-at-first": { type: "boolean", default: false },

@@ -16,6 +16,7 @@ import { simulateSync } from "./sync/simulation.ts";
 import { simulateText } from "./text/simulation.ts";
 import { playStory } from "./years/simulation.ts";
 import { drawStory } from "./years/story.ts";
+import { simulateUntrusted } from "./untrusted/simulation.ts";
 
 export type ModeFlag =
   | "absence"
@@ -31,7 +32,8 @@ export type ModeFlag =
   | "years"
   | "rot"
   | "text"
-  | "careless";
+  | "careless"
+  | "untrusted";
 type Mode = Partial<Record<ModeFlag, boolean>> & { readonly nodesMax: number };
 
 export function simulateMode(
@@ -44,6 +46,7 @@ export function simulateMode(
   if (mode.rot) return simulateRot(seed);
   if (mode.text) return Promise.resolve(simulateText(seed, more.print));
   if (mode.careless) return simulateCareless(seed, options);
+  if (mode.untrusted) return simulateUntrusted(seed, options);
   if (mode.years) return playStory(drawStory(seed, mode.private === true), options);
   if (mode.network && isSplitSeed(seed)) return simulateSilentSplits(seed, options);
   if (mode.network) return simulateNetwork(seed, options);

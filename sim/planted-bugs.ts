@@ -13,6 +13,7 @@ import { sharePlants } from "./rot/plants/shares.ts";
 import { storePlants } from "./rot/plants/stores.ts";
 import { textPlants } from "./text/plants.ts";
 import { regressions } from "./years/regressions.ts";
+import { untrustedPlants } from "./untrusted/plants.ts";
 
 const divergence = /^no agreement .*: digests/;
 const lostWrite = /^lost: an acknowledged write/;
@@ -21,6 +22,7 @@ const lostContent = /^1: .* is lost$/;
 export const plants: Readonly<Record<string, Plant>> = {
   ...backupPlants,
   ...carelessPlants,
+  ...untrustedPlants,
   ...folderPlants,
   ...keeperPlants,
   ...lastCopyPlants,

@@ -136,7 +136,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
   kv: ["erasures", "sync"],
   logs: ["erasures"],
   losses: ["sync"],
-  members: ["losses"],
+  members: ["losses", "untrusted"],
   namespaces: [
     "counters",
     "documents",
@@ -166,6 +166,7 @@ const featureLinks: Readonly<Record<string, readonly string[]>> = {
     "services",
     "usage",
   ],
+  untrusted: ["sync"],
   usage: ["files", "folders", "jobs"],
 };
 /** Files directly in these folders put the parts together, and may import them all. */
@@ -337,6 +338,7 @@ const replicatesNothing: Readonly<Record<string, string>> = {
   jobs: "inputs and results are the submitter's files",
   services: "tunnels store nothing",
   trace: "it only asks about batches",
+  untrusted: "what it hands over is the public state",
 };
 
 /** Features with a protocol of their own and neither `dataSets` nor `extendData`. The others write through a state, which answers for them. */

@@ -58,6 +58,8 @@ export type SimNodeParts = {
   readonly quotaBytes?: number;
   /** No history is kept by default. */
   readonly historyLimits?: HistoryLimits;
+  /** While it returns true, a start treats every link as clear, as 0.8.0 does. */
+  readonly isUnguarded?: () => boolean;
   /** A `DiallingNet` by default. */
   readonly createNet?: (parts: NetParts) => SimNet;
 };
@@ -146,6 +148,7 @@ export class SimNode {
       invitation: undefined,
       saveGrant: (grant) => (this.#grant = grant),
     });
+    if (this.#deps.isUnguarded?.()) admission.isClear = () => true;
     const net = createNet({
       log,
       metrics,

@@ -69,6 +69,7 @@ export class Connection {
     }
     const { other } = this;
     this.messagesSent++;
+    if (bytes !== undefined) this.owner.onSend(this.peer, bytes);
     this.#out.send(() => {
       other.clock.whenRunning(() => {
         const facts = bytes === undefined ? "" : ` ${bytes.length} ${checksum(bytes)}`;
@@ -87,6 +88,7 @@ export class Connection {
       return;
     }
     this.messagesSent++;
+    this.owner.onSend(this.peer, bytes);
     const copies =
       (prng.chance(direction.drops) ? 0 : 1) + (prng.chance(direction.duplicates) ? 1 : 0);
     for (let copy = 0; copy < copies; copy++) {

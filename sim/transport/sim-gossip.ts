@@ -76,11 +76,13 @@ export class SimGossip implements PubSub {
   #subscribers(topic: string): PeerId[] {
     return this.#net
       .connected()
+      .filter((peer) => this.#net.allows(peer, topic))
       .filter((peer) => this.#net.netOf(peer)?.gossip.isOn(topic) === true);
   }
 
-  #send(message: Message, peers: readonly PeerId[]): number {
+  #send(message: Message, wanted: readonly PeerId[]): number {
     const { self } = this.#net;
+    const peers = wanted.filter((peer) => this.#net.allows(peer, message.topic));
     for (const peer of peers) {
       const connection = this.#net.to(peer);
       const what = `gossip ${message.topic.slice(message.topic.lastIndexOf("/") + 1)}`;
@@ -92,7 +94,7 @@ export class SimGossip implements PubSub {
   }
 
   #arrive(message: Message, from: PeerId): void {
-    if (!this.#meshes.has(message.topic)) return;
+    if (!this.#meshes.has(message.topic) || !this.#net.allows(from, message.topic)) return;
     const known = this.#seen.get(message.id);
     if (known !== undefined) {
       known.senders.add(from);

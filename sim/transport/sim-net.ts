@@ -3,7 +3,7 @@
  * dialling-net.ts adds that for the simulations of replication, and network/routed-net.ts with the daemon's own decisions.
  */
 import { CoterieError } from "../../src/core/errors.ts";
-import type { FrameChannel, Net, PeerId } from "../../src/core/ports.ts";
+import type { Gate, FrameChannel, Net, PeerId } from "../../src/core/ports.ts";
 import { DenyList } from "../../src/host/net/connections/connection-gater.ts";
 import type { PeerHandler } from "../../src/host/net/connections/connections.ts";
 import type { Prng } from "../engine/prng.ts";
@@ -12,6 +12,14 @@ import type { Connection } from "./sim-connection.ts";
 import { SimGossip } from "./sim-gossip.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
 import type { Wires } from "./wires.ts";
+import { blindProtocols, blindTopics } from "../../src/host/net/blind-list.ts";
+import {
+  probeProtocol,
+  pullProtocol,
+  scopeProtocol,
+  syncProtocol,
+} from "../../src/host/net/protocol-ids.ts";
+import { network } from "../trust.ts";
 
 /** Who listens, by peer id. */
 export type Internet = { readonly wires: Wires; readonly listening: Map<PeerId, SimNet> };
@@ -25,7 +33,16 @@ export type SimNetParts = {
   readonly prng: Prng;
   /** Hears of peers that are kept out from now on. */
   readonly banned: (peer: PeerId, forMs: number) => void;
+  readonly gate?: Gate;
 };
+
+const protocols = {
+  sync: syncProtocol,
+  pull: pullProtocol,
+  probe: probeProtocol,
+  scope: scopeProtocol,
+};
+const onBlindLinks = new Set([...blindProtocols(network), ...blindTopics(network)]);
 
 type ChannelHandler = (channel: FrameChannel) => void;
 
@@ -38,6 +55,9 @@ export class SimNet implements Net {
   isRunning = true;
   /** Lets checks tap each stream of private namespaces. */
   onScopeStream: ChannelHandler = () => {};
+  /** Lets checks tap all that it sends. */
+  onSend: (peer: PeerId, bytes: Uint8Array) => void = () => {};
+  readonly #gate: Gate | undefined;
   readonly #banned: SimNetParts["banned"];
   /** Open connections by peer, the youngest last. */
   readonly #connections = new Map<PeerId, Connection[]>();
@@ -45,7 +65,8 @@ export class SimNet implements Net {
   readonly #handlers = new Map<ChannelKind, ChannelHandler>();
   #onPeer: PeerHandler = () => {};
 
-  constructor({ self, name, clock, prng, internet, banned }: SimNetParts) {
+  constructor({ self, name, clock, prng, internet, banned, gate }: SimNetParts) {
+    this.#gate = gate;
     this.self = self;
     this.name = name;
     this.clock = clock;
@@ -75,6 +96,11 @@ export class SimNet implements Net {
 
   isBanned(peer: PeerId): boolean {
     return this.#bans.has(peer);
+  }
+
+  /** As src/host/net/blind-links.ts, for a protocol or a topic. */
+  allows(peer: PeerId, name: string): boolean {
+    return onBlindLinks.has(name) || this.#gate?.isClear?.(peer) !== false;
   }
 
   /** The way to a peer that is connected. */
@@ -126,6 +152,7 @@ export class SimNet implements Net {
   async #open(kind: ChannelKind, peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
     const connection = this.to(peer);
     if (connection === undefined) throw new CoterieError("UNREACHABLE", "not connected");
+    if (!this.allows(peer, protocols[kind])) throw new CoterieError("REFUSED", "the link is blind");
     return connection.openChannel(kind, signal);
   }
 
@@ -149,7 +176,8 @@ export class SimNet implements Net {
   onInterrupted(_handler: (hasSlept: boolean) => void): void {}
 
   accept(channel: SimChannel): void {
-    const handler = this.#handlers.get(channel.kind);
+    const isAllowed = this.allows(channel.peer, protocols[channel.kind]);
+    const handler = isAllowed ? this.#handlers.get(channel.kind) : undefined;
     if (handler === undefined) channel.abort(new CoterieError("UNREACHABLE", "not ready for it"));
     else handler(channel);
   }

@@ -41,6 +41,8 @@ export type MemberProgress = {
   readonly stallHere?: Reason | undefined;
   /** @internal */
   readonly isKeeper?: true;
+  /** @internal See `DataSet.isDirectoryOnly`. */
+  readonly isDirectoryOnly?: true;
   /** @internal See `DataSet.activityOf`. */
   readonly activity?: string;
 };
@@ -253,6 +255,7 @@ export class DataSync {
         stallThere: exchange?.stallThere,
         stallHere: exchange?.stallHere,
         ...(data.keepers?.includes(peer) && { isKeeper: true }),
+        ...(data.isDirectoryOnly?.(peer) && { isDirectoryOnly: true }),
         ...(activity !== undefined && { activity }),
       };
     });

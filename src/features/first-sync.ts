@@ -20,42 +20,60 @@ const blindWrites: ReadonlySet<RouteName> = new Set([
   "POST /v1/log/{ns}/{key}/lines",
 ]);
 
-/** Routes without a namespace that list what the network has, or choose by a name in it. */
-const networkWide: ReadonlySet<RouteName> = new Set([
-  "GET /v1/export",
-  "POST /v1/import",
+/** Routes without a namespace that list private namespaces, or choose one by its name. */
+const ofDirectory: ReadonlySet<RouteName> = new Set([
   "GET /v1/namespaces",
   "GET /v1/folders",
   "POST /v1/folders/{name}",
   "PUT /v1/folders/{name}",
+  "GET /v1/keepers",
+]);
+
+/** Routes without a namespace that list what else the network has, or choose by a name in it. */
+const networkWide: ReadonlySet<RouteName> = new Set([
+  "GET /v1/export",
+  "POST /v1/import",
   "GET /v1/shares",
   "GET /v1/shares/{name}",
   "DELETE /v1/shares/{name}",
   "GET /v1/services",
   "GET /v1/councils",
   "POST /v1/councils/{council}",
-  "GET /v1/keepers",
 ]);
 
 export const needsFirstSync = ({ name, path }: Route): boolean =>
-  networkWide.has(name) || (path.includes("{ns}") && !blindWrites.has(name));
+  networkWide.has(name) ||
+  ofDirectory.has(name) ||
+  (path.includes("{ns}") && !blindWrites.has(name));
 
 export function afterFirstSync(context: FirstSyncContext, route: Route): Route {
   const { firstSync } = context.node;
   if (!firstSync.isFilling || !needsFirstSync(route)) return route;
-  const handle: Route["handle"] = (request) =>
-    firstSync.isFilling
-      ? untilFilled(context, request.signal).then(() => route.handle(request))
-      : route.handle(request);
+  const handle: Route["handle"] = (request) => {
+    if (!firstSync.isFilling) return route.handle(request);
+    const isPrivate = ofDirectory.has(route.name) || namesOnlyPrivate(request);
+    const isReady = (): boolean => (isPrivate ? firstSync.hasDirectory : !firstSync.isFilling);
+    return until(isReady, context, request.signal).then(() => route.handle(request));
+  };
   return { ...route, handle };
 }
 
-async function untilFilled(context: FirstSyncContext, signal: AbortSignal): Promise<void> {
-  const { clock, net, node } = context;
+/** An untrusted member has all that such a request needs of the public state. */
+function namesOnlyPrivate({ params, query }: Parameters<Route["handle"]>[0]): boolean {
+  const { ns, into, namespaces }: Record<string, unknown> = Object.assign({}, query, params);
+  const names = ns ?? into ?? namespaces;
+  return typeof names === "string" && names.split(",").every((name) => name.startsWith("@"));
+}
+
+async function until(
+  isReady: () => boolean,
+  context: FirstSyncContext,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock } = context;
   const startMs = clock.monotonicMs();
-  while (node.firstSync.isFilling) {
-    const link = net.connected().length > 0 ? "connected" : "alone";
-    if (clock.monotonicMs() - startMs > waitMsMax[link]) {
+  while (!isReady()) {
+    if (clock.monotonicMs() - startMs > waitMsMax[hasSource(context) ? "connected" : "alone"]) {
       const { message, fix } = unfinished(context);
       throw new CoterieError("UNREACHABLE", message, { hint: fix });
     }
@@ -63,10 +81,16 @@ async function untilFilled(context: FirstSyncContext, signal: AbortSignal): Prom
   }
 }
 
-/** A node that is not admitted has an error that says more. */
+function hasSource({ net, node }: FirstSyncContext): boolean {
+  return net.connected().some((peer) => node.isClear(peer) || !node.firstSync.hasDirectory);
+}
+
+/** A node that is not admitted has an error that says more. One that meets only a keeper needs no public keys until they are asked for. */
 export function firstSyncProblems(context: FirstSyncContext): Problem[] {
   const { admission, node } = context;
-  return node.firstSync.isFilling && admission.isAdmitted ? [published(unfinished(context))] : [];
+  const { hasDirectory, isFilling } = node.firstSync;
+  const isPending = isFilling && (!hasDirectory || hasSource(context));
+  return isPending && admission.isAdmitted ? [published(unfinished(context))] : [];
 }
 
 function unfinished(context: FirstSyncContext): Problem {
@@ -74,10 +98,17 @@ function unfinished(context: FirstSyncContext): Problem {
   return warning("FIRST_SYNC_PENDING", `this node has not finished its first sync: ${cause}`, fix);
 }
 
-function causeOf({ admission, net, node, state }: FirstSyncContext): [cause: string, fix: string] {
+function causeOf(context: FirstSyncContext): [cause: string, fix: string] {
+  const { admission, node, state } = context;
   const behindMs = Math.max(...node.clocks.offsets().values());
   if (!admission.isAdmitted) return ["it is not admitted yet", "see why with: coterie status"];
-  if (net.connected().length === 0) {
+  if (!hasSource(context) && node.firstSync.hasDirectory) {
+    return [
+      "it has met only untrusted members, which have no public keys",
+      "run it while a trusted member is online; if all are lost, remove each with: coterie members remove NAME",
+    ];
+  }
+  if (!hasSource(context)) {
     return [
       "no member is reachable",
       "run it while another member is online; if all are lost, save what it has with: coterie backup FILE; then read that with: coterie export --from-backup FILE",

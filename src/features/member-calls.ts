@@ -11,7 +11,11 @@ import type { FeatureContext } from "./feature.ts";
 export type CallContext = Pick<FeatureContext, "clock" | "members" | "net" | "node">;
 
 /** `since` is the first release that answers it, if 0.8.0 does not. */
-export type CallProtocol = { readonly purpose: string; readonly since?: string };
+export type CallProtocol = {
+  readonly purpose: string;
+  readonly since?: string;
+  readonly messageBytesMax?: number;
+};
 
 export const callLimits = {
   messageBytesMax: 128 * 1024,
@@ -28,6 +32,9 @@ export const callFraming: Framing = {
   bytesMax: callLimits.messageBytesMax,
   tooLarge: "the message is too large",
 };
+
+const framingOf = ({ messageBytesMax: bytesMax }: CallProtocol): Framing =>
+  bytesMax === undefined ? callFraming : { ...callFraming, bytesMax };
 
 export function memberCalls(context: CallContext, protocol: CallProtocol): MemberCalls {
   const { clock, net } = context;
@@ -61,7 +68,7 @@ export function memberCalls(context: CallContext, protocol: CallProtocol): Membe
       return net.bulk.on(protocol.purpose, {
         channelsMax: callLimits.servedMax,
         channelsPerPeerMax: 2 * callLimits.callsPerPeerMax,
-        handle: (channel) => void respond(context, channel, paced),
+        handle: (channel) => void respond(context, channel, paced, framingOf(protocol)),
       });
     },
   };
@@ -69,14 +76,15 @@ export function memberCalls(context: CallContext, protocol: CallProtocol): Membe
 
 async function exchange(
   { members, net }: CallContext,
-  { purpose, since }: CallProtocol,
+  protocol: CallProtocol,
   { peer, request, signal }: { peer: PeerId; request: Uint8Array; signal: AbortSignal },
 ): Promise<Uint8Array> {
+  const [{ purpose, since }, framing] = [protocol, framingOf(protocol)];
   const channel = await net.bulk.open(peer, purpose, signal, "libp2p");
   try {
     // a failed write also fails the read, which has the member's reason
-    sendMessage(channel, request).catch(() => undefined);
-    return await raceSignal(readMessage(channel), signal);
+    sendMessage(channel, request, framing).catch(() => undefined);
+    return await raceSignal(readMessage(channel, framing), signal);
   } catch (thrown) {
     const error = toCoterieError(thrown);
     channel.abort(error);
@@ -90,6 +98,7 @@ async function respond(
   context: CallContext,
   channel: BulkChannel,
   handler: MemberCalls["call"],
+  framing: Framing,
 ): Promise<void> {
   const { clock } = context;
   const { peer } = channel;
@@ -98,7 +107,8 @@ async function respond(
   const late = (): void => channel.abort(new CoterieError("TIMEOUT", "the call took too long"));
   channel.onClose(clock.after(callLimits.callMsMax, late));
   try {
-    await sendMessage(channel, await handler(peer, await readMessage(channel), closed.signal));
+    const answer = await handler(peer, await readMessage(channel, framing), closed.signal);
+    await sendMessage(channel, answer, framing);
   } catch (thrown) {
     abortCall(context, channel, thrown);
   }
@@ -116,14 +126,18 @@ export function abortCall(
   channel.abort(error);
 }
 
-async function sendMessage(channel: BulkChannel, message: Uint8Array): Promise<void> {
-  await channel.write(encodeFrame(message, callFraming));
+async function sendMessage(
+  channel: BulkChannel,
+  message: Uint8Array,
+  framing: Framing,
+): Promise<void> {
+  await channel.write(encodeFrame(message, framing));
   await channel.end();
 }
 
 /** It does not wait for the end of the channel, which a caller sends a round trip later. */
-async function readMessage(channel: BulkChannel): Promise<Uint8Array> {
-  const messages = readFrames(channel, callFraming);
+async function readMessage(channel: BulkChannel, framing: Framing): Promise<Uint8Array> {
+  const messages = readFrames(channel, framing);
   try {
     return await nextMessage(messages);
   } finally {

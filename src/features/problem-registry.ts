@@ -617,11 +617,29 @@ export const problemRegistry = {
     meaning: "The tokens of web applications cannot be read.",
     fix: "Repair or remove `tokens.json` in the data directory, then restart the daemon.",
   },
+  UNTRUSTED_CAN_READ: {
+    severity: "warning",
+    meaning:
+      "A trusted member runs a release before 0.9.0, which gives untrusted members all public keys, shares and events.",
+    fix: "Upgrade that member, or remove it if it is gone for good.",
+  },
   UNTRUSTED_CAN_WRITE: {
     severity: "warning",
     meaning:
       "An untrusted member also has a grant without that mark, for example because an admin on a release before 0.8.0 replaced its tags. Members accept its writes to public namespaces.",
     fix: "Remove the member, run `coterie leave` on it, and let it join again with a ticket from `coterie invite --untrusted`.",
+  },
+  UNTRUSTED_HAS_DATA: {
+    severity: "warning",
+    meaning:
+      "An untrusted member still has user data from 0.8.0. It erases its public keys once it is upgraded and a trusted member has taken them.",
+    fix: "Upgrade it, and start a trusted member. `coterie network erase-leftovers` there gives the keys up at once, and `coterie namespace purge` a private copy.",
+  },
+  UNTRUSTED_RULE: {
+    severity: "warning",
+    meaning:
+      "A rule for jobs or for a private namespace names an untrusted member, or one of its tags. It has no effect for that member.",
+    fix: "Deny that member the namespace, or lend to other members.",
   },
   VALUES_DROPPED: {
     severity: "warning",

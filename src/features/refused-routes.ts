@@ -22,6 +22,15 @@ const offers: Readonly<Record<RouteName, string>> = {
 const untrustedActions: Readonly<Record<RouteName, string>> = {
   ...offers,
   "PUT /v1/files/{what}/pin": "keep copies of shares",
+  "GET /v1/shares": "read shares",
+  "GET /v1/shares/{name}": "read shares",
+  "GET /v1/files/{what}": "read shares",
+  "GET /v1/files/{what}/car": "read shares",
+  "GET /v1/files/{what}/entries": "read shares",
+  "POST /v1/files/{what}/get": "read shares",
+  "GET /v1/events/{topic}": "receive events",
+  "POST /v1/jobs": "submit jobs",
+  "PUT /v1/lending": "run jobs",
   "PUT /v1/schedules/{name}": "run schedules",
   "POST /v1/network/recover": "become an owner",
 };

@@ -21,11 +21,13 @@ type FirstSyncDeps = {
 };
 
 const rowKey = metaKey("first-sync/1");
-const rows = { filling: 0, done: 1 } as const;
+/** The row has the position in this list. `directory`: it has met only untrusted members, which have no user data. */
+const stages = ["filling", "done", "directory"] as const;
+type Stage = (typeof stages)[number];
 
 export class FirstSync {
   readonly #deps: FirstSyncDeps;
-  #isFilling: boolean;
+  #stage: Stage;
   /** Members that are filling too, and whose entries have all arrived. */
   readonly #drained = new Set<PeerId>();
   /** The time on this node's clock from which sessions cover what a neighbour with a later clock had when they met. */
@@ -35,42 +37,59 @@ export class FirstSync {
     this.#deps = deps;
     const row = deps.store.get(rowKey)?.[0];
     const isNew = deps.hasJoined === true && readRecency(deps.store).lastSync === "never";
-    this.#isFilling = row === undefined ? isNew : row === rows.filling;
+    this.#stage = stages[row ?? Number(!isNew)] ?? "done";
     // The recency cannot stand in for this row, since it also moves when two newcomers agree.
-    if (row === undefined && isNew) putWithNext(deps.store, rowKey, Uint8Array.of(rows.filling));
-    if (this.#isFilling) deps.admission?.roster.onChange(() => this.#finishIfDrained());
+    if (row === undefined && isNew) putWithNext(deps.store, rowKey, Uint8Array.of(0));
+    if (this.isFilling) deps.admission?.roster.onChange(() => this.#finishIfDrained());
   }
 
   get isFilling(): boolean {
-    return this.#isFilling;
+    return this.#stage !== "done";
+  }
+
+  /** True once it knows the members, and the policies of all private namespaces. */
+  get hasDirectory(): boolean {
+    return this.#stage !== "filling";
   }
 
   /** `behindMs` is how far this node's clock is behind the peer's. A session leaves out what is ahead of the slower one. */
   onSessionEnded(report: SessionReport, behindMs: number): void {
-    if (!this.#isFilling || !report.complete) return;
+    if (!this.isFilling || !report.complete) return;
+    const { admission, clock, net } = this.#deps;
     if (behindMs > limits.futureToleranceMs) {
-      const wallMs = this.#deps.clock.wallMs();
-      this.#coveredFromMs ??= wallMs + behindMs - limits.futureToleranceMs;
-      if (wallMs < this.#coveredFromMs) return;
+      this.#coveredFromMs ??= clock.wallMs() + behindMs - limits.futureToleranceMs;
+      if (clock.wallMs() < this.#coveredFromMs) return;
     }
-    if (report.isPeerFilling !== true) return this.#finish();
+    const isUntrusted = (peer: PeerId): boolean => admission?.roster.isUntrusted(peer) === true;
+    if (report.isPeerFilling !== true) {
+      if (isUntrusted(net.self) || !isUntrusted(report.peer)) return this.finish();
+      this.#advance("directory");
+    }
     this.#drained.add(report.peer);
     this.#finishIfDrained();
+  }
+
+  finish(): void {
+    this.#advance("done");
   }
 
   /** Ends the wait if no member is left that could have more, as after the others were lost and removed. */
   #finishIfDrained(): void {
     const { admission, net } = this.#deps;
-    if (!this.#isFilling || !admission?.isAdmitted) return;
-    const members = [...admission.roster.standings.byKey.values()].flatMap((standing) =>
+    if (!this.isFilling || !admission?.isAdmitted) return;
+    const { roster } = admission;
+    const members = [...roster.standings.byKey.values()].flatMap((standing) =>
       standing.kind === "member" ? peerIdOf(standing.grant.subject) : [],
     );
-    if (members.every((peer) => peer === net.self || this.#drained.has(peer))) this.#finish();
+    const isDrained = (peer: PeerId): boolean =>
+      this.#drained.has(peer) || (this.hasDirectory && roster.isUntrusted(peer));
+    if (members.every((peer) => peer === net.self || isDrained(peer))) this.finish();
   }
 
-  #finish(): void {
-    this.#isFilling = false;
-    const row = Uint8Array.of(rows.done);
+  #advance(stage: Stage): void {
+    if (stage === this.#stage) return;
+    this.#stage = stage;
+    const row = Uint8Array.of(stages.indexOf(stage));
     unlessReadOnly(() => this.#deps.store.transaction((tx) => tx.put(rowKey, row)));
   }
 }

@@ -59,11 +59,9 @@ export type CatchUp = {
 };
 
 /** What a session asks about old entries. Scopes answer in their own way, see scopes/scope-deletions.ts. */
-export type SessionRecency = Omit<Recency, "stop" | "isOutdated" | "outdatedSince">;
+export type SessionRecency = Omit<Recency, "stop" | "isOutdated" | "outdatedSince" | "sieveOfOld">;
 
 type RecencyDeps = ObsoleteDeps & {
-  /** An untrusted peer may not delete, so its version vector must not make this node presume a deletion either. */
-  readonly isUntrusted?: (peer: PeerId) => boolean;
   readonly collector: Pick<DeletionCollector, "follow">;
   readonly gracePeriodMs: () => number;
   readonly onCommitResult: (error: CoterieError | undefined) => void;
@@ -155,7 +153,7 @@ export class Recency {
 
   /** Returns undefined unless this node may have missed deletions that the peer has collected. */
   catchUp(peer: PeerId, theirs: PeerRecency, wallMs: number): CatchUp | undefined {
-    if (!this.#isBehind(theirs, wallMs) || this.#deps.isUntrusted?.(peer)) return undefined;
+    if (!this.#isBehind(theirs, wallMs)) return undefined;
     const { lastSync } = this.#own;
     return {
       find: (shard, items) => this.#obsolete.find(shard, items, theirs, lastSync),
@@ -166,6 +164,12 @@ export class Recency {
   /** See `ObsoleteEntries.sieve`. */
   sieve(peer: PeerId, theirs: StateRecency): Sieve {
     return this.#obsolete.sieve(peer, decodeLastSync(theirs.equalMs));
+  }
+
+  /** As `sieve`, for entries of unknown age. A new node that takes those in may have missed their deletions too. */
+  sieveOfOld(peer: PeerId): Sieve {
+    if (this.#own.lastSync === "never") this.#save({ lastSync: "unknown" });
+    return this.#obsolete.sieve(peer, "unknown");
   }
 
   /** Read this before the states are compared; `onEqual` needs it. */
@@ -180,8 +184,7 @@ export class Recency {
     const saved = readRecency(store);
     const own = (this.#own = this.#afterEqual(theirs, compared, wallMs));
     this.#tryWrite(() => {
-      const isBelieved = this.#deps.isUntrusted?.(peer) !== true;
-      this.#versions.merge(isBelieved ? theirs.versions : [], compared.stamp);
+      this.#versions.merge(theirs.versions, compared.stamp);
       if (theirs.isWhole) this.#exchange.onWholeVector(wallMs);
       const isNews = noteConfirmation(store, peer, compared, gracePeriodMs());
       const unsavedMs = encodeLastSync(own.lastSync) - encodeLastSync(saved.lastSync);

@@ -31,6 +31,8 @@ export type SyncRunnerDeps = {
   readonly replica: Replica;
   readonly store: Pick<Store, "congestion">;
   readonly state?: Pick<State, "flushSigned">;
+  /** Each frame waits for this before it is sent. */
+  readonly beforeFrame?: () => Promise<void>;
   readonly verifyInPool?: AsyncVerifier;
   readonly syncIntervalMs: () => number;
   readonly recentlyHeard: SessionContext["recentlyHeard"];
@@ -268,7 +270,9 @@ export class SyncRunner {
     const channel = this.#channels.get(session);
     if (channel === undefined) return;
     const previous = this.#lastSends.get(session) ?? Promise.resolve();
-    const flushed = bundlesIn(frame).length > 0 ? this.#deps.state?.flushSigned() : undefined;
+    const { beforeFrame, state } = this.#deps;
+    const signed = bundlesIn(frame).length > 0 ? state?.flushSigned() : undefined;
+    const flushed = beforeFrame ? Promise.all([signed, beforeFrame()]) : signed;
     const ready = flushed === undefined ? previous : Promise.all([previous, flushed]);
     const sent = ready.then(() => channel.send(frame));
     this.#lastSends.set(session, sent);

@@ -24,7 +24,7 @@
  *  - Nothing comes back. A witness that held the deletion still has it, or its proof (case 3). Case 8 covers those that only learned
  *    the outcome, such as new members, and deletions that have left the archive.
  *  - A hostile member gains nothing. Any member may sign the deletions that a witness signs, and only an outdated holder drops an
- *    entry without one. An untrusted member may sign none, so nobody believes its version vector (recency.ts).
+ *    entry without one. An untrusted member may sign none, so no session with it has a version vector (directory/).
  */
 import { limits } from "../core/limits.ts";
 import { joinContexts } from "../state/deletions/deletion-archive.ts";

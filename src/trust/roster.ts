@@ -178,6 +178,14 @@ export class Roster {
     return this.standingOf(peer)?.kind === "member";
   }
 
+  /** @internal The current ones. */
+  untrustedMembers(): PeerId[] {
+    if (!this.#knowsUntrusted) return [];
+    return [...this.standings.byKey.values()].flatMap((standing) =>
+      standing.kind === "member" && standing.isUntrusted ? peerIdOf(standing.grant.subject) : [],
+    );
+  }
+
   /** @internal True if the peer was invited as untrusted. A removal does not end that. */
   isUntrusted(peer: PeerId): boolean {
     const standing = this.#knowsUntrusted ? this.standingOf(peer) : undefined;

@@ -198,6 +198,9 @@ const uses: Record<string, () => Promise<void>> = {
     await expectOnOther("status --json", /PROTECTION_ENDED/);
     await expectOnOther("dismiss --json", /@brief/);
   },
+  async untrusted() {
+    await expect(one("network erase-leftovers --yes")).rejects.toThrow("is a trusted member");
+  },
   async "member-health"() {
     await expectOnOther("status --all", /^one\b/m);
   },

@@ -7,11 +7,15 @@ import { memoryStore } from "../support/memory-store.ts";
 const keys = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte));
 const [self, ann, bob] = keys.map((key) => peerIdOf(key));
 
-function newcomer() {
+function newcomer(untrusted: readonly unknown[] = []) {
   const store = memoryStore();
   const byKey = new Map(keys.map((subject, at) => [at, { kind: "member", grant: { subject } }]));
   const listeners: (() => void)[] = [];
-  const roster = { standings: { byKey }, onChange: (one: () => void) => listeners.push(one) };
+  const roster = {
+    standings: { byKey },
+    onChange: (one: () => void) => listeners.push(one),
+    isUntrusted: (peer: string) => untrusted.includes(peer),
+  };
   const world = { wallMs: 0, admission: { isAdmitted: true, roster } };
   const clock = { wallMs: () => world.wallMs };
   const start = (hasJoined = true) =>
@@ -75,4 +79,22 @@ test("a slow clock delays the end until sessions cover what the member had when 
     return firstSync.isFilling;
   };
   expect([0, 119_999, 120_000].map(isFillingAt)).toEqual([true, true, false]);
+});
+
+test("an untrusted member gives a newcomer only the directory, which is all once the others are removed", () => {
+  const { remove, start } = newcomer([ann]);
+  const firstSync = start();
+  firstSync.onSessionEnded(session({ isPeerFilling: true }), 0);
+  expect(firstSync.hasDirectory).toBe(false);
+  firstSync.onSessionEnded(session(), 0);
+  const restarted = start();
+  expect([restarted.hasDirectory, restarted.isFilling]).toEqual([true, true]);
+  remove(2);
+  expect(restarted.isFilling).toBe(false);
+});
+
+test("the directory is all that an untrusted newcomer waits for", () => {
+  const firstSync = newcomer([self, ann]).start();
+  firstSync.onSessionEnded(session(), 0);
+  expect(firstSync.isFilling).toBe(false);
 });

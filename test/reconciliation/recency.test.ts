@@ -81,7 +81,6 @@ function newPeer(name: string, equalMs = 0, known = 0) {
       saved.push(...dropped.map(({ entry }) => entry.key));
     },
     reconcile: () => {},
-    isUntrusted: (peer) => peer === "untrusted",
     gracePeriodMs: () => limits.gracePeriodMs,
     onCommitResult: (error) => expect(error).toBeUndefined(),
   });
@@ -192,18 +191,6 @@ test.each(["opened", "accepted"])(
     await expectReturn(away, newcomer);
   },
 );
-
-test("an untrusted peer's version vector drops no value, and is not passed on", async () => {
-  const { stayed, away } = afterAbsence(20);
-  const untrusted = { ...stayed, name: "untrusted" };
-  const newcomer = newPeer("newcomer");
-  session(newcomer, untrusted);
-  expect(newcomer.state.valueCount("default")).toBe(1);
-  expect(unknownTo(newcomer, writers.slice(1, 20))).toBe(19);
-  stayed.disk.isFull = true; // So it signs no deletion.
-  await sessions(3, away, untrusted);
-  expect(away.state.valueCount("default")).toBe(22);
-});
 
 slowTest("a node that has returned has the versions of all 10,000 writers", () => {
   const returned = newPeer("returned", wallMs);

@@ -186,5 +186,6 @@ export const promisedOptions: Readonly<
   "DELETE /v1/folders/{name}": ["dryRun"],
   "DELETE /v1/keepers/{name}/members/{member}": ["dryRun"],
   "DELETE /v1/notices": ["dryRun"],
+  "DELETE /v1/network/leftovers": ["dryRun"],
   "POST /v1/councils/{council}/recover": ["dryRun"],
 };

@@ -17,6 +17,7 @@ export function importCommand(command: Command): void {
       "Writes each key in the file, and skips those that are unchanged. Logs and sets get the items that they lack. No key is deleted, and importing a file again creates no duplicates, so an interrupted import can be run again. What it replaces stays in the history, and status names the values that were newer than the file.\n\nA private namespace must exist here before its lines can be imported. Refused lines are counted, and the first errors are shown. The exit code is 5 if only a part of the file was imported.",
     )
     .argument("<file>", "a file written by coterie export; - reads stdin")
+    .option("--into <namespace>", "write the one namespace of -n to this one")
     .examples(
       "coterie import all.jsonl",
       "coterie import all.jsonl --namespace app --prefix config/",
@@ -29,14 +30,16 @@ export function importCommand(command: Command): void {
 async function importState(
   call: CommandContext,
   file: string,
-  options: SelectionOptions & AgeOptions,
+  options: SelectionOptions & AgeOptions & { readonly into?: string },
 ): Promise<void> {
   const { client, out, io } = call;
   const name = file === "-" ? "stdin" : file;
   const startedAt = performance.now();
   const chunks = asUtf8(readChunks(file, io.stdin));
   const body = await openExport(chunks, decryptionOf(io, name, options));
-  const input = { type: "application/x-ndjson", body, query: queryOf(options) };
+  const { into } = options;
+  const query = { ...queryOf(options), ...(into !== undefined && { into }) };
+  const input = { type: "application/x-ndjson", body, query };
   const reports = client.stream("POST /v1/import", input);
   const last = await new ProgressLine(io.stderr).follow(reports, countsText);
   if (last?.done !== true) {

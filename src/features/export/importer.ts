@@ -51,8 +51,9 @@ export class Importer {
       if (line.kind === "header") await this.#begin(line);
       else if (line.kind === "end") this.#end(line.entries);
       else if (this.#isSelected(line.namespace, line.item)) {
-        if (!this.#writer.fits(line.namespace, line.item)) await this.#writer.flush();
-        this.#writer.add(this.#line, bytes!.length, line.namespace, line.item);
+        const { into = line.namespace } = this.#selection;
+        if (!this.#writer.fits(into, line.item)) await this.#writer.flush();
+        this.#writer.add(this.#line, bytes!.length, into, line.item);
       } else this.#report.skipped++;
     }
   }

@@ -51,7 +51,15 @@ export function exportRoutes(
     }),
     defineRoute("POST /v1/import", {
       summary: "Write what differs from an export; responds with progress while it reads",
-      query: SelectionQuery,
+      query: Type.Object(
+        {
+          ...SelectionQuery.properties,
+          into: Type.Optional(
+            Type.String({ description: "write the one selected namespace here" }),
+          ),
+        },
+        { additionalProperties: false },
+      ),
       body: { as: "stream", types: [ndjson] },
       response: { as: "lines", schema: ImportReport },
       handle: async ({ query, body, signal }) => {

@@ -10,6 +10,8 @@ export type Selection = {
   readonly namespaces: readonly string[] | undefined;
   readonly types: readonly ItemType[];
   readonly prefix: string;
+  /** Where an import writes its one namespace. */
+  readonly into?: string | undefined;
 };
 
 /** The lists are separated by commas. */
@@ -17,12 +19,20 @@ export type SelectionQuery = {
   readonly namespaces?: string;
   readonly types?: string;
   readonly prefix?: string;
+  readonly into?: string;
 };
 
 /** Throws `BAD_NAMESPACE` or `BAD_REQUEST`. */
-export function selectionOf({ namespaces, types, prefix = "" }: SelectionQuery): Selection {
+export function selectionOf({ namespaces, types, prefix = "", into }: SelectionQuery): Selection {
   const names = namespaces === undefined ? undefined : [...new Set(namespaces.split(","))];
-  const invalid = names?.find((name) => !isNamespace(name) && !parsePrivateName(name));
+  if (into !== undefined && names?.length !== 1) {
+    throw new CoterieError("BAD_REQUEST", "only one namespace can be imported into another", {
+      hint: "name it with: --namespace NAME",
+    });
+  }
+  const invalid = names
+    ?.concat(into ?? [])
+    .find((name) => !isNamespace(name) && !parsePrivateName(name));
   if (invalid !== undefined) {
     throw new CoterieError("BAD_NAMESPACE", `${JSON.stringify(invalid)} is not a namespace`, {
       hint: "use lower-case letters, digits and inner hyphens, after @ for a private one",
@@ -35,5 +45,10 @@ export function selectionOf({ namespaces, types, prefix = "" }: SelectionQuery):
       hint: `use ${itemTypes.join(", ")}`,
     });
   }
-  return { namespaces: names, types: itemTypes.filter((type) => wanted.includes(type)), prefix };
+  return {
+    namespaces: names,
+    types: itemTypes.filter((type) => wanted.includes(type)),
+    prefix,
+    into,
+  };
 }

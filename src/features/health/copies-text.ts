@@ -37,7 +37,9 @@ const stateTexts = {
   unconfirmed: "unconfirmed",
 } as const;
 
-export function standingText({ state, lacks }: MemberStanding): string {
+export function standingText({ gets, state, lacks }: MemberStanding): string {
+  if (gets === "directory") return "directory only";
+  if (gets === "sealed" && state === "complete") return "has its sealed copies";
   const total = state === "behind" ? totalText(lacks) : "";
   return total === "" ? stateTexts[state] : `lacks ${total}`;
 }

@@ -13,6 +13,8 @@ export type ComparedMember = {
   readonly isDown: boolean;
   /** Audits look one way. This is true unless reconciliation has found that this node lacks nothing either. */
   readonly mayDiffer: boolean;
+  /** True if it or this node is untrusted. */
+  readonly isBlind?: boolean;
 };
 
 type Holding = HolderReport & { readonly data: DataReport };
@@ -31,10 +33,23 @@ export function summarizeCopies(
     incoming: reports.flatMap((data) => partOf(data, data.incoming)),
     members: members.map((member) => {
       const held = holdings.get(member.peer) ?? [];
-      const lacks = held.flatMap((holding) => partOf(holding.data, lackOf(holding)));
-      return { peerId: member.peer, name: member.name, state: stateOf(member, held), lacks };
+      return member.isBlind ? blindStanding(member, held) : standingOf(member, held);
     }),
   };
+}
+
+function standingOf(member: ComparedMember, held: readonly Holding[]): MemberStanding {
+  const lacks = held.flatMap((holding) => partOf(holding.data, lackOf(holding)));
+  return { peerId: member.peer, name: member.name, state: stateOf(member, held), lacks };
+}
+
+/** Such a member neither lacks nor agrees about the public state. Only its sealed copies can be behind. */
+function blindStanding(member: ComparedMember, held: readonly Holding[]): MemberStanding {
+  const sealed = held.filter(({ data }) => data.kind !== "state");
+  const standing = standingOf({ ...member, mayDiffer: true }, sealed);
+  if (sealed.length > 0) return { ...standing, gets: "sealed" };
+  const isCurrent = member.isNeighbour && !member.mayDiffer;
+  return { ...standing, state: isCurrent ? "complete" : "unconfirmed", gets: "directory" };
 }
 
 function partOf({ kind, name }: DataReport, amount: Lack): DataPart[] {

@@ -45,6 +45,7 @@ export type NodeFacts = {
   /** Why this node is not a member; undefined if it is one. */
   readonly refusal: Pick<HealthProblem, "message" | "hint"> | undefined;
   readonly writable: boolean;
+  readonly isUntrusted?: boolean;
   readonly clock: { readonly offsetMs: number | null; readonly neighbours: number };
   readonly quotaProblems: readonly string[];
   /** Those that are not offline. */
@@ -309,28 +310,32 @@ function agreement(facts: HealthFacts): string {
 }
 
 /** `own` says why this node agrees with nobody. */
-function knownAgreement(
-  { others, offline, copies }: HealthFacts,
-  own: readonly string[],
-): string[] {
-  const total = others.length + offline + 1;
+function knownAgreement(facts: HealthFacts, own: readonly string[]): string[] {
+  const { others, offline, copies } = facts;
   const alive = others.filter(({ status }) => status === "alive");
-  const states = new Map(copies.members.map(({ peerId, state }) => [peerId, state]));
-  const those = (state: MemberStanding["state"]): OtherMember[] =>
-    alive.filter((member) => !isOutOfSync(member) && states.get(member.peer) === state);
-  const [agreeing, behind] = [those("inSync").length, those("behind")];
-  const living = `${share(alive.length + 1, total)} ${alive.length === 0 ? "is" : "are"} alive`;
+  const living = `${share(alive.length + 1, others.length + offline + 1)} ${alive.length === 0 ? "is" : "are"} alive`;
+  if (facts.isUntrusted) return [living, "this node is untrusted, and compares no user data"];
   if (own.length > 0) return [living, ...own];
+  const standings = new Map(copies.members.map((standing) => [standing.peerId, standing]));
+  const those = (state: MemberStanding["state"]): OtherMember[] =>
+    alive.filter((member) => !isOutOfSync(member) && standings.get(member.peer)?.state === state);
+  const [agreeing, behind] = [those("inSync").length, those("behind")];
   const rest = clauseOf(behind, ["is behind", "are behind"]);
-  const isKnown = agreeing + behind.length + alive.filter(isOutOfSync).length === alive.length;
-  if (isKnown) return [`${share(agreeing + 1, total)} agree`, ...rest];
+  const trusted = alive.filter(({ peer }) => standings.get(peer)?.gets === undefined);
+  const untrusted = copies.members.filter(({ gets }) => gets !== undefined).length;
+  if (untrusted > 0 && trusted.length === 0)
+    return [living, "no trusted one is there to compare with", ...rest];
+  const differing = trusted.filter((member) => behind.includes(member) || isOutOfSync(member));
+  const total = others.length + offline + 1 - untrusted;
+  const agreed = share(agreeing + 1, total, untrusted > 0 ? "trusted member" : "member");
+  if (agreeing + differing.length === trusted.length) return [`${agreed} agree`, ...rest];
   if (agreeing > 0) return [`${living}, ${agreeing + 1} are known to agree`, ...rest];
   return rest.length > 0 ? [living, ...rest] : [`${living}, not compared yet`];
 }
 
-function share(count: number, total: number): string {
-  if (count < total) return `${count} of ${plural(total, "member")}`;
-  return total === 2 ? "both members" : `all ${total} members`;
+function share(count: number, total: number, noun = "member"): string {
+  if (count < total) return `${count} of ${plural(total, noun)}`;
+  return total === 2 ? `both ${noun}s` : `all ${total} ${noun}s`;
 }
 
 function isAlone(others: readonly OtherMember[]): boolean {

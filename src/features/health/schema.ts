@@ -46,6 +46,12 @@ const MemberStanding = Type.Object({
     description: "complete: it lacks nothing, but this node may",
   }),
   lacks: Type.Array(DataPart, { description: "what it has not confirmed" }),
+  gets: Type.Optional(
+    Type.Enum(["directory", "sealed"], {
+      description:
+        "set if it or this node is untrusted: only the directory passes, or sealed copies too",
+    }),
+  ),
 });
 export type MemberStanding = Static<typeof MemberStanding>;
 

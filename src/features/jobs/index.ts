@@ -169,7 +169,13 @@ const seeDetails = "coterie lend shows the details";
 function problemsOf(lending: Lending, { problem }: LocalWorker): Problem[] {
   if (lending.problem !== undefined)
     return [warning("JOBS_UNAVAILABLE", lending.problem, lendAgain)];
-  const { settings } = lending;
+  const { namedInVain, settings } = lending;
+  if (namedInVain !== undefined) {
+    const message = `${namedInVain} is untrusted, so it neither runs nor submits jobs, whatever this node lends`;
+    const fix =
+      "name only trusted members with: coterie lend --to MEMBER; or run: coterie lend --off";
+    return [warning("UNTRUSTED_RULE", message, fix)];
+  }
   // An owner who allows jobs without a sandbox knows that there is none.
   if (settings === undefined || problem === null || settings.unsandboxed.length > 0) return [];
   return [warning("JOBS_UNAVAILABLE", `jobs cannot run here: ${problem}`, seeDetails)];

@@ -24,8 +24,10 @@ export class Lenders {
 
   /** Members that are there and have not withdrawn it. */
   list(): PeerId[] {
-    const { members } = this.#context;
-    return [...this.#peers].filter((peer) => members.isPresent(peer) && !members.isHidden(peer));
+    const { members, node } = this.#context;
+    return [...this.#peers].filter(
+      (peer) => members.isPresent(peer) && !members.isHidden(peer) && node.isClear(peer),
+    );
   }
 
   /** Says whether this node accepts jobs. A failed write is repeated at the next call. */

@@ -280,9 +280,8 @@ function notRecovered(
   if (failure === undefined)
     return new CoterieError("NOT_FOUND", message, { hint: "restore a member's backup instead" });
   if (failure.code === "formerWriter") {
-    const signer = quote(memberName(context, status.formerWriter!));
     return new CoterieError("REFUSED", message, {
-      hint: `it is untrusted; to take its changes anyway, first run: coterie namespace allow ${quote(`@${policy.genesis.name}`)} ${signer} --write`,
+      hint: `${memberName(context, status.formerWriter!)} is untrusted, so its changes are not taken; restore a member's backup instead`,
     });
   }
   if (failure.code !== "notSealed")

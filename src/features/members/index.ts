@@ -7,7 +7,6 @@ import { invitationRoutes } from "./invitations.ts";
 import { rankRoutes } from "./ranks.ts";
 import { isRootKeyHere, recoveryRoutes, refusesRootKey } from "./recovery.ts";
 import { memberRoutes } from "./routes.ts";
-import { untrustedProblems } from "./untrusted.ts";
 
 export const feature: Feature = {
   name: "members",
@@ -20,7 +19,6 @@ export const feature: Feature = {
       ...recoveryRoutes(context),
       ...faultRoutes(context),
     ],
-    problems: () => untrustedProblems(context),
     checks: async () => [checkMembership(context), checkOwners(context)],
   }),
 };

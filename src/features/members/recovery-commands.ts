@@ -3,6 +3,7 @@ import type { CommandContext } from "../../cli/context.ts";
 import { changedMeanwhile, readSecret } from "../../cli/input.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { askRootKey } from "./root-key-prompt.ts";
+import { eraseLeftoversCommand } from "../untrusted/erase-command.ts";
 
 export function networkCommands(command: Command): void {
   command
@@ -22,6 +23,7 @@ export function networkCommands(command: Command): void {
     )
     .examples("coterie network recover")
     .run(recover);
+  eraseLeftoversCommand(command.command("erase-leftovers"));
 }
 
 async function showRootKey(

@@ -45,12 +45,18 @@ export class ServiceBindings {
 
   /** Binds the forwarded ones of these names as soon as that is possible, and releases those that are no longer needed. */
   update(names: Iterable<string>): void {
-    const { registry, save } = this.#deps;
+    const { save } = this.#deps;
     const forwarded = this.#deps.forwarded();
     for (const name of names) {
       if (forwarded.has(name)) this.use({ name });
-      else if (registry.claims(name).length === 0 && this.#bound.delete(name)) save();
+      else if (this.#isUnprovided(name) && this.#bound.delete(name)) save();
     }
+  }
+
+  /** An untrusted member knows only the services that were offered to it since its start. */
+  #isUnprovided(name: string): boolean {
+    const { members, net, registry } = this.#deps;
+    return registry.claims(name).length === 0 && !members.isUntrusted(net.self);
   }
 
   /** Binds the name unless it is bound, ambiguous or without providers. */

@@ -255,7 +255,9 @@ export class TunnelServer {
   #refusalFor(known: RunningService | undefined, peer: PeerId): Refusal | undefined {
     if (this.#stopping) return "draining";
     if (known === undefined) return "unknown";
-    if (!isAllowed(known.service.allow, peer, this.#deps)) return "forbidden";
+    // An untrusted member must not find other services by guessing their names.
+    if (!isAllowed(known.service.allow, peer, this.#deps))
+      return this.#deps.members.isUntrusted(peer) ? "unknown" : "forbidden";
     if (!known.health.accepts) return "unhealthy";
     const open = [...known.open].filter((tunnel) => tunnel.peer === peer).length;
     return open < serviceLimits.tunnelsPerServiceMax ? undefined : "busy";

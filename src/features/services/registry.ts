@@ -119,6 +119,16 @@ export class ServiceRegistry {
     return new Map(this.#byMember.get(this.#context.net.self));
   }
 
+  /** Replaces a provider's records on an untrusted member, which gets them by offers.ts. */
+  setOffered(peer: PeerId, records: ReadonlyMap<string, ServiceRecord>): void {
+    const names = [...(this.#byMember.get(peer)?.keys() ?? []), ...records.keys()];
+    for (const service of names.filter(isServiceName)) {
+      setRecord(this.#byService, service, peer, records.get(service));
+      setRecord(this.#byMember, peer, service, records.get(service));
+    }
+    this.#notify(new Set(names));
+  }
+
   /** Updates the records with these keys. */
   #read(keys: Iterable<string>): void {
     const changed = new Set<string>();

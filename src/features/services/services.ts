@@ -6,7 +6,7 @@ import { isPeerId } from "../../core/ids.ts";
 import { normalizeName } from "../../core/names.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
-import { resolveAllowRule } from "../../membership/access.ts";
+import { isAllowed, resolveAllowRule } from "../../membership/access.ts";
 import { isWorking } from "./availability.ts";
 import { ServiceBindings } from "./bindings.ts";
 import { Connector } from "./connector.ts";
@@ -38,6 +38,8 @@ import {
   splitSelection,
 } from "./selection.ts";
 import { type TunnelChannel, tunnelPurpose } from "./tunnel.ts";
+import { ServiceOffers } from "./offers.ts";
+import type { PeerId } from "../../core/ports.ts";
 
 /**
  * The services that this node exposes, forwards and reaches through its gateway. What it exposes and forwards is stored in
@@ -56,6 +58,7 @@ export class Services {
   readonly shares: ServedShares;
   readonly #registrar: ServiceRegistrar;
   readonly #inquiries: Inquiries;
+  readonly #offers: ServiceOffers;
   readonly #watch: BackgroundTask;
   #fileProblem: string | undefined;
   #saving: Promise<void> = Promise.resolve();
@@ -87,6 +90,12 @@ export class Services {
     });
     const provided = () => this.#records();
     this.#registrar = new ServiceRegistrar({ ...context, registry, provided });
+    this.#offers = new ServiceOffers({
+      ...context,
+      registry,
+      providedTo: (peer) => this.#records(peer),
+    });
+    registry.onChange(() => this.#offers.update());
     const listen = parseIpEndpoint(context.config().services.gateway); // undefined for `off`
     if (listen !== undefined) {
       this.gateway = new Gateway(listen, {
@@ -122,6 +131,7 @@ export class Services {
     for (const forward of forwards)
       this.forwarders.set(endpointText(forward.listen), this.#forwarder(forward));
     this.bindings.load(bindings);
+    this.#offers.update();
     for (const { port } of this.forwarders.values()) await port.listenWhenFree();
     if (exposed.length + forwards.length > 0) this.#watch.within(0);
     // published records stay as they are while the file is invalid: it may be repaired
@@ -142,7 +152,12 @@ export class Services {
     this.#registrar.stop();
     this.#inquiries.stop();
     this.drain();
-    await Promise.all([this.#watch.stop(), this.provider.stop(), this.#untilConnectionsEnd()]);
+    await Promise.all([
+      this.#watch.stop(),
+      this.#offers.stop(),
+      this.provider.stop(),
+      this.#untilConnectionsEnd(),
+    ]);
     this.gateway?.closeAllConnections();
     for (const forwarder of this.forwarders.values()) forwarder.closeAllConnections();
     await this.#saving;
@@ -347,6 +362,7 @@ export class Services {
       });
     }
     change();
+    this.#offers.update();
     const services = {
       exposed: [...this.exposed.values()],
       forwards: this.forwards,
@@ -368,8 +384,12 @@ export class Services {
     });
   }
 
-  #records(): Map<string, ServiceRecord> {
-    const records = [...this.exposed.values()].map((service) => {
+  /** With `user`, only those that the member may use. */
+  #records(user?: PeerId): Map<string, ServiceRecord> {
+    const services = [...this.exposed.values()].filter(
+      ({ allow }) => user === undefined || isAllowed(allow, user, this.context),
+    );
+    const records = services.map((service) => {
       const { name, http, weight, hostHeader } = service;
       const { up = false, failure: found } = this.provider.health(name) ?? {};
       const pool = service.pool ? service.predecessors : undefined;

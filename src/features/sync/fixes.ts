@@ -36,6 +36,8 @@ export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): s
     const fix = code && !activity && keeperFixes(data.name, nameOf(peer))[code];
     if (fix && !lines.includes(fix)) lines.push(fix);
   }
+  const blind = awaited.find(({ isDirectoryOnly, lacks }) => isDirectoryOnly && lacks.declined);
+  if (blind !== undefined) lines.push(onThisMachine + keptFix(blind, nameOf(blind.peer)));
   // Where a share is withheld, or the namespace or list of a folder is gone, the reason explains the lack of holders.
   const isStranded = withheld.code === "orphaned" || withheld.code === "unlisted";
   const isExplained = kind === "share" ? !isNothing(withheld) : isStranded;
@@ -46,11 +48,23 @@ export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): s
   return lines;
 }
 
+/** Moves the first of the public namespaces that an untrusted member cannot have. */
+function keptFix({ lacks }: MemberProgress, keeper: string): string {
+  const [name = "default"] = lacks.examples ?? [];
+  const commands = [
+    `coterie namespace create @${name} --write all`,
+    `coterie keeper add @${name} ${quote(keeper)}`,
+    `coterie export -n ${name} | coterie import - -n ${name} --into @${name}`,
+    `coterie kv del -n ${name} --prefix ""`,
+  ];
+  return `keep the daemon running while a trusted member is online; or move the values into a kept namespace with: ${commands.join("; then: ")}; then delete values of other types by their own commands`;
+}
+
 function fixThere(member: MemberProgress, kind: string, fixes: Fixes): string | undefined {
   const { lacks, offers, stallThere } = member;
   const code = stallThere?.code ?? lacks.code ?? (offers?.isLocal ? undefined : offers?.code);
   if (code !== undefined) return fixOf(fixes, code);
-  if (!lacks.declined) return undefined;
+  if (!lacks.declined || member.isDirectoryOnly) return undefined;
   return kind === "folder"
     ? "see why a path is excluded with: coterie folder explain PATH"
     : fixes.notKept;

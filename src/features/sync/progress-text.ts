@@ -20,7 +20,7 @@ export function doneLines({ data }: SyncProgress): string[] {
       .toSorted((a, b) => a.name.localeCompare(b.name));
   const groups = Map.groupBy(done, (each) =>
     holdersOf(each)
-      .map(({ peerId, isKeeper }) => [peerId, isKeeper])
+      .map(({ peerId, isKeeper, isDirectoryOnly }) => [peerId, isKeeper, isDirectoryOnly])
       .join(),
   );
   return [
@@ -34,10 +34,15 @@ export function doneLines({ data }: SyncProgress): string[] {
 
 /** Such as `on bob; sealed on vps`. */
 function placesOf(holders: readonly Member[]): string {
-  const { plain, sealed } = Object.groupBy(holders, ({ isKeeper }) =>
-    isKeeper ? "sealed" : "plain",
+  const byPlace = Object.groupBy(holders, ({ isDirectoryOnly, isKeeper }) =>
+    isKeeper ? "sealed" : isDirectoryOnly ? "directory" : "plain",
   );
-  return [plain && `on ${namesOf(plain)}`, sealed && `sealed on ${namesOf(sealed)}`]
+  const { directory, plain, sealed } = byPlace;
+  return [
+    plain && `on ${namesOf(plain)}`,
+    sealed && `sealed on ${namesOf(sealed)}`,
+    directory && `directory on ${namesOf(directory)}`,
+  ]
     .filter(Boolean)
     .join("; ");
 }
@@ -139,9 +144,13 @@ const contactTexts = {
 
 function situationOf(
   data: Data,
-  { activity, contact, isChecked, lacks, offers, stallHere, stallThere }: Member,
+  { activity, contact, isChecked, isDirectoryOnly, lacks, offers, stallHere, stallThere }: Member,
   count: number,
 ): string {
+  if (isDirectoryOnly && lacks.declined) {
+    const values = `${plural(lacks.declined, "public value")}, such as in namespace ${namesText(lacks.examples ?? [])}`;
+    return `${count === 1 ? "gets" : "get"} none of ${values}, since those pass only between trusted members`;
+  }
   const [has, lack] = count === 1 ? ["has", "lacks"] : ["have", "lack"];
   const parts: string[] = [];
   if (lacks.items > 0) parts.push(`${isChecked ? lack : "may lack"} ${lackText(data, lacks)}`);

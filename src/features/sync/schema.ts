@@ -208,6 +208,11 @@ export const SyncProgress = Type.Object(
         members: Type.Array(
           Type.Object({
             ...member,
+            isDirectoryOnly: Type.Optional(
+              Type.Boolean({
+                description: "true if it or this node is untrusted, so that no public value passes",
+              }),
+            ),
             isKeeper: Type.Optional(Type.Boolean({ description: "true if its copy is sealed" })),
             activity: Type.Optional(Type.String({ description: "a long transfer with a keeper" })),
             isRequired: Type.Boolean(),

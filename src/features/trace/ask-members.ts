@@ -22,7 +22,7 @@ export async function askMembers(
   const connected = new Set(net.connected());
   const peers = members
     .present()
-    .filter((peer) => peer !== net.self)
+    .filter((peer) => peer !== net.self && !members.isUntrusted(peer))
     .toSorted((a, b) => Number(connected.has(b)) - Number(connected.has(a)));
   const turns = new Semaphore(traceLimits.membersAtOnce);
   const replyOf = async (peer: PeerId, index: number, inTime: AbortSignal): Promise<Reply> => {

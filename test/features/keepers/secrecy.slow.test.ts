@@ -1,9 +1,7 @@
 /** What a keeper and a denied reader can learn, with real daemons. */
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { get } from "node:http";
 import { basename, dirname, join } from "node:path";
-import { buffer } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { fromHex } from "../../../src/core/hex.ts";
 import { parseKeyFile } from "../../../src/core/identity.ts";
@@ -14,67 +12,10 @@ import { ageEnvelopes } from "../../../src/features/keepers/format/envelopes.ts"
 import { type BlockRef, decodeRecords } from "../../../src/features/keepers/format/records.ts";
 import { soon } from "../../support/named-daemons.ts";
 import { treeOf, write } from "../folders/folder-of-test.ts";
-import { filesUnder, keeperGroup, type KeeperGroup } from "./group.ts";
+import { keeperGroup, type KeeperGroup } from "./group.ts";
+import { allAnswers, foundIn, namesAndContents, secret } from "../../support/planted-secrets.ts";
 
 const MiB = 1024 * 1024;
-const secret = (): string => randomBytes(16).toString("hex");
-
-/** Raw, in hexadecimal, and in base64 at each of the three alignments. */
-function spellingsOf(planted: string | Uint8Array): Buffer[] {
-  const bytes = Buffer.from(planted);
-  const hex = bytes.toString("hex");
-  const base64 = [0, 1, 2].flatMap((skip) =>
-    (["base64", "base64url"] as const).map((form) =>
-      bytes.subarray(skip).toString(form).slice(0, -4),
-    ),
-  );
-  return [bytes, ...[hex, hex.toUpperCase(), ...base64].map((text) => Buffer.from(text))];
-}
-
-function foundIn(
-  places: readonly Buffer[],
-  planted: Record<string, string | Uint8Array>,
-): string[] {
-  return Object.keys(planted).filter((what) =>
-    spellingsOf(planted[what]!).some((spelling) => places.some((each) => each.includes(spelling))),
-  );
-}
-
-const namesAndContents = (directory: string): Buffer[] =>
-  filesUnder(directory).flatMap((path) => [Buffer.from(path), readFileSync(path)]);
-
-/** Resolves with the body. That of a stream is what has arrived in its first second. */
-function answerTo(socketPath: string, path: string): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    const request = get({ socketPath, path, agent: false }, (response) => {
-      if (response.headers["content-length"] !== undefined) return resolve(buffer(response));
-      const chunks: Buffer[] = [];
-      response.on("data", (chunk: Buffer) => chunks.push(chunk));
-      response.on("error", () => undefined); // The timer below has ended it.
-      response.on("close", () => resolve(Buffer.concat(chunks)));
-      setTimeout(() => request.destroy(), 1_000);
-    });
-    request.on("error", reject);
-  });
-}
-
-/** Asks every GET route, with each of these values for each of its parameters. */
-async function allAnswers(socketPath: string, values: Record<string, string[]>): Promise<Buffer[]> {
-  const { paths } = JSON.parse(String(await answerTo(socketPath, "/v1/openapi.json")));
-  const expand = (path: string): string[] => {
-    const [parameter, name] = /\{(\w+)\}/.exec(path) ?? [];
-    if (parameter === undefined) return [path];
-    return (values[name!] ?? ["notes"]).flatMap((value) =>
-      expand(path.replace(parameter, encodeURIComponent(value))),
-    );
-  };
-  const routes = Object.keys(paths).filter((path) => "get" in paths[path]);
-  expect(routes).toContain("/v1/keepers");
-  const answers: Buffer[] = [];
-  for (const route of routes)
-    answers.push(...(await Promise.all(expand(route).map((path) => answerTo(socketPath, path)))));
-  return answers;
-}
 
 test("a keeper's directory, log and API have no name, key, content or hash", async () => {
   const group = await keeperGroup(["ann", "bob"]);

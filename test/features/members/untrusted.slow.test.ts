@@ -45,7 +45,7 @@ async function portAnswering(text: string): Promise<number> {
 test("the mark is shown, and survives new tags, a removal and a readmission", patient, async () => {
   const { run, output, untilPrints, folder } = await withUntrusted(["ann"]);
   const invited = await runPiped(["invite", "--untrusted"], join(folder, "ann"));
-  expect(invited.err).toContain("can still read all public keys and shares");
+  expect(invited.err).toContain("gets no public keys, shares or events");
   expect(await run("ann", "invite ls")).toMatch(/\tuntrusted\t0 of 1/);
   expect(await output("ann", "invite --untrusted --admin")).toContain("cannot be an admin");
   expect(await output("ann", "invite --tag coterie-untrusted=yes")).toContain("is reserved");

@@ -105,7 +105,11 @@ export class Cluster {
 
   #bulkNet(self: PeerId): BulkNet {
     const handlersOf = (purpose: string) =>
-      purpose === tunnelPurpose ? this.handlers : this.#inquiries;
+      purpose === tunnelPurpose
+        ? this.handlers
+        : purpose.includes("offers")
+          ? new Map()
+          : this.#inquiries;
     return {
       open: async (peer, purpose, signal) => {
         await systemClock.sleep(this.openingMs.get(peer) ?? 0, signal);

@@ -6,7 +6,7 @@ import { encodeJsonLine } from "../../../api/json-lines.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import { toHex } from "../../../core/hex.ts";
 import { parseByteSize } from "../../../core/units.ts";
-import { allowRuleText, resolveAllowRule } from "../../../membership/access.ts";
+import { allowRuleText, resolveAllowRule, untrustedRuleError } from "../../../membership/access.ts";
 import type { FeatureContext } from "../../feature.ts";
 import type { Content } from "../../content-store.ts";
 import { addLeftOut, type LeftOutPaths } from "../../files/left-out.ts";
@@ -186,7 +186,11 @@ function targetOf(on: string, { members }: Pick<FeatureContext, "members">): str
       hint: "use --on any, or submit one job for each member with --on NAME",
     });
   }
-  return on === "any" ? on : allowRuleText(resolveAllowRule(on, { members }));
+  if (on === "any") return on;
+  const rule = resolveAllowRule(on, { members });
+  if (rule.kind === "member" && members.isUntrusted(rule.peer))
+    throw untrustedRuleError(on, "run jobs");
+  return allowRuleText(rule);
 }
 
 function nameOf(input: Input): string {

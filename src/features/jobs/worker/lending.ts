@@ -13,6 +13,9 @@ import {
   isDenied,
   parseAllowRule,
   resolveAllowRule,
+  type AllowRule,
+  untrustedNamedBy,
+  untrustedRuleError,
 } from "../../../membership/access.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { readJsonFile, writeJsonFile } from "../../json-file.ts";
@@ -104,7 +107,9 @@ export class Lending {
   async change(settings: LendingSettings): Promise<LendingSettings> {
     checkCanLend();
     const { members, paths } = this.#context;
-    for (const rule of settings.to) resolveAllowRule(rule, this.#context);
+    const rules = settings.to.map((rule) => resolveAllowRule(rule, this.#context));
+    const named = untrustedNamedBy(rules, this.#context);
+    if (named !== undefined) throw untrustedRuleError(members.name(named) ?? named, "submit jobs");
     const saved = {
       ...settings,
       to: settings.to.map((rule) => (parseAllowRule(rule) ? rule : members.find(rule))),
@@ -163,8 +168,19 @@ export class Lending {
   isFor(peer: PeerId): boolean {
     if (this.#settings === undefined) return false;
     if (peer === this.#context.net.self) return true;
-    const rules = this.#settings.to.flatMap((rule) => parseAllowRule(rule) ?? []);
-    return isAllowed(rules, peer, this.#context);
+    return isAllowed(this.#rules, peer, this.#context);
+  }
+
+  /** The name of an untrusted member that the rules name, or of this node if it is one. No job passes to or from it. */
+  get namedInVain(): string | undefined {
+    const { members, net } = this.#context;
+    const isSelf = members.isUntrusted(net.self) && this.#settings !== undefined;
+    const peer = isSelf ? net.self : untrustedNamedBy(this.#rules, this.#context);
+    return peer && (members.name(peer) ?? peer);
+  }
+
+  get #rules(): AllowRule[] {
+    return this.#settings?.to.flatMap((rule) => parseAllowRule(rule) ?? []) ?? [];
   }
 
   isUnsandboxedFor(peer: PeerId): boolean {

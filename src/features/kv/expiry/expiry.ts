@@ -135,7 +135,9 @@ export class Expiry {
   #delayMs({ author, deadlineMs }: Overdue, nowMs: number): number {
     const { identity, node } = this.#deps;
     if (author === identity.peer) return nowMs - deadlineMs > checkMs ? waitMs.catchUp : 0;
-    const running = node.members.present().filter((peer) => !node.members.isDown(peer));
+    const running = node.members
+      .present()
+      .filter((peer) => !node.members.isDown(peer) && !node.members.isUntrusted(peer));
     const turn = running.filter((peer) => peer !== author && peer < identity.peer).length;
     const firstMs = running.includes(author) ? waitMs.author : waitMs.catchUp;
     return firstMs + waitMs.turn * Math.log2(1 + turn);

@@ -28,10 +28,9 @@ export class Witnesses {
   async check(ns: string, plans: readonly Undo[], signal: AbortSignal): Promise<CheckedUndo[]> {
     const { clock, log, members, net } = this.#context;
     const held = ns.startsWith("@") ? findHeld(this.#context, privateName(ns)).held : undefined;
-    const peers = [...(held?.sync.neighbours ?? net.connected())].slice(
-      0,
-      kvLimits.undoWitnessesMax,
-    );
+    const peers = (held?.sync.neighbours ?? net.connected())
+      .filter((peer) => !members.isUntrusted(peer))
+      .slice(0, kvLimits.undoWitnessesMax);
     const contradicted = new Map<string, PeerId>();
     const askAll = async (peer: PeerId): Promise<void> => {
       const open = plans.flatMap(({ key, span }) => (span ? { key, span } : []));

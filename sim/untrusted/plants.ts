@@ -1,0 +1,68 @@
+/** Each of these plants breaks one invariant of docs/internals/untrusted-members.md, which `--untrusted` must find. */
+import type { Plant } from "../plant.ts";
+
+const found = (violation: RegExp): Plant["found"] => ({
+  mode: ["--untrusted"],
+  seed: 1,
+  seedsMax: 200,
+  violation,
+});
+
+export const untrustedPlants: Readonly<Record<string, Plant>> = {
+  /** The directory has all of `sys`. */
+  "directory-has-all": {
+    file: "src/reconciliation/directory/keys.ts",
+    from: " && sysKeys.test(key)",
+    to: "",
+    found: found(/^1: /),
+  },
+  /** The state's gossip may cross a blind link. */
+  "gossip-crosses": {
+    file: "src/host/net/blind-list.ts",
+    from: "`graft:/coterie/${toHex(network)}/members`",
+    to: "`/coterie/${toHex(network)}/state`",
+    found: found(/^1: /),
+  },
+  /** An equal directory counts as an equal state. */
+  "directory-counts-as-sync": {
+    file: "src/node.ts",
+    from: "        onSessionEnded(report);",
+    to: "onSessionEnded(report); if (report.equal) this.#recency.onEqual(report.peer, { equalMs: clock.wallMs(), versions: [] }, { batchNumber: 0, stamp: BigInt(Math.floor(clock.wallMs() + 60_000)) << 16n }, clock.wallMs());",
+    found: found(/^2: /),
+  },
+  /** A trusted member collects what an untrusted one claims to have collected. */
+  "untrusted-horizon-followed": {
+    file: "src/node.ts",
+    from: "if (state.isUntrusted && mayCollect())",
+    to: "if (true)",
+    found: found(/^3: /),
+  },
+  /** Deletions wait for a member that never gets them. */
+  "deletions-await-untrusted": {
+    file: "src/node.ts",
+    from: ".filter(isClear)",
+    to: "",
+    found: found(/^4: /),
+  },
+  /** An untrusted member counts as a copy of the public keys. */
+  "untrusted-counts-as-copy": {
+    file: "src/durability/public-data.ts",
+    from: "return userValues(state);",
+    to: "return nothing;",
+    found: found(/^5: /),
+  },
+  /** An upgraded server erases what nobody has taken. */
+  "leftovers-erased-untaken": {
+    file: "src/reconciliation/directory/leftovers.ts",
+    from: "row !== undefined && equals(row, digest)",
+    to: "true",
+    found: found(/^7: /),
+  },
+  /** A handover takes every value, deleted or not. */
+  "handover-unsifted": {
+    file: "src/node.ts",
+    from: ", this.#recency.sieveOfOld(from)",
+    to: "",
+    found: found(/^resurrected: /),
+  },
+};
