@@ -11,6 +11,7 @@ test("careless users get back what they were promised", async () => {
     65000689,
     66003559,
     67002403,
+    68000765,
   ]) {
     const outcome = await simulateCareless(seed);
     expect(outcome.violations, `seed ${seed}`).toEqual([]);

@@ -54,6 +54,9 @@ function describe({ shownAs }: Place, { name, stamp, eraser }: Hold): Unseen {
   return { key, message: `${event}; restore them with: ${command}` };
 }
 
+/** Each undo then leads to the state that its erasure ended. */
+const latestFirst = (a: Hold, b: Hold): number => Number(b.stamp - a.stamp);
+
 const operand = (key: string): string => `${key.startsWith("-") ? "-- " : ""}${quote(key)}`;
 
 const overflowText = (refused: number): string =>
@@ -67,8 +70,9 @@ export function unseenProblems(context: ResolverContext): Problem[] {
       .list()
       .take(readMax)
       .filter(({ noticeMs }) => noticeMs <= nowMs)
-      .map((hold) => ({ place, hold }))
-      .toArray(),
+      .toArray()
+      .toSorted(latestFirst)
+      .map((hold) => ({ place, hold })),
   );
   const problems = due.slice(0, shownMax).map(({ place, hold }) => {
     const { key, message } = describe(place, hold);
@@ -91,7 +95,7 @@ export function unseenProblems(context: ResolverContext): Problem[] {
 export function unseenNotices(context: ResolverContext): ReportedNotice[] {
   return [...placesOf(context)].flatMap((place) => {
     const { history } = place.state;
-    const notices = Array.from(history.unseen.list(), (hold): ReportedNotice => {
+    const notices = [...history.unseen.list()].toSorted(latestFirst).map((hold): ReportedNotice => {
       const { key, message } = describe(place, hold);
       return {
         name: key,
