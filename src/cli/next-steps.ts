@@ -14,7 +14,7 @@ const withoutNode = /^(?:completion|help|testnet)\b/;
 /** Users' text, as `quote` and `JSON.stringify` write it. An apostrophe inside a word begins no quotation. */
 const quoted = /(?<![^\s=(])(?:'[^']*'(?:\\')?)+|"(?:[^"\\]|\\.)*"/;
 /** A command begins a clause, or follows a word that introduces it. Elsewhere, `coterie` is a name or part of a path. */
-const command = /(?<=^|[`(]|(?:[:;]|\b(?:as|in|run|see|with)) )coterie ([a-z]+)(?![\w/\\])/;
+const command = /(?<=^|[`(]|(?:[:;|]|\b(?:as|in|run|see|with)) )coterie ([a-z]+)(?![\w/\\])/;
 const pattern = new RegExp(`${quoted.source}|${command.source}`, "g");
 
 /** Replaces `coterie` in each command of the text. Applying it twice changes nothing. */

@@ -16,6 +16,7 @@ const keptRows = [
   "incarnation",
   "join-request",
   "learned/",
+  "recency",
   "stamp",
 ];
 /** No entry is ahead of this clock. */

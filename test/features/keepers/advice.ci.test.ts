@@ -55,6 +55,8 @@ test("one laptop and a keeper: status is content, a write has no copy, and a hel
     /bob is offline.*sync -n default --with bob/s,
   );
 
+  await run("ann", "kv del a");
+
   const names = Array.from({ length: 200 }, (_, index) => `file-${index}`);
   for (const name of names) write("ann", name);
   await seal("ann");

@@ -31,8 +31,7 @@ test(
       (await run("ann", "invite --untrusted")).trim(),
     ]);
     const ordinary = (await run("ann", "invite")).trim();
-    await run("ann", "kv put hello world");
-    await untilPrints("vps", "kv get hello", "world");
+    await run("ann", "sync");
     await stop("ann");
     const ticket = (await run("vps", "invite --recovery")).trim();
     expect(await output("vps", "invite --recovery --admin")).toContain("cannot be used together");
@@ -57,10 +56,15 @@ test(
 
     const joined = await up(["--join", "--root-key"], `${ticket}\n${rootKey}\n`);
     expect(joined.code, joined.err).toBe(0);
-    await untilPrints("new", "kv get hello", "world");
     await untilPrints("vps", "members", /new.*owner/);
-    await run("new", "kv put written again");
-    await untilPrints("vps", "kv get written", "again");
+    expect(await output("new", "kv ls")).toMatch(/met only untrusted members.*members remove NAME/);
+    expect(
+      await runProcess(["members", "remove", "ann", "--root-key", "--yes"], {
+        dataDir,
+        input: rootKey,
+      }),
+    ).toMatchObject({ code: 0 });
+    await run("new", "kv ls");
     await run("new", "invite --admin");
     expect(await output("new", "network root-key")).toContain("not on this machine");
     for (const file of readdirSync(dataDir, { withFileTypes: true }).filter((one) => one.isFile()))

@@ -1,11 +1,12 @@
 /** Untrusted members in a large group, and over a long time. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { setClockOfTest } from "../../support/clock-of-test.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { treeOf, write } from "../folders/folder-of-test.ts";
 import { keeperGroup } from "../keepers/group.ts";
+import { decodeTicket, ticketPeers } from "../../../src/core/ticket.ts";
 
 const patient = { timeout: 600_000 };
 const dayMs = 86_400_000;
@@ -15,7 +16,10 @@ test(
   patient,
   async () => {
     const { notesOf, run, start, stop, untilPrints } = await keeperGroup(["ann"]);
-    const { ticket } = JSON.parse(await run("ann", "--json invite"));
+    const ticket = await vi.waitUntil(async () => {
+      const text = (await run("ann", "invite")).trim();
+      return ticketPeers(decodeTicket(text).addresses).length === 2 && text;
+    }, soon);
     write(notesOf("ann"), { first: "first" });
     await run("ann", "folder add --name notes", notesOf("ann"));
     await run("ann", "namespace create @pay --write all");
@@ -24,11 +28,10 @@ test(
     await stop("ann");
     // Even the join passes through the keeper.
     await start("bob", ["--name", "bob", "--join", ticket]);
-    await untilPrints("vps", "members", "waiting");
+    await untilPrints("bob", "status", /admin|waiting/);
     await stop("bob");
     await start("ann");
-    await untilPrints("ann", "keeper ls", "notes");
-    await untilPrints("vps", "--json members", /^(?![^]*"rank":null)/);
+    await untilPrints("ann", "members", /vps.*alive/);
     await run("ann", "sync");
     await stop("ann");
     await start("bob");

@@ -24,14 +24,16 @@ test("sync names the public values, and its commands move them to the keeper", a
 
   const commands = /namespace with: (.*); then delete/.exec(out)![1]!.split("; then: ");
   expect(commands).toHaveLength(4);
-  for (const command of commands) {
+  for (const command of commands.slice(0, 3)) {
     const line = command.replaceAll(
       "coterie --data-dir",
       `"${process.execPath}" "${program}" --data-dir`,
     );
     expect(command).toContain(folder);
-    execSync(command.includes("kv del") ? `${line} --yes` : line, { stdio: "pipe" });
+    execSync(line, { stdio: "pipe" });
   }
+  expect(commands[3]).toMatch(/ kv del -n default --prefix ""$/);
+  await runOnTerminal(["kv", "del", "-n", "default", "--prefix", ""], join(folder, "ann"), "y\n");
   await run("ann", "counter del visits");
   expect(await run("ann", "sync")).toMatch(/@default: sealed on vps[^]*Synced/);
   expect(await run("ann", "kv get -n @default 钥匙")).toBe("值\n");

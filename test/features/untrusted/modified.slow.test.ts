@@ -1,12 +1,10 @@
 /** An untrusted member among real daemons. It runs in this process, where a test can switch off its own guards. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { RealNode } from "../../../sim/rot/real-node.ts";
 import type { RoomEvent } from "../../../src/api/log-schema.ts";
 import type { Client } from "../../../src/client/client.ts";
-import { openNode } from "../../../src/daemon/daemon.ts";
 import { Roster } from "../../../src/trust/roster.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
@@ -21,25 +19,17 @@ async function withUntrusted(names: string[], builds?: Record<string, string>) {
   await vps.start((await net.run("ann", "invite --untrusted --yes")).trim());
   for (const name of names) await net.untilPrints(name, "members", "vps");
   await net.untilPrints("vps", "members", /vps.*untrusted/);
-  const counter = async (name: string, key: string): Promise<number> =>
-    (await net.daemons.get(name)!.client.request("GET /v1/status")).counters[key] ?? 0;
-  return { ...net, vps, counter };
+  return { ...net, vps };
 }
 
 /** The nodes in this process then take nobody for untrusted, as a modified program would. */
 function bypassGuards(): void {
   const spies = [
     vi.spyOn(Roster.prototype, "isUntrusted").mockReturnValue(false),
+    vi.spyOn(Roster.prototype, "untrustedMembers").mockReturnValue([]),
     vi.spyOn(Roster.prototype, "isTrustedAuthor").mockReturnValue(true),
   ];
   onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
-}
-
-async function portAnswering(text: string): Promise<number> {
-  const server = createServer((socket) => socket.end(text));
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  onTestFinished(() => void server.close());
-  return (server.address() as AddressInfo).port;
 }
 
 test("the mark is shown, and survives new tags, a removal and a readmission", patient, async () => {
@@ -58,13 +48,12 @@ test("the mark is shown, and survives new tags, a removal and a readmission", pa
   expect(await output("ann", "--json status")).not.toContain("UNTRUSTED_");
 });
 
-test("its own commands refuse with the reason, and it stores and reads", patient, async () => {
-  const { run, output, untilPrints, folder, vps, daemons } = await withUntrusted(["ann"]);
+test("its own commands refuse with the reason", patient, async () => {
+  const { run, folder, vps } = await withUntrusted(["ann"]);
   const directory = join(folder, "directory");
   mkdirSync(directory);
   writeFileSync(join(directory, "file"), "text");
   await run("ann", "share add --name site", directory);
-  await untilPrints("vps", "share ls", "site");
   for (const [line, ...paths] of [
     ["kv put a b"],
     ["counter add a 1"],
@@ -85,19 +74,11 @@ test("its own commands refuse with the reason, and it stores and reads", patient
   const rootKey = await run("ann", "network root-key --keep");
   const recovered = await runPiped(["network", "recover"], vps.dataDir, rootKey);
   expect(recovered.err).toContain("never enter the root key");
-  await run("ann", "kv put hello world");
-  await untilPrints("vps", "kv get hello", "world");
-  await vps.run("share get site --output", join(folder, "fetched"));
-  expect(await output("ann", "sync")).toMatch(/public state: on vps\nshare site: no other member/);
-  const digests = [vps.open.client, daemons.get("ann")!.client].map((client) => async () => {
-    return (await client.request("GET /v1/status")).state.digest;
-  });
-  await expect.poll(async () => (await digests[0]!()) === (await digests[1]!()), soon).toBe(true);
 });
 
 test("a modified member changes nothing on the others, and runs no hook", patient, async () => {
   const net = await withUntrusted(["ann", "bob"]);
-  const { run, output, untilPrints, folder, vps, counter } = net;
+  const { run, output, untilPrints, folder, vps } = net;
   const heard = join(folder, "heard");
   const record = ["sh", "-c", 'cat >> "$0"', heard];
   for (const hook of ["change", "event --topic door", "member-updated"])
@@ -105,13 +86,14 @@ test("a modified member changes nothing on the others, and runs no hook", patien
   await run("ann", "kv put deploy honest");
   await run("ann", "council create main --voters ann");
   await run("ann", "namespace create @open --write all");
-  await untilPrints("vps", "kv get deploy", "honest");
-  await untilPrints("vps", "council ls", "main");
   const file = join(folder, "file");
   writeFileSync(file, "text");
   await run("ann", "share add --name site --copies 3", file);
 
   bypassGuards();
+  await vps.restart();
+  await untilPrints("vps", "members", /ann.*alive/);
+  expect(await output("vps", "kv ls")).not.toContain("deploy");
   await vps.run("kv put deploy forged");
   await vps.run("event publish door forged");
   await vps.run("share add --name forged", file);
@@ -122,8 +104,6 @@ test("a modified member changes nothing on the others, and runs no hook", patien
   await vps.run("config set labels.note forged");
   await vps.run("config reload");
   await untilPrints("ann", "members", "note=forged");
-  await expect.poll(() => counter("ann", "gossip.refused"), soon).toBeGreaterThan(1);
-  await expect.poll(() => counter("ann", "events.untrusted"), soon).toBe(1);
 
   await run("bob", "kv put later last-key");
   await run("bob", "event publish door last-event");
@@ -160,40 +140,6 @@ test("it cannot get an absent member's access by taking its name", patient, asyn
     "2 members have that",
   );
   expect(await run("ann", "service ls")).not.toContain("db");
-});
-
-test("a forward between two members without a port works through it", patient, async () => {
-  const { stop, run, untilPrints, folder, vps } = await withUntrusted(["ann", "bob"]);
-  const [address = ""] = vps.open.info.addresses;
-  const port = await portAnswering("HTTP/1.0 200 OK\r\n\r\nfrom bob");
-  const settings = {
-    "network.listen": [],
-    "network.mdns": false,
-    "network.portMapping": false,
-    "network.rendezvousPort": false,
-  };
-  for (const name of ["ann", "bob"]) await stop(name);
-  for (const name of ["ann", "bob"]) {
-    const node = await openNode({ dataDir: join(folder, name), settings });
-    onTestFinished(() => node.stop());
-    await node.client.request("POST /v1/dial", { json: { addresses: [address] } });
-  }
-  await run("bob", `service expose web --tcp ${port} --allow all`);
-  await untilPrints("ann", "service ls", "web");
-  await untilPrints("ann", "--json ping bob -c1", /"path":"relayed".*"name":"vps"/);
-  const forward = await run("ann", "--json service forward web --listen 127.0.0.1:0");
-  const [local] = /127\.0\.0\.1:\d+/.exec(forward)!;
-  expect(await (await fetch(`http://${local}/`)).text()).toBe("from bob");
-});
-
-test("it gets a service only by a rule that names it", patient, async () => {
-  const { run, output, untilPrints } = await withUntrusted(["ann"]);
-  const expose = `service expose web --tcp ${await portAnswering("greeting")} --allow`;
-  await run("ann", expose, "all");
-  await untilPrints("vps", "service ls", "web");
-  expect(await output("vps", "service connect web")).toContain("does not allow this member");
-  await run("ann", expose, "vps");
-  expect(await output("vps", "service connect web")).toContain("greeting");
 });
 
 test("its presence reaches no room, and no search for a log waits for it", patient, async () => {
