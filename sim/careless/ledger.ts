@@ -43,6 +43,12 @@ export class Ledger {
       if (isShown(shown, token)) this.memories[laptop]!.seen.add(token);
   }
 
+  /** An import or an undo has written these again. One that a rollback has taken from its author is now the work of this user. */
+  rewrote(laptop: number, tokens: readonly Token[]): void {
+    for (const token of tokens)
+      if (!this.memories[this.#authors.get(token)!]!.seen.has(token)) this.stored(laptop, token);
+  }
+
   /** `aimedAt` are the tokens whose place the user has written to or cleared. */
   erased(
     laptop: number,

@@ -230,6 +230,8 @@ class CarelessSimulation extends World<Outcome> {
       .filter((token) => isShown(before, token) !== isShown(after, token))
       .map(placeOf);
     const replaced = tokens.filter((token) => changed.includes(placeOf(token)));
+    const added = tokens.filter((token) => !isShown(before, token) && isShown(after, token));
+    this.#ledger.rewrote(node.index, added);
     this.#ledger.erased(node.index, aimedAt ?? replaced, [before, after], this.time.nowMs);
     return [before, after];
   }

@@ -3,7 +3,7 @@ import { simulateCareless } from "../../sim/careless/simulation.ts";
 
 test("careless users get back what they were promised", async () => {
   const happened = new Set<string>();
-  // The large seeds mix the deletions, imports and undos of a counter with rollbacks.
+  // The large seeds mix the deletions, imports and undos with rollbacks.
   for (const seed of [
     ...Array.from({ length: 30 }, (_, at) => at + 1),
     62000276,
@@ -12,6 +12,7 @@ test("careless users get back what they were promised", async () => {
     66003559,
     67002403,
     68000765,
+    69000815,
   ]) {
     const outcome = await simulateCareless(seed);
     expect(outcome.violations, `seed ${seed}`).toEqual([]);
