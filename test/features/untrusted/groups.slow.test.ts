@@ -18,7 +18,7 @@ test(
     const { notesOf, run, start, stop, untilPrints } = await keeperGroup(["ann"]);
     const ticket = await vi.waitUntil(async () => {
       const text = (await run("ann", "invite")).trim();
-      return ticketPeers(decodeTicket(text).addresses).length === 2 && text;
+      return new Set(ticketPeers(decodeTicket(text).addresses)).size === 2 && text;
     }, soon);
     write(notesOf("ann"), { first: "first" });
     await run("ann", "folder add --name notes", notesOf("ann"));
