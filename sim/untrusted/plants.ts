@@ -35,7 +35,7 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
     file: "src/node.ts",
     from: "if (state.isUntrusted && mayCollect())",
     to: "if (true)",
-    found: found(/^3: /),
+    found: { ...found(/^3: /), seed: 20 },
   },
   /** Deletions wait for a member that never gets them. */
   "deletions-await-untrusted": {

@@ -29,6 +29,7 @@ const untrustedActions: Readonly<Record<RouteName, string>> = {
   "GET /v1/files/{what}/entries": "read shares",
   "POST /v1/files/{what}/get": "read shares",
   "GET /v1/events/{topic}": "receive events",
+  "GET /v1/health/members": "ask other members for their health",
   "POST /v1/jobs": "submit jobs",
   "PUT /v1/lending": "run jobs",
   "PUT /v1/schedules/{name}": "run schedules",

@@ -13,6 +13,7 @@ test("careless users get back what they were promised", async () => {
     67002403,
     68000765,
     69000815,
+    70001456,
   ]) {
     const outcome = await simulateCareless(seed);
     expect(outcome.violations, `seed ${seed}`).toEqual([]);

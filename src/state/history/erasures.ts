@@ -142,8 +142,8 @@ export class Erasures {
     const { keyRef, superseded, live, writer, stamp } = arrival;
     const [row] = superseded;
     if (row === undefined) return;
-    const mayBeUnseen =
-      this.#isOwn(row.writer) && !this.#isOwn(writer) && !isBookkeeping(keyRef.namespace);
+    const isLocal = this.#isOwn(writer) && stamp === this.#writtenStamp;
+    const mayBeUnseen = this.#isOwn(row.writer) && !isLocal && !isBookkeeping(keyRef.namespace);
     if (!mayBeUnseen && this.#reverts.size === 0) return this.#history.record(tx, row, stamp);
     const erased = mayBeUnseen ? erasedBy(arrival, superseded, live) : undefined;
     const unseen = erased ? this.#unseenIn(erased, arrival) : [];
@@ -197,9 +197,9 @@ export class Erasures {
       // A deletion is signed again only for a value that it had replaced before.
       if (predecessorOf(entry) === rows[0]!.stamp || entry.epoch !== undefined) return false;
     }
-    // After a rollback, a deletion that this node has forgotten can erase what it wrote since.
+    // After a rollback, a write that this node has forgotten can erase what it wrote since, or had forgotten then.
     if (erased.author !== undefined && this.#isOwn(erased.author))
-      return rows.some((row) => row.stamp > erased.stamp);
+      return rows.some((row) => row.stamp > (predecessorOf(entry) ?? erased.stamp));
     if (marksOf(entry).get(subject) === state) return false;
     if (erased.author === undefined || hasAllMarks(entry)) return true;
     if ((predecessorOf(entry) ?? Infinity) < rows[0]!.stamp) return true;
