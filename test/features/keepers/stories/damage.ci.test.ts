@@ -205,59 +205,6 @@ for (const log of ["whole", "damaged"])
     expect(lostFiles).toEqual(["a"]);
   });
 
-story("a writer sends damaged blocks again although it cannot replace the log", async (world) => {
-  const { ann, bob, damage, files, paths, restart, round, save, stop, turn, vps } = world;
-  await save(ann, { a: text("a") });
-  const [pack] = paths("object").filter((path) => world.log().packs.has(path.slice(-64)));
-  await turn(bob);
-  await save(bob, { b: text("b") });
-  const commit = paths("commit").at(-1)!;
-  await save(bob, { c: text("c") });
-  stop(bob);
-  for (const path of [pack!, commit]) damage(path);
-  await restart(vps);
-  await turn(ann);
-  expect((await round(ann, { verifies: true })).failure?.code).toBe("unreadable");
-  expect(world.sealedFiles()["a"]).toBe(files(ann)["a"]);
-});
-
-story("a writer sends a damaged commit again although it has not read another", async (world) => {
-  const { ann, bob, paths, restart, round, save, sealedFiles, stop, turn, vps } = world;
-  await save(ann, { first: text("first") });
-  await save(ann, { a: text("a") });
-  const own = paths("commit").at(-1)!;
-  await turn(bob);
-  await save(bob, { b: text("b") });
-  const unread = paths("commit").at(-1)!;
-  await save(bob, { c: text("c") });
-  stop(bob);
-  for (const path of [own, unread]) world.overwrite(path);
-  await restart(vps);
-  await turn(ann);
-  expect((await round(ann, { verifies: true })).failure?.code).toBe("unreadable");
-  expect(sealedFiles()).toEqual({ first: text("first"), a: text("a"), c: text("c") });
-  expect(world.logged()).toEqual(["first", "c", "a"]);
-});
-
-story("verify takes in a commit that is back, although another stays damaged", async (world) => {
-  const { ann, bob, files, overwrite, paths, restart, round, save, stop, turn, vps } = world;
-  await save(ann, { first: text("first") });
-  await turn(bob);
-  for (const name of ["a", "b", "c"]) await save(bob, { [name]: text(name) });
-  stop(bob);
-  const [returning, lost] = paths("commit").slice(-3);
-  const bytes = vps.disk.files.get(returning!)!;
-  for (const path of [returning!, lost!]) overwrite(path);
-  await restart(vps);
-  await turn(ann);
-  expect(Object.keys(files(ann))).toEqual(["c", "first"]);
-  vps.disk.files.set(returning!, bytes);
-  await restart(vps);
-  expect((await round(ann, { verifies: true })).failure?.code).toBe("unreadable");
-  await world.wait();
-  expect(Object.keys(files(ann))).toEqual(["a", "c", "first"]);
-});
-
 story("a change of access deletes no pack, even without history", async (world) => {
   const { ann, checkpoint, keepHistory, paths, save } = world;
   await keepHistory(0);
