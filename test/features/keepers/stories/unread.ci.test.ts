@@ -75,21 +75,19 @@ async function hideFromAnn(world: Story, lost: readonly string[]): Promise<(path
   return (path) => void vps.disk.files.set(path, before.get(path)!);
 }
 
-function withoutCommit(answer: Uint8Array, lost: number): Uint8Array {
-  const commits = decodeCommits(decodeResponse(answer).body, 0);
-  const body = encodeCommits(commits.filter(({ number }) => number !== lost));
-  return encodeResponse({ status: "ok", body });
-}
+type Listed = { readonly number: number; readonly bytes: Uint8Array };
 
-const pieces: Record<string, (world: Story) => string | undefined> = {
-  nothing: () => undefined,
-  "the checkpoint": ({ paths }) => paths("commit")[0],
-  "a commit": ({ paths }) => paths("commit")[1],
-  "the last commit": ({ paths }) => paths("commit").at(-1),
-  "a segment": ({ paths, vps }) =>
-    paths("object").find((path) => vps.disk.files.has(spareOf(path))),
+/** How the keeper's answers differ from the whole log. */
+const defects: Record<string, (commits: Listed[], last: number) => Listed[]> = {
+  nothing: (commits) => commits,
+  "the checkpoint": (commits) => commits.filter(({ number }) => number > 1),
+  "a commit": (commits) => commits.filter(({ number }) => number !== 2),
+  "the bytes of the last commit": (commits, last) =>
+    commits.map((each) => (each.number === last ? { ...each, bytes: Uint8Array.of(0) } : each)),
+  "the last commit": (commits, last) => commits.filter(({ number }) => number < last),
+  "a segment": (commits) => commits,
 };
-for (const [name, pieceOf] of Object.entries(pieces))
+for (const [name, spoil] of Object.entries(defects))
   story(
     `with the unread commit back and ${name} lost, a writer starts over only if the log is whole`,
     async (world) => {
@@ -102,24 +100,52 @@ for (const [name, pieceOf] of Object.entries(pieces))
       const unread = paths("commit").at(-2)!;
       (await hideFromAnn(world, [unread]))(unread);
       await restart(vps);
-      // The keeper withholds the piece, so its own view of the log stays whole.
-      const piece = pieceOf(world);
-      const number = Number(/commit-(\d+)$/.exec(piece ?? "")?.[1]);
-      if (piece !== undefined && Number.isNaN(number)) world.damage(piece);
+      const segment = paths("object").find((path) => vps.disk.files.has(spareOf(path)))!;
+      if (name === "a segment") world.damage(segment);
+      const last = paths("commit").length;
       corrupt(async ({ kind }, honest) => {
-        const answer = await honest();
-        return kind === "commits" ? withoutCommit(answer, number) : answer;
+        const { status, body } = decodeResponse(await honest());
+        if (kind !== "commits") return encodeResponse({ status, body });
+        return encodeResponse({ status, body: encodeCommits(spoil(decodeCommits(body, 0), last)) });
       });
       const clear = vi.spyOn(Ledger.prototype, "clear");
       onTestFinished(() => clear.mockRestore());
       const { failure } = await round(ann, { verifies: true });
       expect([failure?.code, clear.mock.calls.length]).toEqual(
-        piece ? ["unreadable", 0] : [undefined, 1],
+        name === "nothing" ? [undefined, 1] : ["unreadable", 0],
       );
       await world.wait();
       expect(files(ann)).toHaveProperty("x");
     },
   );
+
+story("verify takes in a commit without blocks that is back", async (world) => {
+  const { ann, bob, keys, paths, put, restart, round, turn, vps } = world;
+  await put(ann, { first: "1" });
+  await turn(bob);
+  for (const key of ["a", "b", "c"]) await put(bob, { [key]: "1" }, 4_000);
+  const [returning, lost] = paths("commit").slice(-3);
+  (await hideFromAnn(world, [returning!, lost!]))(returning!);
+  await restart(vps);
+  expect(keys(ann)).toEqual(["c", "first"]);
+  await round(ann, { verifies: true });
+  expect(keys(ann)).toEqual(["a", "c", "first"]);
+});
+
+story("a writer keeps its keys if the keeper's log begins after its checkpoint", async (world) => {
+  const { ann, bob, overwrite, paths, restart, round, save, turn, vps } = world;
+  await save(ann, { a: text("a") });
+  await turn(bob);
+  for (const each of ["x", "y"]) await save(bob, { [each]: text(each) });
+  const unread = paths("commit").at(-2)!;
+  (await hideFromAnn(world, [unread]))(unread);
+  overwrite(paths("commit")[0]!);
+  await restart(vps);
+  const clear = vi.spyOn(Ledger.prototype, "clear");
+  onTestFinished(() => clear.mockRestore());
+  await round(ann, { verifies: true });
+  expect(clear).not.toHaveBeenCalled();
+});
 
 story(
   "verify takes in the blocks of a commit that is back, and reads no other commit twice",
