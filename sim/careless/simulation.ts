@@ -250,7 +250,7 @@ class CarelessSimulation extends World<Outcome> {
       const after = await this.#look(node);
       this.#note(node, "undone in the end", `${key.name} ${to}: ${[...after].join(" ")}`);
       await this.#untilEqual(this.#nodes);
-      this.#checkNoDuplicate(key, after);
+      this.#checkNoDuplicate(key, shown, after);
       const back = this.#ledger
         .tokensOf(key)
         .filter(({ name }) => (after.get(name) ?? 0) > (before.get(name) ?? 0));
@@ -283,11 +283,12 @@ class CarelessSimulation extends World<Outcome> {
     require("history", "erased lately, and in no history");
   }
 
-  /** However many members undo one deletion, each count and item comes back once. */
-  #checkNoDuplicate(key: Key, shown: Shown): void {
+  /** However many members undo one deletion, each count and item comes back once. An import can have doubled a count before any undo. */
+  #checkNoDuplicate(key: Key, first: Shown, shown: Shown): void {
     if (this.#upsets.get(key) !== 1) return;
     for (const { name } of this.#ledger.tokensOf(key))
-      if ((shown.get(name) ?? 0) > 1 && key.type !== "doc") this.report(`restored twice: ${name}`);
+      if ((shown.get(name) ?? 0) > Math.max(1, first.get(name) ?? 0) && key.type !== "doc")
+        this.report(`restored twice: ${name}`);
   }
 
   async #look(node: SimNode): Promise<Shown> {

@@ -33,7 +33,7 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
   /** A trusted member collects what an untrusted one claims to have collected. */
   "untrusted-horizon-followed": {
     file: "src/node.ts",
-    from: "if (state.isUntrusted && mayCollect())",
+    from: "if (state.isUntrusted && leftoversOf(deps.store).entries === 0)",
     to: "if (true)",
     found: { ...found(/^3: /), seed: 20 },
   },

@@ -10,6 +10,7 @@ import type { Policy } from "../scopes/policy.ts";
 import type { FeatureContext } from "./feature.ts";
 import { isCrowdedByDeletions } from "../state/quota.ts";
 import type { State } from "../state/state.ts";
+import { untrustedError } from "../trust/untrusted.ts";
 
 type NodeContext = Pick<FeatureContext, "node">;
 
@@ -220,6 +221,8 @@ export function refusal(
   }
   const sealed = onlySealedHere(context, policy);
   if (sealed) return new CoterieError("REFUSED", sealed.message, { hint: sealed.hint });
+  if (context.node.members.isUntrusted(context.node.scopes.self))
+    return untrustedError(`${needed} ${name}`);
   const self = quote(memberName(context, context.node.scopes.self));
   return new CoterieError("REFUSED", `this node may not ${needed} ${name}`, {
     hint: `ask ${managersText(context, policy)} to run: coterie namespace allow ${quote(name)} ${self} --${needed}`,

@@ -1,5 +1,5 @@
 /** An untrusted server that got all public data from 0.8.0 is upgraded. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { keeperGroup } from "../features/keepers/group.ts";
@@ -99,4 +99,24 @@ test("an upgraded server declines a laptop's keys, and keeps for it", patient, a
   await untilErased();
   await run("ann", "kv put -n @pay b 2");
   await run("ann", "sync -n @pay");
+});
+
+test("a private copy on the server is named, and can be saved and purged", patient, async () => {
+  const { folder, output, run, untilErased, untilPrints, upgrade } = await onLastRelease(["ann"]);
+  await run("ann", "namespace create @pay --write vps");
+  await untilPrints("vps", "namespace ls", "@pay");
+  await run("vps", "namespace join @pay");
+  await run("vps", "kv put -n @pay early 1");
+  await untilPrints("ann", "kv get -n @pay early", "1");
+  for (const name of ["vps", "ann"]) await upgrade(name);
+  await untilErased();
+  await run("ann", "kv put -n @pay later 1");
+  expect(await run("ann", "status")).toMatch(/rule of @pay names vps[^]*readable copy of @pay/);
+  const [copy] = /@pay\.[\w-]+/.exec(await run("vps", "status"))!;
+  await run("ann", "namespace deny @pay vps --yes");
+  await run("vps", `export -n ${copy}`, join(folder, "saved"));
+  expect(readFileSync(join(folder, "saved"), "utf8")).toMatch(/^(?![^]*later)[^]*early/);
+  await run("vps", `namespace purge ${copy}`);
+  await expect.poll(() => output("ann", "status --json"), soon).not.toContain("UNTRUSTED_");
+  expect(await run("ann", "kv ls -n @pay")).toBe("early\nlater\n");
 });

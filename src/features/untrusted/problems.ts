@@ -104,7 +104,7 @@ function privateAccess(context: FeatureContext, peer: PeerId): Problem[] {
     }
     if (policy.copies.has(peer)) {
       const message = `${name} is untrusted, but still has a readable copy of ${namespace}`;
-      const fix = `on ${name}, save what only it has with: coterie export -n ${quote(namespace)} FILE; then run: coterie namespace purge ${quote(namespace)}`;
+      const fix = `on ${name}, see how to save and purge it with: coterie status`;
       problems.push(warning("UNTRUSTED_HAS_DATA", message, fix));
     }
     return problems;

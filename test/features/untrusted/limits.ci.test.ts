@@ -71,7 +71,7 @@ test("it refuses reads with the reason, and gets neither jobs nor a private name
   const voidRules = async () =>
     (await run("ann", "status --json")).split("UNTRUSTED_RULE").length - 1;
   expect(await voidRules()).toBe(2);
-  expect(await output("vps", "namespace join @pay")).toMatch(/no access|may not/);
+  expect(await output("vps", "namespace join @pay")).toContain("so it cannot read @pay");
   await run("ann", "namespace deny @pay vps --yes");
   await run("ann", "lend --off");
   expect(await voidRules()).toBe(0);
