@@ -23,7 +23,11 @@ export async function eraseLeftovers(node: StoredNode, old: Opened): Promise<voi
   const folder = `${paths.store}.new`;
   try {
     await rm(folder, { recursive: true, force: true });
-    await fillStore(node, old, folder).finally(() => old.store.close());
+    try {
+      await fillStore(node, old, folder);
+    } finally {
+      await old.store.close();
+    }
     const damaged = (await readdir(paths.store))
       .filter((name) => name.includes(damagedStorePrefix))
       .map((name) => join(paths.store, name));

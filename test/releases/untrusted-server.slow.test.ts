@@ -116,7 +116,7 @@ test("a private copy on the server is named, and can be saved and purged", patie
   await run("ann", "namespace deny @pay vps --yes");
   await run("vps", `export -n ${copy}`, join(folder, "saved"));
   expect(readFileSync(join(folder, "saved"), "utf8")).toMatch(/^(?![^]*later)[^]*early/);
-  await run("vps", `namespace purge ${copy}`);
+  await run("vps", `namespace purge ${copy} --force`);
   await expect.poll(() => output("ann", "status --json"), soon).not.toContain("UNTRUSTED_");
   expect(await run("ann", "kv ls -n @pay")).toBe("early\nlater\n");
 });

@@ -105,11 +105,7 @@ export class Cluster {
 
   #bulkNet(self: PeerId): BulkNet {
     const handlersOf = (purpose: string) =>
-      purpose === tunnelPurpose
-        ? this.handlers
-        : purpose.includes("offers")
-          ? new Map()
-          : this.#inquiries;
+      purpose === tunnelPurpose ? this.handlers : this.#inquiries;
     return {
       open: async (peer, purpose, signal) => {
         await systemClock.sleep(this.openingMs.get(peer) ?? 0, signal);
@@ -121,6 +117,8 @@ export class Cluster {
         return near as BulkChannel;
       },
       on: (purpose, { handle }) => {
+        // No member here is untrusted.
+        if (purpose.includes("service-offers")) return () => undefined;
         const onClose = (listener: () => void): void => void this.#onClose.push(listener);
         handlersOf(purpose).set(self, (channel) => handle({ ...channel, onClose } as BulkChannel));
         return () => handlersOf(purpose).delete(self);

@@ -113,12 +113,13 @@ describe("a handover", () => {
         ingest: (bundles, from) => replica.ingestAll(bundles, from, nowMs),
       });
     const [giver, taker] = [sideOf(server), sideOf(heir)];
-    const calls = {
+    const calls: MemberCalls = {
+      serve: () => () => undefined,
       call: async (_peer, request) => {
         if (link.calls++ >= link.callsLeft) throw new Error("the link is down");
         return giver.answer(request);
       },
-    } as MemberCalls;
+    };
     const ask = () => taker.ask(calls, "server", signal);
     const take = async (offer?: Awaited<ReturnType<typeof ask>>) =>
       taker.take(calls, "server", offer ?? (await ask()), signal);

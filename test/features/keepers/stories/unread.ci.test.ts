@@ -184,8 +184,9 @@ story("a file that only a lost commit lists can still be fetched after verify", 
   await turn(dan);
   await round(dan, { verifies: true });
   const missing = new Set([hash]);
-  const take = async (blocks: readonly { hash: string }[]) =>
-    void blocks.forEach((each) => missing.delete(each.hash));
-  await world.done(dan.keepers!.fetch(world.scope, missing, take, new AbortController().signal));
+  const take = async (blocks: readonly { hash: string }[]) => {
+    for (const each of blocks) missing.delete(each.hash);
+  };
+  await world.done(dan.keepers!.fetch(dan.policy!.id, missing, take, new AbortController().signal));
   expect([missing.size, world.exchange(dan).status.hasLostBlocks]).toEqual([0, true]);
 });
