@@ -13,7 +13,7 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/server/kept-copy.ts",
     from: "if (commit.number !== last + 1 || commit.previous !== lastHash)",
     to: "if (false)",
-    found: found(49, /^2: .* (has lost the confirmed|its chain is broken)/),
+    found: found(74, /^2: .* (has lost the confirmed|its chain is broken)/),
   },
   /** An entry is appended while some of its blocks are missing. */
   "entries-before-blocks": {
@@ -48,28 +48,28 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/keepers/holder/moves.ts",
     from: "obstacleOf({ atMs, author, traits }: Half): Destination | undefined {",
     to: "obstacleOf({ atMs, author, traits }: Half): Destination | undefined { return undefined;",
-    found: found(13, /^2: .* has no current version/),
+    found: found(45, /^2: .* has no current version/),
   },
   /** `keeper rm` takes a laptop with a part of the folder for a source of all files. */
   "partial-holder-counts": {
     file: "src/features/losses/sealed-losses.ts",
     from: "if (files.length > 0)",
     to: "if (false)",
-    found: found(1, /^8: keeper rm does not warn/),
+    found: found(3, /^8: keeper rm does not warn/),
   },
   /** A writer replaces a damaged log that it has never read. */
   "unread-log-replaced": {
     file: "src/features/keepers/holder/remote-log.ts",
     from: 'known !== "unread") ledger.update({ damage });',
     to: 'known !== "unread") ledger.update({ damage: "repairable" });',
-    found: found(14, /^recovery: it has deleted an intact file/),
+    found: found(25, /^recovery: it has deleted an intact file/),
   },
   /** The commits of a writer that was once a keeper count as damage. */
   "former-keeper-as-damage": {
     file: "src/features/keepers/holder/remote-log.ts",
     from: "signer === place.keeper ||",
     to: "(policy().keeperSetting(signer) && !sync.mayWrite(signer)) ||",
-    found: found(11, /^(recovery: one damaged file|4: .* takes an honest keeper)/),
+    found: found(20, /^(recovery: one damaged file|4: .* takes an honest keeper)/),
   },
   /** A checkpoint leaves out the versions that were replaced. */
   "history-dropped": {

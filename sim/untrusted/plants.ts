@@ -1,9 +1,9 @@
 /** Each of these plants breaks one invariant of docs/internals/untrusted-members.md, which `--untrusted` must find. */
 import type { Plant } from "../plant.ts";
 
-const found = (violation: RegExp): Plant["found"] => ({
+const found = (violation: RegExp, seed = 1): Plant["found"] => ({
   mode: ["--untrusted"],
-  seed: 1,
+  seed,
   seedsMax: 200,
   violation,
 });
@@ -35,14 +35,14 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
     file: "src/node.ts",
     from: "if (state.isUntrusted && leftoversOf(deps.store).entries === 0)",
     to: "if (true)",
-    found: { ...found(/^3: /), seed: 20 },
+    found: found(/^3: /, 23),
   },
   /** Deletions wait for a member that never gets them. */
   "deletions-await-untrusted": {
     file: "src/node.ts",
     from: ".filter(isClear)",
     to: "",
-    found: found(/^4: /),
+    found: found(/^4: /, 2),
   },
   /** An untrusted member counts as a copy of the public keys. */
   "untrusted-counts-as-copy": {
@@ -63,6 +63,6 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
     file: "src/node.ts",
     from: ", this.#recency.sieveOfOld(from)",
     to: "",
-    found: found(/^resurrected: /),
+    found: found(/^resurrected: /, 5),
   },
 };
