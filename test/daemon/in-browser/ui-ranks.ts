@@ -144,10 +144,17 @@ export function testRanks(setup: () => Setup): void {
       await daemon.kill();
     });
     const { page } = await signIn(setup(), "keys?ns=shown&key=motto", daemon);
-    await page.getByRole("row", { name: "motto hello" }).waitFor();
-    if (name === "removed") await remove();
+    const isRemoved = name === "removed";
+    await (
+      isRemoved
+        ? page.getByRole("row", { name: "motto hello" })
+        : page.getByText("so it cannot read namespace shown")
+    ).waitFor();
+    if (isRemoved) await remove();
 
-    await expect.poll(() => buttonsIn(page, "Keys"), soon).toEqual(["motto", "History"]);
+    await expect
+      .poll(() => buttonsIn(page, "Keys"), soon)
+      .toEqual(isRemoved ? ["motto", "History"] : []);
     for (const [view, title, creates] of [
       ["Folders", "Folders", "Add a folder"],
       ["Access", "Private namespaces", "New namespace"],

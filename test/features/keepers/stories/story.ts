@@ -262,7 +262,8 @@ export class Story extends Group {
     await this.wait(thenMs);
   };
 
-  allow = ({ peer }: Member, access: Access, thenMs?: number): Promise<void> =>
+  /** The first round may reach the keeper before the rule does, so the default includes a retry. */
+  allow = ({ peer }: Member, access: Access, thenMs = 4_000): Promise<void> =>
     this.manage(rulePrefix + peer, { access }, thenMs);
 
   /** Calls the keeper's server in the name of a member. */
