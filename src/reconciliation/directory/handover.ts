@@ -85,7 +85,7 @@ export class Handover {
       [isLast, next] = [reader.u8() === 1, readCursor(reader)];
       const bundles: Uint8Array[] = [];
       while (reader.remaining > 0) bundles.push(reader.prefixed(handoverBytesMax));
-      if (bundles.length === 0 && !isLast) return badFormat("an empty page");
+      if (bundles.length === 0) return badFormat("an empty page");
       const refused = ingest(bundles, peer).find((each) => each.refused + each.quarantined > 0);
       if (refused !== undefined)
         throw new CoterieError("CONFLICT", refused.reason ?? "an entry is dated in the future");

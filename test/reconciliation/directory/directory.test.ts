@@ -44,6 +44,10 @@ test.each([
   ]);
 });
 
+test("all of the roster is in the directory", () => {
+  expect(isDirectoryKey("roster", "any")).toBe(true);
+});
+
 describe("the directory's replica", () => {
   function mixed(horizon = () => 0n) {
     const laptop = member("ann");
@@ -124,7 +128,7 @@ describe("a handover", () => {
     const take = async (offer?: Awaited<ReturnType<typeof ask>>) =>
       taker.take(calls, "server", offer ?? (await ask()), signal);
     const stage = () => leftoversOf(server.store).stage;
-    return { ask, heir, link, lost, server, stage, take };
+    return { ask, calls, giver, heir, link, lost, server, stage, take };
   }
 
   test("releases the leftovers only once all have arrived, and goes on after an interruption", async () => {
@@ -148,6 +152,31 @@ describe("a handover", () => {
     const { stage, take } = parties(options);
     await expect(take()).rejects.toThrow(reason);
     expect(stage()).toBe("held");
+  });
+
+  test("begins again if the leftovers have changed since its interruption", async () => {
+    const { ask, heir, link, lost, server, take } = parties();
+    expect((await ask()).entries).toBe(16);
+    link.callsLeft = 5;
+    await expect(take()).rejects.toThrow("the link is down");
+    for (const namespace of ["default", "other"]) lost.put(namespace, register("later", "1"));
+    server.state.ingestAll(lost.bundles(), ann, wallMs);
+    link.callsLeft = Infinity;
+    await take();
+    expect(heir.keys()).toHaveLength(18);
+  });
+
+  test("refuses unknown requests, and pages that would never end it", async () => {
+    const { ask, calls, giver, take } = parties();
+    const offer = await ask();
+    const cursor = (shard: number) => [0, 0, 0, shard, ...new Uint8Array(9)];
+    for (const request of [
+      [3, ...offer.digest, ...cursor(0)],
+      [1, ...offer.digest, ...cursor(2)],
+    ])
+      await expect(giver.answer(Uint8Array.from(request))).rejects.toThrow("an unknown request");
+    calls.call = async () => Uint8Array.of(0, ...cursor(0));
+    await expect(take(offer)).rejects.toThrow("an empty page");
   });
 
   test("does not cover what a downgrade has added since", async () => {
