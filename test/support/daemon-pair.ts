@@ -15,7 +15,13 @@ export async function connected(one: DaemonProcess, other: DaemonProcess): Promi
       from.client.request("GET /v1/peers"),
       from.client.request("GET /v1/status"),
     ]);
-    const hears = gossip.topics.every(({ subscribers }) => subscribers > 0);
+    // An untrusted member shares only the topic of the members.
+    const { members } = await from.client.request("GET /v1/members");
+    const isBlind = members.some(
+      ({ peerId, untrusted }) =>
+        untrusted && [one, other].some(({ info }) => info.peerId === peerId),
+    );
+    const hears = gossip.topics[isBlind ? "some" : "every"](({ subscribers }) => subscribers > 0);
     return hears && peers.some(({ peerId }) => peerId === to.info.peerId);
   };
   await until(
