@@ -154,7 +154,8 @@ const notRun = {
     jobs show, jobs logs, jobs cancel, jobs rm, jobs why`,
   "writes only to the data directory, or to the members of one namespace": `
     passphrase set, passphrase remove, repair, downgrade, join, leave, network recover, namespace join, namespace deny, namespace drain,
-    namespace recover, namespace purge, namespace rm, namespace undo, folder keep, folder compact, folder leave, keeper recover`,
+    namespace recover, namespace purge, namespace rm, namespace undo, folder keep, folder compact, folder leave, keeper recover,
+    network erase-leftovers`,
   "is the user's explicit grant": "namespace allow, folder confirm, service expose, service accept",
   "works on a network of its own": `
     testnet up, testnet ls, testnet status, testnet partition, testnet heal, testnet link, testnet clock, testnet kill, testnet start,
