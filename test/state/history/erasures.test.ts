@@ -786,6 +786,31 @@ describe("what an import reverts", () => {
   });
 });
 
+test("a value is held if a write that this node has forgotten replaces it unseen", () => {
+  const [ann] = members();
+  const forgotten = new Node("ann");
+  forgotten.state.keepHistory(limits, wallMs - 1);
+  forgotten.state.renewWriter();
+  forgotten.nowMs = ann.nowMs + 1_000;
+  ann.write(register("k", "unseen"));
+  forgotten.write(register("k", "later"));
+  ann.take(forgotten);
+  expect(heldTypes(ann)).toEqual(["register"]);
+});
+
+test("a value that loses a tie is held, whatever the winner writes afterwards", () => {
+  const pair = members().slice(0, 2);
+  for (const [at, node] of pair.entries()) {
+    node.nowMs = wallMs;
+    node.write(register("k", `${at}`));
+  }
+  meet(...pair);
+  const [loser, winner] = pair.toSorted((a, b) => holds(b).length - holds(a).length);
+  winner!.write(register("k", "later"));
+  loser!.take(winner!);
+  expect(heldTypes(loser!)).toEqual(["register"]);
+});
+
 test("a field is held if it loses to the first write of a member that was rolled back", () => {
   const [ann, bob] = members();
   set(ann, "a", "mine");
