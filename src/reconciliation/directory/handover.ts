@@ -33,7 +33,7 @@ export const handoverBytesMax = 2 * 2 ** 20;
 
 export class Handover {
   readonly #deps: HandoverDeps;
-  /** Where each interrupted handover goes on. */
+  /** The cursor at which each interrupted handover resumes. */
   readonly #progress = new Map<PeerId, { readonly digest: Uint8Array; readonly next: Cursor }>();
 
   constructor(deps: HandoverDeps) {

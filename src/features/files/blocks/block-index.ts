@@ -225,7 +225,7 @@ export class BlockIndex {
     return missing;
   }
 
-  /** @internal Takes back an unreadable block that has been read after all, unless it was forgotten meanwhile. */
+  /** @internal Reindexes an unreadable block after a successful read, unless it was removed meanwhile. */
   markReadable(block: Omit<AppendedBlock, "epoch">): void {
     const isRemembered = this.#store.get(rowKey(rowKinds.unreadable, block.key)) !== undefined;
     if (isRemembered) this.commit([{ ...block, epoch: 0 }]);
