@@ -6,8 +6,12 @@ export const gossipLimits = {
   gossipInlineBytesMax: 1 * KiB,
   /** Accepted gossip that waits for its transaction. Reconciliation delivers the rest. */
   receivedGossipBytesMax: 16 * MiB,
-  /** Entries of gossip applied in one transaction: about 15 ms of work. */
+  /** What a decoded bundle, and each of its entries, adds to the bytes that it came in. */
+  decodedBundleBytes: 2 * KiB,
+  decodedEntryBytes: 256,
+  /** Gossip that is applied in one transaction: about 15 ms of work. */
   gossipEntriesPerTransaction: 1_024,
+  gossipBytesPerTransaction: 1 * MiB,
   /** Older gossip is forwarded only if it has entries that are new here. */
   freshMs: 60_000,
   /** Announced bodies that are kept for peers to request. */
@@ -28,7 +32,7 @@ export const gossipLimits = {
   /** Time for which no bodies are requested from a peer that did not answer. */
   bodyRequestBackoffMs: 30_000,
   bodyRequestIdleMs: 30_000,
-  /** Gossip of one author and from one peer, in tokens: a batch costs 1, plus 1 per 16 entries. */
+  /** Gossip of one author and from one peer, in tokens: a batch costs 1, and a full one 2. */
   authorGossipBurst: 4_096,
   authorGossipPerSecond: 1_000,
   peerGossipBurst: 16_384,

@@ -5,13 +5,11 @@
  */
 import QuickLRU from "quick-lru";
 import { bytesKey } from "../core/codec.ts";
+import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import { TokenBuckets } from "../core/token-bucket.ts";
 import type { SignedHeader } from "../state/format/bundle.ts";
 import { gossipLimits } from "./limits.ts";
-
-/** A batch costs one token for its signature, and one for this many entries. */
-const entriesPerToken = 16;
 
 export class GossipRateLimiter {
   /** Hashes of the headers that were charged last. */
@@ -44,6 +42,7 @@ export class GossipRateLimiter {
   }
 }
 
+/** Signatures are what a flood wastes. Entries cost little, so that a bulk load runs as fast as the members can store it. */
 function tokensFor(entries: number): number {
-  return 1 + entries / entriesPerToken;
+  return 1 + entries / limits.batchEntriesMax;
 }

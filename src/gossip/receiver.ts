@@ -33,6 +33,7 @@ export type GossipReceiverDeps = {
 
 type PendingBundle = {
   readonly accepted: VerifiedBundle;
+  /** An estimate of the memory that it takes. */
   readonly bytes: number;
   readonly from: PeerId;
   readonly receivedMs: number;
@@ -90,9 +91,9 @@ export class GossipReceiver {
       (accepted.header.stamp < readHorizon(state.signed) ||
         wallMs - timestampMs(accepted.header.stamp) > limits.gracePeriodMs);
     if (isOld && !result.invalid) return this.#ignore("stale");
-    const bytes = bundle.length;
     const isQueued =
-      accepted === undefined || this.#enqueue({ accepted, bytes, from, receivedMs: wallMs });
+      accepted === undefined ||
+      this.#enqueue({ accepted, bytes: decodedBytes(bundle, accepted), from, receivedMs: wallMs });
     if (result.invalid) {
       return this.reject(from, { code: "REFUSED", reason: result.reason ?? "invalid bundle" });
     }
@@ -149,13 +150,15 @@ export class GossipReceiver {
     });
   }
 
-  /** The next pending bundles, up to `gossipLimits.gossipEntriesPerTransaction` entries but at least one bundle. */
+  /** The next pending bundles, within the limits of one transaction, but at least one. */
   #takeTransaction(): PendingBundle[] {
-    let entries = 0;
+    let entriesLeft: number = gossipLimits.gossipEntriesPerTransaction;
+    let bytesLeft: number = gossipLimits.gossipBytesPerTransaction;
     let count = 0;
     for (const { accepted, bytes } of this.#pending) {
-      entries += accepted.entries.length;
-      if (count > 0 && entries > gossipLimits.gossipEntriesPerTransaction) break;
+      entriesLeft -= accepted.entries.length;
+      bytesLeft -= bytes;
+      if (count > 0 && (entriesLeft < 0 || bytesLeft < 0)) break;
       this.#pendingBytes -= bytes;
       count++;
     }
@@ -196,4 +199,9 @@ export class GossipReceiver {
       this.#schedulePromote();
     });
   }
+}
+
+function decodedBytes(bundle: Uint8Array, { entries }: VerifiedBundle): number {
+  const { decodedBundleBytes, decodedEntryBytes } = gossipLimits;
+  return bundle.length + decodedBundleBytes + entries.length * decodedEntryBytes;
 }

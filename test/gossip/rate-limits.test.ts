@@ -13,7 +13,7 @@ test("gossip of one author has a rate, and so has a peer with all its authors", 
     header,
     hash: Buffer.from(`${index} ${nowMs}`),
   });
-  const costly = 1 + 1 / 16;
+  const costly = 1 + 1 / 128;
   for (const nowMs of [0, 600_000]) {
     const ofAuthor = count((index) => limiter.admitAuthor(batch(index, nowMs), nowMs));
     expect(ofAuthor).toBe(Math.floor(gossipLimits.authorGossipBurst / costly));
@@ -29,4 +29,24 @@ test("a batch that others send again does not use up the limit of its author", (
   for (let count = 0; count < 50_000; count++) expect(limiter.admitAuthor(batch, 0)).toBe(true);
   const next = makeBatch({ writer: testWriter("a"), entries: [register("k", "new")] });
   expect(limiter.admitAuthor(next, 0)).toBe(true);
+});
+
+/** Returns the share of the batches that are admitted when one member sends them at a steady rate for ten seconds. */
+function admittedShare(entries: number, batchesPerSecond: number): number {
+  const limiter = new GossipRateLimiter();
+  const { header } = makeBatch({ writer: testWriter("a"), entries: [register("k", "v")] });
+  const results = Array.from({ length: 10 * batchesPerSecond }, (_, index) => {
+    const nowMs = (index * 1_000) / batchesPerSecond;
+    const batch = { header: { ...header, count: entries }, hash: Buffer.from(`${index}`) };
+    return limiter.admitFrom("a", entries, nowMs) && limiter.admitAuthor(batch, nowMs);
+  });
+  return results.filter(Boolean).length / results.length;
+}
+
+test("a long load of 50,000 entries a second is not throttled", () => {
+  expect(admittedShare(100, 500)).toBe(1);
+});
+
+test.each([1, 128])("a flood of batches with %i entries is throttled", (entries) => {
+  expect(admittedShare(entries, 2_500)).toBeLessThan(0.6);
 });

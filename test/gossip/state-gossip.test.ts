@@ -1,5 +1,5 @@
 /** Batches over a kibibyte are announced and pulled: once by each node, from whoever has them. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { ValidationResult } from "../../src/core/ports.ts";
@@ -8,6 +8,7 @@ import {
   decodeBatchAnnouncement,
   encodeBodyResponse,
   encodeBatchAnnouncement,
+  encodeBundleMessage,
   isBatchAnnouncement,
   stateTopic,
 } from "../../src/gossip/messages.ts";
@@ -244,3 +245,31 @@ describe("a batch in two parts", () => {
 function varint(value: number): number[] {
   return value < 128 ? [value] : [(value % 128) | 0x80, ...varint(Math.floor(value / 128))];
 }
+
+describe("gossip that waits for the store", () => {
+  /** Returns the results of batches that all arrive in one turn of the event loop. */
+  async function burst(node: TestNode, count: number, entries: number, value: string) {
+    const stamp = stampOf(node.clock.wallMs());
+    const messages = Array.from({ length: count }, (_, at) => {
+      const keys = Array.from({ length: entries }, (_key, index) => `${at} ${index}`);
+      const batch = { writer: testWriter(`writer ${at}`), network, stamp };
+      return makeBatch({ ...batch, entries: keys.map((key) => register(key, value)) }).bundle();
+    });
+    const peer = peerOf(node, "peer", () => []);
+    return await Promise.all(messages.map((each) => tell(node, encodeBundleMessage(each)!, peer)));
+  }
+
+  test("is applied in transactions of a mebibyte", async () => {
+    const a = startNode("a");
+    const apply = vi.spyOn(a.state, "apply");
+    await burst(a, 40, 1, "v".repeat(60_000));
+    await until(() => a.state.valueCount("default") === 40);
+    expect(apply.mock.calls.map(([bundles]) => bundles.length)).toEqual([16, 16, 8]);
+  });
+
+  test("is limited by its decoded size, however small its entries are", async () => {
+    const results = await burst(startNode("a"), 500, 128, "");
+    expect(results[400]).toBe("accept");
+    expect(results.at(-1)).toBe("ignore");
+  });
+});
