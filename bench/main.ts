@@ -7,6 +7,7 @@ const measurements: Readonly<Record<string, string>> = {
   compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
   keeper: "a keeper beside Syncthing's untrusted device, with a real tree; --tree DIR",
   speed: "reconciliation, large inputs and transports; --only NAME selects a part",
+  width: "every feature at two sizes: CPU time, memory and stalls; --only PATTERN",
   forming: "the CPU time and segments to form groups, beside 0.7.0; --joins N for one join",
   "large-group": "the work of 120 daemons during a split and its healing, beside Serf",
   split: "30 members notice dropped packets or a frozen member, beside Serf and 0.5.0",
@@ -54,10 +55,11 @@ const measurements: Readonly<Record<string, string>> = {
   carets: "how long a Yjs caret takes to another member",
   scale: "simulated groups of up to 1,000 nodes, against theory and real daemons",
 };
-/** Simulating 10,000 nodes takes more memory than Node allows by default. */
+/** Simulating 10,000 nodes takes more memory than Node allows by default. `width` collects its garbage before each row. */
 const nodeOptions: Readonly<Record<string, readonly string[]>> = {
   scale: ["--max-old-space-size=12288"],
   "large-split": ["--max-old-space-size=12288"],
+  width: ["--expose-gc"],
 };
 
 const given = process.argv.slice(2);
@@ -66,7 +68,17 @@ const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...
 if (Object.hasOwn(measurements, name)) {
   const script = join(
     import.meta.dirname,
-    ["all", "compare", "speed", "scale", "power", "detector", "forming", "keeper"].includes(name)
+    [
+      "all",
+      "compare",
+      "speed",
+      "scale",
+      "power",
+      "detector",
+      "forming",
+      "keeper",
+      "width",
+    ].includes(name)
       ? `${name}/run.ts`
       : `scenarios/${name}.ts`,
   );

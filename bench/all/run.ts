@@ -44,6 +44,7 @@ function reading(name: string, { words }: Step): Step {
 const speed: Readonly<Record<string, Step>> = {
   peers: bench("compare writes copies spread file status idle testnet --runs 3"),
   growth: bench("compare forty ten --runs 1"),
+  width: bench("width"),
   forming: bench("forming"),
   "large-group": bench("large-group"),
   split: bench("split"),

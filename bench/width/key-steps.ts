@@ -1,0 +1,145 @@
+/** Steps on keys, and on those who watch them. */
+import { createReadStream, existsSync, readFileSync } from "node:fs";
+import type { IncomingMessage } from "node:http";
+import { until } from "../../test/support/daemon-process.ts";
+import { countKeys, open } from "../compare/http.ts";
+import { countOf, countUpTo, lineCountOf, printedLines, type Stage, type Step } from "./stage.ts";
+
+/** Counts the keys that have their value on the last member. */
+function storedKeys(s: Stage): Promise<number> {
+  return countUpTo(
+    Infinity,
+    s.witness.list(s.ns),
+    ({ key, value }) => value === s.value(Number(key.slice(2))),
+  );
+}
+
+export const importKeys = {
+  name: "kv import",
+  road: "command",
+  prepare: (s) =>
+    s.writeLines("keys.jsonl", (at) => JSON.stringify({ key: s.key(at), value: s.value(at) })),
+  run: (s) => s.command("kv", "import", s.path("keys.jsonl")),
+  count: storedKeys,
+} satisfies Step;
+
+export const listKeys: Step = {
+  name: "kv ls",
+  road: "command",
+  run: (s) => s.command("kv", "ls"),
+  count: printedLines,
+};
+
+export const exportKeys: Step = {
+  name: "kv export",
+  road: "command",
+  run: (s) => s.command("kv", "export", s.path(`${s.ns}.jsonl`)),
+  count: (s) => lineCountOf(createReadStream(s.path(`${s.ns}.jsonl`))),
+};
+
+export const deleteKeys: Step = {
+  name: "kv del --prefix",
+  road: "command",
+  run: (s) => s.command("kv", "del", "--prefix", "k/", "--yes"),
+  count: async (s) => s.items - (await countOf(s.witness.list(s.ns))),
+};
+
+export const putKeys: Step = {
+  name: "put",
+  road: "library",
+  run: (s) => s.each((at) => s.node.put(s.ns, s.key(at), s.value(at))),
+  count: storedKeys,
+};
+
+export const getKeys: Step = {
+  name: "get",
+  road: "library",
+  run: (s) => s.each(async (at) => (await s.node.get(s.ns, s.key(at))) === s.value(at)),
+};
+
+export const listValues: Step = {
+  name: "list",
+  road: "library",
+  run: (s) => countOf(s.node.list(s.ns)),
+};
+
+export const followKeys: Step = {
+  name: "follow until ready",
+  road: "library",
+  run: async (s) => {
+    let count = 0;
+    for await (const { kind } of s.node.follow(s.ns)) {
+      if (kind === "ready") break;
+      count++;
+    }
+    return count;
+  },
+};
+
+export const watchKeys: Step = {
+  name: "watch from the start",
+  road: "API",
+  run: (s) =>
+    countUpTo(s.items, s.api.stream("GET /v1/watch/{ns}", { ns: s.ns, query: { cursor: "0" } })),
+};
+
+/** Opens streams that nobody reads, until the step ends. */
+async function openStreams(s: Stage, paths: readonly string[]): Promise<IncomingMessage[]> {
+  const { socketPath } = s.daemons[0]!.info;
+  const streams: IncomingMessage[] = [];
+  for (const path of paths) {
+    const stream = await open({ socketPath }, `GET ${path}`);
+    if (stream.statusCode !== 200) throw new Error(`${path}: status ${stream.statusCode}`);
+    streams.push(s.stepStack.adopt(stream, () => void stream.destroy()));
+  }
+  return streams;
+}
+
+function stalled(name: string, readers: number, pathOf: (ns: string) => string): Step {
+  return {
+    name: `${readers} stalled ${name}`,
+    road: "API",
+    run: (s) => openStreams(s, Array<string>(readers).fill(pathOf(s.ns))),
+    count: async (s, streams) => {
+      await countKeys((streams as IncomingMessage[]).at(-1)!)(s.items);
+      return s.items;
+    },
+  };
+}
+
+export const stalledWatchers = stalled("watchers", 50, (ns) => `/v1/watch/${ns}?cursor=0`);
+export const stalledSnapshots = stalled("snapshots", 10, (ns) => `/v1/snapshot/${ns}`);
+
+export const importBesideWatchers: Step = {
+  ...importKeys,
+  name: "kv import beside 200 watchers",
+  prepare: async (s) => {
+    await importKeys.prepare(s);
+    await openStreams(
+      s,
+      Array.from({ length: 200 }, (_, at) => `/v1/watch/other-${at}`),
+    );
+  },
+};
+
+/** The hook's command counts the events of each run. */
+export function importUnderHook(batch: number): Step {
+  const reported = (s: Stage): number => {
+    const counts = existsSync(s.path("hook")) ? readFileSync(s.path("hook"), "utf8") : "";
+    return counts.split("\n").reduce((sum, line) => sum + Number(line), 0);
+  };
+  return {
+    name: `kv import under a hook, --batch ${batch}`,
+    road: "command",
+    prepare: async (s) => {
+      await importKeys.prepare(s);
+      const command = ["sh", "-c", 'wc -l >> "$0"', s.path("hook")];
+      await s.command("on", "change", "--batch", `${batch}`, "--", ...command);
+    },
+    run: async (s) => {
+      await importKeys.run(s);
+      await until("the hook has had every change", () => reported(s) >= s.items, 300_000);
+    },
+    count: reported,
+  };
+}

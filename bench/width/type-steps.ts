@@ -1,0 +1,103 @@
+/** Steps on the other data types. */
+import { ifFound } from "../../src/core/if-found.ts";
+import { countOf, printedLines, type Stage, type Step } from "./stage.ts";
+
+const elementsOf = (s: Stage): Iterable<string> => s.indexes().map((at) => s.value(at));
+const storedElements = (s: Stage): Promise<number> => countOf(s.witness.listElements(s.ns, "set"));
+
+export const fillSet: Step = {
+  name: "addToSet",
+  road: "library",
+  run: (s) => s.node.addToSet(s.ns, "set", elementsOf(s)),
+  count: storedElements,
+};
+
+export const listSet: Step = {
+  name: "set ls",
+  road: "command",
+  run: (s) => s.command("set", "ls", "set"),
+  count: printedLines,
+};
+
+export const emptySet: Step = {
+  name: "removeFromSet",
+  road: "library",
+  run: (s) => s.node.removeFromSet(s.ns, "set", elementsOf(s)),
+  count: async (s) => s.items - (await storedElements(s)),
+};
+
+/** Reads in pages, so that the check does not hold a whole log. */
+async function storedLines(s: Stage): Promise<number> {
+  let count = 0;
+  let before: string | undefined;
+  do {
+    const page = await s.witness.readLog(s.ns, "log", { limit: 1_000, before });
+    count += page.length;
+    before = page[0]?.position;
+  } while (before !== undefined);
+  return count;
+}
+
+export const appendLines: Step = {
+  name: "log append --lines",
+  road: "command",
+  prepare: (s) => s.writeLines("lines.txt", (at) => s.value(at)),
+  run: (s) => s.command("log", "append", "log", "--lines", "--file", s.path("lines.txt")),
+  count: storedLines,
+};
+
+export const readLog: Step = {
+  name: "readLog",
+  road: "library",
+  run: async (s) => (await s.node.readLog(s.ns, "log")).length,
+};
+
+export const deleteLog: Step = {
+  name: "log del",
+  road: "command",
+  run: (s) => s.command("log", "del", "log"),
+  count: async (s) => s.items - (await storedLines(s)),
+};
+
+/** Later edits replace earlier ones, since the text of a document is limited. */
+const editsInText = 500;
+
+function expectedText(s: Stage): string {
+  const kept = s.indexes().drop(Math.max(0, s.items - editsInText));
+  return Array.from(kept, (at) => s.value(at)).join("");
+}
+
+const storedText = async (s: Stage): Promise<string | undefined> =>
+  (await ifFound(s.witness.client.request("GET /v1/doc/{ns}/{key}", { ns: s.ns, key: "doc" })))
+    ?.text;
+
+export const editDocument: Step = {
+  name: "edit a document",
+  road: "API",
+  run: (s) =>
+    s.each((at) => {
+      const edits: [number, number, string][] = [
+        [Math.min(at, editsInText) * s.valueBytes, 0, s.value(at)],
+      ];
+      if (at >= editsInText) edits.push([0, s.valueBytes, ""]);
+      return s.api.request("POST /v1/doc/{ns}/{key}/edit", {
+        ns: s.ns,
+        key: "doc",
+        json: { edits },
+      });
+    }, 1),
+};
+
+export const openDocument: Step = {
+  name: "doc get on another member",
+  road: "command",
+  run: (s) => s.commandOn(1, "doc", "get", "doc"),
+  count: (s, text) => (String(text).trimEnd() === expectedText(s) ? s.items : 0),
+};
+
+export const deleteDocument: Step = {
+  name: "doc del",
+  road: "command",
+  run: (s) => s.command("doc", "del", "doc"),
+  count: async (s) => ((await storedText(s)) === undefined ? s.items : 0),
+};
