@@ -1,15 +1,16 @@
 /** Steps on keys, and on those who watch them. */
-import { createReadStream, existsSync, readFileSync } from "node:fs";
+import { createReadStream, existsSync, readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
+import type { NodeClient } from "../../src/index.ts";
 import { until } from "../../test/support/daemon-process.ts";
 import { countKeys, open } from "../compare/http.ts";
 import { countOf, countUpTo, lineCountOf, printedLines, type Stage, type Step } from "./stage.ts";
 
-/** Counts the keys that have their value on the last member. */
-function storedKeys(s: Stage): Promise<number> {
+/** Counts the keys that have their value on a member, by default the last. */
+export function storedKeys(s: Stage, node: NodeClient = s.witness): Promise<number> {
   return countUpTo(
     Infinity,
-    s.witness.list(s.ns),
+    node.list(s.ns),
     ({ key, value }) => value === s.value(Number(key.slice(2))),
   );
 }
@@ -20,7 +21,7 @@ export const importKeys = {
   prepare: (s) =>
     s.writeLines("keys.jsonl", (at) => JSON.stringify({ key: s.key(at), value: s.value(at) })),
   run: (s) => s.command("kv", "import", s.path("keys.jsonl")),
-  count: storedKeys,
+  count: (s) => storedKeys(s),
 } satisfies Step;
 
 export const listKeys: Step = {
@@ -48,7 +49,7 @@ export const putKeys: Step = {
   name: "put",
   road: "library",
   run: (s) => s.each((at) => s.node.put(s.ns, s.key(at), s.value(at))),
-  count: storedKeys,
+  count: (s) => storedKeys(s),
 };
 
 export const getKeys: Step = {
@@ -83,8 +84,52 @@ export const watchKeys: Step = {
     countUpTo(s.items, s.api.stream("GET /v1/watch/{ns}", { ns: s.ns, query: { cursor: "0" } })),
 };
 
+export const expireKeys: Step = {
+  name: "put with a lifetime, until it expires",
+  road: "API",
+  run: async (s) => {
+    const changes = s.api.stream("GET /v1/watch/{ns}", { ns: s.ns, query: { cursor: "0" } });
+    const expired = countUpTo(s.items, changes, ({ deleted }) => deleted);
+    for (let first = 0; first < s.items; first += 100) {
+      const batch = s.indexes().drop(first).take(100);
+      const ops = Array.from(batch, (at) => ({ key: s.key(at), value: s.value(at) }));
+      await s.api.request("POST /v1/kv/{ns}", { ns: s.ns, query: { ttlMs: 1_000 }, json: { ops } });
+    }
+    return expired;
+  },
+};
+
+export const overwriteKey: Step = {
+  name: "put to one key",
+  road: "library",
+  run: (s) => s.each((at) => s.node.put(s.ns, "key", s.value(at)), 1),
+};
+
+export const listHistory: Step = {
+  name: "history",
+  road: "API",
+  run: async (s) => {
+    const input = { ns: s.ns, key: "key" };
+    const { versions, truncated } = await s.api.request("GET /v1/history/{ns}/{key}", input);
+    return truncated && versions.length > 0 ? s.items : versions.length;
+  },
+};
+
+export const undoDeletions: Step = {
+  name: "kv undo --prefix",
+  road: "command",
+  prepare: async (s) => {
+    writeFileSync(s.path("since"), new Date().toISOString());
+    await deleteKeys.run(s);
+    await s.sync();
+  },
+  run: (s) =>
+    s.command("kv", "undo", "--prefix", "k/", "--since", readFileSync(s.path("since"), "utf8")),
+  count: (s) => storedKeys(s),
+};
+
 /** Opens streams that nobody reads, until the step ends. */
-async function openStreams(s: Stage, paths: readonly string[]): Promise<IncomingMessage[]> {
+export async function openStreams(s: Stage, paths: readonly string[]): Promise<IncomingMessage[]> {
   const { socketPath } = s.daemons[0]!.info;
   const streams: IncomingMessage[] = [];
   for (const path of paths) {

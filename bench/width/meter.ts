@@ -28,7 +28,7 @@ export function probed(folder: string): string[] {
 
 /**
  * The cost includes what the daemons do in the background afterwards, and all of a daemon that `work` adds to `daemons`. The client is
- * the commands that `work` ran, or else this process.
+ * the commands that `work` ran, or else this process, of whose RSS only the rise counts.
  */
 export async function measure(
   folder: string,
@@ -45,8 +45,10 @@ export async function measure(
     cpuSeconds: usedCpuSeconds(pid) - (before.get(pid) ?? 0),
     rssMiB: peakRssMiBOf(pid),
   });
+  const ownRssMiB = peakRssMiBOf(process.pid);
   await work();
   const own = usageOf(process);
+  const ownRise = { ...own, rssMiB: Math.max(0, own.rssMiB - ownRssMiB) };
   await untilQuiet(daemons);
   const [daemon, ...members] = daemons.map(usageOf);
   const commands = notesIn<Usage>(join(folder, "commands"));
@@ -57,7 +59,7 @@ export async function measure(
   return {
     daemon: daemon!,
     member: members.length === 0 ? undefined : combined(members, Math.max),
-    client: commands.length === 0 ? own : combined(commands, (a, b) => a + b),
+    client: commands.length === 0 ? ownRise : combined(commands, (a, b) => a + b),
     stallMs: Math.max(0, ...stalls),
   };
 }

@@ -11,6 +11,7 @@ function onStage<T>(story: Story, setup: Setup, work: (stage: Stage) => Promise<
     await using stack = new AsyncDisposableStack();
     const stage = new Stage(story, setup, folder, stack);
     await stage.start(story.members ?? 1);
+    await story.prepare?.(stage);
     return await work(stage);
   });
 }

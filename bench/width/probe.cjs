@@ -13,7 +13,9 @@ const folder = process.env.COTERIE_PROBE_FOLDER;
 delete process.env.COTERIE_PROBE_FOLDER;
 delete process.env.NODE_OPTIONS;
 
+/** @type {(usage: NodeJS.CpuUsage) => number} */
 const toMs = ({ user, system }) => (user + system) / 1_000;
+/** @type {(name: string, value: unknown) => void} */
 const note = (name, value) => appendFileSync(`${folder}/${name}`, `${JSON.stringify(value)}\n`);
 
 if (folder !== undefined && process.argv.includes("--lifeline")) {
@@ -25,7 +27,7 @@ if (folder !== undefined && process.argv.includes("--lifeline")) {
   }, tickMs).unref();
 } else if (folder !== undefined) {
   process.on("exit", () => {
-    const peakKiB = /^VmHWM:\s*(\d+)/m.exec(readFileSync("/proc/self/status", "utf8"))[1];
+    const peakKiB = Number(/^VmHWM:\s*(\d+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1]);
     note("commands", { cpuSeconds: toMs(process.cpuUsage()) / 1_000, rssMiB: peakKiB / 1_024 });
   });
 }

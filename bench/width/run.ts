@@ -8,7 +8,7 @@ import { root } from "../../test/support/daemon-process.ts";
 import { type Measurement, report, rounded, wholeNumber } from "../measurement.ts";
 import type { Cost } from "./meter.ts";
 import { measureImports, measureRatios, ownCpuSeconds, play } from "./play.ts";
-import type { Step, Story } from "./stage.ts";
+import { poolOf, type Step, type Story } from "./stage.ts";
 import { stories } from "./stories.ts";
 
 const { values } = parseFlags({
@@ -19,9 +19,10 @@ const { values } = parseFlags({
   },
 });
 const pattern = new RegExp(values.only);
+const seed = wholeNumber("--seed", values.seed, 0);
 const setup = {
   build: values.release === undefined ? root : buildRelease(values.release),
-  seed: wholeNumber("--seed", values.seed, 0),
+  pool: poolOf(seed),
 };
 
 /** A shorter CPU time counts as this much in a growth, since it is measured in hundredths of a second. */
@@ -143,4 +144,4 @@ if (selected.length === 0 && !pattern.test("ratios")) {
   const names = stories.map(({ name }) => name).join(", ");
   refuse(`--only matches no row. Try one of these: ratios, ${names}`);
 }
-await report(measurements(selected), { json: false, seed: setup.seed });
+await report(measurements(selected), { json: false, seed });

@@ -7,7 +7,7 @@ import type { Client, NodeClient } from "../../src/index.ts";
 import { coterie } from "../../test/support/coterie-command.ts";
 import type { DaemonProcess } from "../../test/support/daemon-process.ts";
 import { seededRandom } from "../../test/support/seeded-random.ts";
-import { formGroup } from "../daemon-group.ts";
+import { formGroup, startMember } from "../daemon-group.ts";
 import { requireThat } from "../measurement.ts";
 import { type Cost, measure, probed } from "./meter.ts";
 
@@ -28,14 +28,20 @@ export type Story = {
   readonly items: number;
   readonly valueBytes: number;
   readonly members?: number;
-  readonly namespace?: string;
+  /** Runs before the first step, and is not measured. */
+  readonly prepare?: (stage: Stage) => Promise<unknown>;
   readonly steps: readonly Step[];
 };
 
-export type Setup = { readonly build: string; readonly seed: number };
+export type Setup = { readonly build: string; readonly pool: string };
+
+export const privateNamespace = "@private";
 
 const requestsAtOnce = 16;
-const poolBytes = 1 << 20;
+
+/** Returns the text from which values are cut. */
+export const poolOf = (seed: number): string =>
+  Buffer.from(seededRandom(seed).bytes(1 << 20)).toString("base64url");
 
 export class Stage {
   /** The first daemon gets the requests. */
@@ -43,30 +49,42 @@ export class Stage {
   /** What a step leaves open is closed after that step. */
   stepStack = new AsyncDisposableStack();
   items: number;
-  ns: string;
+  ns = "default";
   readonly valueBytes: number;
   readonly folder: string;
   readonly build: string;
   readonly stack: AsyncDisposableStack;
-  readonly #nodes: NodeClient[] = [];
+  readonly nodes: NodeClient[] = [];
   readonly #pool: string;
 
   constructor(story: Story, setup: Setup, folder: string, stack: AsyncDisposableStack) {
     this.items = story.items;
-    this.ns = story.namespace ?? "default";
     this.valueBytes = story.valueBytes;
     this.folder = folder;
     this.build = setup.build;
     this.stack = stack;
-    this.#pool = Buffer.from(seededRandom(setup.seed).bytes(poolBytes)).toString("base64url");
+    this.#pool = setup.pool;
   }
 
   async start(members: number): Promise<void> {
     const { folder, stack, build } = this;
     this.daemons.push(...(await formGroup(folder, stack, members, build, () => probed(folder))));
-    const library = pathToFileURL(join(build, "dist/index.js")).href;
+    for (const { info } of this.daemons) await this.#connect(info.dataDir);
+  }
+
+  /** Starts another daemon, which becomes the witness. */
+  async startNext(...words: string[]): Promise<void> {
+    const { folder, stack, build } = this;
+    const place = { folder, stack, build, through: probed(folder) };
+    const daemon = await startMember(place, `n${this.daemons.length}`, ...words);
+    this.daemons.push(daemon);
+    await this.#connect(daemon.info.dataDir);
+  }
+
+  async #connect(dataDir: string): Promise<void> {
+    const library = pathToFileURL(join(this.build, "dist/index.js")).href;
     const { connect } = (await import(library)) as typeof import("../../src/index.ts");
-    for (const at of this.daemons.keys()) this.#nodes.push(await connect(this.path(`n${at}`)));
+    this.nodes.push(await connect(dataDir));
   }
 
   /** Measures a step until all members have its writes, and then checks its work. */
@@ -83,12 +101,16 @@ export class Stage {
     return cost;
   }
 
+  /** Waits until all members have the public data, and one other has the story's private namespace. */
   async sync(): Promise<void> {
-    if (this.#nodes.length > 1) await this.node.sync({ all: true, timeoutMs: 300_000 });
+    if (this.nodes.length === 1) return;
+    const timeoutMs = 300_000;
+    await this.node.sync({ namespace: "default", all: true, timeoutMs });
+    if (this.ns === privateNamespace) await this.node.sync({ namespace: this.ns, timeoutMs });
   }
 
   get node(): NodeClient {
-    return this.#nodes[0]!;
+    return this.nodes[0]!;
   }
 
   get api(): Client {
@@ -97,7 +119,7 @@ export class Stage {
 
   /** The last member, on which writes are checked. */
   get witness(): NodeClient {
-    return this.#nodes.at(-1)!;
+    return this.nodes.at(-1)!;
   }
 
   path(name: string): string {
@@ -114,11 +136,11 @@ export class Stage {
     return `${index} ${this.#pool.slice(start, start + bytes)}`.slice(0, bytes);
   }
 
-  /** Runs a command on the member with that index, and returns its output. */
-  async commandOn(member: number, ...words: string[]): Promise<string> {
+  /** Runs a command on the member with that index, or in the data directory of that name, and returns its output. */
+  async commandOn(member: number | string, ...words: string[]): Promise<string> {
     const { code, out, err } = await coterie(words, {
       build: this.build,
-      dataDir: this.path(`n${member}`),
+      dataDir: this.path(typeof member === "number" ? `n${member}` : member),
       through: probed(this.folder),
       endsWithinMs: 300_000,
     });
@@ -183,3 +205,9 @@ export async function lineCountOf(chunks: AsyncIterable<Buffer>): Promise<number
 /** A step's `count` for a command that prints a line for each item. */
 export const printedLines = (_: Stage, output: unknown): number =>
   String(output).split("\n").length - 1;
+
+/** A step's `count` for work that is done for all items or for none. */
+export const allIf =
+  (holds: (stage: Stage, result: unknown) => boolean | Promise<boolean>) =>
+  async (stage: Stage, result: unknown): Promise<number> =>
+    (await holds(stage, result)) ? stage.items : 0;

@@ -1,6 +1,78 @@
 /** Steps on the other data types. */
 import { ifFound } from "../../src/core/if-found.ts";
-import { countOf, printedLines, type Stage, type Step } from "./stage.ts";
+import { allIf, countOf, countUpTo, printedLines, type Stage, type Step } from "./stage.ts";
+
+export const putMultis: Step = {
+  name: "put a multi-value key",
+  road: "API",
+  run: (s) =>
+    s.each((at) =>
+      s.api.request("PUT /v1/multi/{ns}/{key}", {
+        ns: s.ns,
+        key: s.key(at),
+        type: "text/plain",
+        body: s.value(at),
+      }),
+    ),
+};
+
+export const listMultis: Step = {
+  name: "kv ls --multi",
+  road: "command",
+  run: (s) => s.command("kv", "ls", "--multi"),
+  count: printedLines,
+};
+
+export const writeRecords: Step = {
+  name: "updateRecord",
+  road: "library",
+  run: (s) => s.each((at) => s.node.updateRecord(s.ns, s.key(at), { at, text: s.value(at) })),
+  count: (s) =>
+    countUpTo(Infinity, s.witness.listRecords(s.ns), ({ value }) => {
+      return value["text"] === s.value(Number(value["at"]));
+    }),
+};
+
+export const listRecords: Step = {
+  name: "record ls",
+  road: "command",
+  run: (s) => s.command("record", "ls"),
+  count: printedLines,
+};
+
+export const deleteRecords: Step = {
+  name: "deleteRecord",
+  road: "library",
+  run: (s) => s.each((at) => s.node.deleteRecord(s.ns, s.key(at))),
+  count: async (s) => s.items - (await countOf(s.witness.listRecords(s.ns))),
+};
+
+export const undoRecords: Step = {
+  name: "record undo --prefix",
+  road: "command",
+  run: (s) => s.command("record", "undo", "--prefix", "k/", "--since", "1h"),
+  count: (s) => countOf(s.witness.listRecords(s.ns)),
+};
+
+export const addToOneCounter: Step = {
+  name: "addToCounter, one key",
+  road: "library",
+  run: (s) => s.each(() => s.node.addToCounter(s.ns, "counter")),
+  count: async (s) => Number(await s.witness.getCounter(s.ns, "counter")),
+};
+
+export const addToCounters: Step = {
+  name: "addToCounter",
+  road: "library",
+  run: (s) => s.each(async (at) => (await s.node.addToCounter(s.ns, s.key(at), 2)) === 2),
+};
+
+export const listCounters: Step = {
+  name: "counter ls",
+  road: "command",
+  run: (s) => s.command("counter", "ls", "k/"),
+  count: printedLines,
+};
 
 const elementsOf = (s: Stage): Iterable<string> => s.indexes().map((at) => s.value(at));
 const storedElements = (s: Stage): Promise<number> => countOf(s.witness.listElements(s.ns, "set"));
@@ -92,12 +164,12 @@ export const openDocument: Step = {
   name: "doc get on another member",
   road: "command",
   run: (s) => s.commandOn(1, "doc", "get", "doc"),
-  count: (s, text) => (String(text).trimEnd() === expectedText(s) ? s.items : 0),
+  count: allIf((s, text) => String(text).trimEnd() === expectedText(s)),
 };
 
 export const deleteDocument: Step = {
   name: "doc del",
   road: "command",
   run: (s) => s.command("doc", "del", "doc"),
-  count: async (s) => ((await storedText(s)) === undefined ? s.items : 0),
+  count: allIf(async (s) => (await storedText(s)) === undefined),
 };
