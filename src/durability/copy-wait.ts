@@ -1,6 +1,6 @@
 /**
- * The wait of one write for its copies. Replication delivers the write as usual; this asks as few
- * members as it needs until they have flushed it, and one more for each that is slow or fails.
+ * The wait of one write for its copies. It asks as few members as it needs until they have flushed it, and one more for each that is slow
+ * or fails. The first question may deliver the write; otherwise replication does.
  */
 import type QuickLRU from "quick-lru";
 import { backoffDelayMs } from "../core/backoff.ts";
@@ -20,6 +20,8 @@ export type CopiesRequest = {
   /** Get it before the write, so that it stands for the copy that was written to. */
   readonly data: DataSet;
   readonly keys: readonly KeyRef[];
+  /** @internal The write's batches, as far as they may leave. */
+  readonly bundles?: readonly Uint8Array[];
   /** The number of other members that must confirm. */
   readonly copies: number;
   readonly timeoutMs: number;
@@ -188,10 +190,12 @@ export class CopyWait {
     const { clock, log, questions } = this.#deps;
     const { data } = this.#request;
     const isWanted = (): boolean => this.#attempts.get(peer) === attempt;
+    const undelivered = data.takesDeliveries?.(peer) ? [...(this.#request.bundles ?? [])] : [];
     let entries = all;
     for (let misses = 0; isWanted(); misses++) {
       try {
-        const rest = await questions.unconfirmed(peer, { data, entries, isWanted });
+        const bundles = undelivered.splice(0);
+        const rest = await questions.unconfirmed(peer, { data, entries, bundles, isWanted });
         attempt.state = rest.length === 0 ? "confirmed" : "asking";
         attempt.reason = undefined;
         if (attempt.state === "confirmed") return this.#wake?.();

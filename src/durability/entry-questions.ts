@@ -4,8 +4,9 @@
  */
 import type { PeerId } from "../core/ports.ts";
 import type { DataSet } from "./data-set.ts";
+import { deliveryId, encodeDelivery } from "./deliveries.ts";
 import { durabilityLimits } from "./limits.ts";
-import { askEntries } from "./state-questions.ts";
+import { askEntries, type AskState } from "./state-questions.ts";
 
 type AskMember = (data: DataSet, peer: PeerId, question: Uint8Array) => Promise<Uint8Array>;
 
@@ -13,6 +14,8 @@ type Inquiry = {
   readonly data: DataSet;
   /** Each is a result of `describeEntry`. */
   readonly entries: readonly Uint8Array[];
+  /** Batches of the public state that go with the question. */
+  readonly bundles: readonly Uint8Array[];
   /** Returns false once the write no longer waits. */
   readonly isWanted: () => boolean;
 };
@@ -49,9 +52,14 @@ export class EntryQuestions {
   }
 
   async #send(data: DataSet, peer: PeerId, parts: readonly Part[]): Promise<void> {
+    const bundles = new Set(parts.flatMap(({ inquiry }) => inquiry.bundles));
+    const ask: AskState = (question) =>
+      bundles.size === 0
+        ? this.#ask(data, peer, question)
+        : this.#ask({ ...data, id: deliveryId }, peer, encodeDelivery(question, bundles));
     try {
       const answers = await askEntries(
-        (question) => this.#ask(data, peer, question),
+        ask,
         parts.flatMap(({ asked }) => asked),
       );
       for (const { inquiry, asked } of parts) {

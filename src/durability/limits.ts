@@ -4,6 +4,8 @@ const MiB = 1024 * KiB;
 export const durabilityLimits = {
   /** A question has about this size, so that a slow link carries it in a second or two. */
   questionBytes: 32 * KiB,
+  /** Of the batches that go with a question. */
+  deliveryBytesMax: 32 * KiB,
   /** Of a reason or a path that a member sends. */
   textBytesMax: 4 * KiB,
   examplesMax: 3,

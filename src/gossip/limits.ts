@@ -12,6 +12,8 @@ export const gossipLimits = {
   /** Gossip that is applied in one transaction: about 15 ms of work. */
   gossipEntriesPerTransaction: 1_024,
   gossipBytesPerTransaction: 1 * MiB,
+  /** Delivered batches that are remembered until gossip brings them too. */
+  deliveredMax: 256,
   /** Older gossip is forwarded only if it has entries that are new here. */
   freshMs: 60_000,
   /** Announced bodies that are kept for peers to request. */

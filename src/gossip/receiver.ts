@@ -3,6 +3,8 @@
  * it without waiting for the disk. Accepted bundles are then applied together, one transaction per turn of the event loop,
  * so that a burst updates each index once.
  */
+import QuickLRU from "quick-lru";
+import { bytesKey } from "../core/codec.ts";
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { PenaltyReason } from "../core/peer-penalties.ts";
@@ -46,6 +48,8 @@ const promoteDelayMsMin = 10;
 export class GossipReceiver {
   readonly #deps: GossipReceiverDeps;
   readonly #signatures: SignatureQueue;
+  /** The hashes of the headers of whole batches that were delivered and applied. Gossip brings them again, to be relayed. */
+  readonly #delivered = new QuickLRU<string, true>({ maxSize: gossipLimits.deliveredMax });
   #pending: PendingBundle[] = [];
   #pendingBytes = 0;
   #cancelApply: (() => void) | undefined;
@@ -93,6 +97,7 @@ export class GossipReceiver {
     if (isOld && !result.invalid) return this.#ignore("stale");
     const isQueued =
       accepted === undefined ||
+      this.#delivered.has(bytesKey(accepted.hash)) ||
       this.#enqueue({ accepted, bytes: decodedBytes(bundle, accepted), from, receivedMs: wallMs });
     if (result.invalid) {
       return this.reject(from, { code: "REFUSED", reason: result.reason ?? "invalid bundle" });
@@ -101,6 +106,26 @@ export class GossipReceiver {
     if (accepted === undefined)
       return this.#ignore(result.quarantined > 0 ? "quarantined" : "refused");
     return isFresh || state.hasNewEntries(accepted) ? "accept" : this.#ignore("stale");
+  }
+
+  /**
+   * Takes the bundles that came with a question (durability/deliveries.ts), and applies them at once unless the store is behind. Their
+   * authors are charged when gossip brings them.
+   */
+  takeDelivered(bundles: readonly Uint8Array[], from: PeerId): void {
+    const { clock, rateLimiter, store } = this.#deps;
+    for (const bundle of bundles) {
+      const { entries = 1 } = peekBundle(bundle) ?? {};
+      const result = rateLimiter.admitFrom(from, entries, clock.monotonicMs())
+        ? this.validate(bundle, from)
+        : this.#ignore("peer_over_rate");
+      if (result !== "accept") break;
+    }
+    if (this.#stopped || this.#pending.length === 0 || store.congestion?.() !== undefined) return;
+    const taken = this.#takeTransaction();
+    if (!this.#apply(taken)) return;
+    for (const { entries, hash, header } of taken.map(({ accepted }) => accepted))
+      if (entries.length === header.count) this.#delivered.set(bytesKey(hash), true);
   }
 
   /** For messages that every node would find invalid: penalizes the sender, which relayed it unchecked or made it. */
@@ -144,7 +169,7 @@ export class GossipReceiver {
     this.#cancelApply = clock.after(0, () => {
       const congestion = store.congestion?.();
       if (congestion === undefined) {
-        this.#apply(this.#takeTransaction());
+        if (this.#pending.length > 0) this.#apply(this.#takeTransaction());
         scheduleRest();
       } else void congestion.then(scheduleRest);
     });
@@ -165,7 +190,8 @@ export class GossipReceiver {
     return this.#pending.splice(0, count);
   }
 
-  #apply(bundles: readonly PendingBundle[]): void {
+  /** Returns false if the store refused them. */
+  #apply(bundles: readonly PendingBundle[]): boolean {
     const { clock, metrics, recentBatches, state, onCommitResult } = this.#deps;
     let results: readonly ApplyResult[];
     try {
@@ -173,7 +199,7 @@ export class GossipReceiver {
       onCommitResult(undefined);
     } catch (error) {
       onCommitResult(toCoterieError(error));
-      return;
+      return false;
     }
     const wallMs = clock.wallMs();
     for (const [index, { accepted, from, receivedMs }] of bundles.entries()) {
@@ -181,6 +207,7 @@ export class GossipReceiver {
       if (results[index]!.applied === 0) continue;
       recentBatches.add(accepted.bytes, { via: "gossip", from, receivedMs });
     }
+    return true;
   }
 
   /** Applies quarantined entries, whose timestamps are ahead of the local clock, when their time comes. */

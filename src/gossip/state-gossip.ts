@@ -101,6 +101,11 @@ export class StateGossip {
     );
   }
 
+  /** See `GossipReceiver.takeDelivered`. */
+  takeDelivered(bundles: readonly Uint8Array[], from: PeerId): void {
+    this.#receiver.takeDelivered(bundles, from);
+  }
+
   /** Handles a message; parameters as of `TopicValidator`. */
   receive(
     data: Uint8Array,

@@ -66,6 +66,12 @@ export const stateLimits = {
   /** The puts of a run that go out one by one. */
   putRun: { min: 4, max: 512 },
 
+  // early sends
+  /** What a start after a crash skips at most: sequence numbers in each namespace, and time, or ticks if timestamps are ahead of that. */
+  reservedBatches: 4n,
+  reservedMs: 2_000,
+  reservedTicks: 65_536,
+
   // gossip
   writeQueueBytesMax: 32 * MiB,
 } as const;

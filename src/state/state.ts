@@ -73,6 +73,7 @@ import { Quota } from "./quota.ts";
 import { RangeIndexWriter } from "./storage/range-index-writer.ts";
 import { BoundaryHasher } from "./storage/range-index.ts";
 import { noteRestart } from "./storage/restarts.ts";
+import { Reservation } from "./writes/reservation.ts";
 import { RunWriter } from "./writes/run-writer.ts";
 import { StartWriter } from "./writes/start-writer.ts";
 import { entryKey, type EntryLocator, type KeyRef, keyRefOf } from "./storage/tables.ts";
@@ -164,6 +165,8 @@ export class State {
   readonly unshared: UnsharedWrites;
   /** @internal */
   readonly spans: OwnSpans;
+  /** @internal */
+  readonly reservation: Reservation;
   readonly quota: Quota;
   readonly history: History;
   /** @internal */
@@ -222,6 +225,8 @@ export class State {
       openWriter: (tx) => this.#openWriter(tx),
       changed: (keys) => this.#events?.changed(keys),
     });
+    const { clock, unshared } = this;
+    this.reservation = new Reservation({ store: options.store, clock, own: this.#own, unshared });
     unlessReadOnly(() => {
       if (!options.keepsSchema) noteRestart(this.#store, this.clock.last);
       if (!options.keepsSchema) completeValueIndex(this.#store);
@@ -459,8 +464,8 @@ export class State {
   }
 
   /**
-   * Flushes the store, or returns undefined if all that this node has signed is on disk. No batch may leave before: after a power failure,
-   * the writer would sign another for the same position.
+   * Flushes the store, or returns undefined if all that this node has signed is on disk. No batch may leave before, unless its position
+   * is reserved: after a power failure, the writer would sign another for the same position.
    */
   flushSigned(): Promise<void> | undefined {
     const [signings, { committed }] = [this.#signings, this.#signings];
@@ -741,7 +746,7 @@ export class State {
 
   #signer(): Signer {
     const { identity, network } = this.#options;
-    return { identity, network, nonce: this.#own.nonce };
+    return { identity, network, nonce: this.#own.nonce, own: this.#own };
   }
 }
 

@@ -8,6 +8,8 @@ import { quote } from "../../host/platform/shell.ts";
 import { memberName } from "../namespace-errors.ts";
 import type { ResolverContext } from "../namespace-resolver.ts";
 
+type CopiesGoal = Pick<CopiesRequest, "copies" | "data">;
+
 const namedMax = 5;
 
 const contactTexts: Readonly<Record<Contact, string>> = {
@@ -18,7 +20,7 @@ const contactTexts: Readonly<Record<Contact, string>> = {
 
 export function tooFewCopiesError(
   context: ResolverContext,
-  request: CopiesRequest,
+  request: CopiesGoal,
   result: CopiesResult,
 ): CoterieError {
   const { copies, data } = request;
@@ -69,7 +71,7 @@ function uncountedText({ node }: ResolverContext, data: DataSet): string {
 
 function hintOf(
   context: ResolverContext,
-  { copies, data }: CopiesRequest,
+  { copies, data }: CopiesGoal,
   { outcome, confirmed, unconfirmed }: CopiesResult,
 ): string {
   if (confirmed + unconfirmed.length < copies)

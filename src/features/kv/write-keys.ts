@@ -3,11 +3,11 @@ import { type Static, Type } from "typebox";
 import { jsonReply } from "../../api/reply.ts";
 import type { Reply } from "../../api/route.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { writeWithCopies } from "../../durability/copied-write.ts";
 import type { DataSet } from "../../durability/data-set.ts";
 import { writtenScopeData } from "../../durability/scope-data.ts";
 import { timestampText } from "../../state/hybrid-clock.ts";
 import type { WriteOptions } from "../../state/writes/local-writes.ts";
-import { keyRefOf } from "../../state/storage/tables.ts";
 import type { Write } from "../../state/write.ts";
 import {
   findHeld,
@@ -54,7 +54,7 @@ export async function writeKeys(
   { params, query, signal }: WriteRequest,
   { namespace, node }: OpenNamespace,
   writes: readonly Write[],
-  options: WriteOptions = {},
+  options: Pick<WriteOptions, "atomic" | "isPlainPut"> = {},
 ): Promise<Reply> {
   const { copies } = query;
   const replyOf = (stamp: bigint): Reply =>
@@ -65,13 +65,13 @@ export async function writeKeys(
     return replyOf(await node.write(namespace, writes, signal, options));
   }
   const data = dataSetOf(context, params.ns);
-  const deadlineMs = context.clock.monotonicMs() + copiesWaitMs(query);
-  // Members can get only what is signed.
-  const stamp = await node.write(namespace, writes, signal, { ...options, isPlainPut: false });
-  const keys = writes.map((write) => keyRefOf(namespace, write));
-  const timeoutMs = deadlineMs - context.clock.monotonicMs();
-  const request = { data, keys, copies, timeoutMs, signal };
-  const result = await context.node.durability.awaitCopies(request).catch((error: unknown) => {
+  const request = { data, copies, timeoutMs: copiesWaitMs(query), signal };
+  const { written, copied } = writeWithCopies(
+    { clock: context.clock, node, durability: context.node.durability },
+    { ...request, namespace, writes, atomic: options.atomic },
+  );
+  const stamp = await written;
+  const result = await copied.catch((error: unknown) => {
     throw interruptedError(context, data, toCoterieError(error));
   });
   if (result.outcome !== "copied") throw tooFewCopiesError(context, request, result);

@@ -31,7 +31,7 @@ export const metaKeys = {
   salt: metaKey("salt"),
   /** Random id of the store, used in cursors. */
   store: metaKey("store"),
-  /** The largest timestamp that this node has used. */
+  /** The largest timestamp that this node has used or reserved, see writes/reservation.ts. */
   stamp: metaKey("stamp"),
   /** Number of detected forks. */
   forks: metaKey("forks"),
@@ -152,6 +152,10 @@ export function renewStoreId(tx: StoreWriter, random: Random): void {
 export function readNumber(store: StoreReader, key: Uint8Array): bigint {
   const row = store.get(key);
   return row === undefined ? 0n : new BinaryReader(row).u64();
+}
+
+export function putLastStamp(tx: StoreWriter, stamp: bigint): void {
+  tx.put(metaKeys.stamp, new BinaryWriter().u64(stamp).finish());
 }
 
 /** Returns the nonce of this node's writer. A store that is new or was moved gets a new one, since it may be a copy. */

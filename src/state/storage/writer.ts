@@ -7,7 +7,7 @@ import { fromHex, toHex } from "../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import type { Identity } from "../../core/identity.ts";
 import { authorBytes, hashBytes } from "../../core/ids.ts";
-import type { StoreReader, StoreWriter } from "../../core/ports.ts";
+import type { Store, StoreReader, StoreWriter } from "../../core/ports.ts";
 import { encodeBundle, type SignedHeader, type VerifiedBundle } from "../format/bundle.ts";
 import type { Entry } from "../format/entry.ts";
 import { headersAtSeq, keepHeader, removeKeptHeaders } from "./header-index.ts";
@@ -31,6 +31,8 @@ import { metaKey, prefixEnd } from "./tables.ts";
 export class LocalWriter {
   readonly author: Uint8Array;
   #writer: Uint8Array;
+  /** The namespaces in which the stored position is ahead, see writes/reservation.ts. Forgetting one only skips some numbers. */
+  readonly #reserved = new Set<string>();
 
   constructor(author: Uint8Array, nonce: Uint8Array) {
     this.author = author;
@@ -48,6 +50,40 @@ export class LocalWriter {
 
   changeNonce(nonce: Uint8Array): void {
     this.#writer = concatBytes(this.author, nonce);
+    this.#reserved.clear();
+  }
+
+  /** Returns by how much the stored position of a chain is ahead of its last header. */
+  leadOf(namespace: string, nonce: Uint8Array): bigint {
+    const isReserved = this.#reserved.has(namespace) && equals(nonce, this.nonce);
+    return isReserved ? stateLimits.reservedBatches : 0n;
+  }
+
+  /** Of the current writer. */
+  lastSeq(store: StoreReader, namespace: string): bigint {
+    return readChain(store, namespace, this.nonce).seq - this.leadOf(namespace, this.nonce);
+  }
+
+  /** Keeps the stored position ahead until `release`, and returns it. Throws errors of the store. */
+  reserve(store: Store, namespace: string): bigint {
+    if (!this.#reserved.has(namespace)) {
+      store.transaction((tx) => this.#shift(tx, namespace, stateLimits.reservedBatches));
+      this.#reserved.add(namespace);
+    }
+    return readChain(store, namespace, this.nonce).seq;
+  }
+
+  /** Throws errors of the store. */
+  release(store: Store): void {
+    store.transaction((tx) => {
+      for (const name of this.#reserved) this.#shift(tx, name, -stateLimits.reservedBatches);
+    });
+    this.#reserved.clear();
+  }
+
+  #shift(tx: StoreWriter, namespace: string, by: bigint): void {
+    const { seq, hash } = readChain(tx, namespace, this.nonce);
+    tx.put(chainKey(namespace, this.nonce), encodeChain({ seq: seq + by, hash }));
   }
 
   isCurrent(writer: Uint8Array): boolean {
@@ -60,9 +96,9 @@ export class LocalWriter {
   }
 
   /** True for the last headers of the current writer, see header-index.ts. */
-  keeps(store: StoreReader, { namespace, nonce, seq }: Header, writer: Uint8Array): boolean {
+  keeps(store: StoreReader, { namespace, seq }: Header, writer: Uint8Array): boolean {
     if (!this.isCurrent(writer)) return false;
-    return seq + BigInt(stateLimits.ownHeadersKept) > readChain(store, namespace, nonce).seq;
+    return seq + BigInt(stateLimits.ownHeadersKept) > this.lastSeq(store, namespace);
   }
 
   /** Returns true if a header of this store's writer is unknown here, so that another copy of the store must have signed it. */
@@ -70,8 +106,8 @@ export class LocalWriter {
     const { header, hash, writer } = signed;
     if (!this.isOwnWriter(writer)) return false;
     if (!this.isCurrent(writer)) return isSignedDuringPause(store, this.#writer, signed);
-    const { namespace, nonce, seq } = header;
-    if (seq > readChain(store, namespace, nonce).seq) return true;
+    const { namespace, seq } = header;
+    if (seq > this.lastSeq(store, namespace)) return true;
     return headersAtSeq(store, namespace, writer, seq).some((known) => !equals(known.hash, hash));
   }
 }
@@ -80,6 +116,8 @@ export type Signer = {
   readonly identity: Identity;
   readonly network: Uint8Array;
   readonly nonce: Uint8Array;
+  /** Without it, no position is reserved. */
+  readonly own?: LocalWriter;
 };
 
 /** Entries that get one signature. */
@@ -96,14 +134,10 @@ export function signAndApply(
   signer: Signer,
   { namespace, entries, stamp }: UnsignedBatch,
 ): { readonly signed: VerifiedBundle; readonly applied: ApplyResult } {
-  const signed = signBatch(
-    readChain(tx, namespace, signer.nonce),
-    signer,
-    namespace,
-    entries,
-    stamp,
-  );
-  tx.put(chainKey(namespace, signer.nonce), encodeChain(signed));
+  const { seq, hash } = readChain(tx, namespace, signer.nonce);
+  const lead = signer.own?.leadOf(namespace, signer.nonce) ?? 0n;
+  const signed = signBatch({ seq: seq - lead, hash }, signer, namespace, entries, stamp);
+  tx.put(chainKey(namespace, signer.nonce), encodeChain({ seq: seq + 1n, hash: signed.hash }));
   const applied = live.apply(signed);
   keepHeader(tx, signed);
   return { signed, applied };
@@ -185,8 +219,8 @@ export function forgetFormerWriters(
   }
 }
 
-function encodeChain(signed: SignedHeader): Uint8Array {
-  return new BinaryWriter().u64(signed.header.seq).bytes(signed.hash).finish();
+function encodeChain({ seq, hash }: ChainPosition): Uint8Array {
+  return new BinaryWriter().u64(seq).bytes(hash).finish();
 }
 
 function readChain(store: StoreReader, namespace: string, nonce: Uint8Array): ChainPosition {

@@ -9,6 +9,8 @@ import type { Clock, Metrics, Store } from "../../core/ports.ts";
 import { removedError } from "../../trust/removed.ts";
 import { untrustedError } from "../../trust/untrusted.ts";
 import { mergeClasses, type Entry, entryBytesUpperBound } from "../format/entry.ts";
+import { EarlySends, type OnSigned } from "./early-sends.ts";
+import { PublishQueue } from "./publish-queue.ts";
 import { PutStream } from "./put-stream.ts";
 import type { RecentBatches } from "../recent-batches.ts";
 import type { LocalBatch, State } from "../state.ts";
@@ -67,6 +69,8 @@ export type LocalWritesDeps = {
   readonly recentBatches?: RecentBatches;
   /** Called for each batch that is on disk, in order. */
   readonly publish: (batch: LocalBatch) => void;
+  /** @internal False while no entry may leave, see reconciliation/clock-correction.ts. Without it, batches leave only by `publish`. */
+  readonly isReady?: () => boolean;
   /** Called after each commit; the error is undefined if it succeeded. */
   readonly onCommitResult: (error: CoterieError | undefined) => void;
 };
@@ -78,6 +82,8 @@ export type WriteOptions = {
   readonly isPlainPut?: boolean | undefined;
   /** Gets each write that is on disk. A request that is rejected may be written in part. */
   readonly onWritten?: ((write: Write) => void) | undefined;
+  /** @internal Gets the batch of each accepted write before its flush. Do not combine it with `isPlainPut`. */
+  readonly onSigned?: OnSigned | undefined;
 };
 
 /** Writes to the replicated state and reports its changes; implemented by the node. */
@@ -94,7 +100,7 @@ export type Replication = {
 /** A queued write and the number of its request. */
 type QueuedWrite = { readonly write: Write; readonly request: number } & Pick<
   WriteOptions,
-  "onWritten" | "isPlainPut"
+  "onWritten" | "onSigned" | "isPlainPut"
 >;
 
 type PendingWrite = {
@@ -115,6 +121,8 @@ export class LocalWrites {
   readonly #queue = new WriteBatcher<QueuedWrite>();
   readonly #pending = new Map<number, PendingWrite>();
   readonly #puts: PutStream;
+  readonly #early: EarlySends;
+  readonly #published: PublishQueue;
   #lastRequest = 0;
   #cancelFlush: (() => void) | undefined;
   /** Open requests at the end of the last flush, and until when the next one waits for as many. */
@@ -125,7 +133,9 @@ export class LocalWrites {
 
   constructor(deps: LocalWritesDeps) {
     this.#deps = deps;
-    this.#puts = new PutStream(deps);
+    this.#early = new EarlySends(deps);
+    this.#published = new PublishQueue(deps);
+    this.#puts = new PutStream({ ...deps, publish: (batch) => this.#published.add(batch) });
   }
 
   /**
@@ -136,7 +146,7 @@ export class LocalWrites {
     namespace: string,
     writes: readonly Write[],
     signal?: AbortSignal,
-    { atomic = false, onWritten, isPlainPut }: WriteOptions = {},
+    { atomic = false, onWritten, onSigned, isPlainPut }: WriteOptions = {},
   ): Promise<bigint> {
     if (this.#stopped) return Promise.reject(stoppingError());
     if (signal?.aborted === true) return Promise.reject(abortedError());
@@ -148,7 +158,7 @@ export class LocalWrites {
       return Promise.reject(untrustedWriteError(namespace));
     const id = ++this.#lastRequest;
     const queued = writes.map((write) =>
-      toQueuedEntry({ write, request: id, onWritten, isPlainPut }),
+      toQueuedEntry({ write, request: id, onWritten, onSigned, isPlainPut }),
     );
     const problem = atomic ? atomicBatchProblem(queued) : undefined;
     if (problem !== undefined) return Promise.reject(problem);
@@ -166,6 +176,8 @@ export class LocalWrites {
   stop(): void {
     this.#stopped = true;
     this.#puts.stop();
+    this.#published.flush();
+    this.#early.release();
     this.#cancelFlush?.();
     for (const id of this.#pending.keys()) this.#settle(id)?.reject(stoppingError());
   }
@@ -226,8 +238,13 @@ export class LocalWrites {
     const { batches, done, touched } = this.#queue.flush();
     try {
       const put = this.#queue.isEmpty ? solePutOf(batches) : undefined;
-      const written = this.#commit(batches, put);
+      const time = this.#deps.writeTime();
+      const written = this.#commit(batches, put, time);
+      const offers = written.map((batch, at) =>
+        this.#early.offer(batch, batches[at]!.entries, time.nowMs),
+      );
       await (this.#deps.state.flushSigned() ?? this.#deps.store.flushed());
+      for (const { onFlushed } of offers) onFlushed?.();
       this.#puts.onReplied(put !== undefined);
       // writes of one key cannot share a batch, so waiting for them gains nothing
       const size = done.length > batches.length ? this.#pending.size : 0;
@@ -241,7 +258,8 @@ export class LocalWrites {
         }
       }
       for (const { id, batch } of done) this.#resolve(id, written[batch]?.stamp ?? 0n);
-      for (const batch of written) if (batch.entries > 0) this.#deps.publish(batch);
+      for (const [at, batch] of written.entries())
+        if (batch.entries > 0) this.#published.add(batch, offers[at]!.isDelivered);
     } catch (error) {
       const reason = toCoterieError(error);
       this.#deps.onCommitResult(reason);
@@ -253,9 +271,8 @@ export class LocalWrites {
     }
   }
 
-  #commit(batches: QueuedBatches, put: Entry | undefined): LocalBatch[] {
-    const { clock, recentBatches, state, writeTime } = this.#deps;
-    const time = writeTime();
+  #commit(batches: QueuedBatches, put: Entry | undefined, time: WriteTime): LocalBatch[] {
+    const { clock, recentBatches, state } = this.#deps;
     if (put !== undefined) {
       const { namespace } = batches[0]!;
       const stamp = this.#puts.add(namespace, put, time);

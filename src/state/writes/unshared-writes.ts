@@ -20,7 +20,7 @@ import type { History } from "../history/history.ts";
 import { type HybridClock, timestampAt, timestampMax, timestampMs } from "../hybrid-clock.ts";
 import { extendLifetime } from "../lifetimes.ts";
 import type { LiveEntriesWriter } from "../storage/live-entries-writer.ts";
-import { metaKeys, readNumber } from "../storage/metadata.ts";
+import { metaKeys, putLastStamp, readNumber } from "../storage/metadata.ts";
 import type { OwnSpans } from "../deletions/own-spans.ts";
 import { predecessorOf, withPredecessor } from "../history/predecessors.ts";
 import { itemsWithin } from "../storage/range-index.ts";
@@ -88,7 +88,7 @@ export class UnsharedWrites {
   ): void {
     const [first, last] = [written[0], written.at(-1)].map((one) => one?.signed.header.stamp);
     if (first === undefined || last === undefined) return;
-    tx.put(metaKeys.stamp, new BinaryWriter().u64(last).finish());
+    if (last > readNumber(tx, metaKeys.stamp)) putLastStamp(tx, last); // A later one may be reserved.
     if (!isShared) this.begin(tx, first);
     for (const { signed } of written) this.#deps.spans.record(tx, signed, !this.#exist);
   }
@@ -124,7 +124,7 @@ export class UnsharedWrites {
           first: moved(first, moves),
         })),
       );
-      tx.put(metaKeys.stamp, new BinaryWriter().u64(last).finish());
+      putLastStamp(tx, last);
       spans.onMoved(tx);
       return [...shardsOf(tx)].flatMap((shard) => this.#moveIn(tx, shard, moves, correction.nowMs));
     });

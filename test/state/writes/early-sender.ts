@@ -1,0 +1,66 @@
+import { expect } from "vitest";
+import { Prng } from "../../../sim/engine/prng.ts";
+import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
+import { SimDisk } from "../../../sim/machine/sim-disk.ts";
+import { decodeUtf8 } from "../../../src/core/codec.ts";
+import { toHex } from "../../../src/core/hex.ts";
+import { getRegister } from "../../../src/crdt/register.ts";
+import { State } from "../../../src/state/state.ts";
+import type { Write } from "../../../src/state/write.ts";
+import { network, register, testWriter, wallMs } from "../fixture.ts";
+
+/** A state that puts one key, on a disk whose power failures take all that was not flushed. */
+export class EarlySender {
+  readonly #random = new Prng(1);
+  readonly disk: SimDisk = new SimDisk("disk", this.#random, { flushesEarly: false });
+  state: State = this.#start(State);
+  nowMs: number = wallMs;
+  readonly #firstWriter = toHex(this.state.writer);
+
+  get value(): string {
+    return decodeUtf8(getRegister(this.state, "default", "k")!.value.bytes);
+  }
+
+  get hasFirstWriter(): boolean {
+    return toHex(this.state.writer) === this.#firstWriter;
+  }
+
+  write(write: Write): Uint8Array {
+    return this.state.write([{ namespace: "default", entries: [write] }], this.nowMs)[0]!.bundle;
+  }
+
+  flush(): void {
+    this.disk.replaceRows([...this.disk.rows()]);
+  }
+
+  putAndFlush(value: string): Uint8Array {
+    const bundle = this.write(register("k", value));
+    const onFlushed = this.state.reservation.extend("default", this.nowMs);
+    this.flush();
+    onFlushed();
+    return bundle;
+  }
+
+  putEarly(value: string): Uint8Array {
+    const bundle = this.write(register("k", value));
+    expect(this.state.reservation.covers("default")).toBe(true);
+    return bundle;
+  }
+
+  /** Returns the number of new entries. */
+  receive(bundle: Uint8Array): number {
+    return this.state.ingest(bundle, "member", this.nowMs + 60_000).applied;
+  }
+
+  /** `Next` is the state of the release that starts then. */
+  losePower(Next: typeof State = State): void {
+    this.disk.replaceRows([...this.disk.flushedRows()]);
+    this.state = this.#start(Next);
+  }
+
+  #start(Next: typeof State): State {
+    const store = this.disk.open(new ProcessClock(new VirtualTime(this.#random), () => wallMs));
+    const { identity } = testWriter("here");
+    return new Next({ store, identity, network, random: this.#random, origin: "here" });
+  }
+}
