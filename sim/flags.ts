@@ -12,7 +12,7 @@ const modes: Record<ModeFlag, string> = {
   folders: "a synchronized folder",
   keepers: "laptops exchange a folder and keys through keepers, some of them hostile",
   sync: "a node is destroyed after coterie sync; also with --folders",
-  copies: "a node is destroyed after kv put --copies",
+  copies: "a node loses its power during kv put --copies, or is destroyed after it",
   lifetimes: "keys expire after kv put --ttl",
   network: "members roam behind routers",
   years: "laptops live through two years; also with --private",

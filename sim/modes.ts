@@ -12,6 +12,7 @@ import { simulateRemovals } from "./scopes/removals.ts";
 import { simulateSharded } from "./scopes/sharded.ts";
 import { simulateScope } from "./scopes/simulation.ts";
 import { type Outcome, simulate, type SimulationOptions } from "./simulation.ts";
+import { simulateEarlySends } from "./sync/early-sends.ts";
 import { simulateSync } from "./sync/simulation.ts";
 import { simulateText } from "./text/simulation.ts";
 import { playStory } from "./years/simulation.ts";
@@ -53,6 +54,7 @@ export function simulateMode(
   if (mode.folders) return simulateFolder(seed, options);
   if (mode.keepers) return simulateKeepers(seed, options);
   if (mode.lifetimes) return simulateLifetimes(seed, options);
+  if (mode.copies && seed % 2 === 1) return simulateEarlySends(seed, options);
   if (mode.copies) return simulateSync(seed, { ...options, copies: true });
   if (sync) return simulateSync(seed, options);
   if (mode.removals) return simulateRemovals(seed, options);

@@ -335,7 +335,21 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/durability/copy-wait.ts",
     from: 'rest.length === 0 ? "confirmed" : "asking"',
     to: '"confirmed"',
-    found: { mode: ["--copies"], seed: 34, seedsMax: 40, violation: /^lost with/ },
+    found: { mode: ["--copies"], seed: 34, seedsMax: 80, violation: /^lost with/ },
+  },
+  /** With `--copies`: a batch leaves before its flush, but its position is not reserved on disk. */
+  "missing-mark": {
+    file: "src/state/writes/reservation.ts",
+    from: "own.reserve(store, namespace)",
+    to: "own.lastSeq(store, namespace) + 4n",
+    found: { mode: ["--copies"], seed: 5, seedsMax: 40, violation: /^fork: / },
+  },
+  /** With `--copies`: the position of such a batch is reserved, but not its timestamp. */
+  "mark-without-time": {
+    file: "src/state/writes/reservation.ts",
+    from: "store.transaction((tx) => putLastStamp(tx, stamp));",
+    to: "",
+    found: { mode: ["--copies"], seed: 15, seedsMax: 80, violation: /^[23]: / },
   },
   /** An expiry is an ordinary deletion, as a user's sweeper would write it. */
   "expiry-beats-refresh": {

@@ -1,9 +1,10 @@
 /** The workload of `--copies`: writes that wait for copies, while their keys are overwritten. */
+import { writeWithCopies } from "../../src/durability/copied-write.ts";
 import { writtenScopeData } from "../../src/durability/scope-data.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import { keyRefOf } from "../../src/state/storage/tables.ts";
 import type { Operation } from "../plan.ts";
-import { subjectName } from "../machine/recorded-state.ts";
+import { entriesOf, subjectName, type Written } from "../machine/recorded-state.ts";
 import type { SimNode } from "../machine/sim-node.ts";
 import { requestsOf } from "../workload.ts";
 import { type Holdings, holdingsOf, publicState } from "./holdings.ts";
@@ -18,7 +19,7 @@ export type KeyWrite = Pick<Operation, "kind" | "key" | "value"> & {
 export const keyWrites = ["put", "put", "large", "delete", "multi", "multi delete"] as const;
 
 /** Resolves with the entries that must survive the machine, if the copies were confirmed. */
-export async function writeWithCopies(
+export async function writeKey(
   machine: SimNode,
   { scope, copies, timeoutMs, ...operation }: KeyWrite,
 ): Promise<Holdings | undefined> {
@@ -31,15 +32,28 @@ export async function writeWithCopies(
   const { node, state } = held?.serve() ?? process;
   const requests = requestsOf({ ...operation, atMs: 0, node: index }, state, () => undefined);
   const writes = requests.flatMap((request) => request.writes);
-  await node.write(namespace, writes);
-
-  const keys = writes.map((write) => keyRefOf(namespace, write));
-  const names = new Set(keys.map(subjectName));
+  const names = new Set(writes.map((write) => subjectName(keyRefOf(namespace, write))));
+  const isWanted = ({ subject }: Written): boolean => names.has(subjectName(subject));
   const place = held?.id ?? publicState;
-  const stored = holdingsOf(machine, "all").get(place) ?? [];
-  const written = stored.filter(({ subject }) => names.has(subjectName(subject)));
+  const entries: Written[] = [];
+  const write: typeof node.write = (_namespace, _writes, signal, options) =>
+    node.write(namespace, writes, signal, {
+      ...options,
+      onSigned: (bundle, departure) => {
+        if (departure === "now") entries.push(...entriesOf(bundle).filter(isWanted));
+        return options!.onSigned!(bundle, departure);
+      },
+    });
   const { signal } = new AbortController();
-  const result = await durability.awaitCopies({ data, keys, copies, timeoutMs, signal });
+  const { written, copied } = writeWithCopies(
+    { clock: process.clock, node: { write }, durability },
+    { data, namespace, writes, copies, timeoutMs, signal },
+  );
+  await written;
+  // A wait that began before the flush does not cover what has replaced the write since.
+  if (entries.length === 0)
+    entries.push(...(holdingsOf(machine, "all").get(place) ?? []).filter(isWanted));
+  const result = await copied;
   machine.note(`copies of ${data.name}: ${JSON.stringify(result)}`);
-  return result.outcome === "copied" ? new Map([[place, written]]) : undefined;
+  return result.outcome === "copied" ? new Map([[place, entries]]) : undefined;
 }

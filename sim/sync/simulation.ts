@@ -7,6 +7,7 @@
  */
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { SyncGoal } from "../../src/durability/data-sync.ts";
+import { deliveriesSince } from "../../src/durability/deliveries.ts";
 import { scopeDataId, scopeDataSets } from "../../src/durability/scope-data.ts";
 import type { SyncProgress } from "../../src/durability/sync-run.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
@@ -20,7 +21,7 @@ import type { SimNode } from "../machine/sim-node.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { refusals, requestsOf } from "../workload.ts";
 import { World } from "../world.ts";
-import { keyWrites, writeWithCopies } from "./copies.ts";
+import { keyWrites, writeKey } from "./copies.ts";
 import { firstMissing, type Holdings, holdingsOf, publicState } from "./holdings.ts";
 
 const activeMs = 8_000;
@@ -53,7 +54,8 @@ class SyncSimulation extends World<Outcome> {
     this.#command = copies ? "put --copies" : "sync";
     const { prng, wires } = this;
     const options = { nodes: prng.pick([2, 3, 3, 4]), connectionsWanted: 3, flushesEarly };
-    this.#nodes = createNodes(wires, this.model, prng, options);
+    const versionOf = (): string => deliveriesSince;
+    this.#nodes = createNodes(wires, this.model, prng, { ...options, versionOf });
     const calls = new SimCalls((from, to) => {
       const way = wires.direction(from, to);
       return way.blocks > 0 || prng.chance(way.resets) ? undefined : wires.latency(way);
@@ -62,7 +64,8 @@ class SyncSimulation extends World<Outcome> {
       machine.skewMs = prng.below(2_000);
       machine.onStart = ({ clock, node }) => {
         const dataSets = () => [node.publicData, ...scopeDataSets(node.scopes, clock)];
-        node.durability.start({ ...calls.of(machine.peer, clock), dataSets });
+        const answerers = () => [node.deliveries];
+        node.durability.start({ ...calls.of(machine.peer, clock), dataSets, answerers });
       };
     }
   }
@@ -136,7 +139,7 @@ class SyncSimulation extends World<Outcome> {
 
   async #unlessRefused<T>(work: () => Promise<T>): Promise<T | undefined> {
     return await work().catch((error: unknown) => {
-      if (!refusals.has(toCoterieError(error).code)) throw error;
+      if (!isRefusal(error)) throw error;
       return undefined;
     });
   }
@@ -178,7 +181,7 @@ class SyncSimulation extends World<Outcome> {
     };
     const put = async (writer: SimNode): Promise<Holdings | undefined> => {
       const write = { ...target, kind: prng.pick(keyWrites), value: this.#acknowledged++ };
-      const written = await writeWithCopies(writer, write);
+      const written = await writeKey(writer, write);
       if (written === undefined) return undefined;
       this.#syncs++;
       this.#checkSent(writer, { copies, members: [] }, written);
@@ -190,7 +193,7 @@ class SyncSimulation extends World<Outcome> {
     }
     // A copy that is filling or leaving refuses the write, as a full disk does.
     return put(node).catch((error: unknown) => {
-      if (!refusals.has(toCoterieError(error).code)) throw error;
+      if (!isRefusal(error)) throw error;
       target.scope = publicState;
       return this.#unlessRefused(() => put(node));
     });
@@ -297,6 +300,11 @@ class SyncSimulation extends World<Outcome> {
     this.model.violation(`lost with ${node.name}: ${missing}`);
     return undefined;
   }
+}
+
+function isRefusal(error: unknown): boolean {
+  const { code, cause } = toCoterieError(error);
+  return refusals.has(code === "UNKNOWN" ? toCoterieError(cause).code : code);
 }
 
 /** All must have the public state, and one of them each namespace. */
