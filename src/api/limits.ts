@@ -6,6 +6,8 @@ export const apiLimits = {
   /** The largest JSON bodies have 1,000 jobs of 256 arguments and 64 inputs, or a record of 64 KiB. */
   requestBudget: { depthMax: 33_000, itemsMax: 500_000, propertiesMax: 16_384 },
   streamsMax: 256,
+  /** Further streams for work that ends, such as a backup, so that subscriptions cannot lock it out. */
+  streamsReserved: 64,
   controlSocketsMax: 512,
   /** Longer than pools keep idle connections (nginx: 60 s, Go: 90 s), since a write that races with our close cannot be repeated. */
   controlKeepAliveMs: 600_000,

@@ -42,6 +42,8 @@ export type ServerContext = {
   /** Open requests that are work. */
   working: number;
   readonly streamsMax: number;
+  /** Further streams for requests that are work. */
+  readonly streamsReserved?: number;
   streams: number;
 };
 
@@ -118,8 +120,11 @@ export function admit(shared: ServerContext, { route }: RouteMatch): () => void 
   const [work, streams] = [Number(isWork(route)), Number(isStreamRoute(route))];
   if (work > 0 && shared.isDraining)
     throw new CoterieError("SHUTTING_DOWN", "the daemon is stopping");
-  if (streams > 0 && shared.streams >= shared.streamsMax) {
-    throw new CoterieError("OVERLOADED", `${shared.streamsMax} streams are already open`);
+  const streamsMax = shared.streamsMax + work * (shared.streamsReserved ?? 0);
+  if (streams > 0 && shared.streams >= streamsMax) {
+    throw new CoterieError("OVERLOADED", `${shared.streams} streams are already open`, {
+      hint: "end the watchers and followers that you do not need",
+    });
   }
   shared.working += work;
   shared.streams += streams;

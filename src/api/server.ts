@@ -45,6 +45,7 @@ export type ApiServer = {
   hasSocket(): boolean;
   /** Creates the socket anew, and keeps the open connections. */
   listenAgain(): Promise<void>;
+  openStreams(): number;
   /** Ends streams, lets other requests finish for `apiLimits.controlStopMs`, then cuts what is left. */
   stop(): Promise<void>;
 };
@@ -66,6 +67,7 @@ export async function startApiServer(options: ApiServerDeps): Promise<ApiServer>
     isDraining: false,
     working: 0,
     streamsMax: apiLimits.streamsMax,
+    streamsReserved: apiLimits.streamsReserved,
     streams: 0,
   };
   const active = new Set<Promise<void>>();
@@ -81,6 +83,7 @@ export async function startApiServer(options: ApiServerDeps): Promise<ApiServer>
   let made = lstatSync(socketPath);
   return {
     client: createDirectClient(shared, track),
+    openStreams: () => shared.streams,
     hasSocket() {
       const found = lstatSync(socketPath, { throwIfNoEntry: false });
       // Some file systems renumber files, and `chmod` changes the time.

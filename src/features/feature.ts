@@ -175,6 +175,8 @@ export type DaemonControl = {
   readonly joins?: Joins;
   /** What a shutdown waits for. */
   waitingFor(): readonly string[];
+  /** @internal The streams of the control API that are open. */
+  openStreams?(): number;
   features(): ReadonlyMap<string, RunningFeature>;
 };
 

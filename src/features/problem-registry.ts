@@ -602,6 +602,12 @@ export const problemRegistry = {
     meaning: "The store was damaged, and the daemon has repaired it.",
     fix: "Check the disk. `coterie doctor` says how to clear the warning.",
   },
+  STREAMS_AT_LIMIT: {
+    severity: "warning",
+    meaning:
+      "The API has 256 open streams, and refuses further watchers and followers. Backups, imports and transfers have 64 more.",
+    fix: "End the watchers and followers that you do not need. A program may be opening streams without closing them.",
+  },
   SYNC_STALLED: {
     severity: "error",
     meaning: "Connections to members open, but no state has got through for over 30 seconds.",

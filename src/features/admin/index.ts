@@ -1,12 +1,16 @@
 /** Administration of the node: status, checks, configuration, logs, shutdown. */
 import type { Feature } from "../feature.ts";
 import { healthGauges } from "../health/health-facts.ts";
+import { checksOf } from "../reporting.ts";
 import { adminRoutes } from "./routes.ts";
+import { streamProblems } from "./stream-problems.ts";
 
 export const feature: Feature = {
   name: "admin",
   start: (context) => ({
     routes: adminRoutes(context),
     gauges: () => healthGauges(context),
+    problems: () => streamProblems(context.daemon),
+    checks: async () => checksOf("streams", streamProblems(context.daemon)),
   }),
 };

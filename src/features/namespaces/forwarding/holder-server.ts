@@ -74,6 +74,7 @@ export class HolderServer implements BulkHandler {
       isDraining: false,
       working: 0,
       streamsMax: apiLimits.streamsMax,
+      streamsReserved: apiLimits.streamsReserved,
       streams: 0,
     };
   }
