@@ -61,3 +61,33 @@ test("voters that refuse are named with their reasons", async () => {
     message: "too few voters answer; missing: a, b (the disk is full), c (the disk is full)",
   });
 });
+
+/** `hangs` never answer. The voter `a` answers, but after all failures. */
+function failingCouncil(hangs: string): Council {
+  const ask = async (peer: string, _kind: QuestionKind, question: unknown): Promise<never> => {
+    if (hangs.includes(peer)) return new Promise(() => undefined);
+    if (peer !== "a") throw new CoterieError("UNREACHABLE", "no route");
+    await systemClock.sleep(0);
+    const { ballot = "" } = (question as Question<"register">).action as { ballot?: string };
+    const register = { version: 0, value: null, changes: [] };
+    return { promised: ballot, accepted: "", register, ageMs: 0 } as never;
+  };
+  const clock = { ...systemClock, monotonicMs: () => 100 * systemClock.monotonicMs() };
+  const voters = { epoch: 1, voters: ["a", "b", "c"].map(voter) };
+  return new Council("main", "c", voters, {
+    clock,
+    random: systemRandom,
+    self: "a",
+    ask,
+    publish: async () => undefined,
+    isConnected: ({ peer }) => peer === "a" || hangs.includes(peer),
+    roundTripMs: () => 0,
+    nameOf: ({ peer }) => peer,
+  });
+}
+
+test("a voter that is slower than the failures of the others is not called missing", async () => {
+  const message = "too few voters answer; missing: b, c";
+  await expect(failingCouncil("").proposer.change("x", () => "1")).rejects.toThrow(message);
+  await expect(failingCouncil("b").proposer.read("x")).rejects.toThrow(message);
+});

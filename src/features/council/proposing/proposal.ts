@@ -109,13 +109,6 @@ export class Proposal {
     return this.#exists;
   }
 
-  /** Voters that did not answer the action. */
-  get missing(): readonly Voter[] {
-    return votersOf(this.#voters).filter(
-      (voter) => this.#answers.get(voterId(voter)) === undefined,
-    );
-  }
-
   /** Takes the answer of a voter to the current action; undefined if it cannot be reached. */
   receive(voter: Voter, answer: VoterState | undefined): void {
     this.#answers.set(voterId(voter), answer);

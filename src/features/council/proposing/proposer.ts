@@ -34,6 +34,13 @@ const missingCodes: readonly ErrorCode[] = ["UNREACHABLE", "TIMEOUT", "CONFLICT"
 /** Why voters refused, by their ids. */
 type Refusals = Map<string, string>;
 
+/** What an operation has learned about the voters, in all its rounds. */
+type Findings = {
+  readonly refusals: Refusals;
+  /** Whether each has answered its latest question in time. One that was not waited for is absent. */
+  readonly hasAnswered: Map<string, boolean>;
+};
+
 export class Proposer {
   readonly #deps: ProposerDeps;
   /** The last operation of each register: a second one would only get in its way. */
@@ -99,9 +106,10 @@ export class Proposer {
       prepared: change && this.#takePrepared(key, voters),
       ballot: ballotOf(1, this.#ballotId()),
     });
-    const refusals: Refusals = new Map();
+    const findings: Findings = { refusals: new Map(), hasAnswered: new Map() };
+    const { refusals } = findings;
     for (let tries = 0; ; tries++) {
-      await this.#askVoters(key, voters, proposal, refusals);
+      await this.#askVoters(key, voters, proposal, findings);
       const { result } = proposal;
       if (result !== undefined) {
         invariant(proposal.hasQuorum, "a council's decision is held by a majority");
@@ -113,10 +121,10 @@ export class Proposer {
       if (tries > 0 && !proposal.exists && !proposal.isProposed && isFull(voters, refusals))
         throw fullError();
       const mayAnswer = proposal.isReachable || this.#isMajorityConnected(this.#deps.voters());
-      if (!mayAnswer && !proposal.isProposed) throw this.#noQuorumError(proposal, refusals);
+      if (!mayAnswer && !proposal.isProposed) throw this.#noQuorumError(voters, findings);
       const backOffMs = backoffDelayMs(tries, 16, councilLimits.backOffMsMax) * random.float();
       if (clock.monotonicMs() + backOffMs >= untilMs) {
-        throw proposal.isProposed ? unknownError() : this.#noQuorumError(proposal, refusals);
+        throw proposal.isProposed ? unknownError() : this.#noQuorumError(voters, findings);
       }
       await clock.sleep(backOffMs);
       voters = this.#deps.voters();
@@ -125,7 +133,12 @@ export class Proposer {
   }
 
   /** Resolves when the proposal has a result or is stuck, or when a voter takes too long. */
-  #askVoters(key: string, voters: VoterSet, proposal: Proposal, refusals: Refusals): Promise<void> {
+  #askVoters(
+    key: string,
+    voters: VoterSet,
+    proposal: Proposal,
+    { refusals, hasAnswered }: Findings,
+  ): Promise<void> {
     const { ask, clock } = this.#deps;
     return new Promise((resolve) => {
       let cancel = (): void => undefined;
@@ -146,18 +159,27 @@ export class Proposer {
         cancel();
         const all = votersOf(voters);
         const answersMs = action.kind === "read" ? councilLimits.readMs : councilLimits.roundMs;
-        cancel = clock.after(answersMs + this.#roundTripMs(all), end);
+        const silent = new Set(all.map(voterId));
+        cancel = clock.after(answersMs + this.#roundTripMs(all), () => {
+          for (const id of silent) hasAnswered.set(id, false);
+          end();
+        });
+        const settle = (voter: Voter, answer?: VoterState): void => {
+          silent.delete(voterId(voter));
+          hasAnswered.set(voterId(voter), answer !== undefined);
+          receive(voter, action, answer);
+        };
         for (const voter of all) {
           if (proposal.isShortcut && !this.#deps.isConnected(voter)) {
             proposal.skip(voter);
             continue;
           }
           ask(voter, key, voters.epoch, action).then(
-            (answer) => receive(voter, action, answer),
+            (answer) => settle(voter, answer),
             (error: unknown) => {
               const { code, message } = toCoterieError(error);
               if (!missingCodes.includes(code)) refusals.set(voterId(voter), message);
-              receive(voter, action);
+              settle(voter);
             },
           );
         }
@@ -196,7 +218,15 @@ export class Proposer {
     return toHex(this.#deps.random.bytes(ballotIdBytes));
   }
 
-  #noQuorumError({ missing }: Proposal, refusals: Refusals): CoterieError {
+  #noQuorumError(voters: VoterSet, { refusals, hasAnswered }: Findings): CoterieError {
+    const missing = votersOf(voters).filter(
+      (voter) => !(hasAnswered.get(voterId(voter)) ?? this.#deps.isConnected(voter)),
+    );
+    if (missing.length === 0) {
+      return new CoterieError("NO_QUORUM", "the voters answer, but did not agree in time", {
+        hint: "nothing was changed; try again",
+      });
+    }
     const describe = (voter: Voter): string => {
       const refusal = refusals.get(voterId(voter));
       const name = this.#deps.nameOf(voter);
