@@ -66,6 +66,11 @@ test("nodes of the last release and this build are one network", async () => {
     for (const name of memberNames)
       expect(await text(client.streamBytes("GET /v1/files/{what}", { what: name }))).toBe(name);
     expect(await coterieJson(["cas", "get", "leader"], info)).toMatchObject({ value: "ben" });
+    for (const flags of [[], ["--stale"]]) {
+      expect(await coterieJson(["cas", "ls", ...flags], info)).toMatchObject({
+        registers: [{ key: "leader", value: "ben" }],
+      });
+    }
     expect((await client.request("GET /v1/status")).counters).not.toHaveProperty([
       "peers.penalized",
     ]);

@@ -3,8 +3,16 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
 import type { VoterAction, VoterState } from "./voting/acceptor.ts";
 import { OtherVotersError, rolledBackMessage } from "./voting/local-voters.ts";
-import { keysOf, listKeys, type VoterLinks } from "./proposing/majority.ts";
+import { councilLimits } from "./limits.ts";
+import { askMajority, listKeys, type VoterLinks } from "./proposing/majority.ts";
 import { Proposer, type ProposerDeps } from "./proposing/proposer.ts";
+import {
+  majorityPage,
+  type RegisterPage,
+  stalePage,
+  type VoterPage,
+} from "./proposing/register-page.ts";
+import type { Answer } from "./protocol.ts";
 import { isFullMessage, votersKey } from "./register.ts";
 import type { VoteWitness } from "./voting/vote-witness.ts";
 import { VoterChange } from "./proposing/voter-change.ts";
@@ -17,6 +25,13 @@ type CouncilDeps = Omit<ProposerDeps, "voters" | "ask" | "nameOf"> &
     /** Lets all members know the set. */
     publish(voters: VoterSet): Promise<void>;
   };
+
+/** The first so many `registers` whose keys begin with `prefix` and follow `after`, as far as they fit into a page. */
+type RegisterRange = {
+  readonly prefix: string;
+  readonly after: string;
+  readonly registers: number;
+};
 
 /** What the last answer of a voter has shown. `refuses`: it does not even read, as after a restore. */
 export type VoterHealth = "votes" | "full" | "refuses";
@@ -80,12 +95,19 @@ export class Council {
     return listKeys(this.links, this.#voters, prefix);
   }
 
-  /** As `keys`, from the nearest voter. */
-  async staleKeys(prefix: string): Promise<string[]> {
-    const keys = await this.#askNearest(({ peer, store }, epoch) =>
-      keysOf(this.links, peer, { epoch, voter: store, prefix }),
-    );
-    return keys.toSorted();
+  /** The next registers of a range, as a majority holds them, or else the nearest voter. Rejects with `NO_QUORUM`. */
+  async page(range: RegisterRange, isStale: boolean): Promise<RegisterPage> {
+    const ask = async (voter: Voter, epoch: number): Promise<VoterPage> => {
+      const question = { ...this.#assumed(voter, epoch), ...range };
+      const asked = this.links.ask(voter.peer, "list", question);
+      return { voter, answer: await this.#observe(voter, true, asked) };
+    };
+    if (isStale) return stalePage(await this.#askNearest(ask));
+    const voters = this.#voters;
+    // A further voter may settle the registers about which the first ones differ.
+    const grace = (): Promise<void> => this.#deps.clock.sleep(councilLimits.readMs);
+    const pages = await askMajority(this.links, voters, (one) => ask(one, voters.epoch), grace);
+    return majorityPage(voters, pages);
   }
 
   /** Asks voters whether they take part. The error says why one does not. */
@@ -118,21 +140,33 @@ export class Council {
   }
 
   /** Rejects if another voter is in its place, such as after a restored backup, or if it knows other voters. */
-  async #ask(voter: Voter, key: string, epoch: number, action: VoterAction): Promise<VoterState> {
-    const { witness } = this.#deps;
-    const votedAt = witness?.lastVoteOf(voter.store) ?? 0;
-    const question = { epoch, voter: voter.store, votedAt, key, action };
+  #ask(voter: Voter, key: string, epoch: number, action: VoterAction): Promise<VoterState> {
+    const question = { ...this.#assumed(voter, epoch), key, action };
+    const asked = this.links.ask(voter.peer, "register", question);
+    return this.#observe(voter, action.kind === "read", asked);
+  }
+
+  #assumed({ store }: Voter, epoch: number): { epoch: number; voter: string; votedAt: number } {
+    return { epoch, voter: store, votedAt: this.#deps.witness?.lastVoteOf(store) ?? 0 };
+  }
+
+  /** Notes what an answer shows about its voter. */
+  async #observe<T extends Answer<"register" | "list">>(
+    voter: Voter,
+    isRead: boolean,
+    asked: Promise<T>,
+  ): Promise<T> {
     try {
-      const state = await this.links.ask(voter.peer, "register", question);
-      this.health.set(voterId(voter), state.isFull ? "full" : "votes");
-      witness?.note(voter.store, state.votedAt ?? 0);
-      return state;
+      const answer = await asked;
+      if (Array.isArray(answer)) return answer;
+      this.health.set(voterId(voter), answer.isFull ? "full" : "votes");
+      this.#deps.witness?.note(voter.store, answer.votedAt ?? 0);
+      return answer;
     } catch (error) {
       const { code, message } = toCoterieError(error);
       if (message === rolledBackMessage) this.rolledBack.add(voterId(voter));
       if (isFullMessage(message)) this.health.set(voterId(voter), "full");
-      else if (code === "REFUSED" && action.kind === "read")
-        this.health.set(voterId(voter), "refuses");
+      else if (code === "REFUSED" && isRead) this.health.set(voterId(voter), "refuses");
       throw error;
     }
   }

@@ -12,8 +12,8 @@ export const councilLimits = {
    */
   ballotsAheadMax: 86_400_000,
   keysListed: 1_000,
-  /** On a page of `cas ls`. Their values take at most 48 MiB as JSON. */
-  registersListed: 128,
+  /** Of the registers that a voter sends for a page of `cas ls`, unless it sends only one. */
+  listedBytesMax: 256 * 1024,
   /** Registers whose next change needs one round trip only. */
   preparedMax: 256,
   /** Longest time between two collections of deleted registers by one voter. */

@@ -1,6 +1,6 @@
 /** What members ask voters, and the answers, as lines of JSON on a bulk channel. Layout: docs/reference/formats/wire.md, "Councils". */
 import { type Static, Type } from "typebox";
-import { Floor, VoterAction, VoterState } from "./voting/acceptor.ts";
+import { Floor, ListedRegisters, VoterAction, VoterState } from "./voting/acceptor.ts";
 import { councilLimits } from "./limits.ts";
 import { Voter, VoterSet } from "./voters.ts";
 
@@ -24,10 +24,15 @@ export const questions = {
     question: Type.Object({ ...assumed, key: Key, action: VoterAction }),
     answer: VoterState,
   },
-  /** Asks for the keys of registers that begin with `prefix`, in order. */
+  /** Asks for the keys of registers that begin with `prefix`, in order, or for up to so many `registers`. 0.8.0 always sends keys. */
   list: {
-    question: Type.Object({ ...assumed, prefix: Key, after: Key }),
-    answer: Type.Array(Key, { maxItems: councilLimits.keysListed }),
+    question: Type.Object({
+      ...assumed,
+      prefix: Key,
+      after: Key,
+      registers: Type.Optional(Type.Integer({ minimum: 1 })),
+    }),
+    answer: Type.Union([Type.Array(Key, { maxItems: councilLimits.keysListed }), ListedRegisters]),
   },
   /** Asks a member to be a voter. For admins and owners, as the next one. */
   join: { question: Type.Object({ epoch: Type.Optional(assumed.epoch) }), answer: Voter },

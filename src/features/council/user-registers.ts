@@ -1,12 +1,16 @@
 /** Reads and compare-and-swaps the registers that users see. */
 import { type Static, Type } from "typebox";
+import { compareBytes, encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { ListOptions } from "../../api/route.ts";
 import type { Council } from "./council.ts";
 import { councilLimits } from "./limits.ts";
-import { mapRegisters } from "./proposing/majority.ts";
+import { batchesOf } from "./proposing/majority.ts";
 import type { Change } from "./proposing/proposal.ts";
+import type { ReadRegister } from "./proposing/register-page.ts";
 import { type Register, registerKey } from "./register.ts";
+
+const namesStart = registerKey("key", "").length;
 
 const Value = Type.Union([Type.String({ maxLength: councilLimits.valueBytesMax }), Type.Null()], {
   description: "text; null if it was deleted or never written",
@@ -42,27 +46,52 @@ export async function readRegister(
   key: string,
   isStale = false,
 ): Promise<RegisterView> {
-  const name = registerKey("key", key);
-  const { register, ageMs } = await (isStale
-    ? council.readStale(name)
-    : council.proposer.read(name));
-  return { key, value: register.value, version: versionOf(register), ageMs };
+  return viewOf(key, await readSingly(council, registerKey("key", key), isStale));
 }
 
-/** Returns a page of the registers that have a value. Each is read as by `readRegister`, but the page is no snapshot. */
+/**
+ * Returns a page of the registers that have a value, in the order of their names' bytes. Each is as current as with `readRegister`, but
+ * the page is no snapshot.
+ */
 export async function listRegisters(
   council: Council,
   { prefix, after, limit }: ListOptions,
   isStale = false,
 ): Promise<{ items: RegisterView[]; next: string | null }> {
-  const start = registerKey("key", prefix);
-  const names = (await (isStale ? council.staleKeys(start) : council.keys(start)))
-    .map((key) => key.slice(registerKey("key", "").length))
-    .filter((name) => after === undefined || name > after);
-  const page = names.slice(0, Math.min(limit, councilLimits.registersListed));
-  const read = await mapRegisters(page, (name) => readRegister(council, name, isStale));
-  const items = read.filter(({ value }) => value !== null);
-  return { items, next: page.length < names.length ? page.at(-1)! : null };
+  const range = {
+    prefix: registerKey("key", prefix),
+    after: after === undefined ? "" : registerKey("key", after),
+    registers: limit,
+  };
+  // Voters would begin again at the prefix.
+  const isPast = compareBytes(encodeUtf8(range.after), encodeUtf8(range.prefix)) > 0;
+  if (isPast && !range.after.startsWith(range.prefix)) return { items: [], next: null };
+  const { registers, isLast } = await council.page(range, isStale);
+  const views: RegisterView[] = [];
+  let bytes = 0;
+  for (const batch of batchesOf(registers.slice(0, limit))) {
+    if (bytes > councilLimits.listedBytesMax) break; // A voter's page does not bound single reads.
+    const viewing = batch.map(async ({ key, read }) =>
+      viewOf(key.slice(namesStart), read ?? (await readSingly(council, key, isStale))),
+    );
+    for (const view of await Promise.all(viewing)) {
+      views.push(view);
+      bytes += Buffer.byteLength(view.value ?? "");
+    }
+  }
+  const hasMore = !isLast || views.length < registers.length;
+  return {
+    items: views.filter(({ value }) => value !== null),
+    next: hasMore ? views.at(-1)!.key : null,
+  };
+}
+
+function readSingly(council: Council, key: string, isStale: boolean): Promise<ReadRegister> {
+  return isStale ? council.readStale(key) : council.proposer.read(key);
+}
+
+function viewOf(key: string, { register, ageMs }: ReadRegister): RegisterView {
+  return { key, value: register.value, version: versionOf(register), ageMs };
 }
 
 /** Throws `CONFLICT` unless the register is as expected. */

@@ -60,9 +60,9 @@ test("a voter that is full helps to read a register that it has missed", async (
 });
 
 test("pages list each register once, whatever its name and however many were deleted", async () => {
-  lowerLimits({ keysListed: 2, registersListed: 2 });
+  lowerLimits({ keysListed: 2 });
   const { machines, put, all } = await startCouncil();
-  const kept = ["a", "a\0", "z", "\u{1F600}", "\uFF5E"];
+  const kept = ["a", "a\0", "z", "\uFF5E", "\u{1F600}"];
   for (const key of kept) await put(all[0], key, "v");
   for (const key of "bcde") await put(all[0], key, null);
   const listed: string[] = [];

@@ -1,4 +1,5 @@
 /** What clients asked of one register and were told, for the checkers of the testnet. */
+import type { Council } from "../../../src/features/council/council.ts";
 import type { Change } from "../../../src/features/council/proposing/proposal.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import type { Operation } from "../../../testnet/checkers/history.ts";
@@ -6,6 +7,15 @@ import { checkRegister } from "../../../testnet/checkers/register.ts";
 import type { Machine, Machines } from "./machines.ts";
 
 export const key = "x";
+
+/** A listing must be as linearizable as a single read. */
+async function read(council: Council, isListed: boolean) {
+  if (!isListed) return council.proposer.read(key);
+  const [found] = (await council.page({ prefix: key, after: "", registers: 1 }, false)).registers;
+  const absent = { register: { value: null } };
+  const listed = found === undefined ? absent : (found.read ?? (await council.proposer.read(key)));
+  return { ...listed, changedTo: undefined };
+}
 
 export class RegisterHistory {
   readonly operations: Operation[] = [];
@@ -36,7 +46,7 @@ export class RegisterHistory {
       const { register, changedTo } = isLocal
         ? { ...(await council.readStale(key)), changedTo: undefined }
         : await (kind === "read"
-            ? council.proposer.read(key)
+            ? read(council, this.operations.length % 2 === 0)
             : council.proposer.change(key, change));
       if (changedTo !== undefined) this.#versions.push({ operation, version: changedTo });
       const output = changedTo === undefined ? register.value : value;

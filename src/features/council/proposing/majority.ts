@@ -15,16 +15,22 @@ export type VoterLinks = {
   nameOf(voter: Pick<Voter, "peer">): string;
 };
 
-/** Asks all voters. Rejects with `NO_QUORUM` unless a majority answers. */
+/** Asks all voters. Rejects with `NO_QUORUM` unless a majority answers. Once one has, the others have until `grace` resolves. */
 export async function askMajority<T>(
   { nameOf }: VoterLinks,
   voters: VoterSet,
   ask: (voter: Voter) => Promise<T>,
+  grace?: () => Promise<void>,
 ): Promise<T[]> {
   const all = votersOf(voters);
   const answers = new Map<string, T>();
-  await Promise.allSettled(all.map(async (voter) => answers.set(voterId(voter), await ask(voter))));
   const hasAnswered = (voter: Voter): boolean => answers.has(voterId(voter));
+  const enough = Promise.withResolvers<void>();
+  const asked = all.map(async (voter) => {
+    answers.set(voterId(voter), await ask(voter));
+    if (grace !== undefined && isMajority(voters, hasAnswered)) enough.resolve(grace());
+  });
+  await Promise.race([Promise.allSettled(asked), enough.promise]);
   if (isMajority(voters, hasAnswered)) return [...answers.values()];
   const missing = all.filter((voter) => !hasAnswered(voter)).map(nameOf);
   throw new CoterieError("NO_QUORUM", `too few voters answer; missing: ${missing.join(", ")}`, {
@@ -57,6 +63,7 @@ export async function keysOf(
   const keys: string[] = [];
   for (;;) {
     const listed = await links.ask(peer, "list", { ...question, after: keys.at(-1) ?? "" });
+    if (!Array.isArray(listed)) throw new CoterieError("REFUSED", "the voter sent no valid answer");
     if (listed.length === 0) return keys;
     for (const key of listed) keys.push(key);
   }
@@ -73,7 +80,7 @@ export async function mapRegisters<T>(
   return results;
 }
 
-export function* batchesOf(keys: readonly string[]): Generator<string[]> {
+export function* batchesOf<T>(keys: readonly T[]): Generator<T[]> {
   for (let at = 0; at < keys.length; at += councilLimits.registersAtOnce)
     yield keys.slice(at, at + councilLimits.registersAtOnce);
 }

@@ -55,6 +55,22 @@ export const VoterState = Type.Object({
 });
 export type VoterState = Static<typeof VoterState>;
 
+/** The registers of a range, in the order of their keys' bytes. */
+export const ListedRegisters = Type.Object({
+  registers: Type.Array(
+    Type.Object({
+      ...VoterState.properties,
+      key: Type.String({ maxLength: councilLimits.keyBytesMax }),
+    }),
+    { maxItems: councilLimits.keysListed },
+  ),
+  /** True if the voter holds no later one. */
+  isLast: Type.Boolean(),
+  votedAt: VoterState.properties.votedAt,
+  isFull: VoterState.properties.isFull,
+});
+export type ListedRegisters = Static<typeof ListedRegisters>;
+
 /** `sinceMs` is the voter's running time when it accepted this change. Releases before 0.5.0 did not save it. */
 type Row = Pick<VoterState, "promised" | "accepted" | "register"> & { readonly sinceMs?: number };
 
@@ -145,6 +161,25 @@ export class Acceptor {
     const keys: string[] = [];
     for (const [key] of this.#rows(prefix, after)) if (keys.push(key) >= limit) break;
     return keys;
+  }
+
+  /** Resolves when all that it returns is on the disk, and so is the removal of what it leaves out. */
+  async list(prefix: string, after: string, limit: number): Promise<ListedRegisters> {
+    const registers: ListedRegisters["registers"] = [];
+    let bytes = 0;
+    let isLast = true;
+    for (const [key, stored] of this.#rows(prefix, after)) {
+      bytes += stored.length + encodeUtf8(JSON.stringify(key)).length;
+      const fits = registers.length === 0 || bytes <= councilLimits.listedBytesMax;
+      isLast = fits && registers.length < limit;
+      if (!isLast) break;
+      const row = parseRow(stored);
+      const { promised, accepted, register } = row;
+      registers.push({ key, promised, accepted, register, ageMs: this.#ageMs(row) });
+    }
+    await Promise.all([this.#opened, ...this.#flushes.values()]);
+    this.#deps.store.checkFiles?.();
+    return { registers, isLast, votedAt: this.clock.flushedVote, isFull: this.isFull };
   }
 
   /** Returns the registers with this prefix that have a value, and saves their ages, so that a restart does not reset them. */

@@ -74,8 +74,10 @@ export class LocalVoters {
       return acceptor!.floor;
     },
     list: async (council, question) => {
-      const { prefix, after } = question;
-      return this.#asked(council, question).keys(prefix, after, councilLimits.keysListed);
+      const { prefix, after, registers } = question;
+      const acceptor = this.#asked(council, question);
+      if (registers === undefined) return acceptor.keys(prefix, after, councilLimits.keysListed);
+      return acceptor.list(prefix, after, Math.min(registers, councilLimits.keysListed));
     },
     join: (council, { epoch }) => this.#join(council, epoch),
   };

@@ -36,7 +36,7 @@ test("one intact survivor of three proves its deletions, and erases nothing that
   bob.saveBackup();
   await put("key/gone", null);
   await machines.finish(bob.council.proposer.collect("key/gone"));
-  expect(await machines.finish(ann.council.staleKeys("key/"))).toEqual([]);
+  expect(ann.localVoters.voterIn(ann.council.id)!.keys("key/")).toEqual([]);
   for (const machine of [bob, cy]) machine.shutDown();
   bob.overwrite();
   machines.start(bob);

@@ -189,3 +189,16 @@ test("a restored voter that is asked anyway writes nothing", async () => {
   expect(takeViolations()).toEqual(["a restored voter casts no vote"]);
   expect(store.sizeBytes()).toBe(0);
 });
+
+test("a voter lists a change only once it is on the disk", async () => {
+  const store = memoryStore();
+  const { acceptor } = voter(store);
+  const flush = Promise.withResolvers<void>();
+  vi.spyOn(store, "flushed").mockReturnValue(flush.promise);
+  void acceptor.answer("x", accept(2, "new"));
+  const listing = acceptor.list("", "", 9);
+  const turn = new Promise((resolve) => setImmediate(resolve, "waits"));
+  expect(await Promise.race([listing, turn])).toBe("waits");
+  flush.resolve();
+  expect(await listing).toMatchObject({ registers: [{ key: "x" }], isLast: true });
+});
