@@ -31,6 +31,7 @@ const measurements: Readonly<Record<string, string>> = {
   watch: "changes missed by a watcher of a daemon that is killed with -9",
   jobs: "jobs that are lost while members are killed, paused and partitioned",
   batch: "100 and 1,000 small jobs beside GNU parallel over ssh",
+  "job-cost": "a daemon's CPU time for 500 tiny jobs, beside 0.8.0; --bystanders N",
   council: "histories of councils and leases in virtual time, with planted bugs",
   "council-lives": "restarts, moves, changes of voters and recoveries of councils in virtual time",
   "council-speed": "a council next to etcd: swaps, and writes after a member is killed",

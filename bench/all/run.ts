@@ -79,6 +79,7 @@ const speed: Readonly<Record<string, Step>> = {
   maelstrom: reading("glomers", bench("maelstrom INPUT")),
   tunnels: bench("tunnels"),
   batch: bench("batch"),
+  "job-cost": bench("job-cost"),
   yjs: bench("yjs"),
   "text-merge": bench("text-merge"),
   "git-merges": bench("git-merges"),
