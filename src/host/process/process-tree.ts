@@ -47,6 +47,6 @@ export function hasMembers(identity: ProcessIdentity): boolean {
 }
 
 /** Waits for any process, which need not be a child. Resolves with false if it still runs at the timeout. */
-export function waitForExit(pid: number, timeoutMs: number): Promise<boolean> {
-  return waitUntil(() => !processes.exists(pid), { timeoutMs });
+export function waitForExit(pid: number, timeoutMs: number, everyMs = 25): Promise<boolean> {
+  return waitUntil(() => !processes.exists(pid), { timeoutMs, everyMs });
 }

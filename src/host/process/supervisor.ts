@@ -14,6 +14,7 @@ import { entryUrl } from "./entry-url.ts";
 import { hasMembers, membersOf, type ProcessIdentity } from "./process-tree.ts";
 import { nodeProgram } from "../platform/node-program.ts";
 import { matchingScript } from "./spare-scripts.ts";
+import { runAfterExitWith } from "./waiting-shells.ts";
 
 export type SupervisedTree = StartedTree & {
   /** Dismisses the watchdog. Whatever still runs may outlive this process. */
@@ -54,7 +55,8 @@ function openGate(
 export function supervise(command: readonly string[], options: TreeOptions): SupervisedTree {
   let release!: () => void;
   const started = openGate(system.startGated(command, options, true), (tree) => {
-    release = runAfterExit(watchdogCommand(tree));
+    const words = watchdogCommand(tree);
+    release = isWindows ? runAfterExit(words) : runAfterExitWith(words.slice(0, -1), words.at(-1)!);
   });
   return { ...started, release };
 }

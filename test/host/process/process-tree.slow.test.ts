@@ -10,6 +10,7 @@ import {
   isPaused,
   isRunning,
   killProcess,
+  membersOf,
   pauseProcess,
   type ProcessIdentity,
   resumeProcess,
@@ -35,6 +36,29 @@ function startScript(script: string): { child: ChildProcess; identity: ProcessId
   if (identity === undefined) throw new Error("the child did not start");
   return { child, identity };
 }
+
+test("a watchdog that is used again kills only the tree that it has now", async () => {
+  needsUnix("sh");
+  const script = join(import.meta.dirname, "supervising-child.ts");
+  const supervisor = spawn(process.execPath, [script], { stdio: ["ignore", "pipe", "inherit"] });
+  const [line] = await once(supervisor.stdout, "data");
+  const [released, supervised] = JSON.parse(String(line)) as [ProcessIdentity, ProcessIdentity];
+  onTestFinished(async () => void (await Promise.all([released, supervised].map(killProcess))));
+  supervisor.kill("SIGKILL");
+  expect(await waitUntil(() => !isRunning(supervised), { timeoutMs: 20_000 })).toBe(true);
+  expect(isRunning(released)).toBe(true);
+});
+
+test("the threads of a member are no members", async () => {
+  needsUnix("sh");
+  const command = [process.execPath, "-e", "console.log(); setInterval(() => {}, 1000)"];
+  const options = { env: process.env, stdio: ["ignore", "pipe"] } as const;
+  const { child, tree } = startRecorded(command, options, () => undefined);
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const looking = setInterval(() => membersOf(tree), 100); // keeps the search narrow
+  await once(child.stdout!, "data").finally(() => clearInterval(looking));
+  expect(membersOf(tree).map(({ pid }) => pid)).toEqual([tree.pid]);
+});
 
 test("a process that only has the id of the one on record is left alone", async () => {
   failsUnderWine("reports no start times of processes");

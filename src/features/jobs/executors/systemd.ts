@@ -5,7 +5,7 @@ import { dirname, resolve } from "node:path";
 import { promisify } from "node:util";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
-import { runAfterExit } from "../../../host/process/supervisor.ts";
+import { runAfterExitWith } from "../../../host/process/waiting-shells.ts";
 import type { JobToRun } from "./executor.ts";
 import { jobEnvironment, type JobProcesses } from "./job-processes.ts";
 import { processesMax } from "./sandbox.ts";
@@ -69,7 +69,7 @@ export type UnitCommand = {
 export function startUnit(job: JobToRun, command: UnitCommand, clock: Clock): JobProcesses {
   const unit = `${unitPrefix(dirname(job.folder))}-${job.id}.service`;
   const end = new AbortController();
-  const release = runAfterExit(["systemctl", manager, "kill", "--signal=KILL", unit]);
+  const release = runAfterExitWith(["systemctl", manager, "kill", "--signal=KILL"], unit);
   end.signal.addEventListener("abort", release);
   const ended = runUnit(unit, job, command.words).finally(() => end.abort());
   let isFrozen = false;

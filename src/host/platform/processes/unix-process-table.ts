@@ -1,8 +1,9 @@
 /** Reads the system's process table: from /proc on Linux (proc_pid_stat(5)), and from `ps` elsewhere. Zombies are left out. */
 import { execFileSync } from "node:child_process";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { ifPresent } from "../../files.ts";
 import { isLinux, isMacOs } from "../os.ts";
+import type { IdRange, LaterIds } from "./linux-process-ids.ts";
 
 export type FoundProcess = {
   readonly pid: number;
@@ -17,6 +18,8 @@ export type FoundProcess = {
 
 const hasProc = isLinux;
 const rescansMax = 20;
+/** More ids are not tried one by one, since listing /proc is quicker. */
+const idsTriedMax = 256;
 
 /** The mark is part of the name, so that a process in nested trees carries the mark of each. */
 function markVariable(mark: number): string {
@@ -36,22 +39,32 @@ export function findProcess(pid: number): FoundProcess | undefined {
   return hasProc ? fromProc(pid) : fromPs(["-p", String(pid)])[0];
 }
 
-/** Lists all processes, and looks for the mark in those that started at `since` or later. */
-export function listProcesses(mark: number | undefined, since: string): FoundProcess[] {
+/** Lists all processes, or at least those with `ids`, and looks for the mark in those that started at `since` or later. */
+export function listProcesses(
+  mark: number | undefined,
+  since: string,
+  ids?: LaterIds,
+): FoundProcess[] {
   if (!hasProc) return fromPs(["-A"], mark);
   const seen = new Map<string, FoundProcess | undefined>();
   // a process that forks and exits during one scan leaves a child that only the next scan sees
   for (let scans = 0; scans < rescansMax; scans++) {
-    const names = readdirSync("/proc").filter((name) => /^\d+$/.test(name) && !seen.has(name));
+    const names = namesIn(ids?.range()).filter((name) => !seen.has(name));
     if (names.length === 0) break;
     for (const name of names) {
-      const found = fromProc(Number(name));
-      const isOlder = Number(found?.startedAt) < Number(since);
-      const isMarked = mark !== undefined && !isOlder && hasMark(name, mark);
+      const found = existsSync(`/proc/${name}`) ? fromProc(Number(name)) : undefined;
+      const isLater = found !== undefined && !(Number(found.startedAt) < Number(since));
+      const isMarked = mark !== undefined && isLater && hasMark(name, mark);
       seen.set(name, found && { ...found, isMarked });
     }
   }
   return [...seen.values()].filter((found) => found !== undefined);
+}
+
+function namesIn({ first, last }: IdRange = { first: 0, last: Infinity }): string[] {
+  if (last - first < idsTriedMax)
+    return Array.from({ length: last - first + 1 }, (_, at) => String(first + at));
+  return readdirSync("/proc").filter((name) => Number(name) >= first && Number(name) <= last);
 }
 
 function hasMark(pid: string, mark: number): boolean {
@@ -84,7 +97,8 @@ function fromProc(pid: number): FoundProcess | undefined {
   const fields = statFields(pid);
   const [state = "", parent, group, session] = fields;
   const hasOtherThreads = Number(fields[17]) > 1; // they outlive the main thread, and keep files open
-  if (state === "" || (/^[ZX]/.test(state) && !hasOtherThreads)) return undefined;
+  const isThread = fields[35] === "-1"; // it has no exit signal
+  if (state === "" || isThread || (/^[ZX]/.test(state) && !hasOtherThreads)) return undefined;
   const ids = { pid, parent: Number(parent), group: Number(group), session: Number(session) };
   return { ...ids, state, startedAt: fields[19] ?? "" };
 }

@@ -1,6 +1,8 @@
 /** Processes and their trees on Linux, macOS and the BSDs. */
 import { errnoOf } from "../../files.ts";
 import { waitUntil } from "../../wait.ts";
+import { isLinux } from "../os.ts";
+import { LaterIds } from "./linux-process-ids.ts";
 import type { ProcessIdentity } from "./processes.ts";
 import { findProcess, type FoundProcess, listProcesses } from "./unix-process-table.ts";
 
@@ -8,6 +10,14 @@ import { findProcess, type FoundProcess, listProcesses } from "./unix-process-ta
 const exitTimeoutMs = 11_000;
 const killTimeoutMs = 5_000;
 const pauseTimeoutMs = 5_000;
+
+/** Of the trees that this process has started. */
+const laterIds = new WeakMap<ProcessIdentity, LaterIds>();
+
+/** Lets searches for the members of a tree that has just been started skip all older processes. */
+export function noteStart(tree: ProcessIdentity): void {
+  if (isLinux) laterIds.set(tree, new LaterIds(tree.pid));
+}
 
 export const exists = (pid: number): boolean => findProcess(pid) !== undefined;
 
@@ -21,14 +31,15 @@ export function identify(pid: number): ProcessIdentity | undefined {
  * first: when all are killed, it must not see the others end.
  */
 export function membersOf(
-  { pid, startedAt, leadsGroup, mark }: ProcessIdentity,
+  identity: ProcessIdentity,
   known: readonly FoundProcess[] = [],
 ): FoundProcess[] {
+  const { pid, startedAt, leadsGroup, mark } = identity;
   const root = findProcess(pid);
   const isReused = root !== undefined && root.startedAt !== startedAt;
   const members = new Map(root === undefined || isReused ? [] : [[pid, root]]);
   if (leadsGroup === undefined && mark === undefined) return [...members.values()];
-  const all = listProcesses(mark, startedAt);
+  const all = listProcesses(mark, startedAt, laterIds.get(identity));
   const starts = new Map(known.map((each) => [each.pid, each.startedAt]));
   for (const found of all) {
     const isInSession = leadsGroup && !isReused && (found.session ?? found.group) === pid;

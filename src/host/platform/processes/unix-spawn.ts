@@ -6,7 +6,7 @@ import { constants } from "node:os";
 import { CoterieError } from "../../../core/errors.ts";
 import { endedIdentity, type GatedTree, type TreeOptions } from "./processes.ts";
 import { markScript } from "./unix-process-table.ts";
-import { identify } from "./unix-processes.ts";
+import { identify, noteStart } from "./unix-processes.ts";
 
 const shell = "/bin/sh";
 
@@ -33,7 +33,17 @@ export function startGated(
     child.once("exit", (code, signal) => resolve(code ?? 128 + constants.signals[signal!]));
   });
   const tree = { ...root, mark, ...(!sharesTerminal && { leadsGroup: true as const }) };
+  noteStart(tree);
   return { started: { child, tree, exitCode }, gate: child.stdio.at(fd) as Socket };
+}
+
+/** When its input ends, the shell runs the command with the last line as a further word, unless that line is empty. */
+export function startWaitingShell(command: readonly string[]): ChildProcess {
+  const script = `word=; while read -r line; do word=$line; done; [ -z "$word" ] || exec "$@" "$word"`;
+  return spawnShell([script, "coterie-watchdog", ...command], {
+    detached: true,
+    stdio: ["pipe", "ignore", "ignore"],
+  });
 }
 
 /** With `waits`, only a shell runs until the input ends. */
