@@ -106,6 +106,18 @@ describe.each([
     expect((await run.ended).reason).toBe("it ran for more than 2.0 s");
   });
 
+  test.for(["", "sleep 1.5;"])(
+    "leaves no detached process behind after %j",
+    async (wait, context) => {
+      needsLinux(context);
+      const name = `sleep ${process.pid}.75`;
+      const detach = `(setsid env -i sh -c 'echo >up; exec ${name}' <&- >&- 2>&- &)`;
+      const script = `${detach}; ${wait} until [ -e up ]; do sleep 0.01; done`;
+      expect(await jobs.start(script, { isUnsandboxed }).ended).toMatchObject({ exitCode: 0 });
+      expect(spawnSync("pgrep", ["-f", name], { encoding: "utf8" }).stdout).toBe("");
+    },
+  );
+
   test("ends when it is aborted while paused", async () => {
     const stopping = new AbortController();
     const script = "trap '' TERM; setsid sleep 600 & touch started; sleep 600";

@@ -63,6 +63,12 @@ describe("a job in a sandbox cannot", () => {
     expect(await printed(`ls -d ${places} 2>/dev/null`)).toBe("");
   });
 
+  test("use the descriptors of its set-up, or change the files that they have passed", async () => {
+    expect(await printed("ls /proc/$$/fd")).not.toMatch(/^[3-9]$/m);
+    const script = "for f in passwd group hosts nsswitch.conf; do [ -s /etc/$f ] || echo $f";
+    expect(await printed(`${script}; chmod u+w /etc/$f 2>/dev/null && echo $f; done`)).toBe("");
+  });
+
   test("connect to servers of the machine", async () => {
     const connect = (kind: string, options: string): string =>
       `perl -MIO::Socket::${kind} -e 'my $s = IO::Socket::${kind}->new(${options}); print $s ? <$s> : "none "'`;

@@ -9,6 +9,7 @@ import {
   folderSize,
   leastFolderSize,
   roomOnDisk,
+  smallFolderSize,
 } from "./usage.ts";
 
 /** A measurement takes at most one part in this many of the time. */
@@ -54,6 +55,8 @@ export class DiskWatch {
   /** True if a job that has ended is over its limit. Also opens folders that it has closed to their owner. */
   async isOverAtEnd(): Promise<boolean> {
     const { folder, diskBytes } = this.#job;
+    const bytes = smallFolderSize(folder);
+    if (bytes !== undefined) return bytes > diskBytes;
     let size = await folderSize(folder, diskBytes);
     if (!size.isComplete) {
       await openFolders(folder);

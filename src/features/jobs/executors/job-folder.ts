@@ -1,13 +1,27 @@
-/** The working directory of a job, and its inputs there. */
+/**
+ * The working directory of a job, and its inputs there. The few small steps that every job takes are synchronous: handing each to another
+ * thread costs several times as much as the step itself.
+ */
 import { execFile } from "node:child_process";
-import { lstat, mkdir, rmdir, symlink, unlink } from "node:fs/promises";
+import {
+  lstatSync,
+  mkdirSync,
+  opendirSync,
+  readdirSync,
+  rmdirSync,
+  symlinkSync,
+  unlinkSync,
+} from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { CoterieError } from "../../../core/errors.ts";
-import { errnoOf } from "../../../host/files.ts";
+import { unlessFailing } from "../../../host/files.ts";
 import type { JobToRun } from "./executor.ts";
 
 type JobInputs = Pick<JobToRun, "folder" | "inputs">;
+
+/** Freeing the blocks of a larger file could block the event loop. */
+const smallFileBytesMax = 2 ** 16;
 
 export function checkInputNames({ inputs }: Pick<JobToRun, "inputs">): void {
   const names = new Set<string>();
@@ -20,26 +34,43 @@ export function checkInputNames({ inputs }: Pick<JobToRun, "inputs">): void {
 }
 
 /** For a job without a sandbox, which could write through the links. */
-export async function linkInputs({ folder, inputs }: JobInputs): Promise<void> {
-  await mkdir(join(folder, "work"), { recursive: true });
-  for (const { name, path } of inputs) await symlink(path, join(folder, "work", name));
+export function linkInputs({ folder, inputs }: JobInputs): void {
+  mkdirSync(join(folder, "work"), { recursive: true });
+  for (const { name, path } of inputs) symlinkSync(path, join(folder, "work", name));
 }
 
 /** Removes the links, or the empty files and folders on which a sandbox had mounted the inputs. What the program wrote stays. */
-export async function removeInputs({ folder, inputs }: JobInputs): Promise<void> {
+export function removeInputs({ folder, inputs }: JobInputs): void {
   for (const { name } of inputs) {
     const path = join(folder, "work", name);
-    const stat = await lstat(path).catch((error: unknown) => {
-      if (errnoOf(error) !== "ENOENT") throw error;
-      return undefined;
-    });
-    if (stat?.isSymbolicLink() || (stat?.isFile() && stat.size === 0)) await unlink(path);
-    else if (stat?.isDirectory()) {
-      await rmdir(path).catch((error: unknown) => {
-        if (errnoOf(error) !== "ENOTEMPTY") throw error;
-      });
-    }
+    const stat = lstatSync(path, { throwIfNoEntry: false });
+    if (stat?.isSymbolicLink() || (stat?.isFile() && stat.size === 0)) unlinkSync(path);
+    else if (stat?.isDirectory() && isEmptyFolder(path)) rmdirSync(path);
   }
+}
+
+export function isEmptyFolder(path: string): boolean {
+  const folder = opendirSync(path, { bufferSize: 1 });
+  try {
+    return folder.readSync() === null;
+  } finally {
+    folder.closeSync();
+  }
+}
+
+/** Removes the folder of a job that has ended, if it has left only short output. Returns false if anything remains. */
+export function removeIfSmall(folder: string): boolean {
+  const remove = (): boolean => {
+    for (const name of readdirSync(folder)) {
+      const path = join(folder, name);
+      const stat = lstatSync(path);
+      if (stat.isDirectory()) rmdirSync(path);
+      else if (stat.size <= smallFileBytesMax) unlinkSync(path);
+    }
+    rmdirSync(folder);
+    return true;
+  };
+  return unlessFailing(remove) ?? false;
 }
 
 /** Removes the folder of a job that has ended. Its paths may be too long for Node, and its folders closed to their owner. */

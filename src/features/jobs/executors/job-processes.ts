@@ -1,6 +1,7 @@
 /** Starts the processes of a job, pauses them and ends them all, without the help of a service manager. */
 import { statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
+import type { Socket } from "node:net";
 import { join } from "node:path";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
@@ -17,7 +18,8 @@ import { waitUntil } from "../../../host/wait.ts";
 import type { JobToRun } from "./executor.ts";
 import { outputScript, scriptWords } from "./output-files.ts";
 import { openPidNamespace, type PidNamespace } from "./pid-namespace.ts";
-import { holdDescriptor, readStatus } from "./sandbox.ts";
+import { holdDescriptor, readLocalStatus } from "./sandbox.ts";
+import { SandboxHold } from "./sandbox-hold.ts";
 import { areStopped, type ProcessList, processesIn } from "./usage.ts";
 import { ifPresent } from "../../../host/files.ts";
 import { environmentOf } from "../../../host/platform/processes/unix-process-table.ts";
@@ -38,6 +40,8 @@ export interface JobProcesses {
 const pollMs = 5;
 /** For what remains of a job to end, such as the processes that copy its output to disk. */
 const remainsMs = 5_000;
+/** The remains of a sandbox end by themselves. They are searched for only if that takes longer. */
+const sandboxRemainsMs = 1_000;
 const resumeTriesMax = 15;
 
 /** Processes in a sandbox have a PID namespace of their own, which ends with its first process. `command` must have `isHeld`. */
@@ -47,21 +51,24 @@ export function startSandboxed(
   clock: Clock,
 ): JobProcesses {
   const stdio = [...Array<"ignore">(holdDescriptor).fill("ignore"), "pipe" as const];
-  const started = startJobTree(folder, command, stdio);
-  const openNamespace = async (): Promise<PidNamespace | undefined> => {
-    while (!started.isOver()) {
-      const { pid, pidNamespace } = await readStatus(folder);
-      if (pid !== undefined && pidNamespace !== undefined)
-        return openPidNamespace(pid, pidNamespace, clock);
-      await clock.sleep(pollMs);
-    }
-    return undefined;
+  const endsByItself = async (): Promise<boolean> => {
+    if (!(await hold.isClosedWithin(sandboxRemainsMs, clock))) return false;
+    const { pid } = await hold.status;
+    // The first process of a PID namespace ends only after all others.
+    return pid !== undefined && (await waitForExit(pid, sandboxRemainsMs, pollMs));
   };
-  const namespace = openNamespace().finally(() => started.stdio.at(holdDescriptor)?.destroy());
+  const started = startJobTree(folder, command, stdio, endsByItself);
+  const hold = new SandboxHold(started.stdio.at(holdDescriptor) as Socket);
+  const openNamespace = async (): Promise<PidNamespace | undefined> => {
+    const { pid, pidNamespace } = await hold.status;
+    if (pid === undefined || pidNamespace === undefined) return undefined;
+    return openPidNamespace(pid, pidNamespace, clock);
+  };
+  const namespace = openNamespace().finally(() => hold.release());
   const waitForAll = async (): Promise<undefined> => {
-    const [opened] = await Promise.all([namespace, started.ended]);
+    const [opened] = await Promise.all([namespace, started.ended.finally(() => hold.close())]);
     opened?.close();
-    const { pid } = await readStatus(folder);
+    const { pid } = await hold.status;
     if (pid !== undefined) await waitForExit(pid, Infinity);
   };
   const signalAll = async (signal: "STOP" | "CONT"): Promise<boolean> => {
@@ -94,24 +101,29 @@ export function startSandboxed(
   };
 }
 
-/** Starts a command. When it exits, the rest of its tree is ended. */
-function startJobTree(folder: string, command: readonly string[], stdio: TreeOptions["stdio"]) {
+/** Starts a command. When it exits, the rest of its tree is ended, unless `endsByItself` proves that nothing is left. */
+function startJobTree(
+  folder: string,
+  command: readonly string[],
+  stdio: TreeOptions["stdio"],
+  endsByItself?: () => Promise<boolean>,
+) {
   const started = supervise(command, { env: jobEnvironment(folder), stdio });
   const { child, tree } = started;
+  let isEmpty = false;
   const ended = started.exitCode.then(async (): Promise<undefined> => {
-    await stopProcess(tree, remainsMs);
+    isEmpty = (await endsByItself?.()) || (await stopProcess(tree, remainsMs));
     started.release();
   });
-  const isOver = (): boolean => child.exitCode !== null || child.signalCode !== null;
-  const kill = async (): Promise<void> => void (await killProcess(tree));
-  return { tree, ended, isOver, kill, stdio: child.stdio };
+  const kill = async (): Promise<void> => void (isEmpty || (await killProcess(tree)));
+  return { tree, ended, kill, stdio: child.stdio };
 }
 
 /** Returns a function that lists the processes in the sandbox of a job. */
 export function sandboxLister(folder: string): () => Promise<ProcessList> {
   let pid: number | undefined;
   return async () => {
-    pid ??= (await readStatus(folder)).pid;
+    pid ??= readLocalStatus(folder).pid;
     const root = `/proc/${pid}/root`;
     // while the sandbox is set up, it still sees the processes of the machine
     const work = fileIdOf(join(folder, "work"));
@@ -182,7 +194,7 @@ export async function endJobsIn(folder: string): Promise<void> {
   for (const entry of await readdir(folder, { withFileTypes: true })) {
     if (!entry.isDirectory()) continue;
     const job = join(folder, entry.name);
-    const { pid } = await readStatus(job);
+    const { pid } = readLocalStatus(job);
     const { pids } = await sandboxLister(job)();
     if (pid !== undefined && pids.length > 0) sendSignal(pid, "SIGKILL");
   }

@@ -16,7 +16,12 @@ import {
   startSandboxed,
   startUnsandboxed,
 } from "./job-processes.ts";
-import { prepareSandbox, readStatus, sandboxCommand, sandboxCommandOfRoot } from "./sandbox.ts";
+import {
+  prepareSandbox,
+  readLocalStatus,
+  sandboxCommand,
+  sandboxCommandOfRoot,
+} from "./sandbox.ts";
 import { startUnit } from "./systemd.ts";
 import { diskReason } from "./usage.ts";
 import { Watch } from "./watch.ts";
@@ -37,7 +42,7 @@ export async function runJob(
   options: RunOptions,
   signal: AbortSignal,
 ): Promise<JobExit> {
-  const processes = await (job.isUnsandboxed ? startPlain : startInSandbox)(job, options);
+  const processes = (job.isUnsandboxed ? startPlain : startInSandbox)(job, options);
   // if this fails, it is tried again below
   const kill = (): void => void processes.kill().catch(() => undefined);
   signal.addEventListener("abort", kill);
@@ -56,13 +61,13 @@ export async function runJob(
     signal.removeEventListener("abort", kill);
     await processes.kill();
     await processes.ended;
-    await removeInputs(job);
+    removeInputs(job);
   }
 }
 
-async function startInSandbox(job: JobToRun, options: RunOptions): Promise<JobProcesses> {
+function startInSandbox(job: JobToRun, options: RunOptions): JobProcesses {
   const { clock, programFolders, hasSystemd } = options;
-  await prepareSandbox(job.folder);
+  prepareSandbox(job.folder);
   const commandOf = process.getuid?.() === 0 ? sandboxCommandOfRoot : sandboxCommand;
   const dataDirs = ownDataDirs().map(resolveLinks);
   const words = commandOf({ ...job, programFolders, dataDirs, isHeld: !hasSystemd });
@@ -70,8 +75,8 @@ async function startInSandbox(job: JobToRun, options: RunOptions): Promise<JobPr
   return startUnit(job, { words, list: sandboxLister(job.folder) }, clock);
 }
 
-async function startPlain(job: JobToRun, { clock, hasSystemd }: RunOptions): Promise<JobProcesses> {
-  await linkInputs(job);
+function startPlain(job: JobToRun, { clock, hasSystemd }: RunOptions): JobProcesses {
+  linkInputs(job);
   if (!hasSystemd) return startUnsandboxed(job);
   const list = async () => processesBelow(job.folder);
   return startUnit(job, { words: plainCommand(job), list }, clock);
@@ -79,7 +84,7 @@ async function startPlain(job: JobToRun, { clock, hasSystemd }: RunOptions): Pro
 
 /** Rejects with `BAD_RUNTIME` if the program was not started, or was ended by something else than the executor. */
 async function exitOf({ folder }: JobToRun): Promise<JobExit> {
-  const { exitCode } = await readStatus(folder);
+  const { exitCode } = readLocalStatus(folder);
   if (exitCode !== undefined) return { exitCode, reason: null };
   const message = (await lastErrorLine(folder)) || "the job was ended by another program";
   throw new CoterieError("BAD_RUNTIME", message);

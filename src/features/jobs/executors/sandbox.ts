@@ -2,9 +2,10 @@
  * Runs a job's program in bubblewrap (0.8 or newer): without network, with only the given files, and without a way to gain rights. The
  * command line depends on nothing but what it is given, so that it can also run on another machine that has the same folders.
  */
-import { chmod, chown, mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { errnoOf } from "../../../host/files.ts";
+import { errnoOf, ifPresent } from "../../../host/files.ts";
 import { jobLimits } from "../limits.ts";
 import type { JobToRun } from "./executor.ts";
 import { outputScript, scriptWords } from "./output-files.ts";
@@ -18,7 +19,7 @@ export type SandboxedJob = Pick<
   readonly programFolders: readonly string[];
   /** Real paths. Those inside `/usr`, which jobs can read, appear empty. */
   readonly dataDirs?: readonly string[];
-  /** If true, the set-up waits until the other end of `holdDescriptor` is closed. */
+  /** If true, the set-up reports its `JobStatus` on the socket `holdDescriptor`, and then waits for `releaseText` and its end. */
   readonly isHeld?: boolean;
 };
 
@@ -73,36 +74,41 @@ const syntheticFiles: Readonly<Record<string, string>> = {
   "nsswitch.conf": "passwd: files\ngroup: files\nhosts: files\n",
 };
 
-/** Creates what the sandbox needs in the job's folder: the working directory `work`, `tmp`, and files of the system. */
-export async function prepareSandbox(folder: string): Promise<void> {
-  for (const name of ["work", "tmp", "etc"]) await mkdir(join(folder, name), { recursive: true });
-  for (const [name, text] of Object.entries(syntheticFiles)) {
-    await rm(join(folder, "etc", name), { force: true }); // read-only, if the job is submitted again
-    await writeFile(join(folder, "etc", name), text);
-    await chmod(join(folder, "etc", name), 0o444);
-  }
-  await writeFile(join(folder, "filter"), systemCallFilter());
+/** A held sandbox waits for the content of its first file. */
+export const releaseText = syntheticFiles["passwd"]!;
+
+/** The start script passes them on descriptors 6 to 9, the last that all shells have, so that they never touch the disk. */
+const passedFiles = Object.entries(syntheticFiles).map(([name, text], at) => {
+  return { name, text, fd: holdDescriptor + 1 + at };
+});
+
+/** Creates what the sandbox needs in the job's folder: the working directory `work`, `tmp`, and the filter of system calls. */
+export function prepareSandbox(folder: string): void {
+  for (const name of ["work", "tmp"]) mkdirSync(join(folder, name), { recursive: true });
+  writeFileSync(join(folder, "filter"), systemCallFilter());
   if (sandboxOwner() === undefined) return;
-  for (const path of [folder, join(folder, "etc")]) await chmod(path, 0o711);
-  for (const name of ["work", "tmp"]) await chown(join(folder, name), nobody, nobody);
+  chmodSync(folder, 0o711);
+  for (const name of ["work", "tmp"]) chownSync(join(folder, name), nobody, nobody);
 }
 
 /**
  * Opens the files that bubblewrap and the program use. If memory runs out, the kernel ends jobs before anything else. The program can read
  * the environment of bubblewrap, so that is nearly empty. `$0` is the job's folder.
  */
-const startScript = `cd "$0" || exit
+const startScript = ({ isHeld }: SandboxedJob): string => `cd "$0" || exit
 in=/dev/null
 [ ! -e stdin ] || in=stdin
 ${outputScript}
 [ ! -p /dev/fd/1 ] || chmod a+w /dev/fd/1 /dev/fd/2 # so that the jobs of root can reopen them
 exec 3>status 4<filter <$in || exit
+${passedFiles.map(({ fd, text }) => `exec ${fd}<<'END' || exit\n${text}END`).join("\n")}
+${isHeld ? `exec ${passedFiles[0]!.fd}<&${holdDescriptor}` : ""}
 echo 1000 >/proc/self/oom_score_adj
 exec env -i PATH="$PATH" nice -n 19 "$@"`;
 
 /** The command that runs the program, in a folder made by `prepareSandbox`. It writes the files `stdout`, `stderr` and `status`. */
 export function sandboxCommand(job: SandboxedJob): string[] {
-  return [...scriptWords(startScript, job), ...bubblewrap(job)];
+  return [...scriptWords(startScript(job), job), ...bubblewrap(job)];
 }
 
 /** The same for a daemon that runs as root. Its folders are closed to `nobody`, so they are first mounted where `nobody` can reach them. */
@@ -126,7 +132,7 @@ export function sandboxCommandOfRoot(job: SandboxedJob): string[] {
     ...capabilities,
   ];
   const inner = bubblewrap({ ...job, folder: "/mnt/job", inputs, dataDirs: [] });
-  return [...scriptWords(startScript, job), ...words, ...inner];
+  return [...scriptWords(startScript(job), job), ...words, ...inner];
 }
 
 function bubblewrap({ folder, inputs, programFolders, ...job }: SandboxedJob): string[] {
@@ -138,20 +144,17 @@ function bubblewrap({ folder, inputs, programFolders, ...job }: SandboxedJob): s
     ["--ro-bind", "/usr", "/usr"],
     ...[...systemFiles, ...programFolders].map((path) => ["--ro-bind-try", path, path]),
     ...(job.dataDirs ?? []).map((path) => (path.startsWith("/usr/") ? ["--tmpfs", path] : [])),
-    ...Object.keys(syntheticFiles).map((name) => {
-      return ["--ro-bind", `${folder}/etc/${name}`, `/etc/${name}`];
-    }),
+    ...passedFiles.map(({ name, fd }) => ["--perms", "0444", "--file", `${fd}`, `/etc/${name}`]),
     ["--proc", "/proc"],
     ["--dev", "/dev"],
     ["--size", String(Math.ceil(job.memoryBytes / 2)), "--tmpfs", "/dev/shm"],
-    // copying it takes until its end, and the next mount hides the copy
-    job.isHeld === true ? ["--file", String(holdDescriptor), "/tmp/held"] : [],
     ["--bind", `${folder}/tmp`, "/tmp"],
     ["--bind", `${folder}/work`, "/work"],
     ...inputs.map(({ name, path }) => ["--ro-bind", path, `/work/${name}`]),
     ["--remount-ro", "/dev", "--remount-ro", "/"], // both are in memory, and writable until here
     ["--chdir", "/work"],
     ["--json-status-fd", "3", "--seccomp", "4"],
+    job.isHeld === true ? ["--info-fd", String(holdDescriptor)] : [],
   ];
   // the limit for processes counts for each namespace, so it is set inside
   const limits = ["--core=0", `--nproc=${processesMax}`, `--fsize=${job.diskBytes}`];
@@ -186,6 +189,15 @@ export async function readStatus(folder: string): Promise<JobStatus> {
     if (errnoOf(error) !== "ENOENT") throw error;
     return ""; // it is only just being started
   });
+  return parseStatus(text);
+}
+
+/** For a job on this machine, whose status is in the page cache. Reading it in another thread would cost ten times as much. */
+export function readLocalStatus(folder: string): JobStatus {
+  return parseStatus(ifPresent(() => readFileSync(join(folder, "status"), "utf8"), ""));
+}
+
+export function parseStatus(text: string): JobStatus {
   const numberOf = (name: string): number | undefined => {
     const found = new RegExp(`"${name}": (\\d+)`).exec(text)?.[1];
     return found === undefined ? undefined : Number(found);

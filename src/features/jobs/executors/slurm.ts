@@ -138,13 +138,13 @@ class SlurmExecutor implements Executor {
       queued = await this.#untilEnded(job, signal);
     }
     const exit = await exitOf(job, queued);
-    await removeInputs(job);
+    removeInputs(job);
     return exit;
   }
 
   async #submit(job: JobToRun, signal: AbortSignal): Promise<void> {
     const { folder, cpus, memoryBytes, diskBytes, timeoutMs } = job;
-    await prepareSandbox(folder);
+    prepareSandbox(folder);
     const script = join(folder, batchScriptName);
     await writeFileAtomic(script, batchScript);
     const commandOf = process.getuid?.() === 0 ? sandboxCommandOfRoot : sandboxCommand;

@@ -1,10 +1,24 @@
 /** Measures what a job uses on Linux, where the kernel does not limit it. */
-import { type Dirent, lstatSync, readFileSync, readdirSync, statSync, statfsSync } from "node:fs";
+import {
+  type Dirent,
+  lstatSync,
+  opendirSync,
+  readFileSync,
+  readdirSync,
+  statSync,
+  statfsSync,
+} from "node:fs";
 import { opendir } from "node:fs/promises";
 import { join } from "node:path";
 import { humanBytes, humanDuration } from "../../../cli/format.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { blockBytesOn, errnoOf, ifPresent, reportedFreeBytesOn } from "../../../host/files.ts";
+import {
+  blockBytesOn,
+  errnoOf,
+  ifPresent,
+  reportedFreeBytesOn,
+  unlessFailing,
+} from "../../../host/files.ts";
 import { isLinux } from "../../../host/platform/os.ts";
 
 /** Processes of a job, as `/proc` of the machine or of a sandbox names them. */
@@ -106,6 +120,25 @@ const namesAtOnce = 1_024;
 /** Adds up the sizes of all files in a folder, without following links, until they are over `enough`. */
 export function folderSize(top: string, enough: number): Promise<DiskUse> {
   return addUp(top, enough, filesAtOnce, (folder, { name }) => fileSize(join(folder, name)));
+}
+
+/** As `folderSize`, without a pause, for a job that has ended. Undefined unless it has left only a few files, and all can be read. */
+export function smallFolderSize(top: string): number | undefined {
+  let [bytes, files] = [0, 0];
+  const add = (latin1Path: string): boolean => {
+    const folder = opendirSync(pathBytes(latin1Path), { encoding: "latin1" });
+    try {
+      for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
+        const path = join(latin1Path, entry.name);
+        bytes += fileSize(path);
+        if (++files > filesAtOnce || (entry.isDirectory() && !add(path))) return false;
+      }
+      return true;
+    } finally {
+      folder.closeSync();
+    }
+  };
+  return unlessFailing(() => add(Buffer.from(top).toString("latin1"))) ? bytes : undefined;
 }
 
 /** The bytes that the files would take if they were all empty. This takes a quarter of the time of `folderSize`. */

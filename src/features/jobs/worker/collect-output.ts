@@ -1,9 +1,8 @@
 /** Turns what the program of a job has printed into a part of its outcome. Output that is too large loses its beginning. */
-import { createReadStream } from "node:fs";
-import { stat, writeFile } from "node:fs/promises";
+import { createReadStream, readFileSync, statSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { errnoOf } from "../../../host/files.ts";
 import type { Content } from "../../content-store.ts";
 import { jobLimits } from "../limits.ts";
 import type { Outcome } from "../protocol.ts";
@@ -25,12 +24,13 @@ export async function collectOutput(
 }
 
 async function keepEnd(path: string, add: AddFile, bytesMax: number): Promise<Kept> {
-  const size = await sizeOf(path);
+  // A job that was cancelled before its program began has no such file.
+  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   if (size === 0) return { output: null, dropped: 0 };
   const dropped = Math.max(0, size - bytesMax);
   const readEnd = () => buffer(createReadStream(path, { start: dropped, end: size - 1 }));
   if (size - dropped <= jobLimits.inlineBytesMax) {
-    const bytes = await readEnd();
+    const bytes = dropped === 0 ? readFileSync(path).subarray(0, size) : await readEnd();
     return { output: { bytes: bytes.length, base64: bytes.toString("base64") }, dropped };
   }
   // The file itself stays whole, since somebody may be following it.
@@ -38,14 +38,4 @@ async function keepEnd(path: string, add: AddFile, bytesMax: number): Promise<Ke
   if (dropped > 0) await writeFile(kept, await readEnd());
   const output = await add(kept);
   return output === null ? keepEnd(path, add, jobLimits.inlineBytesMax) : { output, dropped };
-}
-
-/** A job that was cancelled before its program began has no such file. */
-async function sizeOf(path: string): Promise<number> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (errnoOf(error) !== "ENOENT") throw error;
-    return 0;
-  }
 }

@@ -2,7 +2,8 @@
  * Where jobs run: gets their inputs, lets an executor run their programs, and adds what these write to the content of this node. The folder
  * has one for each job, and one for inputs.
  */
-import { appendFile, mkdir, open, readdir, rm, symlink } from "node:fs/promises";
+import { mkdirSync } from "node:fs";
+import { appendFile, open, rm, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Log, PeerId } from "../../../core/ports.ts";
@@ -10,7 +11,7 @@ import { leftOutNotes } from "../../files/left-out.ts";
 import { errnoOf } from "../../../host/files.ts";
 import type { Content, ContentStore } from "../../content-store.ts";
 import type { Executor, ExecutorReport, JobExit, JobToRun } from "../executors/executor.ts";
-import { removeJobFolder } from "../executors/job-folder.ts";
+import { isEmptyFolder, removeIfSmall, removeJobFolder } from "../executors/job-folder.ts";
 import { diskReason } from "../executors/usage.ts";
 import { collectOutput } from "./collect-output.ts";
 import { InputCache } from "./input-cache.ts";
@@ -108,7 +109,7 @@ export class Workplace {
         inputs.push({ name: input.name, path });
       }
       checkClaim(folder);
-      await mkdir(join(folder, "work"), { recursive: true });
+      mkdirSync(join(folder, "work"), { recursive: true });
       const stdin = inputs.findIndex(({ name }) => name === stdinName);
       if (stdin >= 0) await linkStdin(inputs.splice(stdin, 1)[0]!.path, folder);
       onRunning();
@@ -161,6 +162,7 @@ async function linkStdin(path: string, folder: string): Promise<void> {
 }
 
 async function removeFolder(folder: string): Promise<void> {
+  if (removeIfSmall(folder)) return;
   await rm(folder, { recursive: true, force: true }).catch(() => removeJobFolder(folder));
 }
 
@@ -199,7 +201,7 @@ async function collect(
       return null;
     }
   };
-  const isEmpty = (await readdir(join(folder, "work"))).length === 0;
+  const isEmpty = isEmptyFolder(join(folder, "work"));
   const files = isEmpty ? null : await add(join(folder, "work"));
   if (warnings !== "") await appendFile(join(folder, "stderr"), warnings);
   const output = await collectOutput(folder, add);
