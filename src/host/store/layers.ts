@@ -1,14 +1,13 @@
 /** The rows of a store: memtables, the newest first, hide the rows of the database. */
-import { bytesKey, keyBytes } from "../../core/codec.ts";
+import { bytesKey, copyRange, keyBytes } from "../../core/codec.ts";
 import type { RangeOptions, Row, StoreWriter } from "../../core/ports.ts";
 import type { Database, PageRow } from "./database.ts";
 import type { KeyFilter } from "./key-filter.ts";
 import type { Memtable } from "./memtable.ts";
 import { PageCursor, type PageReader, UnreadRange } from "./range-cursor.ts";
+import { ReadAhead } from "./read-ahead.ts";
+import { largeRowBytes, RecentRows } from "./recent-rows.ts";
 import { damageError } from "./store-errors.ts";
-
-const largeRowBytes = 4_096;
-const shortPagesMax = 4_096;
 
 type StoredRows = Pick<Database, "get" | "page" | "uncheckedPage" | "valueBytes">;
 /** A name, and the newest memtable that has it. */
@@ -18,16 +17,15 @@ export class Layers implements StoreWriter {
   readonly #database: StoredRows;
   readonly #keys: KeyFilter;
   #memtables: readonly Memtable[];
-  /** The last large row that was read from the database. */
-  #lastLarge: { readonly name: string; readonly value: Uint8Array } | undefined;
-  /** Ranges with at most one row in the database, by their start. Writing a key of most merge classes reads its range several times. */
-  readonly #shortPages = new Map<string, { readonly to: string; readonly rows: PageRow[] }>();
+  readonly #recent = new RecentRows();
+  readonly #stored: ReadAhead;
   /** Tombstones that range reads have stepped over. */
   skipped = 0;
 
   constructor(database: StoredRows, memtables: readonly Memtable[], keys: KeyFilter) {
     this.#keys = keys;
     this.#database = database;
+    this.#stored = new ReadAhead(database);
     this.#memtables = memtables;
   }
 
@@ -39,8 +37,8 @@ export class Layers implements StoreWriter {
   set memtables(memtables: readonly Memtable[]) {
     this.#memtables = memtables;
     // a checkpoint may have changed the database
-    this.#lastLarge = undefined;
-    this.#shortPages.clear();
+    this.#recent.clear();
+    this.#stored.clear();
   }
 
   get keys(): KeyFilter {
@@ -57,22 +55,36 @@ export class Layers implements StoreWriter {
   get(key: Uint8Array): Uint8Array | undefined {
     if (!this.#keys.mayHave(key)) return undefined;
     const name = bytesKey(key);
-    const value = this.#changed(name, 0);
-    return value === undefined ? this.#stored(name, key) : (value ?? undefined);
+    const recent = this.#recent.get(name);
+    if (recent !== undefined) return recent;
+    const changed = this.#changed(name, 0);
+    const value = changed === undefined ? this.#stored.get(name, key) : (changed ?? undefined);
+    if (value !== undefined && value.length >= largeRowBytes) this.#recent.add(name, value);
+    return value;
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
+    const name = bytesKey(key);
     this.#keys.add(key);
-    this.memtables[0]!.put(key, value);
+    this.#recent.delete(name);
+    this.memtables[0]!.put(key, value, name);
   }
 
   remove(key: Uint8Array): void {
     if (!this.#keys.mayHave(key)) return;
-    const older = this.#changed(bytesKey(key), 1);
-    const hiddenBytes = older === undefined ? this.#database.valueBytes(key) : older?.length;
+    const name = bytesKey(key);
+    const older = this.#changed(name, 1);
+    const hiddenBytes = older === undefined ? this.#stored.valueBytes(name, key) : older?.length;
     const active = this.memtables[0]!;
-    active.remove(key, hiddenBytes !== undefined);
+    this.#recent.delete(name);
+    active.remove(key, hiddenBytes !== undefined, name);
     if (hiddenBytes !== undefined) active.removedBytes += key.length + hiddenBytes;
+  }
+
+  /** Undoes the changes since the last commit of the active memtable. */
+  rollBack(): void {
+    this.#recent.clear();
+    this.memtables[0]!.rollBack();
   }
 
   /**
@@ -84,7 +96,10 @@ export class Layers implements StoreWriter {
   *range(options: RangeOptions): Generator<Row> {
     const unread = new UnreadRange(options);
     const isUnchecked = options.mayMiss === true && !unread.reverse;
-    const pages = new PageCursor(isUnchecked ? this.#uncheckedPage : this.#page, options.limit);
+    const pages = new PageCursor(
+      isUnchecked ? this.#uncheckedPage : this.#stored.page,
+      options.limit,
+    );
     let left = options.limit ?? Infinity;
     while (left > 0 && !unread.isEmpty) {
       const stored = pages.peek(unread, this.memtables);
@@ -92,13 +107,13 @@ export class Layers implements StoreWriter {
       const name = unread.precedes(stored?.name, changed?.name) ? stored!.name : changed?.name;
       if (name === undefined) return;
       unread.advancePast(name);
-      const key = name === stored?.name ? pages.take().key : keyBytes(name);
+      if (name === stored?.name) pages.take();
       const value = name === changed?.name ? changed.memtable.get(name) : this.#valueOf(stored!);
       if (value === undefined) throw damageError("a row cannot be found by its key");
       if (value === null) this.skipped++;
       else {
         left--;
-        yield { key, value };
+        yield { key: keyBytes(name), value };
       }
     }
   }
@@ -113,27 +128,10 @@ export class Layers implements StoreWriter {
     return first;
   }
 
-  /** A page leaves out large values. */
+  /** A page leaves out large values, and may be read again. */
   #valueOf({ key, value }: PageRow): Uint8Array | undefined {
-    return value ?? this.#database.get(key);
+    return value ? copyRange(value, 0, value.length) : this.#database.get(key);
   }
-
-  /** Neighbouring keys have their entries in one batch, whose row would be read and checked again for each of them. */
-  #stored(name: string, key: Uint8Array): Uint8Array | undefined {
-    if (this.#lastLarge?.name === name) return this.#lastLarge.value;
-    const value = this.#database.get(key);
-    if (value !== undefined && value.length >= largeRowBytes) this.#lastLarge = { name, value };
-    return value;
-  }
-
-  readonly #page: PageReader = ({ from, to, reverse }, limit) => {
-    const known = this.#shortPages.get(from);
-    if (known?.to === to) return known.rows;
-    const rows = this.#database.page(keyBytes(from), keyBytes(to), reverse, limit);
-    if (this.#shortPages.size >= shortPagesMax) this.#shortPages.clear();
-    if (rows.length <= 1 && rows.length < limit) this.#shortPages.set(from, { to, rows });
-    return rows;
-  };
 
   readonly #uncheckedPage: PageReader = ({ from, to }, limit) =>
     this.#database.uncheckedPage(keyBytes(from), keyBytes(to), limit);

@@ -58,14 +58,14 @@ export class Memtable {
     return length < 0 ? null : copyRange(this.#buffer, at + changeHeadBytes + name.length, length);
   }
 
-  put(key: Uint8Array, value: Uint8Array): void {
-    this.#change(bytesKey(key), this.#append(key, value));
+  put(key: Uint8Array, value: Uint8Array, name = bytesKey(key)): void {
+    this.#change(name, this.#append(key, value));
   }
 
   /** Leaves a tombstone only if it hides an older row, since range reads have to step over each. */
-  remove(key: Uint8Array, hidesOlderRow: boolean): void {
+  remove(key: Uint8Array, hidesOlderRow: boolean, name = bytesKey(key)): void {
     const at = this.#append(key, null);
-    this.#change(bytesKey(key), hidesOlderRow ? at : undefined);
+    this.#change(name, hidesOlderRow ? at : undefined);
   }
 
   /** Ends a transaction, unless `write` throws for its changes. */

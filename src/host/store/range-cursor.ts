@@ -59,9 +59,9 @@ export class PageCursor {
     return this.#rows[this.#index];
   }
 
-  /** Returns the row that `peek` has just found, and moves past it. */
-  take(): PageRow {
-    return this.#rows[this.#index++]!;
+  /** Moves past the row that `peek` has just found. */
+  take(): void {
+    this.#index++;
   }
 
   #read(range: UnreadRange, version: object): void {

@@ -232,7 +232,7 @@ class DiskStore implements Store {
       if (this.#active.removedBytes > removedBytes) this.#vacuums.schedule();
       return result;
     } catch (error) {
-      this.#active.rollBack();
+      this.#layers.rollBack();
       throw this.#coded(error, "cannot write to the store");
     } finally {
       this.#inTransaction = false;

@@ -2,19 +2,30 @@
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
 import type { Entry } from "./entry.ts";
 
-export function unknownField(entry: Entry, field: number): Uint8Array | undefined {
-  return entry.unknownFields && fieldsOf(entry).get(field);
+const noFields = new Uint8Array(0);
+
+export function unknownField({ unknownFields }: Entry, field: number): Uint8Array | undefined {
+  return unknownFields && locate(unknownFields, field).content;
 }
 
 export function withUnknownField(entry: Entry, field: number, content: Uint8Array): Entry {
-  const out = new BinaryWriter();
-  const fields = [...fieldsOf(entry).set(field, content)].toSorted(([a], [b]) => a - b);
-  for (const [number, bytes] of fields) out.varint(number).prefixed(bytes);
+  const { unknownFields: fields = noFields } = entry;
+  const { from, to } = locate(fields, field);
+  const out = new BinaryWriter().bytes(fields.subarray(0, from)).varint(field).prefixed(content);
+  if (to < fields.length) out.bytes(fields.subarray(to));
   return { ...entry, unknownFields: out.finish() };
 }
 
-function fieldsOf({ unknownFields = new Uint8Array(0) }: Entry): Map<number, Uint8Array> {
-  const [reader, fields] = [new BinaryReader(unknownFields), new Map<number, Uint8Array>()];
-  while (reader.remaining > 0) fields.set(reader.varint(), reader.prefixed(unknownFields.length));
-  return fields;
+/** Returns where a field is, or where it belongs, since fields ascend. */
+function locate(
+  fields: Uint8Array,
+  field: number,
+): { from: number; to: number; content?: Uint8Array } {
+  for (const reader = new BinaryReader(fields); reader.remaining > 0; reader.skipPrefixed()) {
+    const [from, number] = [reader.offset, reader.varint()];
+    if (number > field) return { from, to: from };
+    if (number === field)
+      return { from, content: reader.prefixed(fields.length), to: reader.offset };
+  }
+  return { from: fields.length, to: fields.length };
 }

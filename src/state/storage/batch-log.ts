@@ -91,13 +91,13 @@ function readEntryCount(header: Uint8Array): number {
 }
 
 /** A store may return the same array for an unchanged row. */
-let lastRecord: BatchRecord | undefined;
+const parsedRecords = new WeakMap<Uint8Array, BatchRecord>();
 
 export function readBatchRecord(store: StoreReader, batchNumber: number): BatchRecord | undefined {
   const row = store.get(batchRecordKey(batchNumber));
   if (row === undefined) return undefined;
-  if (lastRecord?.bundle !== row) lastRecord = new BatchRecord(row);
-  return lastRecord;
+  if (!parsedRecords.has(row)) parsedRecords.set(row, new BatchRecord(row));
+  return parsedRecords.get(row);
 }
 
 /** Call it when an index names an entry that its batch lacks. A batch that is still being applied has no row yet. */

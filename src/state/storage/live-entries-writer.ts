@@ -75,7 +75,7 @@ export class LiveEntriesWriter {
     this.#horizon = readHorizon(tx);
   }
 
-  /** Applies the entries of a bundle, in the order of the range index, so that adjacent ones change the same pages. */
+  /** Applies the entries of a bundle in their own order, which is often that of their keys, and then indexes them in the index's order. */
   apply(signed: VerifiedBundle): ApplyResult {
     const { entries, header } = signed;
     const live = new LeafSet(header.count);
@@ -88,10 +88,11 @@ export class LiveEntriesWriter {
       hasCopies: isScattered(entries),
     };
     let applied = 0;
-    for (const verified of entries.toSorted((a, b) => compareBytes(a.hash, b.hash))) {
-      if (this.#applyEntry(incoming, verified)) applied++;
-    }
+    for (const verified of entries) if (this.#applyEntry(incoming, verified)) applied++;
     if (applied === 0) return { applied, known: entries.length, forked: false };
+    const [ts, { batchNumber }] = [descendingTimestamp(header.stamp), incoming];
+    for (const { hash, index } of entries.toSorted((a, b) => compareBytes(a.hash, b.hash)))
+      if (live.has(index)) this.#index.insert(shard, { ts, id: hash }, { batchNumber, index });
     const forked = this.#batches.add(signed, live);
     return { applied, known: entries.length - applied, forked };
   }
@@ -128,7 +129,7 @@ export class LiveEntriesWriter {
   }
 
   #applyEntry(incoming: BundleProgress, { entry, encoded, hash, index }: VerifiedEntry): boolean {
-    const { batchNumber, signed, shard } = incoming;
+    const { batchNumber, signed } = incoming;
     const { writer } = signed;
     const { namespace, stamp } = signed.header;
     const isCollected = isCollectable(entry);
@@ -147,7 +148,6 @@ export class LiveEntriesWriter {
     this.#onArrival({ keyRef, entry, writer, stamp, superseded: overwritten, live });
     for (const row of overwritten) this.#remove(row, incoming);
     const locator = { batchNumber, index };
-    this.#index.insert(shard, { ts: descendingTimestamp(stamp), id: hash }, locator);
     if (!isDeletion) this.#values.add(namespace, 1);
     // With the copy of a statement, a repair keeps an admission or a removal whose batch is damaged.
     const isCopied =
@@ -167,12 +167,12 @@ export class LiveEntriesWriter {
   /** Removes a superseded entry. It can be in the same batch if the writer is malicious and writes a key twice. */
   #remove(row: LiveEntry, incoming: BundleProgress): void {
     const { keyRef, stamp, hash, batchNumber, index } = row;
-    this.#index.remove(incoming.shard, { ts: descendingTimestamp(stamp), id: hash });
     if (row.isDeletion) this.#tx.remove(deletionKey(stamp, row));
     else this.#values.add(keyRef.namespace, -1);
     if (keyRef.class !== mergeClasses.lastWriterWins) this.#tx.remove(row.key); // otherwise the new entry replaces the row
-    if (batchNumber === incoming.batchNumber) incoming.live.remove(index);
-    else this.#batches.markDead(batchNumber, index, row.isDeletion);
+    if (batchNumber === incoming.batchNumber) return incoming.live.remove(index);
+    this.#index.remove(incoming.shard, { ts: descendingTimestamp(stamp), id: hash });
+    this.#batches.markDead(batchNumber, index, row.isDeletion);
   }
 }
 

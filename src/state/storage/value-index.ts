@@ -8,6 +8,7 @@
 import { BinaryReader, BinaryWriter, concatBytes } from "../../core/codec.ts";
 import type { Store, StoreReader, StoreWriter } from "../../core/ports.ts";
 import { lastBatchNumber } from "./batch-log.ts";
+import { mergeClasses } from "../format/entry.ts";
 import { stateLimits } from "../limits.ts";
 import {
   entryKeyPrefix,
@@ -63,7 +64,8 @@ export class ValueIndexWriter {
     this.#entries++;
     if (this.#mark === undefined || addedValues === 0) return;
     if (addedValues > 0) this.#tx.put(indexKeyOf(keyRef), indexRow);
-    else if (!hasValue(this.#tx, keyRef)) this.#tx.remove(indexKeyOf(keyRef));
+    else if (keyRef.class === mergeClasses.lastWriterWins || !hasValue(this.#tx, keyRef))
+      this.#tx.remove(indexKeyOf(keyRef));
   }
 
   /** Builds a slice if the store needs more of the index. */
@@ -82,6 +84,7 @@ function needsIndex(store: StoreReader): boolean {
 
 function hasValue(store: StoreReader, keyRef: KeyRef): boolean {
   for (const rows of ["items", "checkpoints"] as const) {
+    if (rows === "checkpoints" && keyRef.class !== mergeClasses.appendOnly) break;
     const from = entryKeyPrefix(keyRef, rows);
     for (const row of store.range({ from, to: prefixEnd(from) })) if (isValueRow(row)) return true;
   }

@@ -1,0 +1,137 @@
+/**
+ * Remembers stretches of the database, including the gaps between their rows. A write reads its key several times, and bulk work mostly
+ * goes through keys in order. A query costs as much as ten rows, so a stretch that was read to its end is followed by a longer one.
+ */
+import { bytesKey, copyRange, keyBytes } from "../../core/codec.ts";
+import type { Database, PageRow } from "./database.ts";
+import type { PageReader } from "./range-cursor.ts";
+import { largeRowBytes } from "./recent-rows.ts";
+
+/** All rows with `from <= name < to`. */
+type Stretch = {
+  readonly from: string;
+  readonly to: string;
+  readonly rows: readonly PageRow[];
+  /** The number of stretches that were read before it. */
+  readonly serial: number;
+  isReadToEnd: boolean;
+};
+
+const stretchRows = { growth: 4, max: 128 };
+/** A read continues a stretch only if few others were read since, which is unlikely for random keys. */
+const interleavedMax = 8;
+/** Rows and stretches together. */
+const keptMax = 4_096;
+
+export class ReadAhead {
+  readonly #database: Pick<Database, "get" | "page" | "valueBytes">;
+  /** Sorted by `from`. They may overlap. */
+  #stretches: Stretch[] = [];
+  #kept = 0;
+  #serial = 0;
+
+  constructor(database: Pick<Database, "get" | "page" | "valueBytes">) {
+    this.#database = database;
+  }
+
+  /** Call it when the database has changed. */
+  clear(): void {
+    this.#stretches = [];
+    this.#kept = 0;
+  }
+
+  get(name: string, key: Uint8Array): Uint8Array | undefined {
+    const stretch = this.#stretchAt(name);
+    if (stretch !== undefined) {
+      const row = rowNamed(stretch, name);
+      return row && (row.value ? copyOf(row.value) : this.#database.get(key));
+    }
+    const value = this.#database.get(key);
+    if (value !== undefined && value.length < largeRowBytes)
+      this.#keep(name, `${name}\0`, [{ name, key: keyBytes(name), value: copyOf(value) }]);
+    return value;
+  }
+
+  /** See `Database.valueBytes`. */
+  valueBytes(name: string, key: Uint8Array): number | undefined {
+    const stretch = this.#stretchAt(name);
+    if (stretch !== undefined) {
+      const row = rowNamed(stretch, name);
+      return row && (row.value?.length ?? this.#database.valueBytes(key));
+    }
+    const bytes = this.#database.valueBytes(key);
+    if (bytes !== undefined && bytes < largeRowBytes)
+      this.#keep(name, `${name}\0`, [{ name, key: keyBytes(name), value: undefined }]);
+    return bytes;
+  }
+
+  readonly page: PageReader = ({ from, to, reverse }, limit) => {
+    const isShort = limit < stretchRows.max;
+    if (reverse || !isShort)
+      return this.#database.page(keyBytes(from), keyBytes(to), reverse, limit);
+    const known = this.#stretchAt(from);
+    const rows = known && rowsIn(known, from, to, limit);
+    return rows ?? rowsIn(this.#read(from, to, limit), from, to, limit)!;
+  };
+
+  /** Returns the stretch that has a name, or reads one if the name continues a stretch that was read to its end. */
+  #stretchAt(name: string): Stretch | undefined {
+    const last = this.#stretches[this.#indexAfter(name) - 1];
+    if (last === undefined || name < last.to) return last;
+    const continues =
+      last.isReadToEnd && last.from[0] === name[0] && this.#serial - last.serial <= interleavedMax;
+    const limit = Math.min(stretchRows.growth * last.rows.length, stretchRows.max);
+    return continues ? this.#read(name, `${name}\0`, limit) : undefined;
+  }
+
+  /** Reads past `to`, up to the end of its table, since the query fetches those rows anyway. */
+  #read(from: string, to: string, limit: number): Stretch {
+    const tableEnd = bytesKey(Uint8Array.of(Math.min(from.charCodeAt(0) + 1, 0xff)));
+    const end = to > tableEnd ? to : tableEnd;
+    const rows = this.#database.page(keyBytes(from), keyBytes(end), false, limit);
+    return this.#keep(from, rows.length < limit ? end : `${rows.at(-1)!.name}\0`, rows);
+  }
+
+  #keep(from: string, to: string, rows: readonly PageRow[]): Stretch {
+    if (this.#kept > keptMax) this.clear();
+    const stretch = { from, to, rows, serial: this.#serial++, isReadToEnd: rows.length === 1 };
+    this.#stretches.splice(this.#indexAfter(from), 0, stretch);
+    this.#kept += 1 + rows.length;
+    return stretch;
+  }
+
+  #indexAfter(name: string): number {
+    return partitionPoint(this.#stretches, ({ from }) => from <= name);
+  }
+}
+
+const copyOf = (value: Uint8Array): Uint8Array => copyRange(value, 0, value.length);
+
+function rowNamed(stretch: Stretch, name: string): PageRow | undefined {
+  const row = stretch.rows[indexIn(stretch, name)];
+  return row?.name === name ? row : undefined;
+}
+
+/** Returns undefined if the stretch ends before both the range and the limit. */
+function rowsIn(stretch: Stretch, from: string, to: string, limit: number): PageRow[] | undefined {
+  const first = indexIn(stretch, from);
+  const rows = stretch.rows.slice(first, first + limit).filter(({ name }) => name < to);
+  return rows.length === limit || to <= stretch.to ? rows : undefined;
+}
+
+/** Returns the index of the first row at or after a name, and notes if that is in the last quarter. */
+function indexIn(stretch: Stretch, name: string): number {
+  const index = partitionPoint(stretch.rows, (row) => row.name < name);
+  if (index + 1 > 0.75 * stretch.rows.length) stretch.isReadToEnd = true;
+  return index;
+}
+
+function partitionPoint<T>(sorted: readonly T[], isBefore: (item: T) => boolean): number {
+  let low = 0;
+  for (let high = sorted.length; low < high;) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(sorted[middle]!)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
