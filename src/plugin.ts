@@ -46,10 +46,10 @@ export const getRegister: ForPlugins<typeof register.getRegister> = checked(
   noOptions(3),
   register.getRegister as never,
 );
-export const listRegisters: ForPlugins<typeof register.listRegisters> = checked(
+export const listRegisters: ForPlugins<typeof register.listRegistersOfAnySize> = checked(
   "listRegisters",
   functionOptions.listRegisters,
-  register.listRegisters as never,
+  register.listRegistersOfAnySize as never,
 );
 export const registerEntry: typeof register.registerEntry = checked(
   "registerEntry",

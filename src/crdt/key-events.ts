@@ -1,5 +1,5 @@
 /** What a key of any type holds, as JSON text for events. */
-import { type Change, type followChanges } from "../state/change-feed.ts";
+import type { Change, FeedSource } from "../state/change-feed.ts";
 import { mergeClasses, recordType } from "../state/format/entry.ts";
 import type { LiveEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
@@ -11,8 +11,7 @@ import { fieldsJson, readRecord } from "./record.ts";
 import { contentProperties, currentRecord, recordProperties, registerType } from "./register.ts";
 import { readElement, setKeyParts, setType } from "./set.ts";
 
-export type WatchContext = Parameters<typeof followChanges>[0] & {
-  readonly state: State;
+export type WatchContext = FeedSource & {
   /** The name of the namespace in events, if the state has it under another. */
   readonly shownAs?: string;
 };
@@ -27,16 +26,8 @@ export type KeySelection = {
   readonly types: ReadonlySet<string> | undefined;
 };
 
-export function isSelected(
-  keyRef: KeyRef,
-  namespace: string,
-  { prefix, types }: KeySelection,
-): boolean {
-  return (
-    keyRef.namespace === namespace &&
-    keyRef.key.startsWith(prefix) &&
-    (types === undefined || types.has(keyRef.type))
-  );
+export function isSelected(keyRef: KeyRef, { prefix, types }: KeySelection): boolean {
+  return keyRef.key.startsWith(prefix) && (types === undefined || types.has(keyRef.type));
 }
 
 export type KeyContent = {

@@ -115,8 +115,8 @@ export function encodeLogCheckpoint(items: readonly CheckpointItem[]): Uint8Arra
 }
 
 /** Returns the size of one item in a checkpoint. */
-function checkpointItemBytes({ body }: CheckpointItem): number {
-  return 8 + 2 + (body.length < 128 ? 1 : body.length < 16_384 ? 2 : 3) + body.length;
+export function checkpointItemBytes(bodyBytes: number): number {
+  return 8 + 2 + (bodyBytes < 128 ? 1 : bodyBytes < 16_384 ? 2 : 3) + bodyBytes;
 }
 
 /**
@@ -211,7 +211,7 @@ function nextRun(
   const isWorthwhile = (): boolean =>
     run.length >= crdtLimits.logCheckpointItemsMin && bytes <= crdtLimits.logCheckpointBytesMax;
   for (const group of groupsOf(rows)) {
-    const size = group.reduce((sum, item) => sum + checkpointItemBytes(item), 0);
+    const size = group.reduce((sum, item) => sum + checkpointItemBytes(item.body.length), 0);
     const { stamp } = group[0]!;
     const previous = run.at(-1)?.stamp ?? stamp;
     const fits =

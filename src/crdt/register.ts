@@ -1,17 +1,21 @@
 /** Type `register` (class `lastWriterWins`): the latest write is the value of the key; an entry without a body deletes it. */
-import { compareBytes, concatBytes, decodeUtf8, encodeUtf8 } from "../core/codec.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
-import type { PeerId, StoreReader } from "../core/ports.ts";
+import type { PeerId } from "../core/ports.ts";
 import { decodeValue, encodeValue, type Value, valueProperty } from "../core/value.ts";
 import type { Change } from "../state/change-feed.ts";
 import { mergeClasses, decodeEntry, type Entry } from "../state/format/entry.ts";
 import { timestampMs, timestampText } from "../state/hybrid-clock.ts";
 import { deadlineOf } from "../state/lifetimes.ts";
-import { liveEntriesBetween, type LiveEntry } from "../state/storage/live-entries.ts";
-import { liveKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
+import {
+  listKeys,
+  liveKeys,
+  type Page,
+  type PageOptions,
+  type SizedPageOptions,
+} from "../state/storage/list-keys.ts";
 import type { State } from "../state/state.ts";
-import { type KeyRef, keyTextOf, prefixEnd, typePrefix } from "../state/storage/tables.ts";
-import { hasValueIndex } from "../state/storage/value-index.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 
 export const registerType = "register";
 
@@ -53,56 +57,39 @@ export function getRegister(
 
 /** Rows read for one page at most, including those of deleted keys. */
 const rowsPerPageMax = 5_000;
-/** Reading on is cheaper than a seek, up to so many deleted keys in a row. */
-const deletionsBeforeSeek = 4;
 
 /** Records in key order. */
 export function listRegisters(
   state: State,
   namespace: string,
-  options: PageOptions,
+  options: SizedPageOptions,
 ): Page<RegisterRecord> {
-  const items: RegisterRecord[] = [];
-  let rows = 0;
-  let key: string | undefined;
-  for (const row of registerRows(state.reader(namespace), namespace, options)) {
-    if (items.length >= options.limit || rows >= rowsPerPageMax) return { items, next: key };
-    rows++;
-    ({ key } = row.keyRef);
-    const record = currentRecord(state, row);
-    if (record !== undefined) items.push(record);
-  }
-  return { items, next: undefined };
+  const space = registerKeyRef(namespace, "");
+  return listKeys(state, space, { ...options, keysMax: rowsPerPageMax }, (_key, [live]) =>
+    currentRecord(state, live!),
+  );
 }
 
-/** Yields the live entries in key order. Where the store has an index of values, it skips runs of deletions. */
-function* registerRows(
-  store: StoreReader,
+/** As `listRegisters`, for callers that take a single page: large values do not end it early. */
+export function listRegistersOfAnySize(
+  state: State,
   namespace: string,
-  { prefix, after }: PageOptions,
-): Generator<LiveEntry> {
-  const space = { namespace, class: mergeClasses.lastWriterWins, type: registerType };
-  const base = typePrefix(namespace, space.class, space.type);
-  const within = concatBytes(base, encodeUtf8(prefix));
-  const next = after === undefined ? within : concatBytes(base, encodeUtf8(`${after}\u0001`));
-  const range = { from: compareBytes(next, within) > 0 ? next : within, to: prefixEnd(within) };
-  const keyRefOf = (rowKey: Uint8Array): KeyRef =>
-    registerKeyRef(namespace, decodeUtf8(keyTextOf(rowKey, base.length)));
-  for (;;) {
-    let deletions = 0;
-    let skipsAfter: string | undefined;
-    for (const row of liveEntriesBetween(store, range, keyRefOf)) {
-      yield row;
-      deletions = row.isDeletion ? deletions + 1 : 0;
-      if (deletions !== deletionsBeforeSeek || !hasValueIndex(store)) continue;
-      skipsAfter = row.keyRef.key;
-      break;
-    }
-    if (skipsAfter === undefined) return;
-    const [key] = liveKeys(store, space, { prefix, after: skipsAfter });
-    if (key === undefined) return;
-    range.from = concatBytes(base, encodeUtf8(key));
-  }
+  options: PageOptions,
+): Page<RegisterRecord> {
+  return listRegisters(state, namespace, { ...options, bytesMax: Infinity });
+}
+
+/** As `listRegisters`, but it loads only the values whose lifetime may have ended. */
+export function listRegisterNames(
+  state: State,
+  namespace: string,
+  options: PageOptions,
+  mayBeOverdue: (live: LiveEntry) => boolean,
+): Page<Pick<RegisterRecord, "key" | "stamp">> {
+  return listKeys(state, registerKeyRef(namespace, ""), options, (key, [live]) => {
+    const isGone = live!.isDeletion || (mayBeOverdue(live!) && !currentRecord(state, live!));
+    return isGone ? undefined : { key, stamp: live!.stamp };
+  });
 }
 
 /** Returns the value of a register's live entry, unless it is deleted or its lifetime has ended. */

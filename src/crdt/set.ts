@@ -6,7 +6,7 @@
  */
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
-import { mergeClasses, decodeEntry } from "../state/format/entry.ts";
+import { mergeClasses } from "../state/format/entry.ts";
 import { listKeys, liveKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { LiveEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
@@ -136,7 +136,7 @@ export function readElement(key: string, live: Iterable<LiveEntry>): SetElement 
   const element = setKeyParts(key)?.element;
   let latest: LiveEntry | undefined;
   for (const row of live) {
-    if (decodeEntry(row.encoded).body === undefined) continue;
+    if (row.isDeletion) continue;
     if (latest === undefined || isLater(row, latest)) latest = row;
   }
   if (latest === undefined || element === undefined) return undefined;

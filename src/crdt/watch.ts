@@ -49,6 +49,8 @@ export type WatchOptions = KeySelection & {
   readonly onPageRead?: (cursor: string) => void;
   /** A reader that watches again for each page keeps this in between. */
   readonly reported?: ReportedExpiries;
+  /** The most events of a page. */
+  readonly limit?: number;
 };
 
 /**
@@ -63,19 +65,18 @@ export async function* watchKeys(
   signal: AbortSignal,
 ): AsyncGenerator<readonly WatchedKey[], void> {
   const { state } = context;
-  const { cursor, reported = new ReportedExpiries() } = options;
+  const { cursor, limit, reported = new ReportedExpiries() } = options;
   const start = parseCursor(state, namespace, cursor ?? currentCursor(state));
   const { storeId } = state;
   const storeText = toHex(storeId);
   const cursorAt = (revision: bigint): string =>
     joinCursor(storeText, revision < start.replayedTo ? [revision, start.replayedTo] : [revision]);
   let { after } = start;
-  const matches = ({ keyRef }: Change): boolean => isSelected(keyRef, namespace, options);
-  for await (const page of followChanges(context, after, signal)) {
+  const selects = (keyRef: KeyRef): boolean => isSelected(keyRef, options);
+  for await (const page of followChanges(context, after, { namespace, selects, limit }, signal)) {
     if (!equals(storeId, state.storeId)) throw wrongCursor("values were removed from this node");
     checkDeletions(state, namespace, { ...start, after });
-    const changes = lastChangePerKey(page.filter(matches));
-    const pages = eventPages(changes, (change) =>
+    const pages = eventPages(lastChangePerKey(page.changes), (change) =>
       isRegister(change.keyRef)
         ? registerEvent(context, cursorAt, change, reported)
         : changeEvent(context, cursorAt, change),
@@ -85,10 +86,9 @@ export async function* watchKeys(
       yield events;
       reported.add(events);
     }
-    const last = page.at(-1);
-    if (last === undefined) continue;
+    if (page.through === after) continue;
     await state.flushSuperseded(after);
-    after = last.revision;
+    after = page.through;
     options.onPageRead?.(cursorAt(after));
   }
 }

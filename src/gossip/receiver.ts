@@ -19,6 +19,7 @@ import type { State } from "../state/state.ts";
 import { gossipLimits } from "./limits.ts";
 import type { GossipRateLimiter } from "./rate-limits.ts";
 import { SignatureQueue } from "./signature-queue.ts";
+import { stateLimits } from "../state/limits.ts";
 
 export type GossipReceiverDeps = {
   readonly clock: Clock;
@@ -179,11 +180,13 @@ export class GossipReceiver {
   #takeTransaction(): PendingBundle[] {
     let entriesLeft: number = gossipLimits.gossipEntriesPerTransaction;
     let bytesLeft: number = gossipLimits.gossipBytesPerTransaction;
+    let replacedLeft: number = stateLimits.replacedBytesMax.transaction;
     let count = 0;
     for (const { accepted, bytes } of this.#pending) {
       entriesLeft -= accepted.entries.length;
       bytesLeft -= bytes;
-      if (count > 0 && (entriesLeft < 0 || bytesLeft < 0)) break;
+      if (count > 0 && (entriesLeft < 0 || bytesLeft < 0 || replacedLeft < 0)) break;
+      if (this.#pending.length > 1) replacedLeft -= this.#deps.state.replacedBy(accepted);
       this.#pendingBytes -= bytes;
       count++;
     }

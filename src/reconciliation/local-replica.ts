@@ -64,10 +64,11 @@ export class LocalReplica implements Replica {
     from: PeerId,
     nowMs: number,
     sieve?: Sieve,
+    replacedBytesMax?: number,
   ): readonly IngestResult[] {
     try {
       const results = sieve
-        ? this.#state.ingestSifted(bundles, from, nowMs, sieve)
+        ? this.#state.ingestSifted(bundles, from, nowMs, sieve, replacedBytesMax)
         : this.#state.ingestAll(bundles, from, nowMs);
       for (const [index, { applied }] of results.entries()) {
         if (applied === 0) continue;

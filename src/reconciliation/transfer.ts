@@ -20,6 +20,7 @@ import { syncLimits } from "./limits.ts";
 import { laterBound } from "./negentropy.ts";
 import { endBound } from "../state/storage/tables.ts";
 import type { Session, SessionContext } from "./session.ts";
+import { stateLimits } from "../state/limits.ts";
 
 /** About 10 ms of reading and encoding, whether the entries share headers or not. */
 const sendSliceBytes = 64 * 1024;
@@ -158,10 +159,10 @@ const ingestSliceBundles = 32;
 const ingestSliceEntries = 1_024;
 const ingestSliceBytes = 256 * 1024;
 
-/** The replica of the public state also takes a sieve. */
+/** The replica of the public state also takes a sieve, and may stop early; see `State.ingestSifted`. */
 type SiftingReplica = {
   ingestAll(
-    ...words: [...Parameters<Replica["ingestAll"]>, sieve?: Sieve]
+    ...words: [...Parameters<Replica["ingestAll"]>, sieve?: Sieve, replacedBytesMax?: number]
   ): readonly IngestResult[];
 };
 
@@ -222,12 +223,15 @@ export class ReceivedEntries {
       if (!fits && count > 0) break;
       count++;
     }
-    const slice = this.#pending.slice(0, count);
-    this.#pending = this.#pending.slice(count);
-    for (const result of this.#replica.ingestAll(slice, this.#peer, nowMs, (bundle) =>
-      this.#sift(bundle),
-    ))
-      this.#count(result);
+    const results = this.#replica.ingestAll(
+      this.#pending.slice(0, count),
+      this.#peer,
+      nowMs,
+      (bundle) => this.#sift(bundle),
+      stateLimits.replacedBytesMax.transaction,
+    );
+    this.#pending = this.#pending.slice(results.length);
+    for (const result of results) this.#count(result);
   }
 
   #sift(bundle: VerifiedBundle): VerifiedBundle["entries"] {

@@ -5,7 +5,7 @@ import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import { parseJsonFields } from "../core/value.ts";
-import { listRegisters, registerEntry, type RegisterRecord } from "../crdt/register.ts";
+import { listRegistersOfAnySize, registerEntry, type RegisterRecord } from "../crdt/register.ts";
 import { memberKey } from "../membership/metadata.ts";
 import { timestampText } from "../state/hybrid-clock.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
@@ -96,8 +96,11 @@ export class Policies {
   registersOf(author: PeerId): readonly PolicyRegister[] {
     const known = this.#registers.get(author);
     if (known !== undefined) return known;
-    const page = { prefix: prefixOf(author), limit: scopeLimits.registersPerMemberMax };
-    const { items } = listRegisters(this.#deps.state, "sys", page);
+    const page = {
+      prefix: prefixOf(author),
+      limit: scopeLimits.registersPerMemberMax,
+    };
+    const { items } = listRegistersOfAnySize(this.#deps.state, "sys", page);
     const registers = items.flatMap((item) => parseRegister(item) ?? []);
     this.#registers.set(author, registers);
     return registers;

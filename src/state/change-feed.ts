@@ -14,7 +14,14 @@ import {
 import { decodeEntry, type Entry } from "./format/entry.ts";
 import { type LiveEntry, revisionOf } from "./storage/live-entries.ts";
 import type { State } from "./state.ts";
-import { batchNumberOf, batchRecordKey, keyRefOf, tables } from "./storage/tables.ts";
+import {
+  batchNumberOf,
+  batchRecordKey,
+  isSameKey,
+  type KeyRef,
+  keyRefOf,
+  tables,
+} from "./storage/tables.ts";
 
 /** A revision that is not below any existing one. */
 export function lastRevision(store: StoreReader): bigint {
@@ -38,27 +45,69 @@ export type Change = Pick<
   readonly decoded?: Entry;
 };
 
-/** Returns at most `limit` changes after revision `after`, in order. A key with several live entries can occur repeatedly. */
-export function changesAfter(store: StoreReader, after: bigint, limit: number): Change[] {
+/** @internal Which changes a reader wants, and how many at a time. */
+export type FeedQuery = {
+  /** The batches of other namespaces are not decoded. */
+  readonly namespace?: string;
+  readonly selects?: (keyRef: KeyRef) => boolean;
+  readonly limit?: number | undefined;
+};
+
+/** @internal */
+export function changesOfKey(keyRef: KeyRef): SelectingQuery {
+  return { namespace: keyRef.namespace, selects: (each) => isSameKey(each, keyRef) };
+}
+
+type SelectingQuery = FeedQuery & Required<Pick<FeedQuery, "namespace" | "selects">>;
+
+/** @internal The selected changes up to the revision `through`. A key with several live entries can occur repeatedly. */
+export type FeedPage = {
+  readonly changes: readonly Change[];
+  readonly through: bigint;
+  /** True if the feed ends there. */
+  readonly isLast: boolean;
+};
+
+const pageChanges = 256;
+/** A change keeps its whole batch in memory, as long as a stalled reader keeps its page. */
+const pageBytes = 128 * 1024;
+
+/** @internal Returns the next changes after a revision. The page ends with the batch that exceeds `bytesMax`, selected or not. */
+export function feedPage(
+  store: StoreReader,
+  after: bigint,
+  { namespace: wanted, selects, limit = pageChanges }: FeedQuery,
+  bytesMax = pageBytes,
+): FeedPage {
   const changes: Change[] = [];
+  let bytes = 0;
   const from = batchRecordKey(batchOf(after + 1n));
   for (const row of store.range({ from, to: Uint8Array.of(tables.batches + 1) })) {
     const number = batchNumberOf(row.key);
     const batch = new BatchRecord(row.value);
     const { namespace, writer, stamp } = batch;
-    for (const index of readLiveIndexes(store, number, batch.present)) {
+    const isWanted = namespace === (wanted ?? namespace);
+    for (const index of isWanted ? readLiveIndexes(store, number, batch.present) : []) {
       const revision = revisionOf(number, index);
       if (revision <= after) continue;
-      if (changes.length >= limit) return changes;
+      if (changes.length >= limit) return { changes, through: revision - 1n, isLast: false };
       const encoded = batch.entry(index);
       if (encoded === undefined) continue;
       const entry = decodeEntry(encoded);
       const { range } = entry;
       const keyRef = keyRefOf(namespace, entry);
+      if (selects?.(keyRef) === false) continue;
       changes.push({ revision, keyRef, writer, stamp, index, range, encoded, decoded: entry });
     }
+    bytes += row.value.length;
+    if (bytes >= bytesMax) return { changes, through: lastRevisionOf(number), isLast: false };
   }
-  return changes;
+  return { changes, through: lastRevision(store), isLast: true };
+}
+
+/** Returns at most `limit` changes after revision `after`, in order, whatever their size. Use it only where entries are small. */
+export function changesAfter(store: StoreReader, after: bigint, limit: number): Change[] {
+  return [...feedPage(store, after, { limit }, Infinity).changes];
 }
 
 /**
@@ -102,38 +151,50 @@ export function batchRecordsAfter(
   return found;
 }
 
-/** Changes read from the store at a time. */
-const changesPerPage = 256;
+/** A reader passes the changes of other keys this long after the first of them, without reading any. */
+const passingDelayMs = 1_000;
 
 /**
  * Pages of changes after revision `after`, then new changes as they happen. A page is empty if there were none, or if values
- * were removed (`State.remove`). `node.onChange` calls its listener after each change until the function it returned is called.
+ * were removed (`State.remove`). `node.onChange` calls its listener in the turn of each change, until the function it returned is called.
+ * @internal
  */
 export async function* followChanges(
-  source: {
-    readonly state: Pick<State, "changesAfter">;
-    readonly node: { onChange(listener: () => void): () => void };
-    readonly clock: Clock;
-  },
+  { state, node, clock }: FeedSource,
   after: bigint,
+  query: SelectingQuery,
   signal: AbortSignal,
-  limit = changesPerPage,
-): AsyncGenerator<readonly Change[], void> {
-  const { state, node, clock } = source;
-  let last = after;
-  const changed = new BoundedQueue<true>(1);
-  const stop = node.onChange(() => changed.put(true));
+): AsyncGenerator<FeedPage, void> {
+  const woken = new BoundedQueue<true>(1);
+  const isSelected = (keyRef: KeyRef): boolean =>
+    keyRef.namespace === query.namespace && query.selects(keyRef);
+  let isBehind = true;
+  let cancelPassing: (() => void) | undefined;
+  const stop = node.onChange((keys) => {
+    isBehind ||= keys.some(isSelected);
+    if (isBehind) woken.put(true);
+    else cancelPassing ??= clock.after(passingDelayMs, () => woken.put(true));
+  });
   try {
-    for (;;) {
-      const page = state.changesAfter(last, limit);
+    for (let last = after; ;) {
+      const through = state.revision(); // It may seal a batch, and so call the listener.
+      const page: FeedPage = isBehind
+        ? state.feedPage(last, query)
+        : { changes: [], through, isLast: true };
+      [last, isBehind] = [page.through, !page.isLast];
+      cancelPassing?.();
+      cancelPassing = undefined;
       yield page;
-      last = page.at(-1)?.revision ?? last;
-      // A short page has exhausted its last batch, which need not be read again.
-      if (page.length > 0 && page.length < limit) last = lastRevisionOf(batchOf(last));
-      if (page.length < limit) await changed.take(signal);
-      else await clock.sleep(0, signal);
+      await (page.isLast ? woken.take(signal) : clock.sleep(0, signal));
     }
   } finally {
     stop();
+    cancelPassing?.();
   }
 }
+
+export type FeedSource = {
+  readonly state: State;
+  readonly node: { onChange(listener: (keys: readonly KeyRef[]) => void): () => void };
+  readonly clock: Clock;
+};

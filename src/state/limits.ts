@@ -31,6 +31,8 @@ export const stateLimits = {
   forkSearchMax: 8_192,
   /** Forked writers that are remembered, so that each is searched for a proof only once. */
   forkMemoryMax: 16_384,
+  /** A local batch ends before it replaces more, unless it is atomic. A transaction ends with the batch that exceeds its limit. */
+  replacedBytesMax: { batch: 512 * KiB, transaction: 2 * MiB },
   /** The store is read once a day to find damage, so many bytes at a time. */
   scrubIntervalMs: 86_400_000,
   scrubBytes: 64 * KiB,

@@ -36,6 +36,9 @@ import {
   batchRecordsAfter,
   type Change,
   changesAfter,
+  type FeedPage,
+  feedPage,
+  type FeedQuery,
   isSkipped,
   lastRevision,
   type RawBatchRecord,
@@ -84,6 +87,7 @@ import { lastSettledStamp, UnsharedWrites } from "./writes/unshared-writes.ts";
 import { completeValueIndex, ValueIndexWriter } from "./storage/value-index.ts";
 import {
   onlyRemovals,
+  reservesStamp,
   resolveWrites,
   type WriteBatch,
   type WriteConditions,
@@ -91,6 +95,7 @@ import {
   writerKindOf,
 } from "./write.ts";
 import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./storage/writer.ts";
+import { replacedBytes } from "./storage/replaced-bytes.ts";
 
 export type StateDeps = {
   readonly store: Store;
@@ -348,6 +353,12 @@ export class State {
     return changesAfter(this.#store, after, limit);
   }
 
+  /** @internal */
+  feedPage(after: bigint, query: FeedQuery): FeedPage {
+    this.trySeal();
+    return feedPage(this.#store, after, query);
+  }
+
   /**
    * Flushes the store, or returns undefined if the feed after this revision omits no superseded entry. A cursor must not pass such an
    * entry before: a power failure would make it live again, where the reader never looks.
@@ -391,11 +402,12 @@ export class State {
       let stamp = this.clock.last;
       const parts = batches.map((batch) => {
         stamp = nextTimestamp(stamp, wallMs);
+        if (batch.entries.some(reservesStamp)) stamp = nextTimestamp(stamp, wallMs);
         const writer = this.#writerOf(batch, wallMs);
         return this.#writeBatch(tx, live, batch, { writer, stamp, budget });
       });
       const made = parts.flatMap((part) => part.made ?? []);
-      this.unshared.record(tx, made, isShared);
+      this.unshared.record(tx, made, isShared ? undefined : nextTimestamp(this.clock.last, wallMs));
       const beginsRun = made.some(({ signed: { header, writer } }) => {
         return header.seq === 1n && this.#isTemporary(writer);
       });
@@ -439,7 +451,7 @@ export class State {
       const commit = (tx: StoreWriter, live: LiveEntriesWriter) => {
         for (const row of rows) tx.remove(row);
         const { batch, made } = this.#writeBatch(tx, live, open, at);
-        this.unshared.record(tx, [made!], true);
+        this.unshared.record(tx, [made!]);
         return { batch, signed: [made!.signed], outcomes: [made!.applied] };
       };
       return this.#transact(commit, { usesHeadroom: true });
@@ -506,6 +518,27 @@ export class State {
     return { batch: { ...batch, bundle: made.signed.bytes }, made };
   }
 
+  /**
+   * See replaced-bytes.ts. Returns 0 if the store fails, which the transaction then reports.
+   * @internal
+   */
+  replacedBytes(namespace: string, keys: Iterable<Omit<KeyRef, "namespace">>): number {
+    try {
+      return replacedBytes(this.#store, namespace, keys);
+    } catch (error) {
+      if (error instanceof CoterieError) return 0;
+      throw error;
+    }
+  }
+
+  /** @internal */
+  replacedBy({ header, entries }: VerifiedBundle): number {
+    return this.replacedBytes(
+      header.namespace,
+      entries.map(({ entry }) => entry),
+    );
+  }
+
   /** See `ingestAll`. */
   ingest(bundle: Uint8Array, from: PeerId, wallMs: number): IngestResult {
     const [result = emptyIngestResult] = this.ingestAll([bundle], from, wallMs);
@@ -521,7 +554,8 @@ export class State {
   }
 
   /**
-   * As `ingestAll`. The entries that the sieve holds back count as known.
+   * As `ingestAll`. The entries that the sieve holds back count as known. It stops after the bundle that exceeds `replacedBytesMax`,
+   * and returns no results for the others.
    * @internal
    */
   ingestSifted(
@@ -529,8 +563,17 @@ export class State {
     from: PeerId,
     wallMs: number,
     sieve: Sieve,
+    replacedBytesMax?: number,
   ): IngestResult[] {
-    const offers = bundles.map((bundle) => sift(this.validate(bundle, from, wallMs), sieve));
+    const offers: BundleValidation[] = [];
+    let replaced = 0;
+    for (const bundle of bundles) {
+      const offer = sift(this.validate(bundle, from, wallMs), sieve);
+      offers.push(offer);
+      if (replacedBytesMax === undefined || offer.accepted === undefined) continue;
+      replaced += this.replacedBy(offer.accepted);
+      if (replaced > replacedBytesMax) break;
+    }
     const accepted = offers.flatMap((offer) => offer.accepted ?? []);
     const outcomes = (accepted.length === 0 ? [] : this.apply(accepted, wallMs)).values();
     return offers.map((offer) => {

@@ -37,6 +37,8 @@ export type DeferredWrite = Omit<KeyRef, "namespace"> & {
   readonly alone?: true;
   /** @internal The run's writer signs it (run-writer.ts). */
   readonly usesRunWriter?: true;
+  /** @internal No batch gets the timestamp right before its own, so it may give that to the items that it lists. */
+  readonly reservesStamp?: true;
   /** It only removes content, so it is allowed at the quota. */
   readonly onlyRemoves?: boolean;
   /**
@@ -53,6 +55,11 @@ export type Write = Entry | DeferredWrite;
 
 export function isDeferred(write: Write): write is DeferredWrite {
   return "make" in write;
+}
+
+/** @internal */
+export function reservesStamp(write: Write): boolean {
+  return isDeferred(write) && write.reservesStamp === true;
 }
 
 /** @internal Writes share a batch only with their like, since they may get another writer: run-writer.ts and start-writer.ts. */

@@ -83,7 +83,7 @@ async function rowsOfLogEvents(items: number): Promise<Record<string, number>> {
   const compact = await rowsRead(
     () => {
       for (let left = limits.logCompactionItems; left > 0; left--) {
-        compactor.countAppend(openNamespace(context, { ns: "default" }), "log");
+        compactor.countAppend(openNamespace(context, { ns: "default" }), "log", [{ items: 1 }]);
       }
     },
     () => changed.isCompacted,

@@ -2,7 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { mergeClasses } from "../../src/state/format/entry.ts";
-import { liveEntries, liveEntriesBetween } from "../../src/state/storage/live-entries.ts";
+import { liveEntries } from "../../src/state/storage/live-entries.ts";
 import {
   batchRecordKey,
   endBound,
@@ -12,6 +12,8 @@ import {
 } from "../../src/state/storage/tables.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { openState, register } from "./fixture.ts";
+import { logAppend, logDelete, logKeyRef } from "../../src/crdt/log.ts";
+import type { Write } from "../../src/state/write.ts";
 
 const keyRef = {
   namespace: "default",
@@ -26,12 +28,10 @@ function written() {
   const store = Object.assign(memoryStore(), { reportInconsistency: report });
   const state = openState(store);
   // A small value would have a copy in its index row.
-  const put = () =>
-    state.write([{ namespace: "default", entries: [register("a", "v".repeat(2_000))] }], 1_000);
-  put();
+  state.write([{ namespace: "default", entries: [register("a", "v".repeat(2_000))] }], 1_000);
   const remove = (key: Uint8Array): void => store.transaction((tx) => tx.remove(key));
   const read = () => [...liveEntries(store, keyRef)];
-  return { store, state, report, put, remove, read };
+  return { store, state, report, remove, read };
 }
 
 test("a read or a transfer that misses the batch of a live entry reports it", () => {
@@ -53,15 +53,15 @@ test("a batch that has no number yet is not lost", () => {
   expect(report).not.toHaveBeenCalled();
 });
 
-test.for(["superseded", "removed"])(
-  "an entry that was %s after its row was read is not lost",
-  (what) => {
-    const { store, report, put, remove } = written();
-    const rows = [...store.range(keyRows)];
-    put();
-    if (what === "removed") remove(rows[0]!.key);
-    const stale = { get: store.get.bind(store), range: () => rows, reportInconsistency: report };
-    expect([...liveEntriesBetween(stale, keyRows, () => keyRef)]).toEqual([]);
-    expect(report).not.toHaveBeenCalled();
-  },
-);
+test("an entry that was superseded after its row was read is not lost", () => {
+  const { store, state, report } = written();
+  const write = (entry: Write) => state.write([{ namespace: "app", entries: [entry] }], 1_000);
+  write(logAppend("log", { kind: "text", bytes: Uint8Array.of(65) }));
+  const rows = [...store.range({ ...keyRows, limit: 1 })];
+  const stale = { get: store.get.bind(store), range: () => rows, reportInconsistency: report };
+  const read = () => [...liveEntries(stale, logKeyRef("app", "log"), { rows: "items" })];
+  expect(read()).toHaveLength(1);
+  write(logDelete("log"));
+  expect(read()).toEqual([]);
+  expect(report).not.toHaveBeenCalled();
+});

@@ -166,7 +166,7 @@ export const testnetOptions = {
 } as const satisfies Record<string, OptionRow>;
 
 /** What the input of any route may have beside its path parameters. */
-export const inputOptions = [...callOptions, "query", "json", "type", "body"] as const;
+export const inputOptions = [...callOptions, "query", "json", "type", "body", "accept"] as const;
 
 /** Query parameters that promise something, and therefore also work beside `query`. */
 export const promisedOptions: Readonly<

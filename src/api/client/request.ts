@@ -63,6 +63,8 @@ function encode(text: string): string {
 
 /** The input of any route. */
 export type RawInput = CallOptions & {
+  /** @internal The header `Accept`. */
+  readonly accept?: string;
   readonly query?: QueryValues;
   readonly json?: unknown;
   readonly type?: string;
@@ -77,7 +79,7 @@ export type UntypedClient = {
   streamBytes(name: RouteName, input?: RawInput): AsyncIterable<Uint8Array>;
 };
 
-export function toRequest(name: RouteName, input: RawInput, accept?: string): HttpRequest {
+export function toRequest(name: RouteName, input: RawInput, accept = input.accept): HttpRequest {
   const [method = "", pattern = ""] = name.split(" ");
   const parameters = input as Readonly<Record<string, unknown>>;
   const path = pattern.replaceAll(/\{(\w+)\}/g, (_, parameter: string) => {

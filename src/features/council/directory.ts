@@ -63,7 +63,12 @@ export function directoryInState({
 
 /** The keys of users do not count towards the limit, or they could hide a council. */
 export function councilNames(state: State): string[] {
-  const options = { prefix: "", limit: councilLimits.listed, keysMax: Infinity };
+  const options = {
+    prefix: "",
+    limit: councilLimits.listed,
+    keysMax: Infinity,
+    bytesMax: Infinity,
+  };
   return listKeys(state, multiValueKeyRef(directoryNamespace, ""), options, (key, live) => {
     const { values = [] } = readMultiValue(key, live) ?? {};
     return values.some((part) => isFeatureEntry(directoryNamespace, key, part)) ? key : undefined;

@@ -7,10 +7,10 @@ import { bytesKey } from "../../core/codec.ts";
 import { createYielder } from "../../core/concurrency.ts";
 import type { Clock } from "../../core/ports.ts";
 import { comparePieces, type DocPiece } from "../../crdt/text.ts";
-import type { Change } from "../../state/change-feed.ts";
+import { type Change, changesOfKey } from "../../state/change-feed.ts";
 import type { State } from "../../state/state.ts";
 import type { EntryFilter, LiveEntry } from "../../state/storage/live-entries.ts";
-import { isSameKey, type KeyRef } from "../../state/storage/tables.ts";
+import type { KeyRef } from "../../state/storage/tables.ts";
 import { checkReadable, type DocLoad, memoryBytesOf } from "./document-load.ts";
 import { documentLimits } from "./limits.ts";
 import { type DocUpdates, type OwnDocEntry, readUpdateRow } from "./updates.ts";
@@ -99,7 +99,7 @@ export class DocumentLog {
     for (let last = this.#state.revision(); this.#revision < last; last = this.#state.revision()) {
       if (changesLeft > 0) {
         const limit = Math.min(changesLeft, changesPerPage);
-        if (!(await this.#readFeed(limit, last, breathe))) return false;
+        if (!(await this.#readFeed(limit, breathe))) return false;
         changesLeft -= limit;
       } else {
         if (!(await this.#add(this.#state.live(this.#keyRef), last, breathe))) return false;
@@ -109,11 +109,9 @@ export class DocumentLog {
     return this.#moves === this.#state.unshared.moveCount;
   }
 
-  #readFeed(limit: number, last: bigint, breathe: Breathe): Promise<boolean> {
-    const changes = this.#state.changesAfter(this.#revision, limit);
-    const upTo = changes[limit - 1]?.revision ?? last;
-    const own = changes.filter(({ keyRef }) => isSameKey(keyRef, this.#keyRef));
-    return this.#add(this.#rowsAt(own), upTo, breathe);
+  #readFeed(limit: number, breathe: Breathe): Promise<boolean> {
+    const page = this.#state.feedPage(this.#revision, { ...changesOfKey(this.#keyRef), limit });
+    return this.#add(this.#rowsAt(page.changes), page.through, breathe);
   }
 
   /** The feed lacks the hashes of its entries. */

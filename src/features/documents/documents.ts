@@ -3,8 +3,7 @@ import { toHex } from "../../core/hex.ts";
 import { mergeClasses } from "../../state/format/entry.ts";
 import { liveKeys } from "../../state/storage/list-keys.ts";
 import type { ReadEntry } from "../../state/storage/live-entries.ts";
-import { followChanges } from "../../state/change-feed.ts";
-import { isSameKey } from "../../state/storage/tables.ts";
+import { changesOfKey, followChanges } from "../../state/change-feed.ts";
 import { comparePieces, docKeyRef, docType } from "../../crdt/text.ts";
 import { type Problem, warning } from "../problem.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf, isFilling } from "./document-load.ts";
@@ -148,12 +147,12 @@ export class Documents {
     client: number | undefined,
     signal: AbortSignal,
   ): AsyncGenerator<DocumentState, void> {
-    const keyRef = docKeyRef(namespace, key);
-    const changes = followChanges(this.#deps, this.#deps.state.revision(), signal);
+    const query = changesOfKey(docKeyRef(namespace, key));
+    const pages = followChanges(this.#deps, this.#deps.state.revision(), query, signal);
     let last = await this.state(namespace, key, client);
     yield last;
-    for await (const page of changes) {
-      if (!page.some((change) => isSameKey(change.keyRef, keyRef))) continue;
+    for await (const { changes } of pages) {
+      if (changes.length === 0) continue;
       last = await this.#document(namespace, key).state(last.client, last);
       yield last;
     }

@@ -3,7 +3,7 @@ import QuickLRU from "quick-lru";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { parsePrivateName } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
-import { logAppends } from "../../crdt/log.ts";
+import { type BulkWrite, logAppendAll } from "../../crdt/log-bulk.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { DeferredWrite, Write } from "../../state/write.ts";
@@ -115,18 +115,20 @@ export class ItemWriter {
       if (item.type === "log") {
         if (!logs.has(item.key)) logs.set(item.key, []);
         logs.get(item.key)!.push(task as LogTask);
-      } else if (item.type !== "doc") track(pending, task, itemWrites(open, item, this.#isNewer));
+      } else if (item.type !== "doc") track(pending, [task], itemWrites(open, item, this.#isNewer));
     }
-    const appended = new Map<string, number>();
+    const appended = new Map<string, BulkWrite[]>();
     for (const [key, lines] of logs) {
       const missing = await this.#missingItems(open, key, lines);
-      const values = missing.map(({ item }) => item.value);
-      for (const [index, write] of logAppends(key, values).entries())
-        track(pending, missing[index]!, [write]);
-      appended.set(key, missing.length);
+      const bulk = logAppendAll(
+        key,
+        missing.map(({ item }) => item.value),
+      );
+      for (const { write, items } of bulk) track(pending, missing.splice(0, items), [write]);
+      appended.set(key, bulk);
     }
     await this.#commit(open, pending);
-    for (const [key, items] of appended) this.#deps.compactor.countAppend(open, key, items);
+    for (const [key, bulk] of appended) this.#deps.compactor.countAppend(open, key, bulk);
   }
 
   async #missingItems(open: OpenNamespace, key: string, tasks: LogTask[]): Promise<LogTask[]> {
@@ -170,18 +172,18 @@ export class ItemWriter {
 type LogTask = Task & { readonly item: Extract<Item, { type: "log" }> };
 
 /**
- * Adds the writes of a task, each with what to call once it is on disk. One that refuses, such as for a record that would grow too
+ * Adds the writes of tasks, each with what to call once it is on disk. One that refuses, such as for a record that would grow too
  * large, fails only its own line instead of the request.
  */
 function track(
   pending: Map<Write, () => void>,
-  task: Task,
+  tasks: readonly Task[],
   writes: readonly DeferredWrite[],
 ): void {
   let outcome: Outcome = "unchanged";
   let left = writes.length;
   const onWritten = (): void => {
-    if (--left === 0) task.outcome = outcome;
+    if (--left === 0) for (const task of tasks) task.outcome = outcome;
   };
   for (const write of writes) {
     const make: DeferredWrite["make"] = (live, at) => {

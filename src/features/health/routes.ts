@@ -10,7 +10,7 @@ import { memberKey } from "../../membership/metadata.ts";
 import { stateHash } from "../../state/storage/fingerprints.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import { rankName } from "../../trust/statement.ts";
-import { listRegisters, registerKeyRef } from "../../crdt/register.ts";
+import { listRegistersOfAnySize, registerKeyRef } from "../../crdt/register.ts";
 import type { FeatureContext, DoctorCheckResult } from "../feature.ts";
 import { memberCalls } from "../member-calls.ts";
 import { checksOf } from "../reporting.ts";
@@ -148,7 +148,7 @@ function featureSections({ daemon }: FeatureContext): Record<string, unknown> {
 function hasCopy({ clock, identity, state }: FeatureContext, startedMs: number): boolean {
   const startedAt = clock.wallMs() - (clock.monotonicMs() - startedMs);
   const prefix = memberKey(identity.peer);
-  const { items } = listRegisters(state, "sys", { prefix, after: undefined, limit: 100 });
+  const { items } = listRegistersOfAnySize(state, "sys", { prefix, limit: 100 });
   return items
     .flatMap(({ key }) => [...state.live(registerKeyRef("sys", key))])
     .some(({ writer, stamp }) => {

@@ -69,6 +69,7 @@ export class ChangeReader implements EventReader {
       cursor: this.#cursor,
       types: types && new Set(types),
       reported: this.#reported,
+      limit: max,
       onPageRead: (cursor: string) => {
         if (isReset) return; // The cursor stays until an event has told of the reset.
         this.#cursor = cursor;
@@ -76,7 +77,7 @@ export class ChangeReader implements EventReader {
       },
     };
     for await (const page of watchKeys(open, open.namespace, options, open.until(signal))) {
-      this.#read = page.slice(0, max);
+      this.#read = page;
       return this.#read.map(({ data }, index) => {
         const reset = isReset && index === 0 ? '"reset":true,' : "";
         return `{"event":"change",${reset}${data.slice(1)}`;

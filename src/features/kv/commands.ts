@@ -36,6 +36,7 @@ import {
 } from "./write-flags.ts";
 import type { MultiItem } from "./multi-values.ts";
 import type { KvItem } from "./routes.ts";
+import { requestNames } from "./list-names.ts";
 
 export function kvCommands(kv: Command): void {
   kv.synonyms({
@@ -253,6 +254,10 @@ async function ls(call: CommandContext, options: ListingOptions & MultiOptions):
       client.request("GET /v1/multi/{ns}", { ns, query }),
     );
     return printListing(call, items, ({ key }) => key, long ? multiColumns : undefined);
+  }
+  if (!long && !call.out.json) {
+    const names = listPages(options, (query) => requestNames(client, ns, query));
+    return printListing(call, names, ({ key }) => key);
   }
   const items = listPages(options, (query) => client.request("GET /v1/kv/{ns}", { ns, query }));
   const columns = long ? kvColumns(Date.now(), await authorNames(call)) : undefined;

@@ -11,6 +11,7 @@ import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import type { MultiItem } from "./multi-values.ts";
 import type { KvItem } from "./routes.ts";
 import { type WriteFlags, writeOptionsOf } from "./write-flags.ts";
+import { requestNames } from "./list-names.ts";
 
 export type DeleteOptions = NamespaceOptions &
   WriteFlags & { readonly multi?: boolean; readonly yes?: boolean };
@@ -51,8 +52,8 @@ async function listVersions(
   { namespace: ns, multi }: DeleteOptions,
 ): Promise<Map<string, string>> {
   const versions = new Map<string, string>();
-  const pages = listPages<KvItem | MultiItem>({ prefix }, (query) =>
-    client.request(multi ? "GET /v1/multi/{ns}" : "GET /v1/kv/{ns}", { ns, query }),
+  const pages = listPages<Pick<KvItem, "key" | "stamp"> | MultiItem>({ prefix }, (query) =>
+    multi ? client.request("GET /v1/multi/{ns}", { ns, query }) : requestNames(client, ns, query),
   );
   for await (const { items } of pages) {
     for (const item of items) {

@@ -11,9 +11,9 @@ import { registerRoutes } from "./routes.ts";
 import { snapshotRoutes } from "./snapshot.ts";
 import { watchRoutes } from "./watch.ts";
 
-export function kvRoutes(context: Parameters<Feature["start"]>[0]) {
+export function kvRoutes(context: Parameters<Feature["start"]>[0], expiry?: Expiry) {
   return [
-    ...registerRoutes(context),
+    ...registerRoutes(context, expiry),
     ...multiValueRoutes(context),
     ...importExportRoutes(context),
     ...snapshotRoutes(context),
@@ -31,7 +31,7 @@ export const feature: Feature = {
     const expiry = new Expiry(context);
     const expiring = expiry.run();
     return {
-      routes: kvRoutes(context),
+      routes: kvRoutes(context, expiry),
       async stop() {
         stopPruning();
         expiry.stop();

@@ -10,6 +10,7 @@ import { valueContentTypes, valueFromBody } from "../../core/value.ts";
 import type { Entry } from "../../state/format/entry.ts";
 import {
   getRegister,
+  listRegisterNames,
   listRegisters,
   recordProperties,
   registerEntry,
@@ -21,6 +22,10 @@ import { entryLifetime, type LifetimePlace } from "../put-lifetime.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
 import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
+import { timestampText } from "../../state/hybrid-clock.ts";
+import type { LiveEntry } from "../../state/storage/live-entries.ts";
+import type { Expiry } from "./expiry/expiry.ts";
+import { namesType } from "./list-names.ts";
 
 /** Exactly one of `value` and `valueBase64` is present. */
 export const KvItem = Type.Object(
@@ -48,7 +53,8 @@ const BatchQuery = Type.Object(
   { additionalProperties: false },
 );
 
-export function registerRoutes(context: ResolverContext) {
+/** `expiry` knows the lifetimes of public keys. */
+export function registerRoutes(context: ResolverContext, expiry?: Pick<Expiry, "mayBeOverdue">) {
   const write = async (
     request: WriteRequest,
     entries: readonly Entry[],
@@ -70,7 +76,8 @@ export function registerRoutes(context: ResolverContext) {
         const { namespace, state } = openNamespace(context, params);
         const record = getRegister(state, namespace, keyParam(params));
         if (record === undefined) throw new CoterieError("NOT_FOUND", "there is no such key");
-        if (!acceptsBytes(headers.accept)) return { kind: "json", text: kvItemText(record) };
+        if (!accepts(headers.accept, "application/octet-stream"))
+          return { kind: "json", text: kvItemText(record) };
         const { kind, bytes } = record.value;
         return { kind: "bytes", bytes, headers: { "coterie-value-kind": kind } };
       },
@@ -95,11 +102,21 @@ export function registerRoutes(context: ResolverContext) {
       handle: (request) => write(request, [registerEntry(keyParam(request.params), undefined)]),
     }),
     defineRoute("GET /v1/kv/{ns}", {
-      summary: "List keys in order with their values; a page ends early when it grows large",
+      summary: `List keys in order with their values; a page ends early when it grows large. With Accept: ${namesType}, items may have only key and stamp`,
       query: ListQuery,
       response: { as: "json", schema: KvList },
-      handle: ({ params, query }) => {
+      handle: ({ params, query, headers }) => {
         const { namespace, state, clock } = openNamespace(context, params);
+        if (accepts(headers.accept, namesType)) {
+          const mayBeOverdue = (live: LiveEntry): boolean =>
+            state === context.state && (expiry?.mayBeOverdue(live) ?? true);
+          return listReply(
+            (options) => listRegisterNames(state, namespace, options, mayBeOverdue),
+            listOptions(query),
+            ({ key, stamp }) => JSON.stringify({ key, stamp: timestampText(stamp) }),
+            clock,
+          );
+        }
         return listReply(
           (options) => listRegisters(state, namespace, options),
           listOptions(query),
@@ -128,7 +145,7 @@ export function kvItemText(record: RegisterRecord): string {
   return `{"key":${JSON.stringify(record.key)},${recordProperties(record)}}`;
 }
 
-function acceptsBytes(accept: string | undefined): boolean {
+function accepts(accept: string | undefined, type: string): boolean {
   const types = (accept ?? "").split(",").map((part) => part.split(";")[0]?.trim().toLowerCase());
-  return types.includes("application/octet-stream");
+  return types.includes(type);
 }

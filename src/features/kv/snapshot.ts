@@ -47,7 +47,7 @@ export function snapshotRoutes(context: ResolverContext) {
   ];
 }
 
-/** Keys, or changes, read from the store at a time. */
+/** Keys read from the store at a time. */
 const pageItems = 256;
 
 /**
@@ -137,18 +137,18 @@ async function* readChanges(
   signal: AbortSignal,
 ): AsyncGenerator<readonly KeyEvent[], bigint> {
   const { state, clock } = context;
+  const selects = (keyRef: KeyRef): boolean => isSelected(keyRef, selection);
   let revision = after;
   for (let round = 0; round < catchUpRounds; round++) {
     const latest = state.revision();
     while (revision < latest) {
-      const changes = state.changesAfter(revision, pageItems);
-      const selected = changes.filter(({ keyRef }) => isSelected(keyRef, namespace, selection));
-      yield* eventPages(lastChangePerKey(selected), async ({ keyRef }) => {
+      const page = state.feedPage(revision, { namespace, selects });
+      yield* eventPages(lastChangePerKey(page.changes), async ({ keyRef }) => {
         const held = await readKey(context, keyRef);
         return held && { data: `{${keyText(keyRef, held.content, context.shownAs)}}` };
       });
-      revision = changes.at(-1)?.revision ?? latest;
-      if (changes.length < pageItems) return revision;
+      revision = page.through;
+      if (page.isLast) return revision;
       await clock.sleep(0, signal);
     }
   }

@@ -4,6 +4,7 @@ import { limits } from "../../core/limits.ts";
 import { logCompact } from "../../crdt/log.ts";
 import type { FeatureContext } from "../feature.ts";
 import type { OpenNamespace } from "../namespace-resolver.ts";
+import type { BulkWrite } from "../../crdt/log-bulk.ts";
 
 /** Logs whose appended items are counted at a time. */
 const countedLogsMax = 1_024;
@@ -11,7 +12,7 @@ const countedLogsMax = 1_024;
 /** `left` until the next compaction; `doneTo` is the timestamp up to which there is nothing to compact. */
 type AppendCount = { left: number; doneTo: bigint };
 
-/** Writes checkpoints of a log after every `limits.logCompactionItems` items that this node appended. */
+/** Writes checkpoints of a log after every `limits.logCompactionItems` items that this node appended one by one. */
 export class LogCompactor {
   readonly #context: Pick<FeatureContext, "log">;
   readonly #counts = new QuickLRU<string, AppendCount>({ maxSize: countedLogsMax });
@@ -20,11 +21,15 @@ export class LogCompactor {
     this.#context = context;
   }
 
-  countAppend(open: OpenNamespace, key: string, items = 1): void {
+  countAppend(
+    open: OpenNamespace,
+    key: string,
+    written: readonly Pick<BulkWrite, "items">[],
+  ): void {
     const id = `${open.shownAs} ${key}`;
     const count = this.#counts.get(id) ?? { left: limits.logCompactionItems, doneTo: 0n };
     this.#counts.set(id, count);
-    count.left -= items;
+    count.left -= written.filter(({ items }) => items === 1).length;
     if (count.left > 0) return;
     count.left = limits.logCompactionItems;
     void this.#compact(open, key, count);

@@ -2,9 +2,9 @@
 import { bytesKey } from "../../core/codec.ts";
 import { createYielder } from "../../core/concurrency.ts";
 import { limits } from "../../core/limits.ts";
-import { followChanges } from "../../state/change-feed.ts";
+import { changesOfKey, followChanges } from "../../state/change-feed.ts";
 import { decodeEntry } from "../../state/format/entry.ts";
-import { isSameKey, type KeyRef } from "../../state/storage/tables.ts";
+import type { KeyRef } from "../../state/storage/tables.ts";
 import { anyBody, epochOf } from "../../state/write.ts";
 import {
   itemsOf,
@@ -47,9 +47,6 @@ async function readEntries(
 
 export type FollowedItem = LogItem & { readonly followsDeletion?: true };
 
-/** Few, because their entries are in memory at the same time. */
-const changesPerPage = 32;
-
 /**
  * Yields the last `limit` items, then each new item as it arrives, wherever its place in the log is. Items of a checkpoint
  * are new only if they arrived within it, so items that are known on their own are remembered until a checkpoint lists them.
@@ -78,9 +75,8 @@ export async function* followLog(
   }
   await readEntries(context, keyRef, tail, signal);
   yield* tail.finish().items;
-  for await (const page of followChanges(context, last, signal, changesPerPage)) {
-    for (const change of page) {
-      if (!isSameKey(change.keyRef, keyRef)) continue;
+  for await (const { changes } of followChanges(context, last, changesOfKey(keyRef), signal)) {
+    for (const change of changes) {
       const isCheckpoint = change.range !== undefined;
       const { epoch = 0n } = decodeEntry(change.encoded);
       for (const item of itemsOf(change)) {

@@ -12,12 +12,13 @@ import { limits } from "../../core/limits.ts";
 import { LineSplitter } from "../../core/line-splitter.ts";
 import { decodeValue, valueContentTypes, valueFromBody } from "../../core/value.ts";
 import { timestampText } from "../../state/hybrid-clock.ts";
-import { formatPosition, listLogs, logAppends, logDelete, parsePosition } from "../../crdt/log.ts";
+import { formatPosition, listLogs, logDelete, parsePosition } from "../../crdt/log.ts";
 import { recordProperties } from "../../crdt/register.ts";
 import type { LogCompactor } from "./compactor.ts";
 import { type FollowedItem, followLog, readTail } from "./follow.ts";
 import { logLimits } from "./limits.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
+import { logAppendAll } from "../../crdt/log-bulk.ts";
 
 export { LogItemView };
 
@@ -53,13 +54,15 @@ export function logRoutes(context: ResolverContext, compactor: LogCompactor) {
   ) => {
     const open = openNamespace(context, params, "write");
     const key = keyParam(params);
-    const writes = logAppends(
+    const bulk = logAppendAll(
       key,
       items.map((bytes) => valueFromBody(type, bytes)),
     );
+    const writes = bulk.map(({ write }) => write);
     const stamp = await open.node.write(open.namespace, writes, signal);
-    compactor.countAppend(open, key, writes.length);
-    return jsonReply({ written: writes.length, stamp: timestampText(stamp) });
+    compactor.countAppend(open, key, bulk);
+    const lastStamp = writes.at(-1)?.reservesStamp ? stamp - 1n : stamp;
+    return jsonReply({ written: items.length, stamp: timestampText(lastStamp) });
   };
   return [
     defineRoute("GET /v1/log/{ns}", {
@@ -142,7 +145,10 @@ function itemEvent(item: FollowedItem): { id: string; data: string } {
 
 function splitLines(bytes: Uint8Array): Uint8Array[] {
   const splitter = new LineSplitter(limits.valueBytesMax);
-  const isFew = bytes.subarray(0, -1).filter((byte) => byte === 0x0a).length < logLimits.linesMax;
+  let ends = 0;
+  for (let at = 0; ends <= logLimits.linesMax && at < bytes.length; ends++)
+    at = bytes.indexOf(0x0a, at) + 1 || bytes.length;
+  const isFew = ends <= logLimits.linesMax;
   const lines = isFew ? [...splitter.push(bytes), ...splitter.end()] : undefined;
   if (lines?.every((line) => line !== undefined)) return lines;
   const message = `a request can have at most ${logLimits.linesMax} lines of ${limits.valueBytesMax} bytes`;

@@ -112,7 +112,12 @@ type TickRuns = {
 
 /** By the start of their last run, but not later than it was written: the clock of the machine may have been wrong. */
 function latestTicks({ state }: Context, schedule: string): TickRuns[] {
-  const options = { prefix: `${schedule}/`, limit: listedMax, keysMax: Infinity };
+  const options = {
+    prefix: `${schedule}/`,
+    limit: listedMax,
+    keysMax: Infinity,
+    bytesMax: Infinity,
+  };
   const { items } = listKeys(state, recordKeyRef(schedulesNamespace, ""), options, (key, live) => {
     const record = readRecord(key, live);
     return record && tickRunsOf(record);

@@ -120,6 +120,8 @@ export function readLiveIndexes(
 export class BatchLogReader {
   readonly #store: StoreReader;
   readonly #cache = new Map<number, BatchRecord | undefined>();
+  /** @internal The size of all batches that it has read. An entry keeps its whole batch in memory. */
+  loadedBytes = 0;
 
   constructor(store: StoreReader) {
     this.#store = store;
@@ -128,6 +130,7 @@ export class BatchLogReader {
   get(batchNumber: number): BatchRecord | undefined {
     if (this.#cache.has(batchNumber)) return this.#cache.get(batchNumber);
     const found = readBatchRecord(this.#store, batchNumber);
+    this.loadedBytes += found?.bundle.length ?? 0;
     if (this.#cache.size >= cachedRecordsMax) this.#cache.clear();
     this.#cache.set(batchNumber, found);
     return found;

@@ -1,9 +1,10 @@
-/** Lists keys with live entries, and the writers of a key. Each takes one seek in the store, regardless of its entries. */
+/** Lists keys with live entries, and the writers of a key. */
 import { compareBytes, concatBytes, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import { writerBytes } from "../../core/ids.ts";
 import type { StoreReader } from "../../core/ports.ts";
 import { mergeClasses, type MergeClass } from "../format/entry.ts";
-import type { LiveEntry } from "./live-entries.ts";
+import { BatchLogReader } from "./batch-log.ts";
+import { liveEntriesBetween, type LiveEntry } from "./live-entries.ts";
 import type { State } from "../state.ts";
 import { entryKeyPrefix, type KeyRef, prefixEnd } from "./tables.ts";
 import { hasValueIndex, inValueIndex } from "./value-index.ts";
@@ -15,7 +16,7 @@ type KeySpace = Omit<KeyRef, "key">;
 export function* liveKeys(
   store: StoreReader,
   space: KeySpace,
-  options: { readonly prefix: string; readonly after?: string | undefined },
+  options: KeyRange,
 ): Generator<string> {
   if (hasValueIndex(store)) {
     yield* decodeKeys(distinctKeys(store, inValueIndex(basePrefix(space, "items")), options));
@@ -27,6 +28,15 @@ export function* liveKeys(
       mergeSorted(items, distinctKeys(store, basePrefix(space, "checkpoints"), options)),
     );
   } else yield* decodeKeys(items);
+}
+
+/** @internal Yields the entries of those keys, including deletions; see `liveEntriesBetween`. */
+export function entriesAfter(
+  store: StoreReader,
+  space: KeySpace,
+  keys: KeyRange,
+): Generator<LiveEntry> {
+  return liveEntriesBetween(store, space, rangeOf(basePrefix(space, "items"), keys));
 }
 
 /** Yields the types of a class with live entries in a namespace. A type can occur twice. */
@@ -66,20 +76,25 @@ function basePrefix(space: KeySpace, rows: "items" | "checkpoints"): Uint8Array 
   return entryKeyPrefix({ ...space, key: "" }, rows).slice(0, -1);
 }
 
-/** Yields what follows `base` in the store keys, up to the next zero byte, without duplicates. */
+type KeyRange = { readonly prefix: string; readonly after?: string | undefined };
+
+/** Returns the range of the store keys that have such keys after `base`. */
+function rangeOf(
+  base: Uint8Array,
+  { prefix, after }: KeyRange,
+): { from: Uint8Array; to: Uint8Array } {
+  const within = concatBytes(base, encodeUtf8(prefix));
+  const beyond = after === undefined ? within : concatBytes(base, encodeUtf8(`${after}\u0001`));
+  return { from: compareBytes(beyond, within) > 0 ? beyond : within, to: prefixEnd(within) };
+}
+
+/** Yields what follows `base` in the store keys, up to the next zero byte, without duplicates. Each takes one seek. */
 function* distinctKeys(
   store: StoreReader,
   base: Uint8Array,
-  { prefix, after }: { readonly prefix: string; readonly after?: string | undefined },
+  keys: KeyRange,
 ): Generator<Uint8Array> {
-  const within = concatBytes(base, encodeUtf8(prefix));
-  const to = prefixEnd(within);
-  let from = within;
-  if (after !== undefined) {
-    const beyond = concatBytes(base, encodeUtf8(after), Uint8Array.of(1));
-    if (compareBytes(beyond, from) > 0) from = beyond;
-  }
-  for (;;) {
+  for (let { from, to } = rangeOf(base, keys); ;) {
     const [row] = [...store.range({ from, to, limit: 1 })];
     if (row === undefined) return;
     const end = row.key.indexOf(0, base.length);
@@ -115,31 +130,83 @@ export type PageOptions = {
   readonly keysMax?: number;
 };
 
+/** @internal The page ends once it has loaded batches of `bytesMax`. */
+export type SizedPageOptions = PageOptions & { readonly bytesMax?: number };
+
 export type Page<T> = {
   readonly items: T[];
-  /** Pass this as `after` for the next page; undefined on the last one. If many keys are deleted, a page can be short or empty. */
+  /** Pass this as `after` for the next page; undefined on the last one. If many keys are deleted or large, a page can be short or empty. */
   readonly next: string | undefined;
 };
 
-const keysPerPageMax = 1_000;
+const pageMax = { keys: 1_000, bytes: 512 * 1024 };
+/** Reading on is cheaper than a seek, up to this many deleted keys in a row. */
+const deletionsBeforeSeek = 4;
 
 /** Returns a page of the results of `read` for each key, in bytewise order. It returns undefined for deleted keys. */
 export function listKeys<T>(
   state: State,
   space: KeySpace,
-  options: PageOptions,
+  options: SizedPageOptions,
   read: (key: string, live: Iterable<LiveEntry>) => T | undefined,
 ): Page<T> {
-  const { limit, keysMax = keysPerPageMax } = options;
+  const { limit, keysMax = pageMax.keys, bytesMax = pageMax.bytes } = options;
+  const store = state.reader(space.namespace, space.type);
+  const batches = new BatchLogReader(store);
+  const found =
+    space.class === mergeClasses.appendOnly
+      ? liveKeys(store, space, options).map((key) => ({ key, live: state.live({ ...space, key }) }))
+      : scanKeys(store, space, options, batches);
   const items: T[] = [];
   let keys = 0;
   let last: string | undefined;
-  for (const key of liveKeys(state.reader(space.namespace, space.type), space, options)) {
-    if (items.length >= limit || keys >= keysMax) return { items, next: last };
+  for (const { key, live } of found) {
+    const isFull = items.length >= limit || keys >= keysMax || batches.loadedBytes >= bytesMax;
+    if (isFull) return { items, next: last };
     keys++;
     last = key;
-    const item = read(key, state.live({ ...space, key }));
+    const item = read(key, live);
     if (item !== undefined) items.push(item);
   }
   return { items, next: undefined };
+}
+
+type KeyWithEntries = { readonly key: string; readonly live: LiveEntry[] };
+
+/** Yields the keys with their entries in one pass. Where the store has an index of values, it skips runs of deletions. */
+function* scanKeys(
+  store: StoreReader,
+  space: KeySpace,
+  { prefix, after }: KeyRange,
+  batches: BatchLogReader,
+): Generator<KeyWithEntries> {
+  const base = basePrefix(space, "items");
+  for (const range = rangeOf(base, { prefix, after }); ;) {
+    let deletions = 0;
+    let skipsAfter: string | undefined;
+    for (const found of byKey(liveEntriesBetween(store, space, range, batches))) {
+      yield found;
+      deletions = found.live.every(({ isDeletion }) => isDeletion) ? deletions + 1 : 0;
+      if (deletions !== deletionsBeforeSeek || !hasValueIndex(store)) continue;
+      skipsAfter = found.key;
+      break;
+    }
+    if (skipsAfter === undefined) return;
+    const [key] = liveKeys(store, space, { prefix, after: skipsAfter });
+    if (key === undefined) return;
+    range.from = concatBytes(base, encodeUtf8(key));
+  }
+}
+
+function* byKey(entries: Iterable<LiveEntry>): Generator<KeyWithEntries> {
+  let current: KeyWithEntries | undefined;
+  for (const entry of entries) {
+    const { key } = entry.keyRef;
+    if (key === current?.key) current.live.push(entry);
+    else {
+      if (current !== undefined) yield current;
+      current = { key, live: [entry] };
+    }
+  }
+  if (current !== undefined) yield current;
 }

@@ -6,7 +6,7 @@
  * checkpoint of a writer contains another, so sorting them by end also sorts them by start: to find the one that contains
  * a timestamp, it is enough to check the first that ends at or after it.
  */
-import { BinaryReader, BinaryWriter, concatBytes } from "../../core/codec.ts";
+import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../../core/codec.ts";
 import type { StoreReader } from "../../core/ports.ts";
 import { BatchLogReader, reportLostEntry } from "./batch-log.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
@@ -18,8 +18,11 @@ import {
   entryKeyPrefix,
   type EntryMetadata,
   type KeyRef,
+  keyRefOf,
   type KeyRow,
+  keyTextOf,
   prefixEnd,
+  typePrefix,
 } from "./tables.ts";
 
 /** A bundle whose entries are being applied; it is not in the store yet. */
@@ -34,9 +37,9 @@ class EntrySource {
   readonly #batches: BatchLogReader;
   readonly #incoming: IncomingBundle | undefined;
 
-  constructor(store: StoreReader, incoming?: IncomingBundle) {
+  constructor(store: StoreReader, incoming?: IncomingBundle, batches = new BatchLogReader(store)) {
     this.#store = store;
-    this.#batches = new BatchLogReader(store);
+    this.#batches = batches;
     this.#incoming = incoming;
   }
 
@@ -182,18 +185,28 @@ function* entriesOf(store: StoreReader, keyRef: KeyRef, source: EntrySource): Ge
   }
 }
 
-/** Yields the live entries of a range of store keys, which must only have entries of class `lastWriterWins`. */
+/**
+ * Yields the live entries in a range of the keys table, which lies within one type of another class than `appendOnly`. Their bytes are
+ * loaded on first use, so read them in the same turn of the event loop.
+ * @internal
+ */
 export function* liveEntriesBetween(
   store: StoreReader,
+  space: Omit<KeyRef, "key">,
   range: { readonly from: Uint8Array; readonly to: Uint8Array },
-  keyRefOf: (key: Uint8Array) => KeyRef,
+  batches?: BatchLogReader,
 ): Generator<LiveEntry> {
-  const source = new EntrySource(store);
+  const source = new EntrySource(store, undefined, batches);
+  const keyAt = typePrefix(space.namespace, space.class, space.type).length;
   for (const { key, value } of store.range(range)) {
-    const keyRef = keyRefOf(key);
-    const row = decodeKeyRow(keyRef, key.length, key, value);
-    const bytes = source.read(key, row);
-    if (bytes !== undefined) yield new LiveEntry(keyRef, key, row, source, bytes);
+    const text = keyTextOf(key, keyAt);
+    const keyRef = keyRefOf(space.namespace, { ...space, key: decodeUtf8(text) });
+    yield new LiveEntry(
+      keyRef,
+      key,
+      decodeKeyRow(keyRef, keyAt + text.length + 1, key, value),
+      source,
+    );
   }
 }
 

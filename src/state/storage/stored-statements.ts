@@ -1,11 +1,10 @@
 /** Reads the statements in a store. Apart from statements.ts, which the validation of bundles needs. */
-import { decodeUtf8 } from "../../core/codec.ts";
 import type { StoreReader } from "../../core/ports.ts";
 import type { Statement } from "../../trust/statement.ts";
 import { decodeEntry, mergeClasses } from "../format/entry.ts";
 import { liveEntriesBetween } from "./live-entries.ts";
 import { rosterNamespace, registerType, acceptedStatement } from "../format/statements.ts";
-import { keyTextOf, prefixEnd, typePrefix } from "./tables.ts";
+import { prefixEnd, typePrefix } from "./tables.ts";
 
 export function* storedStatements(store: StoreReader, network: Uint8Array): Generator<Statement> {
   const prefix = typePrefix(rosterNamespace, mergeClasses.lastWriterWins, registerType);
@@ -15,10 +14,7 @@ export function* storedStatements(store: StoreReader, network: Uint8Array): Gene
     class: mergeClasses.lastWriterWins,
     type: registerType,
   };
-  const keyRefOf = (key: Uint8Array) => {
-    return { ...registers, key: decodeUtf8(keyTextOf(key, prefix.length)) };
-  };
-  for (const { encoded } of liveEntriesBetween(store, range, keyRefOf)) {
+  for (const { encoded } of liveEntriesBetween(store, registers, range)) {
     yield acceptedStatement(network, decodeEntry(encoded));
   }
 }

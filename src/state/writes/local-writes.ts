@@ -118,7 +118,9 @@ const crowdWaitMs = 8;
 
 export class LocalWrites {
   readonly #deps: LocalWritesDeps;
-  readonly #queue = new WriteBatcher<QueuedWrite>();
+  readonly #queue = new WriteBatcher<QueuedWrite>((namespace, { write }) =>
+    this.#deps.state.replacedBytes(namespace, [write]),
+  );
   readonly #pending = new Map<number, PendingWrite>();
   readonly #puts: PutStream;
   readonly #early: EarlySends;

@@ -80,16 +80,19 @@ export class UnsharedWrites {
     return this.#exist;
   }
 
-  /** Saves the newest timestamp, its span, and where the unshared writes begin. Call this in the transaction of each write. */
+  /**
+   * Saves the newest timestamp, its span, and where the unshared writes begin. Call this in the transaction of each write.
+   * `unsharedFrom` is its first timestamp, which may be a reserved one, if it is made without contact.
+   */
   record(
     tx: StoreWriter,
     written: readonly { readonly signed: VerifiedBundle }[],
-    isShared: boolean,
+    unsharedFrom?: bigint,
   ): void {
-    const [first, last] = [written[0], written.at(-1)].map((one) => one?.signed.header.stamp);
-    if (first === undefined || last === undefined) return;
+    const last = written.at(-1)?.signed.header.stamp;
+    if (last === undefined) return;
     if (last > readNumber(tx, metaKeys.stamp)) putLastStamp(tx, last); // A later one may be reserved.
-    if (!isShared) this.begin(tx, first);
+    if (unsharedFrom !== undefined) this.begin(tx, unsharedFrom);
     for (const { signed } of written) this.#deps.spans.record(tx, signed, !this.#exist);
   }
 

@@ -1,7 +1,7 @@
 /**
  * Combines local writes to batches. Concurrent writes share one signature and one flush of the disk, which makes signed state
  * cheap. A request has one or more entries of one namespace, and is done when the batch with the last of them is on
- * disk. A batch has at most 128 entries, one per key, and fits in one gossip message unless a single entry is larger. An
+ * disk. A batch has at most 128 entries, one per key, and fits in one gossip message unless a single entry is larger. What it replaces is limited too. An
  * atomic request is always one batch of its own.
  */
 import { limits } from "../../core/limits.ts";
@@ -47,9 +47,17 @@ const batchesPerFlush = 4;
 /** The least cost of a batch relative to a full one, because of its signature and its rows. */
 const batchCostMin = 1 / 4;
 
+/** Returns the size of the values that an entry would replace now. */
+type ReplacedBytes<Entry> = (namespace: string, entry: Entry) => number;
+
 export class WriteBatcher<Entry> {
   #requests: WriteRequest<Entry>[] = [];
   #bytes = 0;
+  readonly #replacedBytes: ReplacedBytes<Entry>;
+
+  constructor(replacedBytes: ReplacedBytes<Entry> = () => 0) {
+    this.#replacedBytes = replacedBytes;
+  }
 
   get isEmpty(): boolean {
     return this.#requests.length === 0;
@@ -127,7 +135,9 @@ export class WriteBatcher<Entry> {
         continue;
       }
       if (!atomic && !batch.fits(queued)) break;
-      batch.add(queued);
+      const replaced = this.#replacedBytes(namespace, queued.entry);
+      if (!atomic && !batch.mayReplace(replaced)) break;
+      batch.add(queued, replaced);
       touched.add(request.id);
       request.next++;
       this.#bytes -= queued.bytes;
@@ -141,12 +151,17 @@ class BatchBuilder<Entry> {
   /** Keys in the batch, with true if they can occur again. */
   readonly #keys = new Map<string, boolean>();
   #bytes = 0;
+  #replacedBytes = 0;
   #writerKind: string | undefined;
 
   /** Relative to a full batch. */
   get cost(): number {
-    const share = Math.max(this.entries.length / limits.batchEntriesMax, this.#bytes / batchBytes);
-    return Math.max(batchCostMin, share);
+    return Math.max(
+      batchCostMin,
+      this.entries.length / limits.batchEntriesMax,
+      this.#bytes / batchBytes,
+      this.#replacedBytes / stateLimits.replacedBytesMax.batch,
+    );
   }
 
   /** The first entry always fits. */
@@ -160,7 +175,16 @@ class BatchBuilder<Entry> {
     );
   }
 
-  add({ entry, keyId, allowsDuplicates, writerKind, bytes }: QueuedEntry<Entry>): void {
+  mayReplace(bytes: number): boolean {
+    const fits = this.#replacedBytes + bytes <= stateLimits.replacedBytesMax.batch;
+    return fits || this.entries.length === 0;
+  }
+
+  add(
+    { entry, keyId, allowsDuplicates, writerKind, bytes }: QueuedEntry<Entry>,
+    replacedBytes: number,
+  ): void {
+    this.#replacedBytes += replacedBytes;
     this.entries.push(entry);
     this.#writerKind = writerKind;
     this.#keys.set(keyId, allowsDuplicates);

@@ -1,9 +1,9 @@
 /** Counts the work that follows each written entry. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { currentRecord, registerEntry } from "../../../src/crdt/register.ts";
+import { currentRecord, registerKeyRef, registerEntry } from "../../../src/crdt/register.ts";
 import { DeadlineIndex } from "../../../src/features/kv/expiry/deadline-index.ts";
 import { BatchRecord } from "../../../src/state/storage/batch-log.ts";
-import { followChanges } from "../../../src/state/change-feed.ts";
+import { type FeedSource, followChanges } from "../../../src/state/change-feed.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";
 import { withLifetime } from "../../../src/state/lifetimes.ts";
 import { Quota } from "../../../src/state/quota.ts";
@@ -47,15 +47,16 @@ test("it passes a long feed in steps, and finds the lifetime at its end", () => 
 
 test("a follower of the feed reads and decodes each entry once", async () => {
   const { state, write, reads } = open();
-  const onChange = vi.fn<(listener: () => void) => () => void>(() => () => undefined);
+  const onChange = vi.fn<FeedSource["node"]["onChange"]>(() => () => undefined);
   const source = { state, node: { onChange }, clock: systemClock };
-  const pages = followChanges(source, 0n, new AbortController().signal, 60);
+  const query = { namespace: "default", selects: () => true, limit: 60 };
+  const pages = followChanges(source, 0n, query, new AbortController().signal);
   write(hundred("a"));
-  expect((await pages.next()).value).toHaveLength(60);
-  expect((await pages.next()).value).toHaveLength(40);
+  expect((await pages.next()).value!.changes).toHaveLength(60);
+  expect((await pages.next()).value!.changes).toHaveLength(40);
   write([plain("last")]);
-  onChange.mock.calls[0]![0]();
-  const [change] = (await pages.next()).value!;
+  onChange.mock.calls[0]![0]([registerKeyRef("default", "last")]);
+  const [change] = (await pages.next()).value!.changes;
   expect(reads).toHaveBeenCalledTimes(101);
   expect(currentRecord(state, { ...change!, encoded: new Uint8Array(0) })?.key).toBe("last");
 });

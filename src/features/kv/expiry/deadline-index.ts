@@ -13,12 +13,7 @@ import {
 } from "../../../core/codec.ts";
 import { authorBytes } from "../../../core/ids.ts";
 import type { Store, StoreWriter } from "../../../core/ports.ts";
-import {
-  bundlesAfter,
-  type Change,
-  changesAfter,
-  lastRevision,
-} from "../../../state/change-feed.ts";
+import { bundlesAfter, type Change, feedPage } from "../../../state/change-feed.ts";
 import { decodeEntry } from "../../../state/format/entry.ts";
 import type { RegisterName } from "../../../state/history/history-rows.ts";
 import { deadlineOf, mayHaveLifetime } from "../../../state/lifetimes.ts";
@@ -57,9 +52,8 @@ export class DeadlineIndex {
   /** Reads a page of the change feed, and returns true if more may follow. The last saves the cursor. */
   follow({ isLast = false } = {}): boolean {
     this.#skipBatchesWithoutLifetimes();
-    const changes = changesAfter(this.#store, this.#revision, pageChanges);
-    // The end of the feed is past its last batch, which is therefore not read again.
-    const revision = changes[pageChanges - 1]?.revision ?? lastRevision(this.#store);
+    const page = feedPage(this.#store, this.#revision, { limit: pageChanges });
+    const { changes, through: revision } = page;
     const expiring = changes.flatMap((change) => {
       const { keyRef, encoded, stamp, decoded = decodeEntry(encoded) } = change;
       const deadlineMs = deadlineOf(keyRef.namespace, decoded, stamp);
@@ -74,7 +68,12 @@ export class DeadlineIndex {
       this.#unsavedBytes = 0;
     }
     this.#revision = revision;
-    return changes.length === pageChanges;
+    return !page.isLast;
+  }
+
+  /** False only if the live entry certainly has no lifetime, or if its reminder was removed. */
+  mayHaveLifetime({ keyRef, revision }: Pick<Change, "keyRef" | "revision">): boolean {
+    return revision > this.#revision || this.#store.get(nameKey(keyRef)) !== undefined;
   }
 
   /** Yields the earliest first. Read it in one turn of the event loop. */

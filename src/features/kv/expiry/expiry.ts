@@ -16,6 +16,7 @@ import type { DeferredWrite } from "../../../state/write.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { DeadlineIndex, type Queue, type Reminder } from "./deadline-index.ts";
 import { ExpiryClock } from "./expiry-clock.ts";
+import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 
 type ExpiryDeps = Pick<
   FeatureContext,
@@ -81,6 +82,11 @@ export class Expiry {
     } catch (error) {
       log.debug("could not save the index of deadlines", { reason: toCoterieError(error).message });
     }
+  }
+
+  /** Tells without loading a public value whether it may have to be hidden. An untrusted member forgets the reminders that are due. */
+  mayBeOverdue(live: LiveEntry): boolean {
+    return this.#deps.state.isUntrusted || this.#index.mayHaveLifetime(live);
   }
 
   stop(): void {

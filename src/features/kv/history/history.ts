@@ -1,5 +1,4 @@
 /** The versions of registers, and the writes that bring earlier ones back. */
-import { compareBytes, concatBytes, decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { peerIdOf } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
@@ -10,8 +9,8 @@ import type { Span } from "../../../state/history/history.ts";
 import { isExpiry, type PastEntry, versionOf } from "../../../state/history/history-rows.ts";
 import { timestampAt, timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
 import { deadlineAfter, withLifetime } from "../../../state/lifetimes.ts";
-import { liveEntriesBetween, type LiveEntry } from "../../../state/storage/live-entries.ts";
-import { keyTextOf, prefixEnd, typePrefix } from "../../../state/storage/tables.ts";
+import { entriesAfter } from "../../../state/storage/list-keys.ts";
+import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import type { DeferredWrite } from "../../../state/write.ts";
 import type { OpenNamespace } from "../../namespace-resolver.ts";
 import { entryLifetime, type LifetimePlace } from "../../put-lifetime.ts";
@@ -144,13 +143,7 @@ export function registersAfter(
   prefix: string,
   after: string | undefined,
 ): Generator<LiveEntry> {
-  const base = typePrefix(namespace, mergeClasses.lastWriterWins, registerType);
-  const within = concatBytes(base, encodeUtf8(prefix));
-  const next = after === undefined ? within : concatBytes(base, encodeUtf8(`${after}\u0001`));
-  const range = { from: compareBytes(next, within) > 0 ? next : within, to: prefixEnd(within) };
-  return liveEntriesBetween(state.reader(namespace), range, (row) =>
-    registerKeyRef(namespace, decodeUtf8(keyTextOf(row, base.length))),
-  );
+  return entriesAfter(state.reader(namespace), registerKeyRef(namespace, ""), { prefix, after });
 }
 
 /** Writes nothing if the key has changed since the plan. A lifetime starts anew. */
