@@ -168,6 +168,8 @@ export class SimNode {
       await clock.sleep(random.between(1, 10));
       for (const { hash } of values) this.saved.add(toHex(hash));
     };
+    // Every other node deletes even short logs and documents in slices.
+    if (this.index % 2 === 1) state.sweeper.slice = { entries: 1, bytes: Infinity };
     const ports = {
       pubsub: net.gossip,
       scopeStores,

@@ -16,7 +16,7 @@ import { invariant } from "../core/invariant.ts";
 import { limits } from "../core/limits.ts";
 import { type Value, encodeValue } from "../core/value.ts";
 import { mergeClasses, decodeEntry, type TimestampRange } from "../state/format/entry.ts";
-import { listKeys, type Page, type PageOptions, writersOf } from "../state/storage/list-keys.ts";
+import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { EntryFilter, LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
@@ -30,6 +30,7 @@ import {
   type KeyEntries,
 } from "../state/write.ts";
 import { crdtLimits } from "./limits.ts";
+import { writersOf } from "../state/storage/sweep-rows.ts";
 
 export const logType = "log";
 

@@ -30,7 +30,7 @@ export type SyncRunnerDeps = {
   readonly net: Pick<Net, "self" | "openSync" | "onSync">;
   readonly replica: Replica;
   readonly store: Pick<Store, "congestion">;
-  readonly state?: Pick<State, "flushSigned">;
+  readonly state?: Pick<State, "flushSigned" | "sweeper">;
   /** Each frame waits for this before it is sent. */
   readonly beforeFrame?: () => Promise<void>;
   readonly verifyInPool?: AsyncVerifier;
@@ -243,7 +243,7 @@ export class SyncRunner {
   }
 
   async #read(session: SessionId, channel: FrameChannel): Promise<void> {
-    const { clock, store, verifyInPool } = this.#deps;
+    const { clock, state, store, verifyInPool } = this.#deps;
     try {
       for await (const bytes of channel.frames) {
         const bundles = bundlesIn(bytes);
@@ -251,6 +251,9 @@ export class SyncRunner {
           await Promise.all(bundles.map((bundle) => verifyBundleAhead(verifyInPool, bundle)));
         const congestion = bundles.length > 0 ? store.congestion?.() : undefined;
         if (congestion !== undefined) await congestion;
+        // Hidden entries still count in the digests, and would be sent to a peer that has removed them.
+        const sweep = state?.sweeper.busy;
+        if (sweep !== undefined) await sweep;
         if (!this.#channels.has(session)) return;
         const startedMs = clock.monotonicMs();
         this.feed({ kind: "frame", session, bytes });

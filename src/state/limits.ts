@@ -39,6 +39,8 @@ export const stateLimits = {
   scrubPauseMs: 250,
 
   // deletions
+  /** A sweep removes this much of a deleted log or document in one transaction. */
+  sweepSlice: { entries: 512, bytes: 1 * MiB },
   /** Old deletions wait for absent members while all deletions take less than the quota of the state, divided by this. */
   waitingDeletionsQuotaDivisor: 32,
   /** With about a thousand deletions, a store starts to index its values. */

@@ -53,8 +53,8 @@ import { History, type HistoryLimits } from "./history/history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
 import { stateLimits } from "./limits.ts";
 import {
+  compareWithLive,
   type EntryFilter,
-  entriesSupersededBy,
   liveEntries,
   type LiveEntry,
 } from "./storage/live-entries.ts";
@@ -96,6 +96,7 @@ import {
 } from "./write.ts";
 import { forgetFormerWriters, LocalWriter, signAndApply, type Signer } from "./storage/writer.ts";
 import { replacedBytes } from "./storage/replaced-bytes.ts";
+import { Sweeper } from "./deletions/sweeper.ts";
 
 export type StateDeps = {
   readonly store: Store;
@@ -176,6 +177,8 @@ export class State {
   readonly history: History;
   /** @internal */
   readonly erasures: Erasures;
+  /** @internal */
+  readonly sweeper: Sweeper;
   readonly #skipped: SkippedNumbers;
   /** No entry with a later revision has been superseded. */
   #lastSuperseded: bigint;
@@ -219,7 +222,15 @@ export class State {
     this.spans = new OwnSpans({ inheritedWriter, inheritedStamp: this.#open.batch?.stamp });
     if (!options.keepsSchema)
       migrateOwnSpan(this.#store, inheritedWriter, lastSettledStamp(this.#store));
+    this.sweeper = new Sweeper({
+      store: options.store,
+      erasures: this.erasures,
+      openWriter: (tx) => this.#openWriter(tx),
+      onRemoved: (entries) => this.#onSuperseded(entries),
+      changed: (keys) => this.#events?.changed(keys),
+    });
     this.unshared = new UnsharedWrites({
+      finishSweeps: () => this.sweeper.finish(),
       spans: this.spans,
       store: options.store,
       clock: this.clock,
@@ -663,7 +674,7 @@ export class State {
       const keyRef = keyRefOf(namespace, entry);
       const key = entryKey({ keyRef, writer, range: entry.range, stamp, index, hash });
       return (
-        entriesSupersededBy(this.#store, keyRef, { key, entry, writer, stamp, hash }) !== undefined
+        compareWithLive(this.#store, keyRef, { key, entry, writer, stamp, hash }) !== "covered"
       );
     });
   }
@@ -696,13 +707,21 @@ export class State {
   ): LiveEntriesWriter {
     this.#index = undefined;
     this.#skipBatchNumbers(tx); // the disk may have been full at the start
-    return new LiveEntriesWriter(tx, index, this.#own, (arrival) => {
-      if (keepsHistory) this.erasures.record(tx, arrival);
-      for (const entry of arrival.superseded) {
-        if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
-        for (const listener of this.#overwriteListeners) listener(entry);
-      }
+    return new LiveEntriesWriter(tx, index, this.#own, {
+      onOffer: (offer) => this.sweeper.onOffer(tx, offer, keepsHistory),
+      onArrival: (arrival) => {
+        this.sweeper.onArrival(tx, arrival);
+        if (keepsHistory) this.erasures.record(tx, arrival);
+        this.#onSuperseded(arrival.superseded);
+      },
     });
+  }
+
+  #onSuperseded(entries: readonly LiveEntry[]): void {
+    for (const entry of entries) {
+      if (entry.revision > this.#lastSuperseded) this.#lastSuperseded = entry.revision;
+      for (const listener of this.#overwriteListeners) listener(entry);
+    }
   }
 
   /** Call this only without unshared writes, which a former writer may have to sign again. */

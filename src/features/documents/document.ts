@@ -26,6 +26,7 @@ import {
   type EditOutcome,
   WorkerDocument,
 } from "./worker-client.ts";
+import { deleteInSlices } from "../delete-in-slices.ts";
 
 export type DocumentDeps = Pick<
   FeatureContext,
@@ -159,7 +160,7 @@ export class OpenDocument {
 
   delete(): Promise<bigint> {
     return this.#enqueue(() => {
-      return this.#deps.node.write(this.#namespace, [docDelete(this.#key)]);
+      return deleteInSlices({ ...this.#deps, namespace: this.#namespace }, docDelete(this.#key));
     });
   }
 

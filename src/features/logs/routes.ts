@@ -19,6 +19,7 @@ import { type FollowedItem, followLog, readTail } from "./follow.ts";
 import { logLimits } from "./limits.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 import { logAppendAll } from "../../crdt/log-bulk.ts";
+import { deleteInSlices } from "../delete-in-slices.ts";
 
 export { LogItemView };
 
@@ -111,8 +112,8 @@ export function logRoutes(context: ResolverContext, compactor: LogCompactor) {
       summary: "Delete a log, including items that other members append concurrently",
       response: { as: "json", schema: WriteResult },
       handle: async ({ params, signal }) => {
-        const { namespace, node } = openNamespace(context, params, "write");
-        const stamp = await node.write(namespace, [logDelete(keyParam(params))], signal);
+        const open = openNamespace(context, params, "write");
+        const stamp = await deleteInSlices(open, logDelete(keyParam(params)), signal);
         return jsonReply({ written: 1, stamp: timestampText(stamp) });
       },
     }),

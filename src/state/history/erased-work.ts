@@ -70,7 +70,7 @@ export function erasedBy(
 }
 
 /** The state of an author's work is a digest of its entries, so that a gap among them shows. */
-function workIn(entries: readonly LiveEntry[]): Work[] {
+export function workIn(entries: readonly LiveEntry[]): Work[] {
   const byAuthor = Map.groupBy(entries, (row) => bytesKey(authorOf(row)));
   return Array.from(byAuthor.values(), (rows) => {
     const author = authorOf(rows[0]!);

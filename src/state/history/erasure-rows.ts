@@ -21,8 +21,11 @@ export type Erasure = {
 
 export type TypedKey = Omit<KeyRef, "class">;
 
-/** What `encodeErasure` adds to each entry, at most. */
-export const erasedEntryOverheadBytes = writerBytes + 8 + 2 + hashBytes + 3;
+/** Returns at least the size of the entries in an erasure. */
+export function erasedBytes(entries: readonly ReadEntry[]): number {
+  const overheadBytes = writerBytes + 8 + 2 + hashBytes + 3;
+  return entries.reduce((sum, { encoded }) => sum + encoded.length + overheadBytes, 0);
+}
 
 const reserved = "\u0001";
 const nobody = new Uint8Array(authorBytes);
@@ -39,16 +42,32 @@ export function typedKeyOf(name: RegisterName): TypedKey {
   return { namespace: name.namespace, type, key: name.key.slice(end + 1) };
 }
 
-/** Returns the versions that hold an erasure. The high half of their rank tells erasures of one timestamp apart. */
-export function encodeErasure({ stamp, author = nobody, entries }: Erasure): PastEntry[] {
-  const out = new BinaryWriter().u32(entries.length);
-  for (const { writer, stamp: writtenAt, index, hash, encoded } of entries)
-    out.bytes(writer).u64(writtenAt).u16(index).bytes(hash).prefixed(encoded);
-  const bytes = out.finish();
-  const firstRank = new BinaryReader(entries[0]!.hash).u16() * 2 ** 16;
+/** Returns the versions that hold an erasure. */
+export function encodeErasure(erasure: Erasure): PastEntry[] {
+  const { entries } = erasure;
+  const bytes = encodeErasedEntries(entries, new BinaryWriter().u32(entries.length));
+  return erasureParts(erasure, bytes, new BinaryReader(entries[0]!.hash).u16(), 0);
+}
+
+export function encodeErasedEntries(
+  entries: readonly ReadEntry[],
+  out = new BinaryWriter(),
+): Uint8Array {
+  for (const { writer, stamp, index, hash, encoded } of entries)
+    out.bytes(writer).u64(stamp).u16(index).bytes(hash).prefixed(encoded);
+  return out.finish();
+}
+
+/** Cuts bytes of an erasure into versions. `id`, the high half of their rank, tells erasures of one timestamp apart. */
+export function erasureParts(
+  { stamp, author = nobody }: Omit<Erasure, "entries">,
+  bytes: Uint8Array,
+  id: number,
+  firstPart: number,
+): PastEntry[] {
   return Array.from({ length: Math.ceil(bytes.length / limits.valueBytesMax) }, (_, part) => {
     const body = bytes.subarray(part * limits.valueBytesMax, (part + 1) * limits.valueBytesMax);
-    return { author, stamp, rank: firstRank + part, predecessor: undefined, body };
+    return { author, stamp, rank: id * 2 ** 16 + firstPart + part, predecessor: undefined, body };
   });
 }
 

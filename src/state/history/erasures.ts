@@ -20,15 +20,17 @@ import { type Erased, erasedBy, type NewEntry, type Work } from "./erased-work.t
 import {
   decodeErasures,
   encodeErasure,
-  erasedEntryOverheadBytes,
+  erasedBytes,
   type Erasure,
   historyName,
   type TypedKey,
 } from "./erasure-rows.ts";
 import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
-import { hasAllMarks, type Marks, marksOf, subjectOf, withMarks } from "./marks.ts";
+import { hasAllMarks, hasMarks, type Marks, marksOf, subjectOf, withMarks } from "./marks.ts";
 import { predecessorOf } from "./predecessors.ts";
+import { slicesOf } from "../storage/slices.ts";
+import { EpochSurvey } from "./epoch-survey.ts";
 
 const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "log", "doc"]);
 
@@ -42,13 +44,17 @@ type Kept = {
   readonly stamp: bigint;
   readonly erasedAt: bigint;
   readonly versions: readonly PastEntry[];
-  readonly unseen: readonly Work[];
+  readonly unseen: readonly Pick<Work, "subject" | "state">[];
+  /** See `History.hold`. */
+  readonly waitingBytes?: number;
 };
+
+type KeyedEntry = NewEntry & { readonly keyRef: KeyRef };
 
 export class Erasures {
   readonly #store: Store;
-  readonly #history: History;
-  readonly #author: Uint8Array;
+  readonly history: History;
+  readonly author: Uint8Array;
   /** See `expectRevert`. */
   readonly #reverts = new Set<string>();
   /** The timestamp of the latest local write, which tells it from one that returns after a rollback. */
@@ -56,28 +62,28 @@ export class Erasures {
 
   constructor(store: Store, history: History, author: Uint8Array) {
     this.#store = store;
-    this.#history = history;
-    this.#author = author;
+    this.history = history;
+    this.author = author;
   }
 
   /** The latest first. */
   of(key: TypedKey): Generator<Erasure> {
-    return decodeErasures(this.#history.versionsOf(historyName(key)));
+    return decodeErasures(this.history.versionsOf(historyName(key)));
   }
 
   /** Keeps what a write is about to replace although it looks like any other change, as an import does. Throws errors of the store. */
   keep(key: TypedKey, erasure: Omit<Erasure, "author">): void {
-    this.#store.transaction((tx) => this.#keep(tx, key, { ...erasure, author: this.#author }));
+    this.#store.transaction((tx) => this.#keep(tx, key, { ...erasure, author: this.author }));
   }
 
   #keep(tx: StoreWriter, key: TypedKey, erasure: Erasure): void {
     const [{ stamp }, versions] = [erasure, this.#encode(erasure) ?? []];
-    this.#add(tx, key, { stamp, erasedAt: stamp, versions, unseen: [] });
+    this.add(tx, key, { stamp, erasedAt: stamp, versions, unseen: [] });
   }
 
   /** Announces that the write with this timestamp is an import's, and replaces work that is newer than the export. */
   expectRevert(key: TypedKey, stamp: bigint): void {
-    if (this.#history.isOn) this.#reverts.add(revertId(key, stamp));
+    if (this.history.isOn) this.#reverts.add(revertId(key, stamp));
   }
 
   /** Adds its predecessor and its marks to a new local entry. A counter's own writes carry its marks on. */
@@ -96,14 +102,28 @@ export class Erasures {
       ? entry.epoch === undefined && lifetimeOf(entry) === undefined
       : entry.epoch === at.stamp || entry.type === recordType;
     if (!canErase || !isCovered(keyRef) || isBookkeeping(namespace))
-      return this.#history.link(tx, namespace, entry, known);
+      return this.history.link(tx, namespace, entry, known);
+    if (entry.class === mergeClasses.appendOnly)
+      return hasMarks(entry) ? entry : this.#mark(tx, keyRef, entry);
     const live = known ?? [...liveEntries(tx, keyRef)];
-    const linked = this.#history.link(tx, namespace, entry, live);
+    const linked = this.history.link(tx, namespace, entry, live);
     // The predecessor of a key's first value says that it replaces nothing.
     if (isRegister && live.length === 0) return linked;
     const marks = this.#marksFor({ entry: linked, writer: at.writer, stamp: at.stamp }, live);
-    const isNeeded = this.#history.isOn || marks.some(({ size }) => size > 0);
-    return isNeeded ? withMarks(linked, marks) : linked;
+    return this.#withNeeded(linked, marks);
+  }
+
+  /** Marks the deletion of a log or document whose writer has not surveyed it beforehand. */
+  #mark(tx: StoreWriter, keyRef: KeyRef, deletion: Entry): Entry {
+    const survey = new EpochSurvey(this.author);
+    for (const slice of slicesOf(liveEntries(tx, keyRef), stateLimits.sweepSlice))
+      survey.add(slice);
+    return this.#withNeeded(deletion, survey.marks);
+  }
+
+  #withNeeded(entry: Entry, marks: readonly Marks[]): Entry {
+    const isNeeded = this.history.isOn || marks.some(({ size }) => size > 0);
+    return isNeeded ? withMarks(entry, marks) : entry;
   }
 
   /** Returns the marks of the entries that a write supersedes, and then its own. */
@@ -111,20 +131,22 @@ export class Erasures {
     const { entry, writer, stamp } = next;
     const isFieldWrite = entry.type === recordType && entry.epoch !== stamp;
     const superseded = isFieldWrite ? live.filter((row) => equals(row.writer, writer)) : live;
-    const carried = superseded
-      .filter(({ isDeletion }) => isDeletion || entry.class !== mergeClasses.appendOnly)
-      .map(({ encoded }) => marksOf(decodeEntry(encoded)));
+    const carried = superseded.map(({ encoded }) => marksOf(decodeEntry(encoded)));
     if (live.every((row) => this.#isOwn(row.writer))) return carried;
     const work = erasedBy(next, superseded, () => live)?.work ?? [];
     const others = work.filter(({ author }) => !this.#isOwn(author));
     return [...carried, new Map(others.map(({ subject, state }) => [subject, state]))];
   }
 
+  covers(keyRef: KeyRef): boolean {
+    return this.history.isOn && isCovered(keyRef);
+  }
+
   /** Call it in the transaction that applies an entry, while those that it supersedes can still be read. */
   record(tx: StoreWriter, arrival: Arrival): void {
     const { keyRef, superseded, live } = arrival;
-    if (!this.#history.isOn || !isCovered(keyRef)) return;
-    this.#prove(tx, arrival);
+    if (!this.covers(keyRef)) return;
+    this.prove(tx, arrival);
     if (keyRef.class === mergeClasses.lastWriterWins) return this.#recordRegister(tx, arrival);
     for (const loss of keyRef.type === "counter" ? newLosses(arrival) : [])
       this.#keep(tx, keyRef, { ...loss, author: arrival.writer.subarray(0, authorBytes) });
@@ -135,7 +157,7 @@ export class Erasures {
     // Of a log that is too long for the history, the unseen items may still fit.
     const own = keyRef.type === "log" ? unseen.flatMap(({ rows }) => rows) : [];
     const versions = this.#encode(erased) ?? this.#encode({ ...erased, entries: own }) ?? [];
-    this.#add(tx, keyRef, { stamp: erased.stamp, erasedAt: erased.stamp, versions, unseen });
+    this.add(tx, keyRef, { stamp: erased.stamp, erasedAt: erased.stamp, versions, unseen });
   }
 
   #recordRegister(tx: StoreWriter, arrival: Arrival): void {
@@ -144,10 +166,10 @@ export class Erasures {
     if (row === undefined) return;
     const isLocal = this.#isOwn(writer) && stamp === this.#writtenStamp;
     const mayBeUnseen = this.#isOwn(row.writer) && !isLocal && !isBookkeeping(keyRef.namespace);
-    if (!mayBeUnseen && this.#reverts.size === 0) return this.#history.record(tx, row, stamp);
+    if (!mayBeUnseen && this.#reverts.size === 0) return this.history.record(tx, row, stamp);
     const erased = mayBeUnseen ? erasedBy(arrival, superseded, live) : undefined;
     const unseen = erased ? this.#unseenIn(erased, arrival) : [];
-    this.#add(tx, keyRef, {
+    this.add(tx, keyRef, {
       stamp: row.stamp,
       erasedAt: stamp,
       versions: [versionOf(row)],
@@ -158,36 +180,40 @@ export class Erasures {
   /** Returns undefined if the history cannot keep it whole. */
   #encode(erasure: Erasure): PastEntry[] | undefined {
     const { entries } = erasure;
-    const bytes = entries.reduce(
-      (sum, { encoded }) => sum + encoded.length + erasedEntryOverheadBytes,
-      0,
-    );
-    return entries.length > 0 && this.#history.canKeep(bytes) ? encodeErasure(erasure) : undefined;
+    return entries.length > 0 && this.history.canKeep(erasedBytes(entries))
+      ? encodeErasure(erasure)
+      : undefined;
   }
 
-  #add(tx: StoreWriter, key: TypedKey, { stamp, erasedAt, versions, unseen }: Kept): void {
+  /** Holds the versions if they have unseen work, and otherwise lets them expire. */
+  add(tx: StoreWriter, key: TypedKey, kept: Kept): void {
+    const { stamp, erasedAt, versions, unseen, waitingBytes } = kept;
     const [name, replacedMs] = [historyName(key), timestampMs(erasedAt)];
     const isRevert = this.#reverts.size > 0 && this.#reverts.delete(revertId(key, erasedAt));
     if (unseen.length > 0 || isRevert) {
       // No mark ends the hold of a revert, but the next write of its register does.
-      const marks = isRevert ? [{ subject: subjectOf(this.#author), state: 0n }] : unseen;
+      const marks = isRevert ? [{ subject: subjectOf(this.author), state: 0n }] : unseen;
       const unproven = new Map(marks.map(({ subject, state }) => [subject, state]));
       const noticeMs = this.#noticeMs(name, replacedMs);
       const eraser = isRevert ? "import" : "member";
-      if (this.#history.hold(tx, { name, stamp, eraser, noticeMs, unproven }, versions)) return;
+      if (
+        this.history.hold(tx, { name, stamp, eraser, noticeMs, unproven }, versions, waitingBytes)
+      )
+        return;
     }
-    for (const version of versions) this.#history.add(tx, { name, version, replacedMs });
+    for (const version of versions) this.history.add(tx, { name, version, replacedMs });
   }
 
   #unseenIn(erased: Erased, arrival: Arrival): Work[] {
-    return erased.work.filter((work) => this.#isUnseen(work, erased, arrival));
+    return erased.work.filter((work) => this.isUnseen(work, erased, arrival.entry));
   }
 
   #isOwn(writer: Uint8Array): boolean {
-    return equals(writer.subarray(0, authorBytes), this.#author);
+    return equals(writer.subarray(0, authorBytes), this.author);
   }
 
-  #isUnseen(work: Work, erased: Erased, { entry }: Arrival): boolean {
+  /** True for work of this node, unless something proves that the eraser had seen it. */
+  isUnseen(work: Work, erased: Pick<Erased, "kind" | "stamp" | "author">, entry: Entry): boolean {
     const { author, subject, state, rows, isRepeated } = work;
     if (!this.#isOwn(author) || isRepeated) return false;
     if (erased.kind === "value") {
@@ -211,9 +237,9 @@ export class Erasures {
   }
 
   /** Ends the holds for which an entry brings the proof, or that the user has made moot by writing the same register or fields. */
-  #prove(tx: StoreWriter, arrival: Arrival): void {
-    if (!this.#history.unseen.mayHaveAny) return;
-    const holds = [...this.#history.unseen.list(historyName(arrival.keyRef))];
+  prove(tx: StoreWriter, arrival: KeyedEntry): void {
+    if (!this.history.unseen.mayHaveAny) return;
+    const holds = [...this.history.unseen.list(historyName(arrival.keyRef))];
     const marks = marksOf(arrival.entry);
     const rewritten = this.#isOwn(arrival.writer) ? this.#subjectsWritten(arrival) : [];
     for (const hold of holds) {
@@ -224,23 +250,23 @@ export class Erasures {
         const isMoot = rewritten.includes(subject) && arrival.stamp > writtenAt;
         return marks.get(subject) !== state && !isMoot;
       });
-      if (left.length === 0) this.#history.release(hold, timestampMs(arrival.stamp));
-      else this.#history.unseen.update(tx, { ...hold, unproven: new Map(left) });
+      if (left.length === 0) this.history.release(hold, timestampMs(arrival.stamp));
+      else this.history.unseen.update(tx, { ...hold, unproven: new Map(left) });
     }
   }
 
-  #subjectsWritten({ keyRef, entry, writer, stamp }: Arrival): number[] {
-    if (keyRef.class === mergeClasses.lastWriterWins) return [subjectOf(this.#author)];
+  #subjectsWritten({ keyRef, entry, writer, stamp }: KeyedEntry): number[] {
+    if (keyRef.class === mergeClasses.lastWriterWins) return [subjectOf(this.author)];
     if (keyRef.type !== recordType) return [];
     return fieldsOf({ writer, stamp, encoded: encodeEntry(entry) })
       .filter((field) => field.stamp === stamp)
-      .map(({ name }) => subjectOf(this.#author, name));
+      .map(({ name }) => subjectOf(this.author, name));
   }
 
   /** A program that overwrites a key all day loses races, and its next write makes them moot. So its notice waits. */
   #noticeMs(name: RegisterName, nowMs: number): number {
     const { withinMs, versionsRead, ownVersionsMin } = stateLimits.busyKey;
-    const own = this.#history
+    const own = this.history
       .versionsOf(name)
       .take(versionsRead)
       .filter(({ author, stamp }) => this.#isOwn(author) && timestampMs(stamp) > nowMs - withinMs);

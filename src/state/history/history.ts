@@ -99,7 +99,7 @@ export class History {
     }
     // A repair keeps the holds, but not their versions.
     for (const hold of this.unseen.list().toArray())
-      if (!this.isOn || this.#heldBy(hold).length === 0) this.release(hold);
+      if (!this.isOn || this.#heldBy(hold).next().done) this.release(hold);
     if (this.isOn === this.completeSinceMs < Infinity) return;
     this.#store.transaction(
       (tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)),
@@ -242,31 +242,50 @@ export class History {
 
   /**
    * @internal Stores versions without queueing them, so that they do not expire. All holds together may take as much again as the
-   * history. Returns false if there is no room, as for an erasure that is too large to have versions.
+   * history. Returns false if there is no room, as for an erasure that is too large to have versions. `waitingBytes` is the size
+   * of further versions from `putUnqueued`, which are queued if there is no room.
    */
-  hold(tx: StoreWriter, hold: Omit<Hold, "bytes">, versions: readonly PastEntry[]): boolean {
-    const rows = versions.map((version) => encodeRow(hold.name, version));
-    const bytes = rows.reduce((sum, { key }, at) => sum + sizeOf(key, versions[at]!), 0);
-    if (!this.unseen.add(tx, { ...hold, bytes: bytes || Infinity }, this.#limits.bytes))
+  hold(
+    tx: StoreWriter,
+    hold: Omit<Hold, "bytes">,
+    versions: readonly PastEntry[],
+    waitingBytes = 0,
+  ): boolean {
+    const { name } = hold;
+    const bytes = versions.reduce(
+      (sum, each) => sum + sizeOf(encodeRow(name, each).key, each),
+      waitingBytes,
+    );
+    if (!this.unseen.add(tx, { ...hold, bytes: bytes || Infinity }, this.#limits.bytes)) {
+      if (waitingBytes > 0) this.#enqueueHeld(tx, hold, timestampMs(hold.stamp));
       return false;
-    for (const { key, value } of rows) tx.put(key, value);
+    }
+    for (const version of versions) this.putUnqueued(tx, name, version);
     return true;
+  }
+
+  /** @internal Stores a version for a later `hold`, and returns its size. */
+  putUnqueued(tx: StoreWriter, name: RegisterName, version: PastEntry): number {
+    const { key, value } = encodeRow(name, version);
+    tx.put(key, value);
+    return sizeOf(key, version);
   }
 
   /** @internal Queues held versions, so that they expire. Throws errors of the store. */
   release(hold: Hold, replacedMs = timestampMs(hold.stamp)): void {
-    const { name } = hold;
     this.#store.transaction((tx) => {
-      if (!this.unseen.remove(tx, hold)) return;
-      for (const version of this.#heldBy(hold)) this.add(tx, { name, version, replacedMs });
+      if (this.unseen.remove(tx, hold)) this.#enqueueHeld(tx, hold, replacedMs);
     }, freeingSpace);
   }
 
-  #heldBy({ name, stamp }: Hold): PastEntry[] {
+  #enqueueHeld(tx: StoreWriter, hold: Pick<Hold, "name" | "stamp">, replacedMs: number): void {
+    for (const row of this.#heldBy(hold))
+      this.#enqueue(tx, row.key, sizeOf(row.key, decodeRow(row).version), replacedMs);
+  }
+
+  *#heldBy({ name, stamp }: Pick<Hold, "name" | "stamp">): Generator<Row> {
     const from = stampPrefix(name, stamp).finish();
-    return Array.from(this.#store.range({ from, to: prefixEnd(from) }), (row) =>
-      readVersion(this.#store, row),
-    );
+    yield* this.#store.range({ from, to: prefixEnd(from) });
   }
 
   /** @internal The size that counts for the limit. */
@@ -338,7 +357,10 @@ export class History {
     tx.put(key, value);
     if (version.lifetimeMs !== undefined)
       tx.put(lifetimeKey(key), new BinaryWriter().u48(version.lifetimeMs).finish());
-    const bytes = sizeOf(key, version);
+    this.#enqueue(tx, key, sizeOf(key, version), replacedMs);
+  }
+
+  #enqueue(tx: StoreWriter, key: Uint8Array, bytes: number, replacedMs: number): void {
     tx.put(queueKey(this.#next), new BinaryWriter().u32(bytes).u48(replacedMs).bytes(key).finish());
     this.#next += bytes;
     // a little more than needed, so that few writes pay for it

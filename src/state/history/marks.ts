@@ -41,6 +41,10 @@ export function marksOf(entry: Entry): Marks {
   return content === undefined ? noMarks : decodeMarks(content);
 }
 
+export function hasMarks(entry: Entry): boolean {
+  return unknownField(entry, field) !== undefined;
+}
+
 /** True if an entry names all that it knowingly replaces. Earlier releases write no marks, and the oldest ones make room. */
 export function hasAllMarks(entry: Entry): boolean {
   const content = unknownField(entry, field);

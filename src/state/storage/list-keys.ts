@@ -1,6 +1,5 @@
-/** Lists keys with live entries, and the writers of a key. */
+/** Lists keys with live entries. */
 import { compareBytes, concatBytes, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
-import { writerBytes } from "../../core/ids.ts";
 import type { StoreReader } from "../../core/ports.ts";
 import { mergeClasses, type MergeClass } from "../format/entry.ts";
 import { BatchLogReader } from "./batch-log.ts";
@@ -51,24 +50,6 @@ export function* liveTypes(
   yield* decodeKeys(distinctKeys(store, base("items"), { prefix: "" }));
   if (entryClass !== mergeClasses.appendOnly) return;
   yield* decodeKeys(distinctKeys(store, base("checkpoints"), { prefix: "" }));
-}
-
-/** Yields the writers that have live entries of a key, which is not of class `lastWriterWins`. */
-export function* writersOf(
-  store: StoreReader,
-  keyRef: KeyRef,
-  rows: "items" | "checkpoints",
-): Generator<Uint8Array> {
-  const prefix = entryKeyPrefix(keyRef, rows);
-  const to = prefixEnd(prefix);
-  let from = prefix;
-  for (;;) {
-    const [row] = [...store.range({ from, to, limit: 1 })];
-    if (row === undefined) return;
-    const end = prefix.length + writerBytes;
-    yield row.key.slice(prefix.length, end);
-    from = prefixEnd(row.key.subarray(0, end));
-  }
 }
 
 /** Returns the prefix of the store keys of a type. */

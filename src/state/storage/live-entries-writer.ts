@@ -39,6 +39,12 @@ export type Arrival = WriterStamp & {
   readonly live: () => Iterable<LiveEntry>;
 };
 
+export type ArrivalListener = {
+  /** Called before an entry with an epoch is compared with the live ones. */
+  onOffer(offer: Omit<Arrival, "superseded">): void;
+  onArrival(arrival: Arrival): void;
+};
+
 /** The bundle that is being applied, with the entries of it that live so far. */
 type BundleProgress = {
   readonly batchNumber: number;
@@ -57,16 +63,16 @@ export class LiveEntriesWriter {
   readonly #valueIndex: ValueIndexWriter;
   readonly #batches: BatchLogWriter;
   readonly #horizon: bigint;
-  readonly #onArrival: (arrival: Arrival) => void;
+  readonly #listener: ArrivalListener;
 
   /** For `own` see `BatchLogWriter`. */
   constructor(
     tx: StoreWriter,
     index: RangeIndexWriter,
     own: LocalWriter,
-    onArrival: (arrival: Arrival) => void,
+    listener: ArrivalListener,
   ) {
-    this.#onArrival = onArrival;
+    this.#listener = listener;
     this.#tx = tx;
     this.#index = index;
     this.#values = new ValueCounter(tx);
@@ -99,12 +105,26 @@ export class LiveEntriesWriter {
 
   /** Removes a live entry that nothing supersedes. */
   withdraw(entry: EntryMetadata, batchNumber: number, isDeletion: boolean): void {
+    this.#drop(entry, batchNumber, isDeletion);
+    this.#valueIndex.onChanged(entry.keyRef, isDeletion ? 0 : -1);
+  }
+
+  /** @internal Removes entries that a later epoch has hidden. Call `onSwept` after the last of a key. */
+  removeHidden(entries: readonly LiveEntry[]): void {
+    for (const entry of entries) this.#drop(entry, entry.batchNumber, entry.isDeletion);
+  }
+
+  /** @internal */
+  onSwept(keyRef: KeyRef): void {
+    this.#valueIndex.onChanged(keyRef, -1);
+  }
+
+  #drop(entry: EntryMetadata, batchNumber: number, isDeletion: boolean): void {
     const { keyRef, stamp, hash, index } = entry;
     this.#index.remove(shardOf(keyRef.namespace), { ts: descendingTimestamp(stamp), id: hash });
     if (isDeletion) this.#tx.remove(deletionKey(stamp, { batchNumber, index }));
     else this.#values.add(keyRef.namespace, -1);
     this.#tx.remove(entryKey(entry));
-    this.#valueIndex.onChanged(keyRef, isDeletion ? 0 : -1);
     this.#batches.markDead(batchNumber, index, isDeletion);
   }
 
@@ -138,14 +158,16 @@ export class LiveEntriesWriter {
     const metadata = { keyRef, writer, range: entry.range, stamp, index, hash };
     const key = entryKey(metadata);
     const isSettled = isSiblingItem(entry, incoming.lastApplied) && this.#tx.get(key) === undefined;
+    const live = (): Iterable<LiveEntry> => entriesDuring(this.#tx, keyRef, incoming);
+    if (!isSettled && entry.epoch !== undefined)
+      this.#listener.onOffer({ keyRef, entry, writer, stamp, live });
     const overwritten = isSettled
       ? []
       : entriesSupersededBy(this.#tx, keyRef, { key, entry, writer, stamp, hash }, incoming);
     if (overwritten === undefined) return false;
     // A deletion from before the horizon is collected already, unless its value is still here.
     if (isCollected && stamp < this.#horizon && !anyBody(overwritten)) return false;
-    const live = (): Iterable<LiveEntry> => entriesDuring(this.#tx, keyRef, incoming);
-    this.#onArrival({ keyRef, entry, writer, stamp, superseded: overwritten, live });
+    this.#listener.onArrival({ keyRef, entry, writer, stamp, superseded: overwritten, live });
     for (const row of overwritten) this.#remove(row, incoming);
     const locator = { batchNumber, index };
     if (!isDeletion) this.#values.add(namespace, 1);

@@ -2,7 +2,7 @@
  * The live entries of each key, and which of them a new one supersedes. live-entries-writer.ts applies new ones.
  *
  * A log can have very many live entries, so a new entry is not compared with all of them. All live entries of a key are
- * in its newest epoch. In classes `perWriter` and `appendOnly`, an entry can only supersede entries of its own writer. No live
+ * in its newest epoch; sweep-rows.ts hides older ones until they are removed. In classes `perWriter` and `appendOnly`, an entry can only supersede entries of its own writer. No live
  * checkpoint of a writer contains another, so sorting them by end also sorts them by start: to find the one that contains
  * a timestamp, it is enough to check the first that ends at or after it.
  */
@@ -24,6 +24,7 @@ import {
   prefixEnd,
   typePrefix,
 } from "./tables.ts";
+import { firstVisible, hidingEpoch, writersOf } from "./sweep-rows.ts";
 
 /** A bundle whose entries are being applied; it is not in the store yet. */
 type IncomingBundle = {
@@ -319,7 +320,7 @@ function* comparableLogEntries(
   }
 }
 
-/** Selects entries of a key by writer, and those of a writer by timestamp (checkpoints by the end of their range). */
+/** Selects entries of a key by writer. Those of a writer can be reversed, and selected by timestamp (checkpoints by the end of their range). */
 export type EntryFilter = {
   readonly rows: "items" | "checkpoints";
   readonly writer?: Uint8Array | undefined;
@@ -329,7 +330,47 @@ export type EntryFilter = {
   readonly limit?: number;
 };
 
-function* filteredEntries(
+function filteredEntries(
+  store: StoreReader,
+  keyRef: KeyRef,
+  source: EntrySource,
+  filter: EntryFilter,
+): Generator<LiveEntry> {
+  const epoch = keyRef.class === mergeClasses.appendOnly ? hidingEpoch(store, keyRef) : undefined;
+  return epoch === undefined
+    ? entriesInRows(store, keyRef, source, filter)
+    : visibleEntries(store, keyRef, source, filter, epoch);
+}
+
+/** Leaves out the entries before an epoch, which wait for their sweep. */
+function* visibleEntries(
+  store: StoreReader,
+  keyRef: KeyRef,
+  source: EntrySource,
+  { limit = Infinity, ...filter }: EntryFilter,
+  epoch: bigint,
+): Generator<LiveEntry> {
+  let left = limit;
+  for (const writer of filter.writer ? [filter.writer] : writersOf(store, keyRef, filter.rows)) {
+    const first =
+      hidingEpoch(store, keyRef) === undefined ? 0n : firstVisible(store, keyRef, writer);
+    if (first === undefined) continue;
+    const from = (filter.from ?? 0n) > first ? filter.from! : first;
+    for (const row of entriesInRows(store, keyRef, source, { ...filter, writer, from })) {
+      if ((decodeEntry(row.encoded).epoch ?? 0n) < epoch) continue;
+      yield row;
+      if (--left === 0) return;
+    }
+  }
+}
+
+/** @internal Yields the entries of a log or document, including hidden ones. */
+export function* storedEntries(store: StoreReader, keyRef: KeyRef): Generator<LiveEntry> {
+  for (const rows of ["items", "checkpoints"] as const)
+    yield* entriesInRows(store, keyRef, new EntrySource(store), { rows });
+}
+
+function* entriesInRows(
   store: StoreReader,
   keyRef: KeyRef,
   source: EntrySource,

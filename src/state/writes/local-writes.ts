@@ -138,6 +138,7 @@ export class LocalWrites {
     this.#early = new EarlySends(deps);
     this.#published = new PublishQueue(deps);
     this.#puts = new PutStream({ ...deps, publish: (batch) => this.#published.add(batch) });
+    deps.state.sweeper.start({ clock: deps.clock, onError: deps.onCommitResult });
   }
 
   /**
@@ -178,6 +179,7 @@ export class LocalWrites {
   stop(): void {
     this.#stopped = true;
     this.#puts.stop();
+    this.#deps.state.sweeper.stop();
     this.#published.flush();
     this.#early.release();
     this.#cancelFlush?.();

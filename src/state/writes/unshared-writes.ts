@@ -50,6 +50,8 @@ type UnsharedWritesDeps = {
   /** @internal Runs in the transaction after which no write is signed again. */
   readonly onShared: (tx: StoreWriter) => void;
   readonly seal: () => void;
+  /** @internal A sweep knows its epoch only by its timestamp, which may move. */
+  readonly finishSweeps: () => void;
   readonly signer: () => Signer;
   readonly openWriter: (tx: StoreWriter) => LiveEntriesWriter;
   /** Called with the keys of entries that were signed again. */
@@ -118,6 +120,7 @@ export class UnsharedWrites {
     const starts = readStarts(store);
     const moves = movesFor(starts, clock.last, correction);
     if (moves.length === 0) return moves;
+    this.#deps.finishSweeps();
     const last = moved(clock.last, moves);
     const keys = store.transaction((tx) => {
       putStarts(

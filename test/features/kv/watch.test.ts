@@ -287,7 +287,7 @@ describe("watch", () => {
       .stream("GET /v1/watch/{ns}", { ns, query: { cursor: "0" } })
       [Symbol.asyncIterator]();
     expect((await events.next()).value).toMatchObject({ key: "k" });
-    const failure = vi.spyOn(fixture.context.state, "changesAfter").mockImplementation(() => {
+    const failure = vi.spyOn(fixture.context.state, "feedPage").mockImplementation(() => {
       throw new Error("the store is gone");
     });
     await put("k", 2);

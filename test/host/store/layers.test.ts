@@ -1,5 +1,5 @@
 /** Compares the layers with a sorted map, while writes, rollbacks and checkpoints happen between the rows of open ranges. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { bytesKey, keyBytes } from "../../../src/core/codec.ts";
 import type { Row } from "../../../src/core/ports.ts";
 import type { PageRow } from "../../../src/host/store/database.ts";
@@ -8,6 +8,7 @@ import { Layers } from "../../../src/host/store/layers.ts";
 import { Memtable } from "../../../src/host/store/memtable.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
 import { bySuite } from "../../support/suite.ts";
+import { largeRowBytes } from "../../../src/host/store/recent-rows.ts";
 
 type Rows = Map<string, string>;
 
@@ -76,14 +77,15 @@ const names = ["\0", "\x01", "\xff"].flatMap((table) =>
 function runSchedule(seed: number): number {
   const random = seededRandom(seed);
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random.float() * list.length)]!;
-  const valueAt = (step: number): string => pick(["", `${step}`, `${step}`, `L${step}`]);
+  const valueAt = (step: number): string =>
+    pick(["", `${step}`, `${step}`, `L${step}`.padEnd(largeRowBytes)]);
   const storedShare = random.float();
   let model: Rows = new Map(
     names.filter(() => random.float() < storedShare).map((name) => [name, valueAt(0)]),
   );
   let committed = new Map(model);
   const { database, layers } = layersOver(model);
-  // Few bounds, so that ranges repeat and meet the cache of short pages.
+  // Few bounds, so that ranges repeat and meet what was read ahead.
   const bounds = ["", "\xff\xff\xff", pick(names), pick(names), pick(names)];
   const readers: Reader[] = [];
   let compared = 0;
@@ -132,7 +134,7 @@ function runSchedule(seed: number): number {
     expect(value && bytesKey(value), `seed ${seed}, step ${step}`).toBe(model.get(name));
   };
   const rollBack = (): void => {
-    layers.memtables[0]!.rollBack();
+    layers.rollBack();
     model = new Map(committed);
   };
   const rotate = (): void => {
@@ -174,6 +176,19 @@ test.for([
   const { database, layers } = layersOver(numbered(rows));
   Array.from(layers.range(range));
   expect(database.pages).toEqual(pages);
+});
+
+test.for(["get", "remove", "range"] as const)("keys in order take few queries for %s", (how) => {
+  const { database, layers } = layersOver(numbered(1_000));
+  const queries = [vi.spyOn(database, "page"), vi.spyOn(database, "valueBytes")];
+  for (const [name] of numbered(1_000)) {
+    const key = keyBytes(name);
+    if (how === "range")
+      expect([...layers.range({ from: key, to: keyBytes(`${name}\0`) })]).toHaveLength(1);
+    else layers[how](key);
+  }
+  expect(database.pages.length).toBeGreaterThan(0);
+  expect(queries.flatMap(({ mock }) => mock.calls as unknown[]).length).toBeLessThan(20);
 });
 
 test("a range counts the tombstones that it steps over", () => {

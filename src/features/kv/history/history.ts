@@ -1,4 +1,5 @@
 /** The versions of registers, and the writes that bring earlier ones back. */
+import { compareBytes } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { peerIdOf } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
