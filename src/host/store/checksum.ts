@@ -1,7 +1,7 @@
 /** Checksums of rows, and what a scan of a whole store finds with them. */
 import { crc32 } from "node:zlib";
 
-const checksumBytes = 4;
+export const checksumBytes = 4;
 
 /** Returns the value with a checksum of the row at its end. */
 export function addChecksum(key: Uint8Array, value: Uint8Array): Buffer {

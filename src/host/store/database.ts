@@ -9,7 +9,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { BinaryReader, BinaryWriter, bytesKey, plainBytes } from "../../core/codec.ts";
 import type { StoreWriter } from "../../core/ports.ts";
 import { openDatabase } from "../sqlite.ts";
-import { addChecksum, removeChecksum } from "./checksum.ts";
+import { addChecksum, checksumBytes, removeChecksum } from "./checksum.ts";
 import type { Change } from "./memtable.ts";
 import { damageError, storeError } from "./store-errors.ts";
 
@@ -52,6 +52,12 @@ const pageQuery = (ahead: "ASC" | "DESC", behind: "ASC" | "DESC"): string =>
 const lengthDigits = 5;
 const noBytes = Buffer.alloc(0);
 
+/** A statement costs as much as several rows, so small ones are written in groups. */
+const groupRows = 32;
+const putRows = (count: number): string =>
+  `INSERT INTO rows VALUES ${Array.from({ length: count }, () => "(?, ?)").join()}
+    ON CONFLICT DO UPDATE SET value = excluded.value WHERE value NOT NULL`;
+
 const queries = {
   get: "SELECT coalesce(value, (SELECT value FROM large WHERE key = rows.key), x'') AS bytes FROM rows WHERE key = ?",
   valueBytes:
@@ -62,7 +68,10 @@ const queries = {
   descending: pageQuery("DESC", "ASC"),
   unchecked: `SELECT ${joinedRows} AS bytes
     FROM (SELECT key, ifnull(value, x'') AS value FROM rows WHERE key >= ? AND key < ? ORDER BY key LIMIT ? + 0)`,
-  insert: "INSERT OR IGNORE INTO rows VALUES (?, ?)",
+  // These three leave a row alone if it has a large value, so that the others need no second statement.
+  putUnlessLarge: putRows(1),
+  putGroup: putRows(groupRows),
+  removeSmall: "DELETE FROM rows WHERE key = ? AND value NOT NULL",
   update: "UPDATE rows SET value = ? WHERE key = ?",
   remove: "DELETE FROM rows WHERE key = ?",
   insertLarge: "INSERT INTO large VALUES (?, ?)",
@@ -223,7 +232,7 @@ export class Database {
   checkpoint(generation: number, changes: Iterable<Change>): number {
     this.#transact(() => {
       if (this.generation >= generation) return;
-      for (const change of changes) this.#write(change);
+      this.#writeAll(changes);
       this.#setGeneration(generation);
     });
     return this.generation;
@@ -266,14 +275,35 @@ export class Database {
     this.#write({ key: generationKey, value: new BinaryWriter().u48(generation).finish() });
   }
 
+  #writeAll(changes: Iterable<Change>): void {
+    const group: Change[] = [];
+    for (const change of changes) {
+      const { key, value } = change;
+      const isSmall =
+        value !== null && key.length + value.length + checksumBytes <= smallRowBytesMax;
+      group.push(change);
+      if (!isSmall) for (const each of group.splice(0)) this.#write(each);
+      else if (group.length === groupRows) this.#writeGroup(group.splice(0));
+    }
+    for (const change of group) this.#write(change);
+  }
+
+  #writeGroup(group: readonly Change[]): void {
+    const bound: Uint8Array[] = [];
+    for (const { key, value } of group) bound.push(key, addChecksum(key, value!));
+    const replacesLarge = this.#statement("putGroup").run(...bound).changes < groupRows;
+    if (replacesLarge) for (const change of group) this.#write(change);
+  }
+
   #write({ key, value }: Change): void {
     if (value === null) {
+      if (this.#statement("removeSmall").run(key).changes > 0) return;
       if (this.#statement("remove").run(key).changes > 0) this.#statement("removeLarge").run(key);
       return;
     }
     const stored = addChecksum(key, value);
     const small = key.length + stored.length <= smallRowBytesMax ? stored : null;
-    if (this.#statement("insert").run(key, small).changes === 0) {
+    if (this.#statement("putUnlessLarge").run(key, small).changes === 0) {
       this.#statement("update").run(small, key);
       this.#statement("removeLarge").run(key);
     }

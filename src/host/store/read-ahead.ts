@@ -17,7 +17,7 @@ type Stretch = {
   isReadToEnd: boolean;
 };
 
-const stretchRows = { growth: 4, max: 128 };
+const stretchRows = { growth: 4, max: 128, backwards: 16 };
 /** A read continues a stretch only if few others were read since, which is unlikely for random keys. */
 const interleavedMax = 8;
 /** Rows and stretches together. */
@@ -60,19 +60,35 @@ export class ReadAhead {
       return row && (row.value?.length ?? this.#database.valueBytes(key));
     }
     const bytes = this.#database.valueBytes(key);
-    if (bytes !== undefined && bytes < largeRowBytes)
+    if (bytes === undefined) this.#read(name, `${name}\0`, 1); // Its neighbours are often in the same gap.
+    else if (bytes < largeRowBytes)
       this.#keep(name, `${name}\0`, [{ name, key: keyBytes(name), value: undefined }]);
     return bytes;
   }
 
   readonly page: PageReader = ({ from, to, reverse }, limit) => {
-    const isShort = limit < stretchRows.max;
-    if (reverse || !isShort)
+    if (limit >= stretchRows.max)
       return this.#database.page(keyBytes(from), keyBytes(to), reverse, limit);
+    if (reverse) return this.#pageBackwards(from, to, limit);
     const known = this.#stretchAt(from);
     const rows = known && rowsIn(known, from, to, limit);
     return rows ?? rowsIn(this.#read(from, to, limit), from, to, limit)!;
   };
+
+  #pageBackwards(from: string, to: string, limit: number): PageRow[] {
+    const known = this.#stretches[partitionPoint(this.#stretches, (each) => each.from < to) - 1];
+    const found =
+      known !== undefined && to <= known.to ? rowsBefore(known, from, to, limit) : undefined;
+    if (found !== undefined) return found;
+    const count = Math.max(limit, stretchRows.backwards);
+    const rows = this.#database.page(keyBytes(from), keyBytes(to), true, count).toReversed();
+    return rowsBefore(
+      this.#keep(rows.length < count ? from : rows[0]!.name, to, rows),
+      from,
+      to,
+      limit,
+    )!;
+  }
 
   /** Returns the stretch that has a name, or reads one if the name continues a stretch that was read to its end. */
   #stretchAt(name: string): Stretch | undefined {
@@ -80,7 +96,7 @@ export class ReadAhead {
     if (last === undefined || name < last.to) return last;
     const continues =
       last.isReadToEnd && last.from[0] === name[0] && this.#serial - last.serial <= interleavedMax;
-    const limit = Math.min(stretchRows.growth * last.rows.length, stretchRows.max);
+    const limit = Math.min(stretchRows.growth * Math.max(1, last.rows.length), stretchRows.max);
     return continues ? this.#read(name, `${name}\0`, limit) : undefined;
   }
 
@@ -117,6 +133,18 @@ function rowsIn(stretch: Stretch, from: string, to: string, limit: number): Page
   const first = indexIn(stretch, from);
   const rows = stretch.rows.slice(first, first + limit).filter(({ name }) => name < to);
   return rows.length === limit || to <= stretch.to ? rows : undefined;
+}
+
+/** As `rowsIn`, from the end of the range. */
+function rowsBefore(
+  stretch: Stretch,
+  from: string,
+  to: string,
+  limit: number,
+): PageRow[] | undefined {
+  const end = partitionPoint(stretch.rows, ({ name }) => name < to);
+  const rows = stretch.rows.slice(Math.max(0, end - limit), end).filter(({ name }) => name >= from);
+  return rows.length === limit || from >= stretch.from ? rows.toReversed() : undefined;
 }
 
 /** Returns the index of the first row at or after a name, and notes if that is in the last quarter. */
