@@ -86,7 +86,7 @@ export type ResolvedWrites = {
   readonly entries: readonly Entry[];
   /** Errors of refused writes, by index in the batch. */
   readonly refused: ReadonlyMap<number, CoterieError>;
-  /** @internal The live entries of the registers and records whose writes have read them. */
+  /** @internal The live entries of the registers, multi-values and records whose writes have read them. */
   readonly read: ReadonlyMap<Entry, readonly LiveEntry[]>;
 };
 
@@ -152,7 +152,7 @@ function makeEntry(
 ): Entry | undefined {
   const keyRef = keyRefOf(namespace, write);
   // Writes of the other types need only the first of what may be very many entries.
-  const readsAll = write.class === mergeClasses.lastWriterWins || write.type === recordType;
+  const readsAll = write.class <= mergeClasses.multiValue || write.type === recordType;
   let all: readonly LiveEntry[] | undefined;
   const live: KeyEntries = {
     [Symbol.iterator]: () =>
