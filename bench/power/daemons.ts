@@ -1,5 +1,5 @@
 /**
- * Three daemons under `--faults all`. Each seed ends with a power failure of all nodes right after a
+ * Three daemons under `--faults all`. One then loses its power during puts with `--copies`, and in the end all do right after a
  * `sync`. The member that confirmed then starts alone, so that no other can make up for its losses.
  */
 import { spawnSync } from "node:child_process";
@@ -22,8 +22,10 @@ import { checkAll, underLoad, Workload } from "../../testnet/model/workload.ts";
 import { nodeDir } from "../../testnet/record/testnet.ts";
 import { createTestnet } from "../measurement.ts";
 import { Confirmed, contentOf, coterie } from "./confirmed.ts";
+import { CopiedPuts } from "./copied-puts.ts";
 
 const nodes = 3;
+const interruptedRuns = 3;
 
 export type SeedOptions = { readonly seed: number; readonly forMs: number };
 export type SeedResult = {
@@ -47,6 +49,7 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
   const { seed } = options;
   const witness = (seed + 1) % nodes;
   const confirmed = new Confirmed(testnet, seed % nodes, witness);
+  const copied = new CopiedPuts(testnet, seed % nodes);
   // The last put goes to the third node, since it would flush the journal of the witness.
   const onThird = ["--data-dir", nodeDir(testnet.dir, (seed + 2) % nodes)];
   const lastValue = contentOf("last", "put");
@@ -62,6 +65,10 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
     const injected = await injectFaults(testnet, options).finally(() => over.abort());
     await testnet.run("heal", "--all");
     await adding;
+    for (let left = interruptedRuns; left > 0; left--) {
+      const cut = (node: number) => cutPower(testnet, ["kill", String(node), "--power"]);
+      injected.push(await copied.interrupt(cut));
+    }
     if (!options.flushes) await restartWithoutFsync(testnet);
     await confirmed.addOne();
     await coterie("kv", "put", "last", lastValue, ...onThird);
@@ -70,6 +77,7 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
   const counts = {
     "acknowledged writes": tally(loads).acknowledged,
     "confirmed syncs": confirmed.names.length,
+    "confirmed puts with copies": copied.confirmed,
     "power failures": failures.length,
     "files that lost unflushed data": failures.flat().length,
   };
@@ -90,6 +98,7 @@ async function test(testnet: TemporaryTestnet, options: DaemonOptions): Promise<
     );
     problems.push(...(await checkAll(loads, live)).map(findingText));
     problems.push(...(await confirmed.missingOn(live.node.index)));
+    problems.push(...(await copied.problemsOn(live.node.index)));
   }
   const last = await coterie("kv", "get", "last", ...onThird).catch(String);
   if (last.trim() !== lastValue) problems.push("the last acknowledged put is lost");
