@@ -23,7 +23,7 @@ export class PublishQueue {
     this.#waiting.push(batch);
     if (!isDelivered) return this.flush();
     const nowMs = clock.monotonicMs();
-    const isRun = nowMs - this.#deliveredMs <= stateLimits.putGapMs;
+    const isRun = nowMs - this.#deliveredMs < stateLimits.openBatchMs;
     this.#deliveredMs = nowMs;
     if (isRun) this.#cancelWait ??= clock.after(stateLimits.openBatchMs, () => this.flush());
     else this.flush();
