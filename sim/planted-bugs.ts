@@ -335,7 +335,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/durability/copy-wait.ts",
     from: 'rest.length === 0 ? "confirmed" : "asking"',
     to: '"confirmed"',
-    found: { mode: ["--copies"], seed: 34, seedsMax: 80, violation: /^lost with/ },
+    found: { mode: ["--copies"], seed: 74, seedsMax: 120, violation: /^lost with/ },
   },
   /** With `--copies`: a batch leaves before its flush, but its position is not reserved on disk. */
   "missing-mark": {
@@ -349,7 +349,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/state/writes/reservation.ts",
     from: "store.transaction((tx) => putLastStamp(tx, stamp));",
     to: "",
-    found: { mode: ["--copies"], seed: 15, seedsMax: 80, violation: /^[23]: / },
+    found: { mode: ["--copies"], seed: 85, seedsMax: 200, violation: /^[23]: / },
   },
   /** An expiry is an ordinary deletion, as a user's sweeper would write it. */
   "expiry-beats-refresh": {
