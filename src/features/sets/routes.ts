@@ -19,6 +19,8 @@ import {
 } from "../../crdt/set.ts";
 import { setLimits } from "./limits.ts";
 import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
+import { createYielder } from "../../core/concurrency.ts";
+import type { DeferredWrite } from "../../state/write.ts";
 
 export const SetElementView = Type.Object(
   {
@@ -81,14 +83,16 @@ export function setRoutes(context: ResolverContext) {
       body: { as: "json", schema: SetChange },
       response: { as: "json", schema: WriteResult },
       handle: async ({ params, body, signal }) => {
-        const { namespace, node, state } = openNamespace(context, params, "write");
+        const { namespace, node, state, clock } = openNamespace(context, params, "write");
         const name = keyParam(params);
         const { add = [], remove = [] } = body.value;
         for (const element of [...add, ...remove]) checkElement(name, element);
-        const writes = [
-          ...add.map((element) => setAdd(state, namespace, name, element)),
-          ...remove.map((element) => setRemove(state, namespace, name, element)),
-        ];
+        const writes: DeferredWrite[] = [];
+        const breathe = createYielder(clock);
+        for (const [at, element] of [...add, ...remove].entries()) {
+          writes.push((at < add.length ? setAdd : setRemove)(state, namespace, name, element));
+          await breathe(); // Each has read its element.
+        }
         if (writes.length === 0) throw new CoterieError("BAD_REQUEST", "nothing to add or remove");
         const stamp = await node.write(namespace, writes, signal);
         return jsonReply({ written: writes.length, stamp: timestampText(stamp) });

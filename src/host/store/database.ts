@@ -36,12 +36,12 @@ const joinedRows =
   "CAST(group_concat(concat(10000 + length(key), 10000 + length(value), key, value), '') AS BLOB)";
 /**
  * Many rows in one blob, each after its lengths in decimal, since Node takes longer to allocate a blob than SQLite to find it.
- * A large value is left out. If its key is not in both tables, the row gets a value that is too short for a checksum.
+ * A large value is left out, but not a small one beside a long key. If its key is not in both tables, the row gets a value that is too short for a checksum.
  * With a bare parameter as the limit, SQLite would compile the query again for each call.
  */
 const rowsFromKey = (direction: "ASC" | "DESC", limit: string): string => `
   SELECT ${joinedRows}
-  FROM (SELECT key, coalesce(value, (SELECT x'' FROM large WHERE key = rows.key), x'00') AS value FROM rows
+  FROM (SELECT key, coalesce(value, (SELECT iif(length(value) BETWEEN 1 AND ${smallRowBytesMax}, value, x'') FROM large WHERE key = rows.key), x'00') AS value FROM rows
     WHERE key ${direction === "ASC" ? ">=" : "<"} ? ORDER BY key ${direction} LIMIT ${limit})`;
 /**
  * The rows on both sides of a key: those of a page and one more, and two in the other direction. The key is bound twice, since Node 22.19
