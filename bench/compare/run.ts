@@ -7,7 +7,7 @@ import { withOwnLoopback } from "../own-loopback.ts";
 import { number } from "../speed/report.ts";
 import { type Comparison, type Measure, printRow, type Row } from "./comparison.ts";
 import { encryptedBackup } from "./encryption.ts";
-import { file } from "./file.ts";
+import { file, getTree } from "./file.ts";
 import { folders } from "./folders.ts";
 import { idle, spread, testnet } from "./groups.ts";
 import { growth } from "./growth.ts";
@@ -34,6 +34,7 @@ const { values, positionals } = parseFlags({
 const byDefault = [writes, copies, spread, file, status, idle, testnet, ...folders];
 const all = [
   ...byDefault,
+  getTree,
   slowFlushes,
   ...growth,
   largeStore("keys", 100_000),

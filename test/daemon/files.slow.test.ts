@@ -89,6 +89,10 @@ function copyAt(name: Name, what: string, path: string): Promise<unknown> {
   return resultOf(at(name).client.stream("POST /v1/files/{what}/get", { what, query: { path } }));
 }
 
+function pinAt(name: Name, what: string): Promise<unknown> {
+  return resultOf(at(name).client.stream("PUT /v1/files/{what}/pin", { what }));
+}
+
 test("a file and a folder come out on another node as they went in, and have the copies they want", async () => {
   const file = plant("large", 1, 5 * MiB);
   const tree = join(folder, "tree");
@@ -152,32 +156,32 @@ test("why something cannot be had is told: nobody has it, or the only one that h
   expect(hashOf(join(folder, "lonely.got"))).toBe(hashOf(join(folder, "lonely")));
 });
 
-test("over the quota nothing comes, and the refusal has its code", async () => {
+test("over the quota nothing is stored, and the refusal has its code", async () => {
   const root = await share("one", plant("wide", 4, 6 * MiB), 1);
   await held("three", "wide", 1);
   const { liveBytes, cachedBytes } = await at("three").client.request("GET /v1/blocks"); // what is cached gives way
   const quota = Math.ceil((liveBytes - cachedBytes) / MiB) + 2;
   await configure(at("three"), "files.quota", `${quota}MiB`);
-  const error = await copyAt("three", "wide", join(folder, "wide.got")).catch(toCoterieError);
+  const error = await pinAt("three", "wide").catch(toCoterieError);
   expect(error).toMatchObject({ code: "FILES_QUOTA" });
   // a stream of bytes has no words for it, so its status tells
   const car = at("three").client.streamBytes("GET /v1/files/{what}/car", { what: root });
   await expect(Array.fromAsync(car)).rejects.toMatchObject({ code: "FILES_QUOTA" });
   const { code, err } = await run("three", "share", "add", plant("more", 6, 4 * MiB));
   expect([code, err]).toEqual([1, expect.stringContaining("the quota for files is full: ")]);
+  await copyAt("three", "wide", join(folder, "wide.got")); // Its output needs no quota.
   await configure(at("three"), "files.quota", "1GiB");
-  await copyAt("three", "wide", join(folder, "wide.got"));
   expect(hashOf(join(folder, "wide.got"))).toBe(hashOf(join(folder, "wide")));
 });
 
-test("a receiver that is killed in the middle, twice, goes on where it was", async () => {
+test("a pin whose node is killed in the middle, twice, goes on where it was", async () => {
   await share("one", plant("long", 7, 20 * MiB), 1);
   await held("four", "long", 1);
   const { liveBytes: others } = await at("four").client.request("GET /v1/blocks");
   let before = 0;
   for (const part of [5 * MiB, 10 * MiB]) {
     await configure(at("four"), "files.downloadRate", "10MiB");
-    const getting = copyAt("four", "long", join(folder, "long.got")).catch(toCoterieError);
+    const getting = pinAt("four", "long").catch(toCoterieError);
     await until("a part is there", async () => {
       return (await at("four").client.request("GET /v1/blocks")).liveBytes > others + part;
     });
@@ -190,7 +194,9 @@ test("a receiver that is killed in the middle, twice, goes on where it was", asy
   }
   await configure(at("four"), "files.downloadRate", "0");
   await connected(at("one"), at("four"));
+  await pinAt("four", "long");
   await copyAt("four", "long", join(folder, "long.got"));
+  await at("four").client.request("DELETE /v1/files/{what}/pin", { what: "long" });
   expect(hashOf(join(folder, "long.got"))).toBe(hashOf(join(folder, "long")));
   const { counters } = await at("four").client.request("GET /v1/status");
   // under load, some blocks are requested from a second member as well
@@ -264,7 +270,7 @@ describe("on a small disk", () => {
     disk.fill(76 * MiB); // of which files leave 64 MiB to the state
     const out = join(temporaryFolder(), "heavy");
     const error = await resultOf(
-      daemon.client.stream("POST /v1/files/{what}/get", { what: root, query: { path: out } }),
+      daemon.client.stream("PUT /v1/files/{what}/pin", { what: root }),
     ).catch(toCoterieError);
     expect(error).toMatchObject({ code: "STORE_FULL" });
     expect((await daemon.client.request("GET /v1/blocks")).diskBytes).toBeGreaterThan(2 * MiB);
@@ -274,6 +280,7 @@ describe("on a small disk", () => {
       ...valueBody({ kind: "text", bytes: Buffer.from("here") }),
     });
     disk.free();
+    await resultOf(daemon.client.stream("PUT /v1/files/{what}/pin", { what: root }));
     await resultOf(
       daemon.client.stream("POST /v1/files/{what}/get", { what: root, query: { path: out } }),
     );

@@ -1,4 +1,5 @@
-import { resolve } from "node:path";
+import { readdirSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import type { Option } from "commander";
 import { authorNames, replacePeerIds, withMemberNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
@@ -10,9 +11,11 @@ import { choiceOption } from "../../cli/options.ts";
 import { writeChunksToFile } from "../../cli/output-file.ts";
 import { showProgress } from "../../cli/stream-progress.ts";
 import type { Column } from "../../cli/table.ts";
-import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { CoterieError, exitCodes, quotePath } from "../../core/errors.ts";
+import { unlessFailing } from "../../host/files.ts";
 import type { LinkAction } from "../user-tree.ts";
 import { pinNotes, removalNotes, unpinNotes } from "./confirmations.ts";
+import { isPartialName } from "./download/partial-name.ts";
 import { leftOutNotes } from "./left-out.ts";
 import { pinColumns, pinText } from "./pins/pin-text.ts";
 import type { AddedShare, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
@@ -225,10 +228,24 @@ async function get(call: CommandContext, what: string, options: GetOptions): Pro
   const path = resolve(output ?? defaultOutput(what));
   const query = { path, links, replace, ...(partial && { partial }) };
   const progress = client.stream("POST /v1/files/{what}/get", { what, query });
-  const got = await showProgress(call, progress);
+  const interrupted = (): void => {
+    notePartial(call, path);
+    process.kill(process.pid, "SIGINT"); // This time, it ends the process.
+  };
+  process.once("SIGINT", interrupted);
+  const got = await showProgress(call, progress).finally(() => process.off("SIGINT", interrupted));
   await (out.json ? out.printJson(got) : out.printLine(escapeText(got.path)));
   for (const each of got.missing ?? []) out.noteUnlessJson(`missing: ${each}`);
   return got.missing === undefined ? exitCodes.ok : exitCodes.partial;
+}
+
+/** Names the hidden directory that an interrupted download leaves, since it may be large. */
+function notePartial({ out }: CommandContext, target: string): void {
+  const names = unlessFailing(() => readdirSync(dirname(target))) ?? [];
+  for (const name of names.filter((each) => isPartialName(target, each))) {
+    const path = quotePath(join(dirname(target), name));
+    out.noteUnlessJson(`repeat the command to continue; to give up, delete ${path}`);
+  }
 }
 
 /** Another member chose the name of the share. */

@@ -14,14 +14,17 @@ import { addPath, fileBytesUnder } from "./dag/add.ts";
 import { type AllocationCandidates, presentMembers } from "./copies/allocation.ts";
 import type { Announcer } from "./copies/announcer.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
+import { isOnlyCached } from "./blocks/block-index.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
-import { isCid, parseRootCid } from "./blocks/cid.ts";
+import { isCid, isLeaf, parseRootCid } from "./blocks/cid.ts";
 import { readCar, writeCar } from "./dag/car.ts";
 import { isUnavailable, OfflineDag } from "./dag/dag.ts";
 import { diagnose } from "./diagnose.ts";
 import type { DropProof } from "./copies/drop-copy.ts";
 import { earlierVersionsOf, isReadable, withEarlierVersion } from "./copies/earlier-versions.ts";
-import { checkPathFree, extract } from "./dag/extract.ts";
+import { checkPathFree, extract, type ExtractOptions } from "./dag/extract.ts";
+import { getDirectly } from "./download/direct-get.ts";
+import { SameFiles } from "./download/same-files.ts";
 import { type HeldVersions, isRetained } from "./copies/held-versions.ts";
 import { addLeftOut, type LeftOutPaths } from "./left-out.ts";
 import { fileLimits } from "./limits.ts";
@@ -44,6 +47,7 @@ import type {
   ShareView,
   VerifyResult,
 } from "./schemas.ts";
+import type { ShareCatalog } from "./share-catalog.ts";
 import { ShareCleanup } from "./copies/share-cleanup.ts";
 import type { Replacement, ShareProtection } from "./share-protection.ts";
 import { checkShareName, type ShareRecord, type ShareState } from "./shares.ts";
@@ -54,6 +58,7 @@ export type FilesDeps = {
   readonly blocks: BlockStore;
   readonly hasher: Hasher;
   readonly shares: ShareState;
+  readonly catalog: Pick<ShareCatalog, "isWanted">;
   readonly held: HeldVersions;
   readonly local: LocalCopies;
   readonly proof: DropProof;
@@ -158,37 +163,35 @@ export class Files {
       const { protection } = this.#deps;
       // A mode in the blocks would change the CID, so one private file closes the whole copy.
       let isPrivate = false;
+      const sameFiles = new SameFiles();
       const checkReplaced = () =>
-        protection.checkUnchanged(nameOrCid, path, inner, () => void (isPrivate = true));
+        protection.checkUnchanged(nameOrCid, path, inner, {
+          onPrivate: () => void (isPrivate = true),
+          onFile: (cid, file) => sameFiles.add(cid, file),
+        });
       await (replace ? checkReplaced() : checkPathFree(path)); // before a long download
-      const failed = new AbortController();
       const root = this.resolve(nameOrCid);
       isPrivate ||= await this.#hasPrivateFiles(nameOrCid, root.toString());
-      const { read, whole } = this.#online.openEarly(root, {
-        signal: AbortSignal.any([inner, failed.signal]),
-        bytes: this.#sizeOf(nameOrCid),
-      });
       const missing: string[] = [];
       const checkMissing = (paths: string[], cause: CoterieError): void => {
         if (!partial) throw missingFilesError(paths, cause);
         for (const each of paths) missing.push(each);
       };
+      const options: ExtractOptions = {
+        signal: inner,
+        random: this.#deps.random,
+        outsideLinks: links,
+        isPrivate,
+        checkReplaced: replace ? checkReplaced : undefined,
+        checkMissing,
+        onWritten: (bytes) => void (progress.bytes += bytes),
+      };
+      const bytes = this.#sizeOf(nameOrCid);
       try {
-        await extract(read, root, path, {
-          signal: inner,
-          random: this.#deps.random,
-          outsideLinks: links,
-          isPrivate,
-          checkReplaced: replace ? checkReplaced : undefined,
-          checkMissing,
-          whole,
-          onWritten: (bytes) => void (progress.bytes += bytes),
-        });
+        if (this.#needsBlockStore(root, bytes)) await this.#getStored(root, bytes, path, options);
+        else await getDirectly(this.#deps, root, path, { ...options, sameFiles });
       } catch (error) {
         throw withEarlierVersion(this.#deps, nameOrCid, error);
-      } finally {
-        failed.abort();
-        await Promise.allSettled([whole]);
       }
       if (missing.length > 0) return { root: root.toString(), path, missing };
       if (!isCid(nameOrCid)) protection.setKnown(nameOrCid, root.toString());
@@ -483,6 +486,35 @@ export class Files {
       this.#deps.announcer.onShared(cid);
       return { ...record, name, owner: candidates.self };
     });
+  }
+
+  /** True if this node has a copy or is about to fetch one, which must not be downloaded twice, or if the DAG is small. */
+  #needsBlockStore(root: CID, bytes = Infinity): boolean {
+    const { blocks, catalog } = this.#deps;
+    if (isLeaf(root) || bytes < fileLimits.directGetBytesMin) return true;
+    const row = blocks.root(root);
+    if (row !== undefined && (row.complete || !isOnlyCached(row))) return true;
+    const cid = root.toString();
+    const isFollowed = ({ name, follows }: PinView): boolean =>
+      follows && name !== null && this.#deps.shares.get(name).some((share) => share.root === cid);
+    return this.#online.isCompleting(root) || catalog.isWanted(cid) || this.pins().some(isFollowed);
+  }
+
+  async #getStored(
+    root: CID,
+    bytes: number | undefined,
+    path: string,
+    options: ExtractOptions,
+  ): Promise<void> {
+    const failed = new AbortController();
+    const signal = AbortSignal.any([options.signal, failed.signal]);
+    const { read, whole } = this.#online.openEarly(root, { signal, bytes });
+    try {
+      await extract(read, root, path, { ...options, whole });
+    } finally {
+      failed.abort();
+      await Promise.allSettled([whole]);
+    }
   }
 
   /** Concurrent shares of a name are fetched by their CIDs, so those are looked up too. */

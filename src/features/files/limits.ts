@@ -51,6 +51,13 @@ export const fileLimits = {
   readAheadBlocks: 4,
   extractAheadBlocks: 12,
   extractFlushPaths: 512,
+  /** A smaller share goes through the block store even where no copy is kept: a second transfer would cost more than a second write. */
+  directGetBytesMin: 1 * MiB,
+  /** Leaves that a `get` past the block store requests in one transfer, and local files that it remembers as sources. */
+  downloadBatchLeaves: 16_384,
+  sameFilesMax: 262_144,
+  /** That `get` writes larger files past the page cache. Smaller ones are better left to the system, which writes many at once. */
+  uncachedFileBytesMin: 32 * MiB,
   /** Files, folders and links written by one `get`. */
   extractEntriesMax: 4_000_000,
   pathBytesMax: 4_096,

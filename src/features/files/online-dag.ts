@@ -37,10 +37,17 @@ type FailedFetch = { readonly error: unknown; readonly damagedBlocks: number };
 export class OnlineDag {
   readonly #deps: OnlineDagDeps;
   readonly #offline: OfflineDag;
+  /** A root appears once for each call that completes it. */
+  readonly #completing: CID[] = [];
 
   constructor(deps: OnlineDagDeps) {
     this.#deps = deps;
     this.#offline = new OfflineDag(deps.blocks);
+  }
+
+  /** True while `open` fetches the DAG into the block store. */
+  isCompleting(root: CID): boolean {
+    return this.#completing.some((each) => each.equals(root));
   }
 
   /** Resolves when all blocks are on this node, and returns a reader that also repairs blocks found damaged later. */
@@ -57,7 +64,9 @@ export class OnlineDag {
       // a cached DAG may have been evicted meanwhile
       if (blocks.root(root)?.complete !== true) {
         const wasCached = row?.reasons.includes("cached") === true;
+        this.#completing.push(root);
         await this.#complete(root, isNeeded, options).finally(() => {
+          this.#completing.splice(this.#completing.indexOf(root), 1);
           // Reading a damaged copy must not keep its space after its removal.
           if (isNeeded && !wasCached) blocks.release(root, "cached");
         });

@@ -89,6 +89,15 @@ export class ShareCatalog {
     return allocationOf(self, share, [...share.holders, self], this.members) === "drop";
   }
 
+  /** True if this node should fetch a copy, going by the members' reports. */
+  isWanted(root: string): boolean {
+    const { self } = this.#deps.candidates;
+    const share = this.get(root);
+    return (
+      share !== undefined && allocationOf(self, share, share.holders, this.members) === "fetch"
+    );
+  }
+
   /** The current versions of these names. */
   named(names: readonly string[]): CatalogEntry[] {
     return names.flatMap((name) => this.#byName.get(name) ?? []).map(({ root }) => this.get(root)!);

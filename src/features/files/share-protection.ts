@@ -9,7 +9,7 @@ import { CoterieError, toCoterieError, quotePath } from "../../core/errors.ts";
 import { normalizeName } from "../../core/names.ts";
 import type { Hasher, Log, PeerId, Store } from "../../core/ports.ts";
 import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
-import { rootOfPath } from "./dag/add.ts";
+import { type PathObserver, rootOfPath } from "./dag/add.ts";
 import { checkPathFree } from "./dag/extract.ts";
 import { fileLimits } from "./limits.ts";
 import type { Share } from "./schemas.ts";
@@ -74,11 +74,11 @@ export class ShareProtection {
     name: string,
     path: string,
     signal: AbortSignal,
-    onPrivate: () => void,
+    observer: PathObserver,
   ): Promise<void> {
     const facts = await lstat(path).catch(() => undefined); // checkPathFree reports the problem
     if (facts === undefined || facts.isSymbolicLink()) return checkPathFree(path);
-    const root = await rootOfPath(path, this.#deps.hasher, signal, onPrivate);
+    const root = await rootOfPath(path, this.#deps.hasher, signal, observer);
     if (this.#known(name).includes(root)) return;
     throw new CoterieError("BAD_FILE", `${quotePath(path)} has changes that are not shared`, {
       hint: "write the share to another path with -o, and merge the two",

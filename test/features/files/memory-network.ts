@@ -124,21 +124,21 @@ export class Network {
   /** Copies from the first holder that is alive. */
   fetcherOf(self: string): DagFetcher {
     return {
-      fetch: async (root, { only, holders, signal, onProgress }) => {
+      fetch: async (root, { only, links, into, holders, signal, onProgress }) => {
         const source = holders.find(
           (peer) => peer !== self && this.members.get(peer)?.status === "alive",
         );
         if (source === undefined)
           throw new CoterieError("UNREACHABLE", "no member was found that has it");
         const from = this.members.get(source)!.blocks;
-        const to = this.members.get(self)!.blocks;
+        const to = into ?? this.members.get(self)!.blocks;
         const read = async (cid: CID) => {
           const block = await from.get(cid);
           if (block === undefined) throw new CoterieError("NOT_FOUND", "no member has a block");
           return block;
         };
         let bytes = 0;
-        for await (const block of walkDag(read, root, signal)) {
+        for await (const block of walkDag(read, root, signal, () => links === undefined)) {
           if (only !== undefined && !only.some((cid) => cid.equals(block.cid))) continue;
           await to.putMany([block]);
           bytes += block.bytes.length;

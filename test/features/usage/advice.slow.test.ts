@@ -150,7 +150,7 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
     for (const name of ["pinned", "cached"]) await ann("share add --copies 1..1", file(name));
     await untilBobPrints("share ls", "cached");
     await shell(
-      `coterie share add --copies 1..1 ${file("own")}; coterie share pin pinned --follow; coterie share get cached -o ${folder}/got`,
+      `coterie share add --copies 1..1 ${file("own")}; coterie share pin pinned --follow; coterie share export cached ${folder}/got`,
     );
     await pollBytes("shares/replicas").toBeGreaterThan(3 * MiB);
     await ann("share add --replace --copies 1..2", join(folder, "replicated"));

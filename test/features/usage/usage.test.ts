@@ -146,7 +146,7 @@ slowTest("the total of a mix is that of du", async ({ skip }) => {
     await run("ann", "share add --copies 1..1", plant(at(name), 4 * MiB));
   await untilPrints("bob", "share ls", /cached[^]*pinned/);
   await run("bob", "share pin pinned");
-  await run("bob", "share get cached -o", at("download"));
+  await run("bob", "share export cached", at("download"));
   await untilOver("bob", "shares/replicas", 4 * MiB);
 
   await run("bob", "lend --to bob --unsandboxed bob --when always");

@@ -6,6 +6,7 @@
 import { constants } from "node:fs";
 import { type FileHandle, lstat, open, opendir, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
+import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
 import { decodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
@@ -40,10 +41,14 @@ export type AddPathOptions = TreeOptions & {
   readonly onLeftOut?: (path: string, why: Withheld) => void;
   /** Called for each file or folder that only its owner may use. */
   readonly onPrivate?: () => void;
+  /** Called for each file once it is read. */
+  readonly onFile?: (cid: CID, path: string) => void;
   readonly signal: AbortSignal;
   /** Called with the number of bytes read since the last call. */
   onRead(bytes: number): void;
 };
+
+export type PathObserver = Pick<AddPathOptions, "onFile" | "onPrivate">;
 
 export type AddedPath = BuiltNode & { readonly name: string; readonly kind: "file" | "folder" };
 
@@ -69,13 +74,13 @@ export async function rootOfPath(
   path: string,
   hasher: Hasher,
   signal: AbortSignal,
-  onPrivate: () => void,
+  observer: PathObserver,
 ): Promise<string> {
   const options = {
     links: "keep",
     includeIgnored: true,
     signal,
-    onPrivate,
+    ...observer,
     onRead: () => undefined,
   } as const;
   return (await addPath(new BlockWriter(discardingBlocks, hasher), path, options)).cid.toString();
@@ -161,7 +166,9 @@ class PathImporter {
     try {
       // without O_NONBLOCK, opening a named pipe would wait forever
       file = await open(path, flags | constants.O_NONBLOCK);
-      return await this.#content(path, file);
+      const built = await this.#content(path, file);
+      this.#options.onFile?.(built.cid, path);
+      return built;
     } catch (error) {
       throw pathError("add", path, error, "BAD_FILE");
     } finally {

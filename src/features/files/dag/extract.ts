@@ -1,6 +1,5 @@
 /**
- * Writes a DAG to a path as a file or folder. It is written to a temporary path beside the target, flushed, and renamed. Files
- * are flushed some hundred at a time, since the first flush takes the others through the journal of the file system.
+ * Writes a DAG to a path as a file or folder. It is written to a temporary path beside the target, flushed, and renamed.
  *
  * A DAG can come from anyone. No name in it can lead out of the folder: everything is created new under a folder created here,
  * and symbolic links come last and, by default, only if they stay inside. Sizes are limited by the free disk space and the
@@ -27,12 +26,15 @@ import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { Random } from "../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
 import { linkStaysInside } from "./add.ts";
+import { isLeaf } from "../blocks/cid.ts";
 import { isUnavailable } from "./dag.ts";
+import { Flushes, SpaceBudget } from "./disk-writes.ts";
 import { fileLimits } from "../limits.ts";
 import type { OutsideLinks } from "../schemas.ts";
 import {
   badDag,
   type FileNode,
+  type FolderEntry,
   type ReadBlock,
   readFileBatches,
   readFolder,
@@ -70,80 +72,133 @@ export type ExtractOptions = {
   onWritten(bytes: number): void;
 };
 
+export type FileToFill = {
+  readonly cid: CID;
+  /** Undefined for a file that is a single leaf, which has the mode 0o666. */
+  readonly node: FileNode | undefined;
+  readonly path: string;
+  readonly mode: number;
+  /** Gets the error that keeps the file from being written. Unless it throws, the file is left out. */
+  readonly skip: (error: unknown) => void;
+};
+
+/** Creates the folders and files of an extraction in its place, and reads their leaves itself. */
+export interface FileFiller {
+  makeFolder(path: string, mode: number, entries: () => AsyncIterable<FolderEntry>): Promise<void>;
+  /** Resolves when another may be added. */
+  addFile(file: FileToFill): Promise<void>;
+  endFolder(path: string): Promise<void>;
+  /** Resolves when each file is written or skipped. */
+  finish(): Promise<void>;
+  /** Leaves only the complete files, and flushes them. */
+  removeIncomplete(): Promise<void>;
+}
+
+type ExtractorOptions = ExtractOptions & { readonly filler?: FileFiller };
+
 /** The folder of the path must exist. Rejects with `BAD_FILE` for the path, `BAD_DAG`, or `STORE_FULL`, and then leaves nothing behind. */
 export async function extract(read: ReadBlock, root: CID, path: string, options: ExtractOptions) {
   const target = resolve(path);
-  const { checkReplaced } = options;
-  if (checkReplaced === undefined) await checkPathFree(target);
-  const parent = dirname(target);
+  if (options.checkReplaced === undefined) await checkPathFree(target);
   const suffix = toHex(options.random.bytes(6));
-  const temporary = join(parent, `.${basename(target).slice(0, 64)}.${suffix}.tmp`);
+  const temporary = join(dirname(target), `.${basename(target).slice(0, 64)}.${suffix}.tmp`);
   try {
-    const writer = new Extractor(read, options, freeBytesOn(await statfs(parent)));
-    const node = await readNode(read, root, options.signal);
-    if (node.kind === "symlink") throw badDag(root, "it is only a symbolic link");
-    const modeMax = options.isPrivate ? 0o700 : 0o777;
-    if (node.kind === "file") {
-      await writer.file(node, temporary, modeMax);
-    } else {
-      await writer.folder(node, temporary, 0, modeMax);
-      await writer.links();
-    }
-    writer.checkMissing(temporary);
-    await writer.settle();
-    await options.whole;
-    if (checkReplaced !== undefined) {
-      await checkReplaced();
-      await replacePath(temporary, target);
-    } else if (node.kind === "file") {
-      await renameIntoPlace(temporary, target);
-    } else {
-      await rename(temporary, target);
-    }
-    await syncFolder(parent);
+    await extractThrough(read, root, { temporary, target }, options);
   } catch (error) {
     await rm(temporary, { recursive: true, force: true });
     throw pathError("write", target, error, "BAD_FILE");
   }
 }
 
+/** As `extract`, with a temporary path on the target's disk, which the caller chooses and cleans up. */
+export async function extractThrough(
+  read: ReadBlock,
+  root: CID,
+  { temporary, target }: { readonly temporary: string; readonly target: string },
+  options: ExtractorOptions,
+): Promise<void> {
+  const { checkReplaced, filler } = options;
+  const parent = dirname(target);
+  const writer = new Extractor(read, options, freeBytesOn(await statfs(parent)));
+  const node = await readNode(read, root, options.signal);
+  if (node.kind === "symlink") throw badDag(root, "it is only a symbolic link");
+  const modeMax = options.isPrivate ? 0o700 : 0o777;
+  if (node.kind !== "file") {
+    await writer.folder(node, temporary, 0, modeMax);
+  } else if (filler === undefined) {
+    await writer.file(node, temporary, modeMax);
+  } else {
+    const mode = modeOf(node) & modeMax;
+    await filler.addFile({ cid: root, node, path: temporary, mode, skip: rethrow });
+  }
+  await filler?.finish();
+  writer.checkMissing(temporary);
+  await filler?.removeIncomplete();
+  await writer.links();
+  await writer.flushes.settle();
+  await options.whole;
+  if (checkReplaced !== undefined) {
+    await checkReplaced();
+    await replacePath(temporary, target);
+  } else if (node.kind === "file") {
+    await renameIntoPlace(temporary, target);
+  } else {
+    await rename(temporary, target);
+  }
+  await syncFolder(parent);
+}
+
+function rethrow(error: unknown): never {
+  throw error;
+}
+
+function modeOf(node: FileNode | undefined): number {
+  return (node?.mode ?? 0) & constants.S_IXUSR ? 0o777 : 0o666;
+}
+
 class Extractor {
+  readonly flushes = new Flushes();
   readonly #read: ReadBlock;
-  readonly #options: ExtractOptions;
+  readonly #options: ExtractorOptions;
   readonly #files = new PQueue({ concurrency: fileLimits.filesAtOnce });
-  readonly #unsynced: (() => Promise<void>)[] = [];
   readonly #links: { readonly path: string; readonly target: string }[] = [];
   /** The paths that were left out, each with its error. */
   readonly #missing = new Map<string, CoterieError>();
-  #bytesLeft: number;
+  readonly #space: SpaceBudget;
   #entriesLeft: number = fileLimits.extractEntriesMax;
 
-  constructor(read: ReadBlock, options: ExtractOptions, bytesMax: number) {
+  constructor(read: ReadBlock, options: ExtractorOptions, bytesMax: number) {
     this.#read = read;
     this.#options = options;
-    this.#bytesLeft = bytesMax;
+    this.#space = new SpaceBudget(bytesMax);
   }
 
   async folder(node: UnixfsNode, path: string, depth: number, mode = 0o777): Promise<void> {
     if (depth >= fileLimits.dagDepthMax / 2) throw tooDeep(fileLimits.dagDepthMax / 2);
-    const { signal } = this.#options;
-    await mkdir(path, mode);
+    const { filler, signal } = this.#options;
+    const entries = (): AsyncIterable<FolderEntry> =>
+      readFolder(this.#read, node, signal, this.#skipping(path));
+    await (filler?.makeFolder(path, mode, entries) ?? mkdir(path, mode));
     const files: Promise<void>[] = [];
     try {
-      for await (const { cid, name } of readFolder(
-        this.#read,
-        node,
-        signal,
-        this.#skipping(path),
-      )) {
+      for await (const { cid, name } of entries()) {
         const inner = join(path, checkedName(cid, name));
         if (--this.#entriesLeft < 0) {
           throw badDag(cid, `it has more than ${fileLimits.extractEntriesMax} entries`);
         }
-        const child = await readNode(this.#read, cid, signal).catch(this.#skipping(inner));
+        const skip = this.#skipping(inner);
+        const fill = (file?: FileNode): Promise<void> | undefined =>
+          filler?.addFile({ cid, node: file, path: inner, mode: modeOf(file), skip });
+        if (filler !== undefined && isLeaf(cid)) {
+          await fill();
+          continue;
+        }
+        const child = await readNode(this.#read, cid, signal).catch(skip);
         if (child === undefined) continue;
         if (child.kind === "symlink") {
           this.#link(cid, child.target, inner, depth);
+        } else if (child.kind === "file" && filler !== undefined) {
+          await fill(child);
         } else if (child.kind === "file") {
           const file = this.#files.add(() => this.#fileOrNothing(child, inner));
           file.catch(() => undefined); // awaited below
@@ -162,22 +217,17 @@ class Extractor {
       await Promise.allSettled(files);
     }
     await Promise.all(files);
-    await this.#flushLater(() => syncFolder(path));
+    await (filler?.endFolder(path) ?? this.flushes.add(() => syncFolder(path)));
   }
 
   async file(node: FileNode, path: string, modeMax = 0o777): Promise<void> {
     const { owner, restoresMetadata } = this.#options;
-    this.#bytesLeft -= node.size;
-    if (this.#bytesLeft < 0) {
-      throw new CoterieError("STORE_FULL", `the disk has too little free space for ${path}`, {
-        hint: "free disk space, or choose a path on another disk with -o",
-      });
-    }
+    this.#space.take(node.size, path);
     const { O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW } = constants;
     const file = await open(
       path,
       O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW,
-      (restoresMetadata || (node.mode ?? 0) & constants.S_IXUSR ? 0o777 : 0o666) & modeMax,
+      (restoresMetadata ? 0o777 : modeOf(node)) & modeMax,
     );
     try {
       await this.#writeContent(node, file);
@@ -190,7 +240,7 @@ class Extractor {
     } finally {
       await file.close();
     }
-    await this.#flushLater(() => syncFile(path));
+    await this.flushes.add(() => syncFile(path));
   }
 
   checkMissing(top: string): void {
@@ -205,13 +255,8 @@ class Extractor {
       await symlink(target, path).catch((error: unknown) => {
         throw errnoOf(error) === "EPERM" ? linksRefused(path) : error;
       });
-      await this.#flushLater(() => syncFolder(dirname(path)));
+      await this.flushes.add(() => syncFolder(dirname(path)));
     }
-  }
-
-  /** Flushes what was written. */
-  async settle(): Promise<void> {
-    await Promise.all(this.#unsynced.splice(0).map((flush) => flush()));
   }
 
   /**
@@ -252,11 +297,6 @@ class Extractor {
       if (this.#options.checkMissing === undefined || !isUnavailable(error)) throw error;
       this.#missing.set(path, error);
     };
-  }
-
-  async #flushLater(flush: () => Promise<void>): Promise<void> {
-    this.#unsynced.push(flush);
-    if (this.#unsynced.length >= fileLimits.extractFlushPaths) await this.settle();
   }
 
   #link(cid: CID, bytes: Uint8Array, path: string, depth: number): void {

@@ -274,13 +274,13 @@ export async function* readFileBatches(
   const from = Math.min(range.offset ?? 0, file.size);
   const to = Math.min(file.size, from + (range.length ?? file.size));
   const waiting: FilePiece[] = [];
-  const pieces = filePieces(read, file, signal, from, to);
+  const parts = fileLayout(read, file, signal, from, to);
   try {
     for (let isDone = false; ;) {
       while (!isDone && waiting.length < range.aheadMax) {
-        const next = await pieces.next();
+        const next = await parts.next();
         if (next.done) isDone = true;
-        else waiting.push(next.value);
+        else waiting.push(readPiece(read, next.value, signal));
       }
       if (waiting.length === 0) return;
       const batch = await takeArrived(waiting, range.batchMax);
@@ -301,13 +301,9 @@ export async function leavesIn(
   { offset = 0, length = file.size }: FileRange,
 ): Promise<CID[]> {
   const leaves: CID[] = [];
-  const note: ReadBlock = (cid) => {
-    if (cid.code !== blockCodecs.raw) return read(cid, signal);
-    leaves.push(cid);
-    return new Promise(() => undefined); // nobody waits for the piece
-  };
-  const pieces = filePieces(note, file, signal, offset, offset + length);
-  while (leaves.length < fileLimits.blockWantsQueuedMax && !(await pieces.next()).done);
+  for await (const part of fileLayout(read, file, signal, offset, offset + length)) {
+    if ("cid" in part && leaves.push(part.cid) >= fileLimits.blockWantsQueuedMax) break;
+  }
   return leaves;
 }
 
@@ -341,18 +337,29 @@ function releaseLeaf(bytes: Uint8Array): void {
     buffer.transfer(0);
 }
 
-/** The pieces that overlap `[from, to)`, each with its offset in the file. */
-async function* filePieces(
+function readPiece(read: ReadBlock, part: PlacedPart, signal: AbortSignal): FilePiece {
+  const { at } = part;
+  if ("data" in part) return { piece: Promise.resolve(part.data), at, isLeaf: false };
+  const piece = read(part.cid, signal).then((bytes) => checkedSize(part, bytes.length, bytes));
+  piece.catch(() => undefined); // awaited in order by readFile
+  return { piece, at, isLeaf: true };
+}
+
+/** A leaf, or the content of an inner block, with its offset in the file. */
+type PlacedPart = (FilePart | { readonly data: Uint8Array }) & { readonly at: number };
+
+/** Yields the parts of a file that overlap `[from, to)`, without reading its leaves. */
+export async function* fileLayout(
   read: ReadBlock,
   file: FileNode,
   signal: AbortSignal,
-  from: number,
-  to: number,
-): AsyncGenerator<FilePiece> {
+  from = 0,
+  to = file.size,
+): AsyncGenerator<PlacedPart> {
   const stack: { readonly parts: readonly FilePart[]; next: number; at: number }[] = [];
-  const open = function* (node: FileNode, at: number): Generator<FilePiece> {
+  const open = function* (node: FileNode, at: number): Generator<PlacedPart> {
     if (node.data.length > 0 && at < to && at + node.data.length > from) {
-      yield { piece: Promise.resolve(node.data), at, isLeaf: false };
+      yield { data: node.data, at };
     }
     stack.push({ parts: node.parts, next: 0, at: at + node.data.length });
     if (stack.length > fileLimits.fileDepthMax) throw tooDeep(fileLimits.fileDepthMax);
@@ -368,9 +375,7 @@ async function* filePieces(
     top.at += part.size;
     if (at + part.size <= from || at >= to || part.size === 0) continue;
     if (part.cid.code === blockCodecs.raw) {
-      const piece = read(part.cid, signal).then((bytes) => checkedSize(part, bytes.length, bytes));
-      piece.catch(() => undefined); // awaited in order by readFile
-      yield { piece, at, isLeaf: true };
+      yield { ...part, at };
     } else {
       const node = await readNode(read, part.cid, signal);
       if (node.kind !== "file")

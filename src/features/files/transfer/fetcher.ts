@@ -55,6 +55,8 @@ export type FetchOptions = {
   readonly skipsUnavailable?: boolean;
   /** @internal A wrong block counts as damage on the peer's disk, and the peer stays a source of the other blocks. */
   readonly forgivesWrongBlocks?: boolean;
+  /** @internal Takes the blocks in place of the store. */
+  readonly into?: Blocks;
   /** @internal Fetches all other blocks before it fails for one that no peer has. */
   readonly failsLast?: boolean;
 };
@@ -107,12 +109,14 @@ export class Fetcher {
    * `BAD_BLOCK`, `TOO_LARGE` or `UNSUPPORTED_TYPE` for an invalid DAG.
    */
   async fetch(roots: CID | readonly CID[], options: FetchOptions): Promise<FetchReport> {
-    const { blocks, clock } = this.#deps;
+    const { clock } = this.#deps;
+    const blocks = options.into ?? this.#deps.blocks;
     const refusals: Promise<unknown>[] = [];
     const onRefused = (peer: PeerId, cid: CID): void => {
       if (refusals.length < refusalsMax) refusals.push(this.#askAgain(peer, cid, options.signal));
     };
-    const run = new FetchRun([roots].flat(), options, { ...this.#deps, onRefused }, this.#channels);
+    const deps = { ...this.#deps, blocks, onRefused };
+    const run = new FetchRun([roots].flat(), options, deps, this.#channels);
     try {
       await run.untilOver();
     } finally {

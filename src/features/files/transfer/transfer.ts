@@ -29,6 +29,10 @@ export interface DagFetcher {
     options: {
       /** Fetches just these blocks of the DAG. */
       readonly only?: readonly CID[];
+      /** Follows just these links. */
+      readonly links?: LinkSelector;
+      /** Takes the blocks in place of the block store. */
+      readonly into?: Blocks;
       /** Members that report a copy; they are asked first. */
       readonly holders: readonly PeerId[];
       readonly signal: AbortSignal;
@@ -102,7 +106,8 @@ export function startTransfers(deps: TransfersDeps): Transfers {
   const fetcher = new Fetcher(fetcherDeps);
   const server = new BlockServer({ ...deps, rateLimiter: upload });
   const prober = new Fetcher({ ...fetcherDeps, blocks: discardingBlocks });
-  const fetch: DagFetcher["fetch"] = async (root, { only, holders, signal, onProgress }) => {
+  const fetch: DagFetcher["fetch"] = async (root, options) => {
+    const { only, links = only && (() => []), into, holders, signal, onProgress } = options;
     const done = new AbortController();
     const sources = holders.filter((peer) => peer !== net.self);
     const moreSources = findSources(root, deps, AbortSignal.any([signal, done.signal]));
@@ -114,14 +119,15 @@ export function startTransfers(deps: TransfersDeps): Transfers {
         failsLast: true,
         signal,
         onProgress,
-        ...(only && { links: () => [] }),
+        ...(links && { links }),
+        ...(into && { into }),
       })
       .finally(() => done.abort());
   };
   const fetchWhole = oneFetchPerRoot(fetch);
   return {
     fetcher: {
-      fetch: (root, options) => (options.only ? fetch : fetchWhole)(root, options),
+      fetch: (root, options) => (options.only || options.links ? fetch : fetchWhole)(root, options),
       probe: (root, peer, signal) =>
         probePeer(prober, root, {
           ...transportFor(root, deps),
