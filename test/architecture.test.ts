@@ -101,6 +101,7 @@ const belowFeatures = [
     "put-lifetime",
     "refused-routes",
     "reporting",
+    "retried-start",
     "user-tree",
   ].map((name) => `src/features/${name}.ts`),
   ...state,

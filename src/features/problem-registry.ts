@@ -17,7 +17,8 @@ const exportAndPurge =
   "Save the copy with `coterie export`, then delete it with `coterie namespace purge`. `coterie status` shows the arguments.";
 const raiseKeeperQuota =
   "make sure that the disk has room, and run `coterie config set keeper.quota SIZE`, then `coterie config reload`.";
-const repairFile = "Repair or remove the file that the message names, then restart the daemon.";
+const repairFile =
+  "Repair or remove the file that the message names. The daemon then loads it without a restart.";
 
 export const problemRegistry = {
   CLOCK_WRONG: {
@@ -526,7 +527,7 @@ export const problemRegistry = {
   SERVICE_UNAVAILABLE: {
     severity: "warning",
     meaning: "A saved service, a forward or the gateway could not be started.",
-    fix: "Free the port that the message names, or repair the file and restart the daemon.",
+    fix: "Free the port that the message names, or repair the file.",
   },
   SERVICE_UNHEALTHY: {
     severity: "warning",
@@ -537,7 +538,7 @@ export const problemRegistry = {
   SHARES_UNAVAILABLE: {
     severity: "error",
     meaning: "The daemon could not open its storage for shared files.",
-    fix: "Remove the cause that the message names, then restart the daemon.",
+    fix: "Remove the cause that the message names. Shares then start without a restart.",
   },
   SHARE_AWAITS_REPAIR: {
     severity: "warning",
@@ -569,7 +570,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning:
       "This node cannot fetch the update of a followed pin, or the content of a restored one, or cannot read `pins.json`.",
-    fix: "Start a member that has it, raise `files.quota` if that is full, or unpin it. Repair or delete an invalid file, and restart.",
+    fix: "Start a member that has it, raise `files.quota` if that is full, or unpin it. Repair or delete an invalid file.",
   },
   SHARE_UNREACHABLE: {
     severity: "error",
@@ -621,7 +622,7 @@ export const problemRegistry = {
   TOKENS_UNREADABLE: {
     severity: "warning",
     meaning: "The tokens of web applications cannot be read.",
-    fix: "Repair or remove `tokens.json` in the data directory, then restart the daemon.",
+    fix: "Repair or remove `tokens.json` in the data directory.",
   },
   UNTRUSTED_CAN_READ: {
     severity: "warning",

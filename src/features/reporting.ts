@@ -4,6 +4,8 @@ import { plural } from "../cli/format.ts";
 import type { DoctorCheckResult, RunningFeature } from "./feature.ts";
 import { type Problem, warning, type WarningCode } from "./problem.ts";
 
+type Report = Required<Pick<RunningFeature, "problems" | "checks">>;
+
 /** One check for each problem. Without problems, one that passes with the detail `fine`, if that is given. */
 export function checksOf(
   name: string,
@@ -21,10 +23,7 @@ export function checksOf(
 }
 
 /** For warnings about a part that the node runs without. It stays healthy, but `doctor` fails, since the installation is broken. */
-export function reportSetup(
-  name: string,
-  problems: () => readonly Problem[],
-): Pick<RunningFeature, "problems" | "checks"> {
+export function reportSetup(name: string, problems: () => readonly Problem[]): Report {
   return {
     problems,
     checks: async () => checksOf(name, problems()).map((check) => ({ ...check, verdict: "fail" })),
@@ -35,7 +34,7 @@ export function reportSetup(
 export function reportPort(
   setting: "metrics.listen" | "web.listen",
   port: Pick<LocalPort, "problem">,
-): Pick<RunningFeature, "problems" | "checks"> {
+): Report {
   const fix = `free the port, or change ${setting} and restart the daemon`;
   return reportSetup(setting, () =>
     port.problem === undefined ? [] : [warning("PORT_UNAVAILABLE", port.problem, fix)],
@@ -44,7 +43,7 @@ export function reportPort(
 
 /** For a feature's file in the data directory. */
 export function fileProblems(code: WarningCode, message: string | undefined): Problem[] {
-  const fix = "repair or remove the file, then restart the daemon";
+  const fix = "repair or remove the file";
   return message === undefined ? [] : [warning(code, message, fix)];
 }
 

@@ -86,23 +86,26 @@ export class PageServer {
     const others = Array.from({ length: ports.tries }, () => {
       return ports.first + Math.floor(random.float() * ports.count);
     });
+    await this.#starting?.catch(() => undefined); // An attempt of `resume` has only one port.
     await this.#startOnce(this.#port === 0 ? others : [this.#port, ...others]);
     return `http://${this.#address}${this.#root}#${this.#sessions.createToken()}`;
   }
 
   /**
    * Serves the address from before a restart. If its port is in use, it throws and ends the sessions, since the process on that port could
-   * get them from a browser. `createAddress` tries that port again.
+   * get them from a browser. `createAddress` tries that port again, and so may another call.
    */
   async resume({ port, root, sessions }: SavedPage): Promise<void> {
-    [this.#port, this.#root] = [port, root];
+    if (this.#starting !== undefined) return;
+    const isFirst = this.#port === 0;
+    if (isFirst) [this.#port, this.#root] = [port, root];
     try {
-      await this.#startOnce([port]);
+      await this.#startOnce([this.#port]);
     } catch (error) {
-      await this.#save();
+      if (isFirst) await this.#save();
       throw error;
     }
-    this.#sessions.restore(sessions);
+    if (isFirst) this.#sessions.restore(sessions);
   }
 
   async stop(): Promise<void> {
@@ -129,7 +132,7 @@ export class PageServer {
   }
 
   async #start(candidates: readonly number[]): Promise<Server> {
-    this.#files = await readPageFiles(this.#deps.folder);
+    if (this.#files.size === 0) this.#files = await readPageFiles(this.#deps.folder);
     const server = createServer({ headersTimeout: requestMs, requestTimeout: requestMs });
     server.maxConnections = connectionsMax;
     server.on("request", closeAfterBrowser);

@@ -7,11 +7,11 @@ import type { DagFetcher } from "./transfer/transfer.ts";
 type Explainer = (cid: string) => CoterieError | undefined;
 
 export class ContentCache {
-  readonly #blocks: BlockStore | undefined;
+  #blocks: BlockStore | undefined;
   #explain: Explainer | undefined;
 
-  /** Without a block store, it has nothing. */
-  constructor(blocks?: BlockStore) {
+  /** Until it has a block store, it has nothing. */
+  attach(blocks: BlockStore): void {
     this.#blocks = blocks;
   }
 

@@ -83,20 +83,25 @@ export function createContentStore(deps: FilesDeps, files: Files): ContentStore 
   };
 }
 
-/** While the block store cannot be used. */
-export function unavailableContent(reason: CoterieError): ContentStore {
-  const fail = (): never => {
-    throw reason;
+/** Stands in for a store that may not have started. `current` returns it, or why there is none. */
+export function deferredContent(current: () => ContentStore | CoterieError): ContentStore {
+  const started = (): ContentStore | undefined => {
+    const store = current();
+    return store instanceof CoterieError ? undefined : store;
   };
-  const reject = async (): Promise<never> => fail();
+  const required = (): ContentStore => {
+    const store = current();
+    if (store instanceof CoterieError) throw store;
+    return store;
+  };
   return {
-    resolve: fail,
-    holders: () => [],
-    add: reject,
-    keep: reject,
-    release: () => undefined,
-    kept: () => [],
-    write: reject,
-    read: fail,
+    resolve: (nameOrCid) => required().resolve(nameOrCid),
+    holders: (cid) => started()?.holders(cid) ?? [],
+    add: async (...request) => required().add(...request),
+    keep: async (...request) => required().keep(...request),
+    release: (cid) => started()?.release(cid),
+    kept: () => started()?.kept() ?? [],
+    write: async (...request) => required().write(...request),
+    read: (...request) => required().read(...request),
   };
 }

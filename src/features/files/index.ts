@@ -2,7 +2,6 @@
  * Shared files: a block store on this node, transfers of blocks between members, and a replicator that keeps as many
  * copies of each share as it asks for.
  */
-import { toCoterieError } from "../../core/errors.ts";
 import type { ContentStore } from "../content-store.ts";
 import {
   apiOf,
@@ -12,11 +11,12 @@ import {
   type RunningFeature,
 } from "../feature.ts";
 import { feature as notices } from "../notices/index.ts";
-import { failure, messagesOf } from "../problem.ts";
+import { failure, messagesOf, type Problem } from "../problem.ts";
 import { checksOf, underWay } from "../reporting.ts";
+import { RetriedStart } from "../retried-start.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { ContentCache } from "./content-cache.ts";
-import { createContentStore, unavailableContent } from "./content.ts";
+import { createContentStore, deferredContent } from "./content.ts";
 import {
   copyProblems,
   damageProblems,
@@ -50,53 +50,87 @@ type FilesApi = ContentStore &
     /** @internal True while a share or pin on this node is known to be damaged. */
     readonly hasDamage?: () => boolean;
     /** Absent while the block store cannot be used. */
-    readonly blocks?: Pick<BlockStore, "roots" | "usage">;
+    readonly blocks?: Pick<BlockStore, "roots" | "usage"> | undefined;
+    /** @internal Calls back now if the block store can be used, and otherwise as soon as it can. */
+    readonly whenStarted: (listener: () => void) => void;
+  };
+
+/** The parts that need the block store. */
+type StartedFiles = Required<
+  Pick<
+    RunningFeature,
+    "holdings" | "dataSets" | "answerers" | "status" | "problems" | "gauges" | "drain" | "stop"
+  >
+> &
+  Required<Pick<FilesApi, "isEarlierVersion" | "hasDamage">> & {
+    readonly files: Files;
+    readonly content: ContentStore;
+    readonly blocks: BlockStore;
   };
 
 export const feature: Feature<FilesApi> = {
   name: "files",
   needs: [notices],
-  /** The daemon also runs without files: if the block store cannot be opened, their routes reply with the reason. */
-  start: async (context) => {
-    const rateLimiters = createRateLimiters(context.clock, () => context.config().files);
-    const tools = { hasher: new HashThread(), rateLimiters };
-    try {
-      return await startFiles(context, tools);
-    } catch (error) {
-      const reason = toCoterieError(error);
-      context.log.error("shared files are unavailable", {
-        code: reason.code,
-        reason: reason.message,
-      });
-      const unavailable = (): never => {
-        throw reason;
-      };
-      const content = unavailableContent(reason);
-      return {
-        api: {
-          ...content,
-          ...tools,
-          sites: shareSites(unavailable, unavailable),
-          listShares: unavailable,
-          cache: new ContentCache(),
-          isEarlierVersion: () => false,
-        },
-        dataSets: () => [unavailableData(reason)],
-        backupFiles: [pinFileName],
-        routes: filesRoutes(unavailable),
-        status: () => null,
-        problems: () => [
-          failure(
-            "SHARES_UNAVAILABLE",
-            `shared files are unavailable: ${reason.message}`,
-            "remove the cause, then restart the daemon",
-          ),
-        ],
-        stop: () => tools.hasher.stop(),
-      };
-    }
-  },
+  start,
 };
+
+/** The daemon also runs without files: until the block store has opened, their routes reply with the reason. */
+async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>> {
+  const rateLimiters = createRateLimiters(context.clock, () => context.config().files);
+  const tools = { hasher: new HashThread(), rateLimiters };
+  const cache = new ContentCache();
+  const waiting: (() => void)[] = [];
+  let started: StartedFiles | undefined;
+  const starting = new RetriedStart(context, {
+    failure: "shared files are unavailable",
+    attempt: async () => {
+      started = await startFiles(context, tools, cache);
+      for (const listener of waiting.splice(0)) listener();
+      if (starting.error !== undefined) context.node.durability.onChange();
+    },
+  });
+  await starting.run();
+  const files = (): Files => {
+    if (started === undefined) throw starting.error!;
+    return started.files;
+  };
+  const problems = (): readonly Problem[] => {
+    if (started !== undefined) return started.problems();
+    const message = `shared files are unavailable: ${starting.error!.message}`;
+    return [
+      failure("SHARES_UNAVAILABLE", message, "remove the cause; they then start by themselves"),
+    ];
+  };
+  return {
+    api: {
+      ...deferredContent(() => started?.content ?? starting.error!),
+      ...tools,
+      sites: shareSites(files, sharedAt.bind(undefined, context)),
+      listShares: () => files().list(),
+      cache,
+      isEarlierVersion: (root) => started?.isEarlierVersion(root) ?? false,
+      hasDamage: () => started?.hasDamage() ?? false,
+      get blocks() {
+        return started?.blocks;
+      },
+      whenStarted: (listener) => void (started ? listener() : waiting.push(listener)),
+    },
+    holdings: () => started?.holdings() ?? [],
+    dataSets: () => started?.dataSets() ?? [unavailableData(starting.error!)],
+    answerers: () => started?.answerers() ?? [],
+    backupFiles: [pinFileName],
+    routes: filesRoutes(files),
+    status: () => started?.status() ?? null,
+    problems,
+    checks: async () => checksOf("shares", problems(), "all have enough copies"),
+    gauges: () => started?.gauges() ?? [],
+    drain: () => started?.drain() ?? [],
+    stop: async () => {
+      await starting.stop();
+      await (started?.stop() ?? tools.hasher.stop());
+    },
+  };
+}
 
 function fileGauges(
   { diskBytes, quotaBytes }: ReturnType<BlockStore["usage"]>,
@@ -124,7 +158,8 @@ function fileGauges(
 async function startFiles(
   context: FeatureContext,
   tools: TransferTools,
-): Promise<RunningFeature<FilesApi>> {
+  cache: ContentCache,
+): Promise<StartedFiles> {
   const { identity, log, members, paths, store } = context;
   const pinFile = await openPinFile(paths.pins);
   const sealedWholeAt = takePackSeal(context);
@@ -133,13 +168,30 @@ async function startFiles(
   const { hasher } = tools;
   const nameOf = members.name.bind(members);
   const protection = new ShareProtection({ self: identity.peer, store, log, hasher, nameOf });
-  const pinning = await openPins(copies, protection, pinFile);
+  const stopCopies = async (others: readonly { stop(): Promise<void> }[]): Promise<void> => {
+    catalog.stop();
+    local.stop();
+    transfers.stopServing();
+    await Promise.all([proof, reads, announcer, ...others].map((part) => part.stop()));
+    await blocks.close();
+  };
+  const pinning = await openPins(copies, protection, pinFile).catch(async (error: unknown) => {
+    await stopCopies([]);
+    throw error;
+  });
   const { pins, pinFetcher, pinNames } = pinning;
   const replication = startReplication(context, copies, pinning.rounds, sealedWholeAt);
   const { data, handover, handovers, repair, replicator, rounds } = replication;
   const stopPublishing = await publishFreeSpace(context, () => freeSpaceOf(blocks.usage()));
 
-  const cache = new ContentCache(blocks);
+  const reopeningPins = new RetriedStart(context, {
+    failure: "no pin follows updates",
+    level: "warn",
+    attempt: async () => pins.reopen(await openPinFile(paths.pins)),
+  });
+  if (pins.fault !== undefined) await reopeningPins.run();
+
+  cache.attach(blocks);
   const filesDeps = {
     ...copies,
     fetcher: cache.explaining(transfers.fetcher),
@@ -160,28 +212,25 @@ async function startFiles(
     ...updateProblems(replicator.shortShares, (name) => earlierVersionsOf(copies, name).length > 0),
     ...fetchProblems(replicator.failedFetches),
     ...excessProblems(handover.excess),
-    ...pinFileProblems(pinFile),
+    ...pinFileProblems(pins.fault),
     ...outdatedPinProblems(pins.list()),
     ...pinFetcher.stalled.map(stalledPinProblem),
   ];
   apiOf(context, notices).watch(ownShares(context, shares, catalog));
-  const sites = shareSites(() => files, sharedAt.bind(undefined, context));
-  const isEarlierVersion = (root: string): boolean => held.has(root) && !catalog.get(root);
-  const listShares = () => files.list();
-  const hasDamage = (): boolean => repair.damaged.length > 0;
   return {
-    api: { ...content, ...tools, sites, listShares, cache, isEarlierVersion, hasDamage, blocks },
+    files,
+    content,
+    blocks,
+    isEarlierVersion: (root) => held.has(root) && !catalog.get(root),
+    hasDamage: () => repair.damaged.length > 0,
     holdings: () => [
       ...catalog.all().map(({ name, holders }) => ({ kind: "share", name, holders })),
       ...earlierHoldings(copies),
     ],
     dataSets: () => data.dataSets(),
     answerers: () => [data.answerer, reads, pinNames],
-    backupFiles: [pinFileName],
-    routes: filesRoutes(() => files),
     status: () => ({ ...blocks.usage(), problems: messagesOf(problems()) }),
     problems,
-    checks: async () => checksOf("shares", problems(), "all have enough copies"),
     gauges: () => fileGauges(blocks.usage(), replicator.shortShares.length),
     drain: () => {
       transfers.stopServing();
@@ -189,12 +238,7 @@ async function startFiles(
     },
     stop: async () => {
       stopPublishing();
-      catalog.stop();
-      local.stop();
-      transfers.stopServing();
-      const parts = [proof, reads, ...rounds, hasher, replicator, announcer, repair];
-      await Promise.all(parts.map((part) => part.stop()));
-      await blocks.close();
+      await stopCopies([reopeningPins, ...rounds, hasher, replicator, repair]);
       if (repair.wholeAt !== undefined) writePackSeal(context, repair.wholeAt);
     },
   };

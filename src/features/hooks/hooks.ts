@@ -45,6 +45,7 @@ export class Hooks {
       path: context.paths.hooks,
       list: "hooks",
       schema: HooksFile,
+      clock: context.clock,
       log: context.log,
       onChange: context.node.scopes.needs.onChange,
     });
@@ -60,7 +61,7 @@ export class Hooks {
   }
 
   async stop(): Promise<void> {
-    await this.#file.settled();
+    await this.#file.stop();
     await Promise.all([...this.#runners.values()].map((runner) => runner.stop()));
   }
 

@@ -18,6 +18,7 @@ import {
 import { feature as files } from "../files/index.ts";
 import { type Problem, warning } from "../problem.ts";
 import { underWay } from "../reporting.ts";
+import { RetriedStart } from "../retried-start.ts";
 import { ContentUses } from "./content-uses.ts";
 import { createProcessExecutor } from "./executors/process.ts";
 import { createSlurmExecutor } from "./executors/slurm.ts";
@@ -49,12 +50,22 @@ async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> 
   const rows = new RowWriter(context);
   const lenders = new Lenders(context);
   const lending = new Lending(context);
-  await lending.load();
+  const started = Promise.withResolvers<void>();
+  await lending.load(() => started.promise.then(applySettings));
+  const makingFolder = new RetriedStart(context, {
+    failure: "jobs have no folder",
+    attempt: async () => {
+      checkClaim(paths.jobs);
+      await mkdir(paths.jobs, { recursive: true, mode: 0o700 });
+    },
+  });
+  await makingFolder.run();
+  let placed = placeSettings(lending.settings);
   const stopping = new AbortController();
   const placeOf = async (settings: LendingSettings | undefined): Promise<Workplace> => {
     const folder = settings?.folder ?? paths.jobs;
     checkClaim(folder);
-    if (folder === paths.jobs) await mkdir(folder, { recursive: true, mode: 0o700 });
+    placed = placeSettings(settings);
     const programFolders = settings?.programs ?? [];
     const executor =
       settings?.executor === "slurm"
@@ -79,18 +90,21 @@ async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> 
     const job = deliveredBy(jobs.list(), cid);
     return job && evictionError(job);
   });
-  const change = async (settings: LendingSettings | undefined): Promise<void> => {
-    const before = lending.settings;
-    if (settings === undefined) await lending.end();
-    else await lending.change(settings);
-    const samePlace = isDeepStrictEqual(placeSettings(before), placeSettings(lending.settings));
+  async function applySettings(): Promise<void> {
+    const samePlace = isDeepStrictEqual(placed, placeSettings(lending.settings));
     if (!samePlace) await localWorker.moveTo(() => placeOf(lending.settings));
     await localWorker.tick();
     await lenders.publish(lending.settings !== undefined);
+  }
+  const change = async (settings: LendingSettings | undefined): Promise<void> => {
+    if (settings === undefined) await lending.end();
+    else await lending.change(settings);
+    await applySettings();
   };
   const stopServing = serveSubmitters(context, localWorker);
   jobs.start();
-  uses.releaseOthers();
+  content.whenStarted(() => uses.releaseOthers());
+  started.resolve();
   const isBusy = (): boolean =>
     lending.settings !== undefined || lenders.includesSelf || localWorker.isBusy || jobs.isBusy;
   const stopTicking = tickWhileBusy(context, isBusy, async () => {
@@ -114,6 +128,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> 
     backupFiles: ["lending.json"],
     drain: () => underWay(localWorker.drain(), "job"),
     stop: async () => {
+      await Promise.all([lending.stopLoading(), makingFolder.stop()]);
       stopTicking();
       stopServing();
       jobs.stop();

@@ -7,6 +7,7 @@ import { metaKey } from "../../state/storage/tables.ts";
 import { feature as councilFeature } from "../council/index.ts";
 import { readRegister, writeRegister } from "../council/user-registers.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
+import { RetriedStart } from "../retried-start.ts";
 import { addClaim, type Claims } from "./claims.ts";
 import { type ClaimRegister, claimTick } from "./council-claims.ts";
 import { scheduleLimits } from "./limits.ts";
@@ -31,7 +32,7 @@ export class ScheduleRunner {
   readonly #ticks: Ticks;
   readonly #runner: TickRunner;
   readonly #stopping = new AbortController();
-  #starting: Promise<unknown> = Promise.resolve();
+  readonly #announcing: RetriedStart;
   #current: Promise<void> | undefined;
   #problem: string | undefined;
   /** Why the replicated state lacks the result of the last run. */
@@ -47,6 +48,16 @@ export class ScheduleRunner {
     this.name = name;
     this.settings = settings;
     this.#ticks = ticks;
+    this.#announcing = new RetriedStart(context, {
+      failure: `could not tell the members about the schedule ${name}`,
+      level: "warn",
+      attempt: async () => {
+        // A run under way would pass for one that was interrupted.
+        while (this.#current !== undefined) await this.#current;
+        await recordInterruptedRuns(context, name);
+        await recordTimes(context, name, settings);
+      },
+    });
     this.#runner = new TickRunner({
       clock: context.clock,
       ticks,
@@ -74,10 +85,7 @@ export class ScheduleRunner {
   }
 
   start(): void {
-    this.#starting = this.#record(async () => {
-      await recordInterruptedRuns(this.#context, this.name);
-      await recordTimes(this.#context, this.name, this.settings);
-    });
+    void this.#announcing.run();
     this.#runner.start();
   }
 
@@ -91,7 +99,7 @@ export class ScheduleRunner {
     this.#stopping.abort(
       new CoterieError("ABORTED", "cancelled by a shutdown or a change to the schedule"),
     );
-    await Promise.all([this.#starting, this.#runner.stop()]);
+    await Promise.all([this.#announcing.stop(), this.#runner.stop()]);
     await this.#current;
   }
 

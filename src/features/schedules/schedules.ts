@@ -43,6 +43,7 @@ export class Schedules {
       path: context.paths.schedules,
       list: "schedules",
       schema: SchedulesFile,
+      clock: context.clock,
       log: context.log,
       onChange: context.node.scopes.needs.onChange,
     });
@@ -54,7 +55,7 @@ export class Schedules {
   }
 
   async stop(): Promise<void> {
-    await this.#file.settled();
+    await this.#file.stop();
     await Promise.all([...this.#runners.values()].map((runner) => runner.stop()));
   }
 

@@ -13,7 +13,7 @@ import { type ServiceList, serviceRoutes } from "./routes.ts";
 import { Services } from "./services.ts";
 import { listServices, servicesSummary } from "./status.ts";
 
-const fix = "free the port that it names, or repair the file and restart the daemon";
+const fix = "free the port that it names, or repair the file";
 
 export const feature: Feature<{ list(): ServiceList }> = {
   name: "services",

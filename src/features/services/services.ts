@@ -7,6 +7,7 @@ import { normalizeName } from "../../core/names.ts";
 import { apiOf, type FeatureContext } from "../feature.ts";
 import { feature as files } from "../files/index.ts";
 import { isAllowed, resolveAllowRule } from "../../membership/access.ts";
+import { RetriedStart } from "../retried-start.ts";
 import { isWorking } from "./availability.ts";
 import { ServiceBindings } from "./bindings.ts";
 import { Connector } from "./connector.ts";
@@ -19,7 +20,6 @@ import { Inquiries } from "./inquiries.ts";
 import { serviceLimits } from "./limits.ts";
 import {
   type ExposedService,
-  type LocalServices,
   parseExposedService,
   parseForward,
   type PortForward,
@@ -60,12 +60,16 @@ export class Services {
   readonly #inquiries: Inquiries;
   readonly #offers: ServiceOffers;
   readonly #watch: BackgroundTask;
-  #fileProblem: string | undefined;
+  readonly #loading: RetriedStart;
   #saving: Promise<void> = Promise.resolve();
 
   /** `answerMs` overrides the setting `services.answerMs`. */
   constructor(context: FeatureContext, answerMs?: number) {
     this.context = context;
+    this.#loading = new RetriedStart(context, {
+      failure: "no service is exposed or forwarded",
+      attempt: () => this.#load(),
+    });
     this.shares = new ServedShares(context.clock, () => apiOf(context, files).sites);
     const registry = new ServiceRegistry(context);
     this.registry = registry;
@@ -121,9 +125,22 @@ export class Services {
     return [this.#fileProblem, ...ports].filter((problem) => problem !== undefined);
   }
 
+  get #fileProblem(): string | undefined {
+    const { error } = this.#loading;
+    return error && `services.json is invalid: ${error.message}`;
+  }
+
   /** Never rejects. */
   async start(): Promise<void> {
-    const { exposed, forwards, bindings } = await this.#load();
+    await this.#loading.run();
+    await this.gateway?.port.listenWhenFree();
+  }
+
+  /** Published records stay as they are while the file is invalid, since it may be repaired. */
+  async #load(): Promise<void> {
+    const stored = await readLocalServices(this.context.paths.services);
+    const { exposed, forwards, bindings } = stored;
+    for (const name of stored.shares) this.shares.add(name);
     for (const service of exposed) {
       this.exposed.set(service.name, service);
       this.provider.expose(service);
@@ -134,13 +151,12 @@ export class Services {
     this.#offers.update();
     for (const { port } of this.forwarders.values()) await port.listenWhenFree();
     if (exposed.length + forwards.length > 0) this.#watch.within(0);
-    // published records stay as they are while the file is invalid: it may be repaired
-    if (this.#fileProblem === undefined) this.#registrar.publishSoon();
-    await this.gateway?.port.listenWhenFree();
+    this.#registrar.publishSoon();
   }
 
   /** Accepts no more connections. Returns how many are open, to services of this node and from it to others. */
   drain(): number {
+    void this.#loading.stop();
     this.provider.refuseTunnels();
     this.gateway?.close();
     for (const { port } of this.forwarders.values()) void port.close();
@@ -149,6 +165,7 @@ export class Services {
 
   /** Accepts no more connections, and closes those that do not end within `drainStopMs`. */
   async stop(): Promise<void> {
+    await this.#loading.stop();
     this.#registrar.stop();
     this.#inquiries.stop();
     this.drain();
@@ -322,18 +339,6 @@ export class Services {
     return { name, url, plainUrl: address && `http://${address}/${shareDomain}/${label}/${path}` };
   }
 
-  async #load(): Promise<LocalServices> {
-    try {
-      const stored = await readLocalServices(this.context.paths.services);
-      for (const name of stored.shares) this.shares.add(name);
-      return stored;
-    } catch (error) {
-      this.#fileProblem = `services.json is invalid: ${toCoterieError(error).message}`;
-      this.context.log.error("no service is exposed or forwarded", { reason: this.#fileProblem });
-      return { exposed: [], forwards: [], shares: [], bindings: {} };
-    }
-  }
-
   async #changeForward(
     known: Forwarder,
     { name, peer, listen, policy }: PortForward,
@@ -358,7 +363,7 @@ export class Services {
   async #save(change: () => unknown): Promise<void> {
     if (this.#fileProblem !== undefined) {
       throw new CoterieError("BAD_DATA_DIR", this.#fileProblem, {
-        hint: "repair or remove the file, and restart the daemon",
+        hint: "repair or remove the file",
       });
     }
     change();

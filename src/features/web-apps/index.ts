@@ -7,6 +7,7 @@ import { toCoterieError } from "../../core/errors.ts";
 import type { Feature } from "../feature.ts";
 import { type Problem, warning } from "../problem.ts";
 import { reportPort, reportSetup } from "../reporting.ts";
+import { RetriedStart } from "../retried-start.ts";
 import { tokenRoutes } from "./routes.ts";
 import { WebServer } from "./server.ts";
 import { namespaceIdFor } from "./token-binding.ts";
@@ -22,27 +23,36 @@ export const feature: Feature = {
       path: context.paths.tokens,
       namespaceIdFor: (token) => namespaceIdFor(context, token),
     });
-    try {
-      await tokens.load();
-    } catch (error) {
-      const { message: reason } = toCoterieError(error);
-      context.log.error("cannot serve web applications", { reason });
-      const report = reportSetup("web applications", () => [damaged(reason)]);
-      return { routes: tokenRoutes(tokens, undefined), ...report, backupFiles };
-    }
-    await tokens.bindAll().catch((error: unknown) => {
-      const { message: reason } = toCoterieError(error);
-      context.log.warn("could not tie tokens to their namespaces; their next use will", { reason });
-    });
     const endpoint = parseIpEndpoint(context.config().web.listen);
-    if (endpoint === undefined) return { routes: tokenRoutes(tokens, undefined), backupFiles };
-    const server = new WebServer({ ...context, tokens }, endpoint);
-    await server.port.listenWhenFree();
+    const server = endpoint && new WebServer({ ...context, tokens }, endpoint);
+    const loading = new RetriedStart(context, {
+      failure: "cannot serve web applications",
+      attempt: async () => {
+        await tokens.load();
+        await tokens.bindAll().catch((error: unknown) => {
+          const { message: reason } = toCoterieError(error);
+          context.log.warn("could not tie tokens to their namespaces; their next use will", {
+            reason,
+          });
+        });
+        await server?.port.listenWhenFree();
+      },
+    });
+    await loading.run();
+    const file = reportSetup("web applications", () =>
+      loading.error ? [damaged(loading.error.message)] : [],
+    );
+    const port = server && reportPort("web.listen", server.port);
+    const report = () => (loading.error === undefined && port ? port : file);
     return {
       routes: tokenRoutes(tokens, server),
-      ...reportPort("web.listen", server.port),
+      problems: () => report().problems(),
+      checks: () => report().checks(),
       backupFiles,
-      stop: () => server.stop(),
+      stop: async () => {
+        await loading.stop();
+        await server?.stop();
+      },
     };
   },
 };
@@ -51,6 +61,6 @@ function damaged(reason: string): Problem {
   return warning(
     "TOKENS_UNREADABLE",
     `cannot read the tokens of web applications: ${reason}`,
-    "repair or remove tokens.json, then restart the daemon",
+    "repair or remove tokens.json",
   );
 }

@@ -88,6 +88,7 @@ export class Tokens {
       this.#problem = `tokens.json cannot be used: ${toCoterieError(error).message}`;
       throw error;
     });
+    this.#problem = undefined;
     this.#tokens = file?.tokens ?? [];
   }
 
@@ -171,7 +172,7 @@ export class Tokens {
 
   async #save(tokens: readonly StoredToken[]): Promise<void> {
     if (this.#problem !== undefined) {
-      const hint = "repair or remove the file, and restart the daemon";
+      const hint = "repair or remove the file";
       throw new CoterieError("BAD_DATA_DIR", this.#problem, { hint });
     }
     await writeJsonFile(this.#deps.path, { version: 1, tokens });

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { parseRootCid } from "../../../src/features/files/blocks/cid.ts";
@@ -105,6 +105,14 @@ test("an invalid pin file is reported and left alone, and its pins stay", async 
   const pins = new Pins(nas, file);
   await pins.adopt(() => new Map());
   expect(pins.list()).toMatchObject([{ root: first.root, isHere: true, follows: false }]);
-  expect([...pinFileProblems(file)]).toMatchObject([{ fix: expect.stringContaining("repair") }]);
+  expect([...pinFileProblems(pins.fault)]).toMatchObject([
+    { fix: expect.stringContaining("repair") },
+  ]);
+  await expect(pins.reopen(await openPinFile(path))).rejects.toThrow("cannot be used");
   expect(readFileSync(path, "utf8")).toBe("{");
+
+  rmSync(path);
+  await pins.reopen(await openPinFile(path));
+  expect(pins.fault).toBeUndefined();
+  expect((await openPinFile(path)).saved).toMatchObject([{ root: first.root }]);
 });

@@ -136,6 +136,7 @@ export class BlockIndex {
 
   /** Removes the rows of packs whose files are gone. */
   forgetPacks(packs: readonly number[]): void {
+    if (packs.length === 0) return; // A start on a full disk must not need a transaction.
     this.#change((tx) => {
       for (const id of packs) {
         tx.remove(packKey(id));

@@ -220,7 +220,9 @@ export class PackFiles {
     await this.#closeActive();
     const readers = [...this.#readers.values()];
     this.#readers.clear();
-    for (const reader of readers) await (await reader).close();
+    // One that could not be opened must not keep the others open.
+    for (const reader of await Promise.allSettled(readers))
+      if (reader.status === "fulfilled") await reader.value.close();
   }
 
   #path(id: number): string {

@@ -85,6 +85,15 @@ export class PackLog {
 
   static async open(deps: PackLogDeps): Promise<PackLog> {
     const files = await PackFiles.open(deps.folder);
+    try {
+      return await PackLog.#recover(deps, files);
+    } catch (error) {
+      await Promise.allSettled([files.close()]); // The first error is the one to report.
+      throw error;
+    }
+  }
+
+  static async #recover(deps: PackLogDeps, files: PackFiles): Promise<PackLog> {
     const index = new BlockIndex(deps.store);
     const sizes = await recoverPacks(files, index, deps);
     const log = new PackLog(deps, files, index, sizes);

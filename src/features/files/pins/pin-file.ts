@@ -30,7 +30,7 @@ export async function openPinFile(path: string): Promise<PinFile> {
     const message = `${quotePath(path)} cannot be used: ${toCoterieError(cause).message}`;
     const fault = new CoterieError("BAD_DATA_DIR", message, {
       cause,
-      hint: "repair it, or delete it, which keeps all pins but stops them following; then run: coterie restart",
+      hint: "repair it, or delete it, which keeps all pins but stops them following",
     });
     return { saved: [], fault, save: () => Promise.resolve() };
   }

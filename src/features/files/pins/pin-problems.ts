@@ -7,7 +7,7 @@ import type { PinView } from "../schemas.ts";
 import type { StalledPin } from "./pin-fetcher.ts";
 import type { PinFile } from "./pin-file.ts";
 
-export function* pinFileProblems({ fault }: PinFile): Generator<Problem, void> {
+export function* pinFileProblems(fault: PinFile["fault"]): Generator<Problem, void> {
   if (fault === undefined) return;
   yield warning("SHARE_PIN_STALLED", `no pin follows updates: ${fault.message}`, fault.hint ?? "");
 }

@@ -15,7 +15,7 @@ type PinsDeps = SuccessionDeps & { readonly log: Log };
 
 export class Pins {
   readonly #deps: PinsDeps;
-  readonly #file: PinFile;
+  #file: PinFile;
   readonly #changes = new PQueue({ concurrency: 1 });
   #pins: readonly Pin[];
 
@@ -66,6 +66,21 @@ export class Pins {
       await blocks.retain(cid, reason, { whole: true, bytes });
       if (this.fault === undefined && !pinned.has(root)) blocks.release(cid, "pinned");
     }
+  }
+
+  /** Takes the file again after it could not be used, and adds the pins that it lacks. Throws its fault if it has one. */
+  reopen(file: PinFile): Promise<void> {
+    return this.#changes.add(async () => {
+      if (file.fault === undefined) {
+        const saved = new Set(file.saved.map(({ root }) => root));
+        const added = this.#pins.filter(({ root }) => !saved.has(root));
+        const pins = [...file.saved, ...added];
+        if (added.length > 0) await file.save(pins);
+        this.#pins = pins;
+      }
+      this.#file = file;
+      if (file.fault !== undefined) throw file.fault;
+    });
   }
 
   /** The roots of the adopted pins that still lack a name. */

@@ -13,6 +13,7 @@ import { lastErrorLine, runJob } from "./run-job.ts";
 import { processesMax } from "./sandbox.ts";
 import { explainSandboxError } from "./sandbox-problem.ts";
 import { endUnits, examineSystemd, type SystemdLimits } from "./systemd.ts";
+import { startRetryMs } from "../../retried-start.ts";
 
 export type ProcessExecutorOptions = {
   readonly clock: Clock;
@@ -60,7 +61,12 @@ class ProcessExecutor implements Executor {
     const systemd = await this.#findSystemd();
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#trial === undefined || nowMs >= this.#trial.untilMs) {
-      this.#trial = { problem: this.#trySandbox(), untilMs: nowMs + trialValidMs };
+      const problem: Promise<string | null> = this.#trySandbox().catch((error: unknown) => {
+        // The disk is at fault and not the sandbox, so this may pass at any time.
+        this.#trial = { problem, untilMs: nowMs + startRetryMs };
+        return toCoterieError(error).message;
+      });
+      this.#trial = { problem, untilMs: nowMs + trialValidMs };
     }
     const problem = await this.#trial.problem;
     const limits = lendingRefusal === undefined ? limitsWith(systemd, problem === null) : [];
@@ -91,7 +97,7 @@ class ProcessExecutor implements Executor {
     return (this.#systemd ??= start());
   }
 
-  /** Runs a program that does nothing. Returns why that fails. */
+  /** Runs a program that does nothing. Returns why that fails, or rejects if it cannot be tried. */
   async #trySandbox(): Promise<string | null> {
     if (sandboxRefusal !== undefined) return sandboxRefusal;
     const folder = await mkdtemp(join(this.#options.folder, "trial-"));
@@ -102,7 +108,8 @@ class ProcessExecutor implements Executor {
       return await explainSandboxError(reason ?? (await lastErrorLine(folder)));
     } catch (error) {
       const { code, message } = toCoterieError(error);
-      return code === "BAD_RUNTIME" ? await explainSandboxError(message) : message;
+      if (code !== "BAD_RUNTIME") throw error;
+      return await explainSandboxError(message);
     } finally {
       await removeJobFolder(folder);
     }

@@ -26,6 +26,8 @@ export class InputCache {
   /** The least recently used first. */
   readonly #entries = new Map<string, Entry>();
   #removed = 0;
+  #resumed: readonly Input[] = [];
+  #preparing: Promise<void> | undefined;
 
   constructor(deps: InputCacheDeps) {
     this.#deps = deps;
@@ -33,9 +35,21 @@ export class InputCache {
 
   /** Removes what an earlier process left, except for these inputs, which jobs still read. */
   async start(used: readonly Input[]): Promise<void> {
+    this.#resumed = used;
+    await this.#prepareOnce().catch(() => undefined); // `use` tries again, and reports the error.
+  }
+
+  #prepareOnce(): Promise<void> {
+    return (this.#preparing ??= this.#prepare().catch((error: unknown) => {
+      this.#preparing = undefined;
+      throw error;
+    }));
+  }
+
+  async #prepare(): Promise<void> {
     const { folder } = this.#deps;
-    await mkdir(folder, { recursive: true });
-    const inputs = new Map(used.map((input) => [input.cid, input]));
+    await mkdir(folder, { recursive: true, mode: 0o700 });
+    const inputs = new Map(this.#resumed.map((input) => [input.cid, input]));
     for (const name of await readdir(folder)) {
       const input = inputs.get(name);
       if (input === undefined) await rm(join(folder, name), { recursive: true, force: true });
@@ -45,6 +59,7 @@ export class InputCache {
 
   /** Resolves with the path of the input, which stays until `release`. */
   async use({ cid }: Input, holder: PeerId, signal: AbortSignal): Promise<string> {
+    await this.#prepareOnce();
     const entry = this.#entries.get(cid) ?? this.#write(cid, holder);
     entry.uses++;
     this.#entries.delete(cid); // it becomes the last one

@@ -2,7 +2,7 @@
 import { access, constants, mkdir, rm } from "node:fs/promises";
 import { basename, join, sep } from "node:path";
 import { type Static, Type } from "typebox";
-import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
+import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { findDataDir, refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { refuseSecretAt } from "../../../host/data-dir/synced-folder.ts";
@@ -19,6 +19,7 @@ import {
 } from "../../../membership/access.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { readJsonFile, writeJsonFile } from "../../json-file.ts";
+import { RetriedStart } from "../../retried-start.ts";
 import { Limits } from "../protocol.ts";
 import { checkClaim } from "../../../host/data-dir/claim.ts";
 
@@ -60,7 +61,10 @@ const LendingFile = Type.Object({
   ...LendingSettings.properties,
 });
 
-type LendingContext = Pick<FeatureContext, "admission" | "log" | "members" | "net" | "paths">;
+type LendingContext = Pick<
+  FeatureContext,
+  "admission" | "clock" | "log" | "members" | "net" | "paths"
+>;
 
 /** Throws `REFUSED` on a system that cannot run jobs. */
 function checkCanLend(): void {
@@ -70,7 +74,7 @@ function checkCanLend(): void {
 export class Lending {
   readonly #context: LendingContext;
   #settings: LendingSettings | undefined;
-  #problem: string | undefined;
+  #loading: RetriedStart | undefined;
 
   constructor(context: LendingContext) {
     this.#context = context;
@@ -83,24 +87,34 @@ export class Lending {
 
   /** Why the file cannot be used, if so. */
   get problem(): string | undefined {
-    return this.#problem;
+    const error = this.#loading?.error;
+    return error && `${basename(this.#context.paths.lending)} cannot be used: ${error.message}`;
   }
 
-  /** An invalid file does not keep the daemon from starting; then nothing is lent. */
-  async load(): Promise<void> {
-    const { log, paths } = this.#context;
-    try {
-      const content = await readJsonFile(paths.lending, LendingFile);
+  /**
+   * An invalid file or a missing folder does not keep the daemon from starting; then nothing is lent. If that passes, the settings come
+   * into force and `onLate` is called.
+   */
+  load(onLate?: () => Promise<void>): Promise<void> {
+    const attempt = async (): Promise<void> => {
+      const content = await readJsonFile(this.#context.paths.lending, LendingFile);
       if (content === undefined) return;
       checkCanLend(); // the file may come from another machine's backup
       const { version: _version, ...settings } = content;
       await this.#checkPrograms(settings);
       await this.#makeFolder(settings);
       this.#settings = settings;
-    } catch (error) {
-      this.#problem = `${basename(paths.lending)} cannot be used: ${toCoterieError(error).message}`;
-      log.error("this node accepts no jobs", { reason: this.#problem });
-    }
+      if (this.problem !== undefined) await onLate?.();
+    };
+    const failure = "this node accepts no jobs";
+    this.#loading = new RetriedStart(this.#context, { failure, attempt });
+    return this.#loading.run();
+  }
+
+  /** Gives up a file that has not loaded. */
+  async stopLoading(): Promise<void> {
+    await this.#loading?.stop();
+    this.#loading = undefined;
   }
 
   /** Replaces names of members by their peer ids. Rejects with `BAD_REQUEST`, `NOT_FOUND`, `CONFLICT` or `REFUSED`. */
@@ -125,8 +139,8 @@ export class Lending {
     await this.#checkPrograms(saved);
     await this.#makeFolder(saved);
     await writeJsonFile(paths.lending, { version: 1, ...saved });
+    await this.stopLoading();
     this.#settings = saved;
-    this.#problem = undefined;
     return saved;
   }
 
@@ -160,8 +174,8 @@ export class Lending {
   async end(): Promise<void> {
     checkClaim(this.#context.paths.lending);
     await rm(this.#context.paths.lending, { force: true });
+    await this.stopLoading();
     this.#settings = undefined;
-    this.#problem = undefined;
   }
 
   /** A node that accepts jobs also runs its own. */

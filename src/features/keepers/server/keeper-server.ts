@@ -6,6 +6,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import type { ScopeId } from "../../../scopes/genesis.ts";
 import type { Policy } from "../../../scopes/policy.ts";
+import { RetriedStart } from "../../retried-start.ts";
 import type { KeepersDeps } from "../deps.ts";
 import { audienceOf, decodeCommit } from "../format/commit.ts";
 import { keeperLimits } from "../limits.ts";
@@ -55,6 +56,7 @@ export class KeeperServer {
   readonly #turns = new Semaphore(1);
   readonly #deletions: BackgroundTask;
   readonly #upkeep: BackgroundTask;
+  readonly #loading: RetriedStart;
   #isLoaded = false;
 
   constructor(deps: KeepersDeps) {
@@ -67,11 +69,19 @@ export class KeeperServer {
       failure: "could not check the sealed copies",
       work: (signal) => this.#check(signal),
     });
+    this.#loading = new RetriedStart(deps, {
+      failure: "could not load the sealed copies",
+      level: "warn",
+      attempt: async () => {
+        await this.#turns.run(() => this.#loadAll());
+        if (this.#loading.error !== undefined) this.#upkeep.within(0);
+      },
+    });
     this.#upkeep.within(0);
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#deletions.stop(), this.#upkeep.stop()]);
+    await Promise.all([this.#deletions.stop(), this.#upkeep.stop(), this.#loading.stop()]);
     await this.#turns.run(async () => undefined);
   }
 
@@ -290,7 +300,7 @@ export class KeeperServer {
   async #check(signal: AbortSignal): Promise<void> {
     const { clock, files, log } = this.#deps;
     try {
-      await this.#turns.run(() => this.#loadAll());
+      await this.#loading.run();
       for (const [scope, kept] of this.#kept) {
         const { copy } = kept;
         // A read error may have passed, or the operator may have put a file back.
@@ -317,7 +327,7 @@ export class KeeperServer {
         }
       }
     } finally {
-      if (this.#kept.size > 0 || !this.#isLoaded) this.#upkeep.within(upkeepMs);
+      if (this.#kept.size > 0) this.#upkeep.within(upkeepMs);
     }
   }
 
