@@ -54,6 +54,11 @@ const catchUpPollMs = 20;
 const isFull = (error: unknown): boolean =>
   error instanceof Obstacle && error.why.code === "keeperFull";
 
+/** Work that may well fail again gets a fiftieth of the time. Returns when it may next begin. */
+function nextTryMs(beganMs: number, nowMs: number): number {
+  return beganMs + Math.min(600_000, 50 * (nowMs - beganMs));
+}
+
 export class Exchange {
   readonly place: Place;
   readonly sync: ScopeSync;
@@ -73,6 +78,8 @@ export class Exchange {
   #outcome: Outcome | undefined;
   #fruitlessRounds = 0;
   #retryAtMs = 0;
+  /** When space may next be freed, after that has failed. */
+  #freeAtMs = 0;
   #began = { atMs: 0, sentBytes: 0, receivedBytes: 0 };
 
   constructor(deps: KeepersDeps, place: Place, sync: ScopeSync) {
@@ -154,7 +161,7 @@ export class Exchange {
 
   /** Asks for a round. With `retries`, it also tries the entries that are held back. */
   wake(delayMs = 0, retries = false): void {
-    if (retries) [this.#fruitlessRounds, this.#retryAtMs] = [0, 0];
+    if (retries) [this.#fruitlessRounds, this.#retryAtMs, this.#freeAtMs] = [0, 0, 0];
     this.#task.within(delayMs);
   }
 
@@ -314,9 +321,8 @@ export class Exchange {
     const retries = isUrgent || beganMs >= this.#retryAtMs || this.#backlog.size <= cheapBacklog;
     if (retries) this.#backlog.retry();
     await this.#append(isUrgent);
-    // A large backlog gets a fiftieth of the time, so that a save costs the same beside it.
-    if (retries)
-      this.#retryAtMs = beganMs + Math.min(600_000, 50 * (clock.monotonicMs() - beganMs));
+    // A save must cost the same beside a large backlog.
+    if (retries) this.#retryAtMs = nextTryMs(beganMs, clock.monotonicMs());
   }
 
   /** A checkpoint takes the deletions that the keeper has no room for, and shrinks the log by what they delete. */
@@ -328,9 +334,10 @@ export class Exchange {
     } catch (error) {
       const mayFree = this.#backlog.hasRemovals || this.past.hasVersions;
       if (!isFull(error) || !mayFree || this.#log.kept.last === 0) throw error;
+      if (this.#freePauseMs(isUrgent) > 0) throw error;
       await this.#log.read(true);
       if (ledger.position.damage !== "none") throw error;
-      await this.#checkpoint(sizes.paddingBytes);
+      await this.#free(sizes.paddingBytes);
       await this.#appender.run(isUrgent);
     }
   }
@@ -342,6 +349,22 @@ export class Exchange {
     await this.#log.checkTakenIn();
     await this.#checkpoint();
     await this.#append(isUrgent);
+  }
+
+  /** A checkpoint reads the whole log. Every save begins a round, which must not repeat one that a full disk has refused. */
+  async #free(wantedBytes: number): Promise<void> {
+    const { clock } = this.#parts;
+    const beganMs = clock.monotonicMs();
+    try {
+      await this.#checkpoint(wantedBytes);
+    } catch (error) {
+      if (!(error instanceof Outdated)) this.#freeAtMs = nextTryMs(beganMs, clock.monotonicMs());
+      throw error;
+    }
+  }
+
+  #freePauseMs(isUrgent: boolean): number {
+    return isUrgent ? 0 : this.#freeAtMs - this.#parts.clock.monotonicMs();
   }
 
   /** With `wantedBytes`, it frees space. */
@@ -376,13 +399,14 @@ export class Exchange {
   }
 
   async #freeGarbage(isUrgent: boolean): Promise<void> {
-    const dueInMs = this.#garbage.dueInMs(isUrgent);
-    if (dueInMs === undefined) return;
+    const countInMs = this.#garbage.dueInMs(isUrgent);
+    if (countInMs === undefined) return;
+    const dueInMs = Math.max(countInMs, this.#freePauseMs(isUrgent));
     // The next changes of a busy folder may need the blocks again, as after a rename.
     if (dueInMs > 0 || this.#parts.contents()?.isIdle() === false)
       return this.#task.within(dueInMs || busyFolderMs);
     this.#activity = "checkpoint";
-    const hasFreed = await this.#garbage.free((wantedBytes) => this.#checkpoint(wantedBytes));
+    const hasFreed = await this.#garbage.free((wantedBytes) => this.#free(wantedBytes));
     if (hasFreed) await this.#append(isUrgent);
     // History expires although nothing changes.
     this.#task.within(this.#garbage.dueInMs(false) ?? Infinity);

@@ -1,6 +1,8 @@
 /** What a writer appends, what it confirms, and what its checkpoints keep. */
 import { describe, expect } from "vitest";
 import { move, remove, save as saveNow } from "../../../../sim/folders/user.ts";
+import { CoterieError } from "../../../../src/core/errors.ts";
+import { decodeCommit } from "../../../../src/features/keepers/format/commit.ts";
 import { story, text } from "./story.ts";
 
 story("a round without changes appends nothing, and a rename uploads no block", async (world) => {
@@ -99,6 +101,42 @@ describe("a full keeper", () => {
     expect(exchange(ann).status.lack).toMatchObject({ items: 1, nonFiles: 1 });
     expect(exchange(ann).status.lack.examples).toBeUndefined();
   });
+
+  for (const change of ["replaced", "deleted"]) {
+    story(
+      `whose disk refuses a checkpoint gets none for each save; a ${change} file`,
+      async (world) => {
+        const { ann, corrupt, put, save, vps, wait } = world;
+        await world.keepHistory(0);
+        await save(ann, { a: text("a", 40) });
+        let checkpoints = 0;
+        corrupt(async (request, honest) => {
+          const { place } = world.exchange(ann);
+          const commit = request.kind === "append" ? decodeCommit(place, request.bytes) : undefined;
+          const isCheckpoint =
+            request.kind === "put"
+              ? request.isForCheckpoint
+              : commit !== undefined && "isCheckpoint" in commit && commit.isCheckpoint;
+          if (!isCheckpoint) return honest();
+          checkpoints++;
+          await vps.node.process!.clock.sleep(200);
+          throw new CoterieError("UNREACHABLE", "the channel ended before the answer");
+        });
+        if (change === "replaced") await save(ann, { a: text("b") });
+        vps.quotaBytes = vps.disk.bytes / 4;
+        if (change === "deleted") remove(ann, "a");
+        await wait();
+        checkpoints = 0;
+        for (let count = 0; count < 30; count++) await put(ann, { key: `${count}` });
+        expect(checkpoints).toBeGreaterThan(0);
+        expect(checkpoints).toBeLessThanOrEqual(5);
+        corrupt();
+        vps.quotaBytes = 1e6;
+        await wait(90_000);
+        expect(world.keys(vps)).toEqual(change === "deleted" ? ["key"] : ["a", "key"]);
+      },
+    );
+  }
 
   story(
     "that has no entry yet gets no commit, which would fill a new copy with nothing",
