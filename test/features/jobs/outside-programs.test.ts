@@ -1,18 +1,24 @@
 /** Jobs where the system's programs differ from this machine's, and where they outlive the daemon. */
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, test } from "vitest";
+import { dirname, join } from "node:path";
+import { expect, test, vi } from "vitest";
 import type { ContentStore } from "../../../src/features/content-store.ts";
 import type { Executor } from "../../../src/features/jobs/executors/executor.ts";
 import { openFolders } from "../../../src/features/jobs/executors/job-folder.ts";
 import { prepareSandbox } from "../../../src/features/jobs/executors/sandbox.ts";
-import { examineSystemd } from "../../../src/features/jobs/executors/systemd.ts";
+import {
+  examineSystemd,
+  processesOfUnit,
+  startUnit,
+  type UnitCommand,
+} from "../../../src/features/jobs/executors/systemd.ts";
 import { Workplace } from "../../../src/features/jobs/worker/workplace.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { fakePrograms, fakeProgramsProblem } from "../../support/fake-programs.ts";
 import { silentLog } from "../../support/silent-log.ts";
 import { needsLinux, skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { createJob } from "./run-job.ts";
 
 skipAllFor(fakeProgramsProblem);
 
@@ -31,9 +37,24 @@ test("a systemd that cannot limit CPUs still limits memory and processes", async
     systemctl: "",
     "systemd-run": `for last; do :; done; exec sh -c "$(echo "$last" | sed 's#/sys/fs/cgroup[^"]*#${group}#')"`,
   });
-  expect(await examineSystemd()).toEqual({ cpus: false });
+  expect(await examineSystemd()).toEqual({ cpus: false, sliceFolder: dirname(group) });
   writeFileSync(join(group, "cpu.max"), "50000 100000\n");
-  expect(await examineSystemd()).toEqual({ cpus: true });
+  expect(await examineSystemd()).toMatchObject({ cpus: true });
+});
+
+test("the processes of a service are those of its control group", async () => {
+  const sliceFolder = temporaryFolder();
+  const job = createJob(temporaryFolder(), "true", {});
+  const list = () => processesOfUnit(job, { cpus: true, sliceFolder }).pids;
+  expect(list()).toEqual([]);
+  const group = `${sliceFolder}/\${word#--unit=}`;
+  const makeGroup = `mkdir "${group}"; printf '7\\n12\\n' >"${group}/cgroup.procs"`;
+  fakePrograms({
+    systemctl: "",
+    "systemd-run": `for word; do case $word in --unit=*) ${makeGroup};; esac; done`,
+  });
+  await startUnit(job, { words: [], list: vi.fn<UnitCommand["list"]>() }, systemClock).ended;
+  expect(list()).toEqual(["7", "12"]);
 });
 
 test("a job with standard input goes on after a restart of the daemon", async () => {

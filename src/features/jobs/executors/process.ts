@@ -80,9 +80,9 @@ class ProcessExecutor implements Executor {
   }
 
   async #run(job: JobToRun, isPaused: () => boolean, signal: AbortSignal): Promise<JobExit> {
-    const hasSystemd = (await this.#findSystemd()) !== undefined;
+    const systemd = await this.#findSystemd();
     signal.throwIfAborted();
-    return await runJob(job, { ...this.#options, hasSystemd, isPaused }, signal);
+    return await runJob(job, { ...this.#options, systemd, isPaused }, signal);
   }
 
   /** The first call ends the jobs of an earlier daemon. */

@@ -11,7 +11,6 @@ import { linkInputs, removeInputs } from "./job-folder.ts";
 import {
   type JobProcesses,
   plainCommand,
-  processesBelow,
   sandboxLister,
   startSandboxed,
   startUnsandboxed,
@@ -22,14 +21,14 @@ import {
   sandboxCommand,
   sandboxCommandOfRoot,
 } from "./sandbox.ts";
-import { startUnit } from "./systemd.ts";
+import { processesOfUnit, startUnit, type SystemdLimits } from "./systemd.ts";
 import { diskReason } from "./usage.ts";
 import { Watch } from "./watch.ts";
 
 export type RunOptions = {
   readonly clock: Clock;
   readonly programFolders: readonly string[];
-  readonly hasSystemd: boolean;
+  readonly systemd: SystemdLimits | undefined;
   readonly isPaused: () => boolean;
 };
 
@@ -66,7 +65,8 @@ export async function runJob(
 }
 
 function startInSandbox(job: JobToRun, options: RunOptions): JobProcesses {
-  const { clock, programFolders, hasSystemd } = options;
+  const { clock, programFolders } = options;
+  const hasSystemd = options.systemd !== undefined;
   prepareSandbox(job.folder);
   const commandOf = process.getuid?.() === 0 ? sandboxCommandOfRoot : sandboxCommand;
   const dataDirs = ownDataDirs().map(resolveLinks);
@@ -75,10 +75,10 @@ function startInSandbox(job: JobToRun, options: RunOptions): JobProcesses {
   return startUnit(job, { words, list: sandboxLister(job.folder) }, clock);
 }
 
-function startPlain(job: JobToRun, { clock, hasSystemd }: RunOptions): JobProcesses {
+function startPlain(job: JobToRun, { clock, systemd }: RunOptions): JobProcesses {
   linkInputs(job);
-  if (!hasSystemd) return startUnsandboxed(job);
-  const list = async () => processesBelow(job.folder);
+  if (systemd === undefined) return startUnsandboxed(job);
+  const list = async () => processesOfUnit(job, systemd);
   return startUnit(job, { words: plainCommand(job), list }, clock);
 }
 

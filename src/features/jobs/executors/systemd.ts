@@ -1,13 +1,15 @@
 /** Runs jobs as transient services of systemd, so that the kernel enforces their limits. */
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { dirname, resolve } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
+import { unlessFailing } from "../../../host/files.ts";
 import { runAfterExitWith } from "../../../host/process/waiting-shells.ts";
 import type { JobToRun } from "./executor.ts";
-import { jobEnvironment, type JobProcesses } from "./job-processes.ts";
+import { jobEnvironment, type JobProcesses, processesBelow } from "./job-processes.ts";
 import { processesMax } from "./sandbox.ts";
 import { memoryReason, type ProcessList } from "./usage.ts";
 
@@ -28,10 +30,14 @@ const escapeWords = (words: readonly string[]): string[] =>
   words.map((word) => word.replaceAll("$", "$$$$"));
 
 /** Before systemd 252, users do not get the CPU controller, and `cpu.max` is missing. */
-const readLimits = `cd "/sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup)" && cat memory.max pids.max && { cat cpu.max || true; }`;
+const readLimits = `cd "/sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup)" && pwd && cat memory.max pids.max && { cat cpu.max || true; }`;
 
 /** What the kernel limits for services here. A manager without the right to limit something ignores the setting. */
-export type SystemdLimits = { readonly cpus: boolean };
+export type SystemdLimits = {
+  readonly cpus: boolean;
+  /** The folder that has a control group for each service. */
+  readonly sliceFolder: string;
+};
 
 /** Returns undefined if no systemd can be asked, or if it cannot limit memory and processes. */
 export async function examineSystemd(): Promise<SystemdLimits | undefined> {
@@ -43,9 +49,9 @@ export async function examineSystemd(): Promise<SystemdLimits | undefined> {
     const { stdout } = await run("systemd-run", [...words, ...limits, ...command], {
       timeout: 10_000,
     });
-    const [memory, tasks, cpus] = stdout.split("\n");
+    const [group = "", memory, tasks, cpus] = stdout.split("\n");
     if (memory !== String(2 ** 26) || tasks !== "9") return undefined;
-    return { cpus: cpus?.startsWith("50000 ") ?? false };
+    return { cpus: cpus?.startsWith("50000 ") ?? false, sliceFolder: dirname(group) };
   } catch {
     return undefined; // there is no systemd, no user manager, or no unified hierarchy of control groups
   }
@@ -60,6 +66,22 @@ export async function endUnits(jobsFolder: string): Promise<void> {
   await systemctl("kill", "--signal=KILL", `${unitPrefix(jobsFolder)}-*`);
 }
 
+function unitOf({ folder, id }: Pick<JobToRun, "folder" | "id">): string {
+  return `${unitPrefix(dirname(folder))}-${id}.service`;
+}
+
+/** The processes of a job's service. Only a daemon that cannot see the control groups searches all processes for them. */
+export function processesOfUnit(
+  job: Pick<JobToRun, "folder" | "id">,
+  { sliceFolder }: SystemdLimits,
+): ProcessList {
+  if (!existsSync(sliceFolder)) return processesBelow(job.folder);
+  const file = join(sliceFolder, unitOf(job), "cgroup.procs");
+  // The group exists only while the service runs.
+  const text = unlessFailing(() => readFileSync(file, "utf8")) ?? "";
+  return { root: "/", pids: text.match(/\d+/g) ?? [] };
+}
+
 export type UnitCommand = {
   readonly words: readonly string[];
   readonly list: () => Promise<ProcessList>;
@@ -67,7 +89,7 @@ export type UnitCommand = {
 
 /** Runs a command of this job as a service. */
 export function startUnit(job: JobToRun, command: UnitCommand, clock: Clock): JobProcesses {
-  const unit = `${unitPrefix(dirname(job.folder))}-${job.id}.service`;
+  const unit = unitOf(job);
   const end = new AbortController();
   const release = runAfterExitWith(["systemctl", manager, "kill", "--signal=KILL"], unit);
   end.signal.addEventListener("abort", release);
