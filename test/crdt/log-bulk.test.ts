@@ -50,3 +50,12 @@ test("lines that are moved back as far as possible replace no earlier item", () 
   expect(node.state.unshared.move({ aheadMs: 2e9, nowMs: wallMs })).toHaveLength(1);
   expect(node.log()).toEqual(["first", ...numbered(100)]);
 });
+
+test.for([
+  { lines: numbered(63), writes: 63 },
+  { lines: numbered(64), writes: 1 + 1 },
+  { lines: numbered(128 + 15), writes: 1 + 1 + 15 },
+  { lines: numbered(64, "v".repeat(4_000)), writes: 64 },
+])("few or long lines stay single items: $writes writes", ({ lines, writes }) => {
+  expect(appendAll(lines)).toHaveLength(writes);
+});

@@ -74,11 +74,11 @@ export class Sweeper {
     while (this.#step());
   }
 
-  /** Call it before an entry is compared with the live ones. If it opens an epoch over more than a slice of them, they are hidden. */
+  /** Call it before an entry with an epoch is compared with the live ones. If it opens an epoch over more than a slice of them, they are hidden. */
   onOffer(tx: StoreWriter, offer: Omit<Arrival, "superseded">, keepsHistory: boolean): void {
     const { keyRef, entry, writer, stamp, live } = offer;
     if (this.#host === undefined || keyRef.class !== mergeClasses.appendOnly) return;
-    if (entry.epoch === undefined || epochOf(live()) >= entry.epoch) return;
+    if (epochOf(live()) >= entry.epoch!) return;
     // One sweep at a time is enough: a further epoch meets only what has arrived during it.
     if (slicesOf(live(), this.slice).drop(1).next().done || hidingEpoch(tx, keyRef) !== undefined)
       return;

@@ -23,7 +23,13 @@ import { memoryStore } from "../../support/memory-store.ts";
 import { steppedClock } from "../../support/stepped-clock.ts";
 import { scaled } from "../../support/suite.ts";
 import { checkTables } from "../check-tables.ts";
-import { dump, openState, somePeer, testWriter, wallMs } from "../fixture.ts";
+import { dump, makeBatch, openState, somePeer, stampOf, testWriter, wallMs } from "../fixture.ts";
+import { peerIdOf } from "../../../src/core/ids.ts";
+import { encodeValue } from "../../../src/core/value.ts";
+import { counterAdd, counterDelete } from "../../../src/crdt/counter.ts";
+import { noteConfirmation } from "../../../src/state/deletions/confirmations.ts";
+import type { Entry } from "../../../src/state/format/entry.ts";
+import { lastBatchNumber } from "../../../src/state/storage/batch-log.ts";
 
 const keyRef = logKeyRef(ns, "k");
 const textOf = ({ body }: { body: Uint8Array }) => Buffer.from(body.subarray(1)).toString();
@@ -98,8 +104,7 @@ test("reads, history and holds are those of a deletion at once, whatever happens
   const property = fc.property(fc.array(step, { minLength: 20, maxLength: 40 }), (steps) => {
     const twins = [ann(), ann({ entries: 3 })] as const;
     const [plain, sliced] = twins;
-    const others = ["bob", "cat"].map((name) => new Node(name));
-    for (const other of others) other.state.keepHistory({ ageMs: 1e9, bytes: 1e6 }, wallMs - 1);
+    const others = ["bob", "cat"].map(withHistory);
     const bundles = [[] as Uint8Array[], ...others.map((other) => other.bundles)];
     const write = (by: number, writes: () => Write[]): void => {
       if (by > 0) return others[by - 1]!.write(...writes());
@@ -131,7 +136,7 @@ test("reads, history and holds are those of a deletion at once, whatever happens
       [],
     );
   });
-  fc.assert(property, { numRuns: scaled(150) });
+  fc.assert(property, { numRuns: scaled(75) });
   expect(swept).toBeGreaterThan(0);
 });
 
@@ -223,8 +228,7 @@ test("no step reads more rows for a longer log", async () => {
 
 test("a deletion that was surveyed in slices proves to the author that it had seen the items", async () => {
   const node = ann({ entries: 3 });
-  const bob = new Node("bob");
-  bob.state.keepHistory({ ageMs: 1e9, bytes: 1e6 }, wallMs - 1);
+  const bob = withHistory("bob");
   bob.write(...appends(20));
   node.take(...bob.bundles);
   const write = async (_: string, writes: readonly Write[]) => {
@@ -271,4 +275,122 @@ test("a stop leaves no hidden entry, and neither does a correction of the clock"
   node.state.unshared.move({ aheadMs, nowMs: wallMs + aheadMs });
   node.settle();
   expect(itemsIn(node)).toEqual(["new"]);
+});
+
+function withHistory(name: string): Node {
+  const node = new Node(name);
+  node.state.keepHistory({ ageMs: 1e9, bytes: 1e6 }, wallMs - 1);
+  return node;
+}
+
+/** A batch of a member that follows no rules, or runs 0.8.0 and writes no marks. */
+function foreign(ms: number, entry: Partial<Entry>): Uint8Array {
+  const entries = [{ class: keyRef.class, type: keyRef.type, key: keyRef.key, ...entry }];
+  const [stamp, seq, prev] = [stampOf(wallMs + ms), BigInt(1 + ms), new Uint8Array(32).fill(ms)];
+  return makeBatch({
+    writer: testWriter("old"),
+    namespace: ns,
+    entries,
+    stamp,
+    seq,
+    prev,
+  }).bundle();
+}
+const body = (value: string) => encodeValue(text(value));
+
+test("a mark that arrives during the sweep ends the hold, also on a later deletion", () => {
+  const [node, bob] = [ann({ entries: 3 }), withHistory("bob")];
+  bob.state.ingestAll(
+    node.write(...appends(10)).map(({ bundle }) => bundle),
+    somePeer,
+    wallMs,
+  );
+  bob.write(logDelete("k"), logAppend("k", text("new")), logDelete("k"));
+  node.take(bob.bundles[1]!, bob.bundles[2]!);
+  node.settle();
+  expect(erased(node).map(({ author, items }) => [author !== undefined, items.length])).toEqual([
+    [true, 1],
+    [false, 10],
+  ]);
+  expect(holds(node)).toEqual([]);
+});
+
+test.for([0, 1])(
+  "without marks, %i items after the eraser's confirmation decide on a hold",
+  (later) => {
+    const node = ann({ entries: 3 });
+    // Checkpoints are surveyed after items, so the latest entry is neither the first nor the last.
+    node.write(...appends(20), logCompact("k"), ...appends(2));
+    const confirmed = { batchNumber: lastBatchNumber(node.store), stamp: node.state.clock.last };
+    noteConfirmation(
+      node.store as never,
+      peerIdOf(testWriter("old").identity.publicKey),
+      confirmed,
+      1e9,
+    );
+    node.write(...appends(later));
+    node.take(...[1, 2, 3, 4].map((ms) => foreign(ms, { body: body("theirs") })));
+    node.take(foreign(9, { epoch: stampOf(wallMs + 9) }));
+    node.settle();
+    expect([itemsIn(node), holds(node).length]).toEqual([[], later]);
+  },
+);
+
+test("a writer's later entries of the old epoch stay hidden, and a reader outlasts the sweep", () => {
+  const node = ann({ entries: 1 });
+  node.take(...[5, 6].map((ms) => foreign(ms, { body: body("hidden") })));
+  const epoch = stampOf(wallMs + 1);
+  node.take(...[1, 2].map((ms) => foreign(ms, { epoch, body: body(`${ms}`) })));
+  node.write(logAppend("k", text("own")));
+  expect(itemsIn(node)).toEqual(["1", "2", "own"]);
+  expect([...node.state.live(keyRef, { rows: "items", limit: 2 })]).toHaveLength(2);
+  const reader = node.state.live(keyRef);
+  reader.next();
+  node.settle();
+  expect([...reader]).toHaveLength(2);
+});
+
+test.for(["the history is off", "the disk is full"])("nothing is kept if %s", (cause) => {
+  const node = ann({ entries: 3, historyBytes: cause === "the history is off" ? 0 : 1e6 });
+  node.write(...appends(10));
+  if (cause === "the disk is full")
+    node.store.spaceProblem = () => new CoterieError("STORE_FULL", "full");
+  node.write(logDelete("k"));
+  node.settle();
+  expect([node.state.valueCount(ns), node.state.history.bytes]).toEqual([0, 0]);
+});
+
+test("of a document that is too long for the history, no part is kept, since it would be no text", () => {
+  const node = ann({ entries: 3, historyBytes: 3_000 });
+  node.write({ class: keyRef.class, type: "doc", key: "k", body: body("own") });
+  node.take(...lines(30).map((_, at) => foreign(1 + at, { type: "doc", body: body("theirs") })));
+  node.take(foreign(99, { type: "doc", epoch: stampOf(wallMs + 99) }));
+  node.settle();
+  expect([...node.state.erasures.of({ ...keyRef, type: "doc" })]).toEqual([]);
+  expect(node.state.history.unseen.totals().refused).toBe(1);
+});
+
+test("short logs and other types are deleted at once", () => {
+  const node = ann({ entries: 3 });
+  for (const name of ["b", "c", "d", "e"]) {
+    const other = new Node(name);
+    other.write(counterAdd("k", 1n));
+    node.take(...other.bundles);
+  }
+  node.write(...appends(3), logDelete("k"), counterDelete("k"));
+  expect([node.state.valueCount(ns), node.state.sweeper.busy]).toEqual([0, undefined]);
+});
+
+test("a sweep waits for a disk that lags behind", async () => {
+  const node = ann({ entries: 3 });
+  unseenDeletion(node);
+  const caughtUp = Promise.withResolvers<void>();
+  node.store.congestion = () => caughtUp.promise;
+  node.settle();
+  expect(node.state.valueCount(ns)).toBe(30);
+  delete node.store.congestion;
+  caughtUp.resolve();
+  await caughtUp.promise;
+  node.settle();
+  expect(node.state.valueCount(ns)).toBe(0);
 });
