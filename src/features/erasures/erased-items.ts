@@ -1,5 +1,6 @@
 /** Turns an erasure into the items that an export would have had for it, and describes them. */
 import { plural } from "../../cli/format.ts";
+import { createYielder } from "../../core/concurrency.ts";
 import { decodeValue, type Value } from "../../core/value.ts";
 import { readCounter } from "../../crdt/counter.ts";
 import { compareItems, itemsOf } from "../../crdt/log.ts";
@@ -14,7 +15,7 @@ import type { TypePlace } from "./erased-keys.ts";
 
 export async function erasedItems(
   documents: Documents,
-  { type, namespace }: TypePlace,
+  { type, namespace, clock }: TypePlace,
   key: string,
   { entries }: Erasure,
 ): Promise<Item[]> {
@@ -30,10 +31,14 @@ export async function erasedItems(
     case "counter":
       return [{ type, key, value: readCounter(key, entries)?.value ?? 0n }];
     case "set": {
-      const elements = entries.flatMap(
-        ({ encoded }) => setKeyParts(decodeEntry(encoded).key)?.element ?? [],
-      );
-      return Array.from(new Set(elements), (element) => ({ type, key, element }));
+      const breathe = createYielder(clock);
+      const elements = new Set<string>();
+      for (const { encoded } of entries) {
+        const element = setKeyParts(decodeEntry(encoded).key)?.element;
+        if (element !== undefined) elements.add(element);
+        await breathe();
+      }
+      return Array.from(elements, (element) => ({ type, key, element }));
     }
     case "log":
       return entries

@@ -1,5 +1,6 @@
 /** Lists the erasures of keys as users name them. The history has those of a set under each of its elements. */
 import { equals } from "uint8arrays/equals";
+import { createYielder } from "../../core/concurrency.ts";
 import { limits } from "../../core/limits.ts";
 import { setKey, setKeyParts } from "../../crdt/set.ts";
 import { type Erasure, historyName, typedKeyOf } from "../../state/history/erasure-rows.ts";
@@ -15,6 +16,7 @@ export type KeyErasure = Erasure & { readonly hold?: Hold | undefined };
 
 /** A long removal is written in several batches, which follow each other within this time. */
 const batchGapMsMax = 2_000;
+const elementsAtOnce = 64;
 
 /** The keys after another that have the prefix, and something in the history. */
 export function* erasedKeys(place: TypePlace, prefix: string, after?: string): Generator<string> {
@@ -36,10 +38,17 @@ function storedKeys(place: TypePlace, prefix: string, from: string): IteratorObj
     .map((name) => typedKeyOf(name).key);
 }
 
-/** The latest first. */
+/** The latest first. The caller must read the result before it awaits anything else. */
+export async function readErasures(
+  place: TypePlace,
+  key: string,
+): Promise<IteratorObject<KeyErasure>> {
+  return place.type === "set" ? (await removalsFrom(place, key)).values() : erasuresOf(place, key);
+}
+
+/** The same for any type but sets. */
 export function erasuresOf(place: TypePlace, key: string): IteratorObject<KeyErasure> {
-  const { state, type } = place;
-  if (type === "set") return removalsFrom(place, key).values();
+  const { state } = place;
   const holds = state.history.unseen.list(historyName({ ...place, key })).toArray();
   return state.erasures.of({ ...place, key }).map((erasure) => {
     return { ...erasure, hold: holds.find(({ stamp }) => stamp === erasure.stamp) };
@@ -47,15 +56,11 @@ export function erasuresOf(place: TypePlace, key: string): IteratorObject<KeyEra
 }
 
 /** The elements that one command removed count as one erasure. */
-function removalsFrom(place: TypePlace, name: string): Erasure[] {
-  const prefix = setKey(name, "");
-  const all = storedKeys(place, prefix, prefix)
-    .flatMap((key) => place.state.erasures.of({ ...place, key }))
-    .toArray()
-    .toSorted((a, b) => Number(a.stamp - b.stamp));
+async function removalsFrom(place: TypePlace, name: string): Promise<Erasure[]> {
+  const batches = await removedBatches(place, name);
   const removals: Erasure[][] = [];
   let previous: Erasure[] = [];
-  for (const batch of Map.groupBy(all, ({ stamp }) => stamp).values()) {
+  for (const batch of batches) {
     if (!continues(previous, batch[0]!)) removals.push([]);
     for (const erasure of batch) removals.at(-1)!.push(erasure);
     previous = batch;
@@ -63,6 +68,24 @@ function removalsFrom(place: TypePlace, name: string): Erasure[] {
   return removals
     .toReversed()
     .map((parts) => ({ ...parts.at(-1)!, entries: parts.flatMap(({ entries }) => entries) }));
+}
+
+/** Groups the erasures of a set's elements by their stamps, the earliest first. A set may have lost very many, so this yields. */
+async function removedBatches(place: TypePlace, name: string): Promise<Erasure[][]> {
+  const prefix = setKey(name, "");
+  const breathe = createYielder(place.clock);
+  const batches = new Map<bigint, Erasure[]>();
+  for (let from = prefix; ;) {
+    const keys = storedKeys(place, prefix, from).take(elementsAtOnce).toArray();
+    if (keys.length === 0) break;
+    for (const erasure of keys.flatMap((key) => [...place.state.erasures.of({ ...place, key })])) {
+      if (!batches.has(erasure.stamp)) batches.set(erasure.stamp, []);
+      batches.get(erasure.stamp)!.push(erasure);
+    }
+    from = `${keys.at(-1)}\u0001`;
+    await breathe();
+  }
+  return [...batches.values()].toSorted((a, b) => Number(a[0]!.stamp - b[0]!.stamp));
 }
 
 /** A batch is not quite full if some of its elements were absent. */

@@ -8,7 +8,7 @@ import type { Documents } from "../documents/documents.ts";
 import type { Item } from "../export/format.ts";
 import type { WriteItems } from "../export/write-items.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
-import { erasuresOf, type KeyErasure, type TypePlace } from "./erased-keys.ts";
+import { erasuresOf, type KeyErasure, readErasures, type TypePlace } from "./erased-keys.ts";
 import type { Restored, RestoreQuery } from "./schema.ts";
 import { hasImport, lossBy } from "../../state/history/declared-losses.ts";
 
@@ -22,12 +22,12 @@ export type RestoreDeps = {
 };
 
 /** Returns the erasure with a stamp, all since a time, or else the latest. Throws `NOT_FOUND` for an unknown stamp. */
-export function chooseErasures(
+export async function chooseErasures(
   place: TypePlace,
   key: string,
   { to, since }: RestoreQuery,
-): KeyErasure[] {
-  const all = erasuresOf(place, key);
+): Promise<KeyErasure[]> {
+  const all = await readErasures(place, key);
   // Repeating the undo of a counter's import must not bring the import back.
   const others = all.filter((erasure) => place.type !== "counter" || lossBy(erasure) !== "undo");
   if (since !== undefined)

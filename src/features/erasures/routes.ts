@@ -10,7 +10,7 @@ import type { WriteItems } from "../export/write-items.ts";
 import type { FeatureContext } from "../feature.ts";
 import { openHistory, type ResolverContext } from "../namespace-resolver.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
-import { erasedKeys, erasuresOf, type TypePlace } from "./erased-keys.ts";
+import { erasedKeys, type KeyErasure, readErasures, type TypePlace } from "./erased-keys.ts";
 import { chooseErasures, restoreKey } from "./restore.ts";
 import {
   ErasurePage,
@@ -21,6 +21,8 @@ import {
 } from "./schema.ts";
 
 const keysPerPage = 100;
+/** A page of an undo ends with the key whose erasures reach this size, since its keys are restored together. */
+const undoPageBytes = 1024 * 1024;
 const erasuresPerKeyMax = 1_000;
 
 export function erasureRoutes(
@@ -40,7 +42,8 @@ export function erasureRoutes(
         const { keys, next } = pageOfKeys(place, query);
         const items: ErasureView[] = [];
         for (const key of keys) {
-          for (const erasure of erasuresOf(place, key).take(erasuresPerKeyMax).toArray()) {
+          const erasures = await readErasures(place, key);
+          for (const erasure of erasures.take(erasuresPerKeyMax).toArray()) {
             const { stamp, author, hold } = erasure;
             items.push({
               key,
@@ -66,10 +69,7 @@ export function erasureRoutes(
         checkChoice(query);
         const { dryRun = false, type } = query;
         const place = { ...openHistory(context, params, dryRun ? "read" : "restore"), type };
-        const { keys, next } = pageOfKeys(place, query);
-        const chosen = keys
-          .map((key) => ({ key, erasures: chooseErasures(place, key, query) }))
-          .filter(({ erasures }) => erasures.length > 0);
+        const { chosen, next } = await choosePage(place, query);
         if (query.key !== undefined && chosen.length === 0) throw nothingErased();
         const deps = {
           documents: allDocuments.of(place),
@@ -93,6 +93,26 @@ function pageOfKeys(place: TypePlace, { key, prefix = "", after }: ErasureQuery)
     .take(place.type === "doc" || place.type === "log" ? 1 : keysPerPage)
     .toArray();
   return { keys, next: keys.at(-1) ?? null };
+}
+
+type ChosenKey = { readonly key: string; readonly erasures: KeyErasure[] };
+
+async function choosePage(
+  place: TypePlace,
+  query: RestoreQuery,
+): Promise<{ chosen: ChosenKey[]; next: string | null }> {
+  const { keys, next } = pageOfKeys(place, query);
+  const breathe = createYielder(place.clock);
+  const chosen: ChosenKey[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    if (bytes >= undoPageBytes) return { chosen, next: chosen.at(-1)!.key };
+    const erasures = await chooseErasures(place, key, query);
+    if (erasures.length > 0) chosen.push({ key, erasures });
+    for (const { entries } of erasures) for (const { encoded } of entries) bytes += encoded.length;
+    await breathe();
+  }
+  return { chosen, next };
 }
 
 function checkChoice({ key, prefix, to, since }: RestoreQuery): void {
