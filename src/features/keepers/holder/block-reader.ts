@@ -16,6 +16,8 @@ import { keeperLimits } from "../limits.ts";
 import type { Range } from "../protocol.ts";
 import type { Parts } from "./parts.ts";
 
+const blocksPerTurn = 256;
+
 /** A file's hash lists and chunks. Unless `isWhole`, a list is nowhere to be found, and what it names is left out. */
 export type FileBlocks = { readonly blocks: readonly Block[]; readonly isWhole: boolean };
 
@@ -103,7 +105,7 @@ export class BlockReader {
     const ranges = pagesOf(refs, sizes.pageBytes);
     const pages = await remote.get(object, ranges, signal);
     metrics.count("keepers.bytes_received", pages.length);
-    const blocks = refs.map(({ hash, offset, length, key }) => {
+    const blocks = await this.#mapInTurns(refs, ({ hash, offset, length, key }) => {
       const at = positionIn(ranges, offset);
       const bytes = openBlock({ key, sealed: pages.subarray(at, at + length) });
       return bytes !== undefined && idOf(bytes) === hash ? bytes : undefined;
@@ -125,7 +127,11 @@ export class BlockReader {
     findElsewhere?: (hash: string) => BlockRef | undefined,
   ): Promise<void> {
     const { ledger } = this.#parts;
-    const refs = [...hashes].flatMap((hash) => ledger.find(hash) ?? findElsewhere?.(hash) ?? []);
+    const found = await this.#mapInTurns(
+      [...hashes],
+      (hash) => ledger.find(hash) ?? findElsewhere?.(hash),
+    );
+    const refs = found.filter((ref) => ref !== undefined);
     const queue = Map.groupBy(refs, ({ object }) => object)
       .values()
       .toArray();
@@ -143,6 +149,14 @@ export class BlockReader {
     );
     for (const result of await Promise.allSettled(workers))
       if (result.status === "rejected") throw result.reason;
+  }
+
+  /** A pack of tiny files has thousands of blocks, and a check names all blocks of the copy. */
+  async #mapInTurns<T, Result>(items: readonly T[], map: (item: T) => Result): Promise<Result[]> {
+    const results: Result[] = [];
+    for (const item of items)
+      if (results.push(map(item)) % blocksPerTurn === 0) await this.#parts.breathe();
+    return results;
   }
 
   /** Resolves with undefined for each block that the folder lacks. */
