@@ -111,7 +111,9 @@ export const listHistory: Step = {
   run: async (s) => {
     const input = { ns: s.ns, key: "key" };
     const { versions, truncated } = await s.api.request("GET /v1/history/{ns}/{key}", input);
-    return truncated && versions.length > 0 ? s.items : versions.length;
+    // A long history is cut off, so only its latest versions can be checked.
+    const right = versions.filter(({ value }, at) => value === s.value(s.items - 1 - at)).length;
+    return truncated && right > 0 && right === versions.length ? s.items : right;
   },
 };
 

@@ -10,11 +10,11 @@ const [small, large] = [64, 250_000];
 
 const bulkKeys = [keys.importKeys, keys.listKeys, keys.exportKeys, keys.followKeys];
 const history = [keys.overwriteKey, keys.listHistory];
-const multis = [types.putMultis, types.listMultis];
+const multis = [types.putMultis, types.listMultis, types.undoMultis];
 const records = [types.writeRecords, types.listRecords, types.deleteRecords, types.undoRecords];
 const singles = [keys.putKeys, keys.getKeys, keys.undoDeletions, ...multis, ...history];
 const counters = [types.addToOneCounter, types.addToCounters, types.listCounters];
-const set = [types.fillSet, types.listSet, types.emptySet];
+const set = [types.fillSet, types.listSet, types.emptySet, types.undoSet];
 const document = [types.editDocument, types.openDocument, types.deleteDocument];
 const backup = [nodes.backUp, nodes.restore, nodes.repair];
 const copies = [...backup, nodes.catchUp, nodes.exportAll, nodes.importAll];
@@ -39,9 +39,9 @@ export const stories: readonly Story[] = [
   { name: "idle watchers", items: 1_000, valueBytes: small, steps: [keys.importBesideWatchers] },
   { name: "hooks", items: 1_000, valueBytes: small, steps: [keys.importUnderHook(100)] },
   { name: "large hooks", items: 30, valueBytes: large, steps: [keys.importUnderHook(1)] },
-  { name: "sets", items: 2_000, valueBytes: small, members: 2, steps: set },
+  { name: "sets", items: 1_500, valueBytes: small, members: 2, steps: set },
   { name: "large sets", items: 300, valueBytes: 1_000, steps: set },
-  { name: "logs", items: 3_000, valueBytes: small, members: 2, steps: [types.appendLines, types.readLog, types.deleteLog] },
+  { name: "logs", items: 2_000, valueBytes: small, members: 2, steps: [types.appendLines, types.readLog, types.deleteLog, types.undoLog] },
   { name: "large logs", items: 5_000, valueBytes: 4_000, members: 2, steps: [types.appendLines, types.deleteLog] },
   { name: "documents", items: 50, valueBytes: 8, members: 2, steps: document },
   { name: "large documents", items: 100, valueBytes: 8_000, members: 2, steps: document },
@@ -51,10 +51,10 @@ export const stories: readonly Story[] = [
   { name: "private", items: 1_000, valueBytes: small, members: 3, prepare: nodes.usePrivateNamespace, steps: privateKeys },
   { name: "large private", items: 10, valueBytes: large, members: 3, prepare: nodes.usePrivateNamespace, steps: privateKeys },
   { name: "sharded", items: 1_000, valueBytes: small, members: 2, prepare: nodes.useShardedNamespace, steps: forwarded },
-  { name: "large sharded", items: 20, valueBytes: large, members: 2, prepare: nodes.useShardedNamespace, steps: forwarded },
+  { name: "large sharded", items: 15, valueBytes: large, members: 2, prepare: nodes.useShardedNamespace, steps: forwarded },
   { name: "messages", items: 150, valueBytes: small, members: 2, steps: [group.publishEvents, group.useForward] },
   { name: "large messages", items: 50, valueBytes: 32_000, members: 2, steps: [group.publishEvents, group.useForward] },
-  { name: "council", items: 50, valueBytes: small, members: 3, prepare: group.createCouncil, steps: [group.putRegisters, group.listRegisters, group.takeLeases] },
+  { name: "council", items: 30, valueBytes: small, members: 3, prepare: group.createCouncil, steps: [group.putRegisters, group.listRegisters, group.takeLeases] },
   { name: "files", items: 100, valueBytes: small, members: 3, prepare: files.writeTree, steps: folder },
   { name: "large files", items: 5, valueBytes: 1_000_000, members: 3, prepare: files.writeTree, steps: folder },
   { name: "jobs", items: 4, valueBytes: small, steps: [files.runJobs] },

@@ -23,6 +23,17 @@ export const listMultis: Step = {
   count: printedLines,
 };
 
+export const undoMultis: Step = {
+  name: "kv undo --multi --prefix",
+  road: "command",
+  prepare: (s) =>
+    s.each((at) =>
+      s.api.request("DELETE /v1/multi/{ns}/{key}", { ns: s.ns, key: s.key(at), query: {} }),
+    ),
+  run: (s) => s.command("kv", "undo", "--multi", "--prefix", "k/", "--since", "1h"),
+  count: async (s) => printedLines(s, await listMultis.run(s)),
+};
+
 export const writeRecords: Step = {
   name: "updateRecord",
   road: "library",
@@ -98,6 +109,13 @@ export const emptySet: Step = {
   count: async (s) => s.items - (await storedElements(s)),
 };
 
+export const undoSet: Step = {
+  name: "set undo",
+  road: "command",
+  run: (s) => s.command("set", "undo", "set", "--since", "1h"),
+  count: storedElements,
+};
+
 /** Reads in pages, so that the check does not hold a whole log. */
 async function storedLines(s: Stage): Promise<number> {
   let count = 0;
@@ -129,6 +147,13 @@ export const deleteLog: Step = {
   road: "command",
   run: (s) => s.command("log", "del", "log"),
   count: async (s) => s.items - (await storedLines(s)),
+};
+
+export const undoLog: Step = {
+  name: "log undo",
+  road: "command",
+  run: (s) => s.command("log", "undo", "log"),
+  count: storedLines,
 };
 
 /** Later edits replace earlier ones, since the text of a document is limited. */
