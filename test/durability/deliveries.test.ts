@@ -107,9 +107,19 @@ test("the second put of a run leaves before its flush, and still waits for that"
   expect(onWritten).not.toHaveBeenCalled();
 });
 
+test("the first put of a run is committed, but does not leave before its flush", async () => {
+  const trio = await Trio.start();
+  trio.ann.disk.isStalled = true;
+  trio.put(register("first", "v"));
+  await trio.pass(200);
+  expect([has(trio.ann, "first"), has(trio.bob, "first")]).toEqual([true, false]);
+});
+
 const late: Record<string, (trio: Trio) => unknown> = {
   "a put after a pause": async (trio) => {
+    trio.ann.disk.isStalled = false;
     await trio.pass(stateLimits.reservedMs + 100);
+    trio.ann.disk.isStalled = true;
     trio.put(register("k", "v"));
   },
   "a multi-value put": (trio) => {
@@ -132,6 +142,7 @@ test.each(Object.keys(late))("%s does not leave before its flush", async (name) 
   trio.ann.disk.isStalled = true;
   await late[name]!(trio);
   await trio.pass(500);
+  expect(trio.ann.process!.state.valueCount("default")).toBeGreaterThan(1);
   expect(trio.asked).toHaveLength(1);
   expect(trio.bob.process!.state.valueCount("default")).toBe(1);
 });
