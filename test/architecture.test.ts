@@ -99,6 +99,7 @@ const belowFeatures = [
     "namespace-resolver",
     "pin-namespace",
     "put-lifetime",
+    "delete-in-slices",
     "refused-routes",
     "reporting",
     "retried-start",

@@ -12,6 +12,9 @@ export type CallOptions = {
   readonly timeoutMs?: number;
 };
 
+/** @internal Asks for a listing without values. It is a media type rather than a parameter, so that 0.8.0 answers too, with whole items. */
+export const namesType = "application/vnd.coterie.names+json";
+
 export type HttpRequest = {
   readonly method: string;
   /** Path and query, encoded. */

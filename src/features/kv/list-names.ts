@@ -1,9 +1,7 @@
 /** Lists registers without their values. */
+import { namesType } from "../../api/client/request.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import type { KvItem } from "./routes.ts";
-
-/** A media type rather than a parameter, so that a daemon or a holder of 0.8.0 answers too, with whole items. */
-export const namesType = "application/vnd.coterie.names+json";
 
 export function requestNames(
   client: CommandContext["client"],

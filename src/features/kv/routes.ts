@@ -1,5 +1,6 @@
 /** Routes of registers: keys whose value is the latest write. */
 import { type Static, Type } from "typebox";
+import { namesType } from "../../api/client/request.ts";
 import { listReply } from "../../api/reply.ts";
 import { defineRoute, listOptions, ListQuery, type Reply } from "../../api/route.ts";
 import { keyParam } from "../../api/router.ts";
@@ -25,7 +26,6 @@ import { openNamespace, type ResolverContext } from "../namespace-resolver.ts";
 import { timestampText } from "../../state/hybrid-clock.ts";
 import type { LiveEntry } from "../../state/storage/live-entries.ts";
 import type { Expiry } from "./expiry/expiry.ts";
-import { namesType } from "./list-names.ts";
 
 /** Exactly one of `value` and `valueBase64` is present. */
 export const KvItem = Type.Object(
