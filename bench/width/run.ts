@@ -116,8 +116,15 @@ async function measureStories(selected: readonly Story[]): Promise<Row[]> {
   const rows: Row[] = [];
   for (const story of selected) {
     const beganMs = performance.now();
-    rows.push(...(await measureRows(story, importSecondsOf(story.valueBytes))));
-    console.error(`${story.name} took ${Math.round((performance.now() - beganMs) / 1_000)} s`);
+    const own = await measureRows(story, importSecondsOf(story.valueBytes));
+    rows.push(...own);
+    const [rssMiB, stallMs, growth] = (["rssMiB", "stallMs", "growth"] as const).map((field) =>
+      Math.round(Math.max(...own.map((row) => row[field]))),
+    );
+    const seconds = Math.round((performance.now() - beganMs) / 1_000);
+    console.error(
+      `${story.name} took ${seconds} s: up to ${rssMiB} MiB, ${stallMs} ms, growth ${growth}`,
+    );
   }
   return rows;
 }

@@ -172,7 +172,7 @@ export class TextJournal {
     }
     Y.iterateDeletedStructs(transaction, deleteSet, (item) => {
       const text = textOf(item);
-      if (text !== undefined) this.#undos.push(this.#restoration(item.id, text));
+      if (text !== undefined) this.#undos.push(this.#restoration(item.id, copyOf(text)));
     });
     for (const client of deleteSet.clients.keys()) this.#noteChange(client);
   }
@@ -218,6 +218,11 @@ export class TextJournal {
       return true;
     };
   }
+}
+
+/** V8 keeps the whole string that a slice was cut from, which may be a run of megabytes. */
+function copyOf(text: string): string {
+  return Buffer.from(text, "utf16le").toString("utf16le");
 }
 
 function textOf(struct: Y.AbstractStruct): string | undefined {
