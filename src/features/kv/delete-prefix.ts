@@ -17,7 +17,7 @@ export type DeleteOptions = NamespaceOptions &
   WriteFlags & { readonly multi?: boolean; readonly yes?: boolean };
 
 const shownKeys = 5;
-const keysPerRequest = 256;
+const keysPerRequest = 512;
 
 export async function deletePrefix(
   call: CommandContext,
@@ -40,7 +40,13 @@ export async function deletePrefix(
         throw changedMeanwhile(`the key ${JSON.stringify(key)}`);
     }
   }
-  await deleteKeys(call, keys, options);
+  // Keys that were written together are stored together, so they are several times cheaper to delete in that order.
+  const byStamp = [...versions].toSorted(([, a], [, b]) => Number(a > b) - Number(a < b));
+  await deleteKeys(
+    call,
+    byStamp.map(([key]) => key),
+    options,
+  );
   if (out.json) await out.printJson({ deleted: keys.length });
   else out.note(`deleted ${plural(keys.length, "key")}`);
 }

@@ -76,11 +76,12 @@ export class ReadAhead {
   };
 
   #pageBackwards(from: string, to: string, limit: number): PageRow[] {
-    const known = this.#stretches[partitionPoint(this.#stretches, (each) => each.from < to) - 1];
+    const index = partitionPoint(this.#stretches, (each) => each.from < to);
+    const [known, next] = [this.#stretches[index - 1], this.#stretches[index]];
     const found =
       known !== undefined && to <= known.to ? rowsBefore(known, from, to, limit) : undefined;
     if (found !== undefined) return found;
-    const count = Math.max(limit, stretchRows.backwards);
+    const count = Math.max(limit, next && this.#isRecent(next, to) ? stretchRows.backwards : 0);
     const rows = this.#database.page(keyBytes(from), keyBytes(to), true, count).toReversed();
     return rowsBefore(
       this.#keep(rows.length < count ? from : rows[0]!.name, to, rows),
@@ -94,10 +95,14 @@ export class ReadAhead {
   #stretchAt(name: string): Stretch | undefined {
     const last = this.#stretches[this.#indexAfter(name) - 1];
     if (last === undefined || name < last.to) return last;
-    const continues =
-      last.isReadToEnd && last.from[0] === name[0] && this.#serial - last.serial <= interleavedMax;
+    const continues = last.isReadToEnd && this.#isRecent(last, name);
     const limit = Math.min(stretchRows.growth * Math.max(1, last.rows.length), stretchRows.max);
     return continues ? this.#read(name, `${name}\0`, limit) : undefined;
+  }
+
+  /** True if a stretch is in the table of a name, and among the last that were read. */
+  #isRecent({ from, serial }: Stretch, name: string): boolean {
+    return from[0] === name[0] && this.#serial - serial <= interleavedMax;
   }
 
   /** Reads past `to`, up to the end of its table, since the query fetches those rows anyway. */

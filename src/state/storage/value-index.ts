@@ -26,7 +26,10 @@ import { readUsage } from "./usage.ts";
 const markKey = metaKey("values/1");
 const keysTable = { from: Uint8Array.of(tables.keys), to: Uint8Array.of(tables.keys + 1) };
 const indexRow = Uint8Array.of(1);
-/** Building outpaces the deletions that make it necessary, and a slice takes some milliseconds. */
+/**
+ * Building outpaces the deletions that make it necessary, and a slice takes some milliseconds. Bulk deletions index few values, since
+ * they are about to remove those.
+ */
 const buildRows = { perEntry: 32, max: 2_048 };
 
 /** Returns where building continues, which is empty once the index is complete. Undefined if the store has no valid index. */
@@ -53,6 +56,7 @@ export class ValueIndexWriter {
   readonly #tx: StoreWriter;
   readonly #mark: Uint8Array | undefined;
   #entries = 0;
+  #removals = 0;
 
   constructor(tx: StoreWriter) {
     this.#tx = tx;
@@ -62,6 +66,7 @@ export class ValueIndexWriter {
   /** Call this after an entry was applied to the keys table or removed from it, with the number of values that the key has gained. */
   onChanged(keyRef: KeyRef, addedValues: number): void {
     this.#entries++;
+    if (addedValues < 0) this.#removals++;
     if (this.#mark === undefined || addedValues === 0) return;
     if (addedValues > 0) this.#tx.put(indexKeyOf(keyRef), indexRow);
     else if (keyRef.class === mergeClasses.lastWriterWins || !hasValue(this.#tx, keyRef))
@@ -69,11 +74,13 @@ export class ValueIndexWriter {
   }
 
   /** Builds a slice if the store needs more of the index. */
-  finish(rows = Math.min(buildRows.max, this.#entries * buildRows.perEntry)): void {
+  finish(entries = this.#entries): void {
+    const rows = Math.min(buildRows.max, entries * buildRows.perEntry);
     const tx = this.#tx;
     const from = this.#mark ?? (needsIndex(tx) ? keysTable.from : undefined);
     if (from === undefined) return;
-    const next = from.length > 0 && rows > 0 ? buildSlice(tx, from, rows) : from;
+    const values = Math.max(1, entries - this.#removals) * buildRows.perEntry;
+    const next = from.length > 0 && rows > 0 ? buildSlice(tx, from, { rows, values }) : from;
     tx.put(markKey, new BinaryWriter().u48(lastBatchNumber(tx)).bytes(next).finish());
   }
 }
@@ -92,12 +99,19 @@ function hasValue(store: StoreReader, keyRef: KeyRef): boolean {
 }
 
 /** Returns where to continue. */
-function buildSlice(tx: StoreWriter, from: Uint8Array, limit: number): Uint8Array {
-  const rows = Array.from(tx.range({ ...keysTable, from, limit }), (row) => {
-    return { key: new Uint8Array(row.key), isValue: isValueRow(row) };
-  });
-  for (const { key, isValue } of rows) if (isValue) tx.put(indexKeyOf(keyRefOfRow(key)), indexRow);
-  return rows.length < limit ? new Uint8Array(0) : keyAfter(rows.at(-1)!.key);
+function buildSlice(
+  tx: StoreWriter,
+  from: Uint8Array,
+  left: { rows: number; values: number },
+): Uint8Array {
+  for (const row of tx.range({ ...keysTable, from })) {
+    if (isValueRow(row)) {
+      tx.put(indexKeyOf(keyRefOfRow(row.key)), indexRow);
+      left.values--;
+    }
+    if (--left.rows === 0 || left.values === 0) return keyAfter(row.key);
+  }
+  return new Uint8Array(0);
 }
 
 /** Call this at a start. It removes an invalid index, and builds the whole index if the store needs one. Throws errors of the store. */

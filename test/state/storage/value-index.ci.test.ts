@@ -6,7 +6,7 @@ import { counterAdd, counterDelete, listCounters } from "../../../src/crdt/count
 import { listLogs, logAppend, logDelete } from "../../../src/crdt/log.ts";
 import { listMultiValues, multiValueWrite } from "../../../src/crdt/multi-value.ts";
 import { listRecords, recordChange, recordDelete } from "../../../src/crdt/record.ts";
-import { listRegisters } from "../../../src/crdt/register.ts";
+import { listRegisters, listRegistersOfAnySize } from "../../../src/crdt/register.ts";
 import { listElements, listSets, setAdd, setRemove } from "../../../src/crdt/set.ts";
 import { metaKey } from "../../../src/state/storage/tables.ts";
 import type { State } from "../../../src/state/state.ts";
@@ -34,7 +34,7 @@ function writeAll(state: State, numbers: readonly number[], make: (key: string) 
 
 const upTo = (length: number): number[] => Array.from({ length }, (_, number) => number);
 const registersOf = (state: State): string[] =>
-  listRegisters(state, ns, { prefix: "", limit: 1_000 }).items.map(({ key }) => key);
+  listRegistersOfAnySize(state, ns, { prefix: "", limit: 1_000 }).items.map(({ key }) => key);
 const ownWriters = (state: State): string[] => [Buffer.from(state.writer).toString("hex")];
 
 type Type = {
