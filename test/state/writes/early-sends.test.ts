@@ -19,16 +19,32 @@ test.for<[string, Offer, Departure | undefined, boolean]>([
   ["a put that its caller does not deliver", { delivers: false }, "now", false],
   ["a put whose timestamp may move", { isReady: false }, "never", true],
   ["a write that depends on the store", { write: writeIfAbsent(put) }, "after the flush", true],
-  ["an entry of another class", { write: { ...put, class: mergeClasses.multiValue } }, "after the flush", true],
+  [
+    "an entry of another class",
+    { write: { ...put, class: mergeClasses.multiValue } },
+    "after the flush",
+    true,
+  ],
   ["an empty batch", { batch: { entries: 0 } }, "after the flush", true],
   ["a refused put", { batch: { refused } }, undefined, false],
 ])("%s", ([, { isReady = true, write = put, delivers = true, batch }, departure, isDelivered]) => {
   const node = new EarlySender();
   const bundle = node.putAndFlush("first");
-  const early = new EarlySends({ clock: steppedClock(), state: node.state, isReady: () => isReady });
+  const early = new EarlySends({
+    clock: steppedClock(),
+    state: node.state,
+    isReady: () => isReady,
+  });
   let told: Departure | undefined;
   const onSigned = (_: Uint8Array, given: Departure): boolean => ((told = given), delivers);
-  const written = { namespace: "default", bundle, stamp: 1n, entries: 1, refused: new Map(), ...batch };
+  const written = {
+    namespace: "default",
+    bundle,
+    stamp: 1n,
+    entries: 1,
+    refused: new Map(),
+    ...batch,
+  };
   const result = early.offer(written, [{ write, onSigned }], node.nowMs);
   expect([told, result.isDelivered]).toEqual([departure, isDelivered]);
 });
