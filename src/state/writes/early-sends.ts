@@ -6,7 +6,7 @@ import { stateLimits } from "../limits.ts";
 import type { LocalBatch, State } from "../state.ts";
 import { isDeferred, type Write } from "../write.ts";
 
-/** A batch may `never` leave as it is while its timestamp can still be moved, see unshared-writes.ts. */
+/** A batch may `never` leave if it is empty, or while its timestamp can still be moved (unshared-writes.ts). */
 export type Departure = "now" | "after the flush" | "never";
 
 /** Returns true if the caller delivers the batch itself, so that gossip can wait. */
@@ -35,9 +35,10 @@ export class EarlySends {
     nowMs: number,
   ): { readonly isDelivered: boolean; readonly onFlushed: (() => void) | undefined } {
     const { isReady, state } = this.#deps;
-    let departure: Departure = isReady?.() === true ? "after the flush" : "never";
+    let departure: Departure =
+      isReady?.() === true && batch.entries > 0 ? "after the flush" : "never";
     let onFlushed: (() => void) | undefined;
-    if (departure !== "never" && batch.entries > 0 && writes.every(mayBeForgotten)) {
+    if (departure !== "never" && writes.every(mayBeForgotten)) {
       if (state.reservation.covers(batch.namespace)) departure = "now";
       onFlushed = this.#extend(batch.namespace, nowMs);
     }

@@ -322,12 +322,7 @@ test.for([0, 1])(
     // Checkpoints are surveyed after items, so the latest entry is neither the first nor the last.
     node.write(...appends(20), logCompact("k"), ...appends(2));
     const confirmed = { batchNumber: lastBatchNumber(node.store), stamp: node.state.clock.last };
-    noteConfirmation(
-      node.store as never,
-      peerIdOf(testWriter("old").identity.publicKey),
-      confirmed,
-      1e9,
-    );
+    noteConfirmation(node.store, peerIdOf(testWriter("old").identity.publicKey), confirmed, 1e9);
     node.write(...appends(later));
     node.take(...[1, 2, 3, 4].map((ms) => foreign(ms, { body: body("theirs") })));
     node.take(foreign(9, { epoch: stampOf(wallMs + 9) }));

@@ -25,7 +25,7 @@ test.for<[string, Offer, Departure | undefined, boolean]>([
     "after the flush",
     true,
   ],
-  ["an empty batch", { batch: { entries: 0 } }, "after the flush", true],
+  ["an empty batch", { batch: { entries: 0 } }, "never", true],
   ["a refused put", { batch: { refused } }, undefined, false],
 ])("%s", ([, { isReady = true, write = put, delivers = true, batch }, departure, isDelivered]) => {
   const node = new EarlySender();
