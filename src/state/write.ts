@@ -106,7 +106,9 @@ export function resolveWrites(
     try {
       const entry = isDeferred(write) ? makeEntry(store, namespace, write, at, read) : write;
       if (entry === undefined) continue;
-      budget?.(entry, () => removesContent(store, namespace, write, entry));
+      // The quota exempts checkpoints, but one with a reserved timestamp has new items.
+      const charged = reservesStamp(write) ? { ...entry, range: undefined } : entry;
+      budget?.(charged, () => removesContent(store, namespace, write, entry));
       if (isDeferred(write)) bytes += encodeEntry(entry).length;
       if (bytes > deferredBytesMax && entries.length > 0) throw contentionError();
       entries.push(entry);

@@ -42,8 +42,9 @@ export class Batch {
       const version = isPath ? versionOf({ encoded, writer, stamp }) : undefined;
       const content = version?.content;
       const file = content?.kind === "file" && content.size > 0 ? content : undefined;
-      const isRemoval =
-        entry.body === undefined || entry.range !== undefined || content?.kind === "deleted";
+      // A checkpoint that begins right before its own timestamp has new items, see crdt/log-bulk.ts.
+      const compacts = entry.range !== undefined && entry.range.from < stamp - 1n;
+      const isRemoval = entry.body === undefined || compacts || content?.kind === "deleted";
       return {
         index,
         entry,

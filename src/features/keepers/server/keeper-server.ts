@@ -57,10 +57,18 @@ export class KeeperServer {
   readonly #deletions: BackgroundTask;
   readonly #upkeep: BackgroundTask;
   readonly #loading: RetriedStart;
+  readonly #roomCheck: BackgroundTask;
   #isLoaded = false;
 
   constructor(deps: KeepersDeps) {
     this.#deps = deps;
+    this.#roomCheck = new BackgroundTask(deps, {
+      failure: "the free space for sealed copies is unknown",
+      work: async () => {
+        for (const [scope, { copy }] of this.#kept)
+          if (this.#full.has(scope)) this.#noteRoom(scope, await this.#roomOf(copy));
+      },
+    });
     this.#deletions = new BackgroundTask(deps, {
       failure: "could not delete a sealed copy",
       work: (signal) => this.#deleteDiscarded(signal),
@@ -81,7 +89,9 @@ export class KeeperServer {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#deletions.stop(), this.#upkeep.stop(), this.#loading.stop()]);
+    await Promise.all(
+      [this.#deletions, this.#upkeep, this.#loading, this.#roomCheck].map((task) => task.stop()),
+    );
     await this.#turns.run(async () => undefined);
   }
 
@@ -95,6 +105,8 @@ export class KeeperServer {
   }
 
   list(): KeptSummary[] {
+    // A holder that has nothing to send never asks again, so a disk that was freed would go on counting as full.
+    if (this.isDiskBound && this.#full.size > 0) this.#roomCheck.within(0);
     return Array.from(this.#kept, ([scope, { copy }]) => {
       const { isBroken, damaged } = copy.state;
       const quotas = this.#wantsOf(scope).map(({ quotaBytes }) => quotaBytes);
@@ -182,12 +194,16 @@ export class KeeperServer {
     return new Room({ quotaBytes: quotaBytes(), diskFreeBytes, sizes }, copies, copy);
   }
 
-  #state(scope: ScopeId, copy: KeptCopy, room: Room): Response {
-    const { node, sizes } = this.#deps;
-    const whole = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), 2 ** 47);
-    if (room.freeBytes < sizes.packBytes) this.#full.set(scope, this.#deps.quotaBytes());
+  #noteRoom(scope: ScopeId, room: Room): void {
+    if (room.freeBytes < this.#deps.sizes.packBytes) this.#full.set(scope, this.#deps.quotaBytes());
     else this.#full.delete(scope);
     this.isDiskBound = room.isDiskBound;
+  }
+
+  #state(scope: ScopeId, copy: KeptCopy, room: Room): Response {
+    const { node } = this.#deps;
+    const whole = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), 2 ** 47);
+    this.#noteRoom(scope, room);
     const others = [...this.#kept.keys()].filter((other) => other !== scope);
     const wanted = others.flatMap((other) => this.#wantsOf(other).map(({ bytes }) => bytes));
     const body = encodeState({
