@@ -105,8 +105,9 @@ test("status names the repair of a private namespace", async () => {
 
 test("a flipped bit in a counter's key resets it on no member", async () => {
   const { folder, run, start, stop, output, untilPrints } = await namedDaemons(["bob", "ann"]);
-  // These keep the reads of a start away from the damaged row.
-  for (const name of ["a", "b", "y", "z"]) await run("ann", `counter add ${name} 1`);
+  // These keep the reads of a start, and what those read ahead, away from the damaged row.
+  for (let at = 0; at < 20; at++)
+    for (const name of ["a", "z"]) await run("ann", `counter add ${name}${at} 1`);
   await run("ann", "counter add visitors 1000");
   await untilPrints("bob", "counter get visitors", /^1000$/m);
   await stop("ann");
