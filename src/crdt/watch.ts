@@ -75,7 +75,10 @@ export async function* watchKeys(
   const selects = (keyRef: KeyRef): boolean => isSelected(keyRef, options);
   for await (const page of followChanges(context, after, { namespace, selects, limit }, signal)) {
     if (!equals(storeId, state.storeId)) throw wrongCursor("values were removed from this node");
-    checkDeletions(state, namespace, { ...start, after });
+    checkDeletions(state, namespace, {
+      ...start,
+      after: page.passed > after ? page.passed : after,
+    });
     const pages = eventPages(lastChangePerKey(page.changes), (change) =>
       isRegister(change.keyRef)
         ? registerEvent(context, cursorAt, change, reported)

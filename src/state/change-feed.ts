@@ -151,6 +151,9 @@ export function batchRecordsAfter(
   return found;
 }
 
+/** @internal Up to the revision `passed`, the reader has had all of its changes before this page. */
+export type FollowedPage = FeedPage & { readonly passed: bigint };
+
 /** A reader passes the changes of other keys this long after the first of them, without reading any. */
 const passingDelayMs = 1_000;
 
@@ -164,16 +167,19 @@ export async function* followChanges(
   after: bigint,
   query: SelectingQuery,
   signal: AbortSignal,
-): AsyncGenerator<FeedPage, void> {
+): AsyncGenerator<FollowedPage, void> {
   const woken = new BoundedQueue<true>(1);
   const isSelected = (keyRef: KeyRef): boolean =>
     keyRef.namespace === query.namespace && query.selects(keyRef);
   let isBehind = true;
+  let passed = after;
   let cancelPassing: (() => void) | undefined;
   const stop = node.onChange((keys) => {
     isBehind ||= keys.some(isSelected);
-    if (isBehind) woken.put(true);
-    else cancelPassing ??= clock.after(passingDelayMs, () => woken.put(true));
+    if (isBehind) return void woken.put(true);
+    if (keys.some(({ namespace }) => namespace === query.namespace))
+      passed = lastRevision(state.signed);
+    cancelPassing ??= clock.after(passingDelayMs, () => woken.put(true));
   });
   try {
     for (let last = after; ;) {
@@ -184,7 +190,7 @@ export async function* followChanges(
       [last, isBehind] = [page.through, !page.isLast];
       cancelPassing?.();
       cancelPassing = undefined;
-      yield page;
+      yield { ...page, passed };
       await (page.isLast ? woken.take(signal) : clock.sleep(0, signal));
     }
   } finally {

@@ -139,7 +139,7 @@ describe("on a disk of 32 MiB", () => {
     expect(await readAll(again.client)).toEqual(new Map([["kept", "value"]]));
     const status = await again.client.request("GET /v1/status");
     expect(status.members).toMatchObject({ alive: 1, offline: 0 });
-    expect(status.files).toBeNull();
+    expect(status.files).toMatchObject({ problems: [] });
     const isStoredAsOffline = async (): Promise<boolean> => {
       const { out } = await run(disk, "kv", "get", "-n", "sys", `members/${status.peerId}`);
       return JSON.parse(out).left;

@@ -101,7 +101,7 @@ test("a follower passes the changes of other keys without reading them, and miss
   node.write(register("other", "v"));
   state.write([{ namespace: "elsewhere", entries: [register("mine", "v")] }], wallMs);
   expect([clock.step(), clock.step()]).toEqual([true, false]);
-  expect(await next()).toEqual({ changes: [], through: state.revision(), isLast: true });
+  expect(await next()).toMatchObject({ changes: [], through: state.revision(), isLast: true });
   expect(feedPage).not.toHaveBeenCalled();
 
   state.write([{ namespace: "elsewhere", entries: [register("mine", "w")] }], wallMs);
