@@ -5,7 +5,7 @@
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { FrameChannel } from "../../src/core/ports.ts";
-import { getRegister, listRegisters, registerEntry } from "../../src/crdt/register.ts";
+import { getRegister, listRegistersOfAnySize, registerEntry } from "../../src/crdt/register.ts";
 import { removeMember, tagMember } from "../../src/features/members/ranks.ts";
 import { scopeNamespace } from "../../src/scopes/genesis.ts";
 import type { HeldScope } from "../../src/scopes/held-scope.ts";
@@ -353,7 +353,10 @@ class ScopeSimulation extends World<ScopeOutcome> {
 
 function factsOf(held: HeldScope | undefined): CopyFacts | undefined {
   if (held === undefined) return undefined;
-  const { items } = listRegisters(held.current.state, scopeNamespace, { prefix: "", limit: 100 });
+  const { items } = listRegistersOfAnySize(held.current.state, scopeNamespace, {
+    prefix: "",
+    limit: 100,
+  });
   const values = Object.fromEntries(items.map(({ key, value }) => [key, decodeUtf8(value.bytes)]));
   return { access: held.access, values, setAside: held.setAside.length };
 }
