@@ -136,6 +136,8 @@ export type LocalBatch = {
   readonly entries: number;
   /** Errors of refused writes, by index in the batch. The others were written. */
   readonly refused: ReadonlyMap<number, CoterieError>;
+  /** @internal `UnsharedWrites.moveCount` when it was signed. After a later move, the store may have it under another timestamp. */
+  readonly moveCount?: number;
 };
 
 /** Callbacks after a transaction. */
@@ -526,7 +528,10 @@ export class State {
     );
     const signer = { ...this.#signer(), nonce: at.writer.subarray(authorBytes) };
     const made = signAndApply(tx, live, signer, { namespace, entries: linked, stamp });
-    return { batch: { ...batch, bundle: made.signed.bytes }, made };
+    return {
+      batch: { ...batch, bundle: made.signed.bytes, moveCount: this.unshared.moveCount },
+      made,
+    };
   }
 
   /**

@@ -21,6 +21,10 @@ test("puts that leave before their flush survive power failures and clock steps"
   expect(outcomes.some(({ happened }) => happened!["puts that only others have"]! > 0)).toBe(true);
 });
 
+test("a write whose timestamp is corrected during its flush spreads only once", async () => {
+  expect((await simulateEarlySends(104_000_379)).violations).toEqual([]);
+});
+
 test("a success before the flush is found", async () => {
   const { violations } = await simulateSync(1, { flushesEarly: true });
   expect(violations.join()).toContain("could lose entries");

@@ -136,7 +136,11 @@ export class LocalWrites {
   constructor(deps: LocalWritesDeps) {
     this.#deps = deps;
     this.#early = new EarlySends(deps);
-    this.#published = new PublishQueue(deps);
+    const publish = (batch: LocalBatch): void => {
+      // Timestamps may have moved during the flush. The others would then get the write twice.
+      if (batch.moveCount === deps.state.unshared.moveCount) deps.publish(batch);
+    };
+    this.#published = new PublishQueue({ ...deps, publish });
     this.#puts = new PutStream({ ...deps, publish: (batch) => this.#published.add(batch) });
     deps.state.sweeper.start({ clock: deps.clock, onError: deps.onCommitResult });
   }
