@@ -21,6 +21,7 @@ import { signBatch } from "../../src/state/storage/writer.ts";
 import type { Write } from "../../src/state/write.ts";
 import { network, openState, testWriter } from "../../test/state/fixture.ts";
 import { type Measurement, report, rounded, withTemporaryFolder } from "../measurement.ts";
+import type { KeyRef } from "../../src/state/storage/tables.ts";
 
 const { values } = parseFlags({
   options: {
@@ -129,10 +130,13 @@ async function* measure(folder: string): AsyncGenerator<Measurement> {
   // The keystrokes do not wait for the disk, whose time does not depend on the document.
   const write = async (namespace: string, entries: readonly Write[]): Promise<bigint> =>
     state.write([{ namespace, entries }], clock.wallMs())[0]!.stamp;
-  const node = { write, onChange: (listener: (keys: []) => void) => onChange(listener) };
-  const onChange = (listener: (keys: []) => void): (() => void) => {
+  const node = {
+    write,
+    onChange: (listener: (keys: readonly KeyRef[]) => void) => onChange(listener),
+  };
+  const onChange = (listener: (keys: readonly KeyRef[]) => void): (() => void) => {
     state.listen({
-      changed: () => listener([]),
+      changed: listener,
       forked() {},
       writerRetired() {},
       forksDetected() {},

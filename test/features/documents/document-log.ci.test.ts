@@ -35,6 +35,7 @@ import { memoryStore } from "../../support/memory-store.ts";
 import { scaled } from "../../support/suite.ts";
 import { quiet } from "./document-node.ts";
 import { letter, updateOf } from "./sample-updates.ts";
+import type { KeyRef } from "../../../src/state/storage/tables.ts";
 
 const [ns, key] = ["default", "notes"];
 const realLimits = { ...documentLimits };
@@ -61,7 +62,7 @@ class Member {
   /** All that it has signed. */
   readonly bundles: Uint8Array[] = [];
   readonly #world: World;
-  readonly #listeners = new Set<(keys: []) => void>();
+  readonly #listeners = new Set<(keys: readonly KeyRef[]) => void>();
   #sleptMs = 0;
 
   constructor(name: string, world: World) {
@@ -75,7 +76,7 @@ class Member {
     };
     const node = {
       write: async (_: string, entries: readonly Write[]) => this.write(entries),
-      onChange: (listener: (keys: []) => void) => {
+      onChange: (listener: (keys: readonly KeyRef[]) => void) => {
         this.#listeners.add(listener);
         return () => void this.#listeners.delete(listener);
       },
@@ -92,13 +93,13 @@ class Member {
   write(entries: readonly Write[]): bigint {
     const [batch] = this.state.write([{ namespace: ns, entries }], ++this.#world.nowMs);
     if (batch!.entries > 0) this.bundles.push(batch!.bundle);
-    for (const listener of this.#listeners) listener([]);
+    for (const listener of this.#listeners) listener([docKeyRef(ns, key)]);
     return batch!.stamp;
   }
 
   take(bundles: readonly Uint8Array[]): void {
     this.state.ingestAll(bundles, somePeer, this.#world.nowMs);
-    for (const listener of this.#listeners) listener([]);
+    for (const listener of this.#listeners) listener([docKeyRef(ns, key)]);
   }
 
   /** Ends its temporary writer id. */
