@@ -30,7 +30,9 @@ export type SyncRunnerDeps = {
   readonly net: Pick<Net, "self" | "openSync" | "onSync">;
   readonly replica: Replica;
   readonly store: Pick<Store, "congestion">;
-  readonly state?: Pick<State, "flushSigned" | "sweeper">;
+  readonly state?: Pick<State, "flushSigned"> & {
+    readonly sweeper: { readonly busy: Promise<void> | undefined };
+  };
   /** Each frame waits for this before it is sent. */
   readonly beforeFrame?: () => Promise<void>;
   readonly verifyInPool?: AsyncVerifier;

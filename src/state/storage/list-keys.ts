@@ -111,7 +111,7 @@ export type PageOptions = {
   readonly keysMax?: number;
 };
 
-/** @internal The page ends once it has loaded batches of `bytesMax`. */
+/** The page ends once it has loaded batches of `bytesMax`. */
 export type SizedPageOptions = PageOptions & { readonly bytesMax?: number };
 
 export type Page<T> = {

@@ -82,7 +82,7 @@ export type WriteOptions = {
   readonly isPlainPut?: boolean | undefined;
   /** Gets each write that is on disk. A request that is rejected may be written in part. */
   readonly onWritten?: ((write: Write) => void) | undefined;
-  /** @internal Gets the batch of each accepted write before its flush. Do not combine it with `isPlainPut`. */
+  /** Gets the batch of each accepted write before its flush. Do not combine it with `isPlainPut`. */
   readonly onSigned?: OnSigned | undefined;
 };
 
