@@ -176,10 +176,10 @@ export async function* followChanges(
   let cancelPassing: (() => void) | undefined;
   const stop = node.onChange((keys) => {
     isBehind ||= keys.some(isSelected);
-    if (isBehind) return void woken.put(true);
-    if (keys.some(({ namespace }) => namespace === query.namespace))
+    if (isBehind) woken.put(true);
+    else cancelPassing ??= clock.after(passingDelayMs, () => woken.put(true));
+    if (!isBehind && keys.some(({ namespace }) => namespace === query.namespace))
       passed = lastRevision(state.signed);
-    cancelPassing ??= clock.after(passingDelayMs, () => woken.put(true));
   });
   try {
     for (let last = after; ;) {
