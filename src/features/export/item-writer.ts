@@ -1,5 +1,6 @@
 /** Writes the items of an import in groups, each of one namespace. A group is on disk before the next is read. */
 import QuickLRU from "quick-lru";
+import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { parsePrivateName } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
@@ -110,7 +111,9 @@ export class ItemWriter {
   async #writeKeys(open: OpenNamespace, tasks: readonly Task[]): Promise<void> {
     const pending = new Map<Write, () => void>();
     const logs = new Map<string, LogTask[]>();
+    const breathe = createYielder(open.clock);
     for (const task of tasks) {
+      await breathe(); // Most items read their key.
       const { item } = task;
       if (item.type === "log") {
         if (!logs.has(item.key)) logs.set(item.key, []);

@@ -89,7 +89,8 @@ export function setRoutes(context: ResolverContext) {
         for (const element of [...add, ...remove]) checkElement(name, element);
         const writes: DeferredWrite[] = [];
         const breathe = createYielder(clock);
-        for (const [at, element] of [...add, ...remove].entries()) {
+        // The store reads keys fastest in their order.
+        for (const [at, element] of [...add.toSorted(), ...remove.toSorted()].entries()) {
           writes.push((at < add.length ? setAdd : setRemove)(state, namespace, name, element));
           await breathe(); // Each has read its element.
         }
