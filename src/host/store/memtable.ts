@@ -4,6 +4,7 @@
  */
 import { bytesKey, copyRange } from "../../core/codec.ts";
 import { returnBuffer } from "./memtable-buffers.ts";
+import { partitionPoint } from "./partition-point.ts";
 
 /** Lengths of the key (u16) and of the value (i32, -1 for a removal). */
 const changeHeadBytes = 6;
@@ -184,11 +185,5 @@ class SortedNames {
 }
 
 function lowerBound(names: readonly string[], name: string): number {
-  let low = 0;
-  for (let high = names.length; low < high;) {
-    const middle = (low + high) >>> 1;
-    if (names[middle]! < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return partitionPoint(names, (each) => each < name);
 }

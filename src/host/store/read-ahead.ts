@@ -4,6 +4,7 @@
  */
 import { bytesKey, copyRange, keyBytes } from "../../core/codec.ts";
 import type { Database, PageRow } from "./database.ts";
+import { partitionPoint } from "./partition-point.ts";
 import type { PageReader } from "./range-cursor.ts";
 import { largeRowBytes } from "./recent-rows.ts";
 
@@ -157,14 +158,4 @@ function indexIn(stretch: Stretch, name: string): number {
   const index = partitionPoint(stretch.rows, (row) => row.name < name);
   if (index + 1 > 0.75 * stretch.rows.length) stretch.isReadToEnd = true;
   return index;
-}
-
-function partitionPoint<T>(sorted: readonly T[], isBefore: (item: T) => boolean): number {
-  let low = 0;
-  for (let high = sorted.length; low < high;) {
-    const middle = (low + high) >>> 1;
-    if (isBefore(sorted[middle]!)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
