@@ -181,7 +181,8 @@ export function logCompact(
     const epoch = epochField(epochOf(live));
     return { class: mergeClasses.appendOnly, type: logType, key, body, epoch, range };
   };
-  return { class: mergeClasses.appendOnly, type: logType, key, bytes, alone: true, make };
+  const keyRef = { class: mergeClasses.appendOnly, type: logType, key };
+  return { ...keyRef, bytes, alone: true, reservesStamp: true, make };
 }
 
 /** Reads a checkpoint as other members will, and counts the writer's rows in its range. */

@@ -331,11 +331,12 @@ export function docCheckpoint(
   pieces: readonly CheckpointUpdate[],
 ): DeferredWrite {
   const body = encodeDocCheckpoint(pieces);
-  return docWrite(key, body.length, (live, at) => {
+  const write = docWrite(key, body.length, (live, at) => {
     return isStale(precondition, live, at)
       ? undefined
       : { ...docEntry(key, precondition.epoch), body, range };
   });
+  return { ...write, reservesStamp: true };
 }
 
 /** Opens an epoch with nothing in it. */

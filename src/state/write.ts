@@ -12,6 +12,7 @@ import {
   encodeEntry,
   type Entry,
   entryBytesUpperBound,
+  hasNewItems,
   mergeClasses,
   recordType,
 } from "./format/entry.ts";
@@ -37,7 +38,7 @@ export type DeferredWrite = Omit<KeyRef, "namespace"> & {
   readonly alone?: true;
   /** @internal The run's writer signs it (run-writer.ts). */
   readonly usesRunWriter?: true;
-  /** @internal No batch gets the timestamp right before its own, so it may give that to the items that it lists. */
+  /** @internal No batch gets the timestamp right before its own, which every checkpoint needs: see `hasNewItems`. */
   readonly reservesStamp?: true;
   /** It only removes content, so it is allowed at the quota. */
   readonly onlyRemoves?: boolean;
@@ -106,8 +107,8 @@ export function resolveWrites(
     try {
       const entry = isDeferred(write) ? makeEntry(store, namespace, write, at, read) : write;
       if (entry === undefined) continue;
-      // The quota exempts checkpoints, but one with a reserved timestamp has new items.
-      const charged = reservesStamp(write) ? { ...entry, range: undefined } : entry;
+      // The quota exempts checkpoints, as they normally replace more than they add.
+      const charged = hasNewItems(entry, at.stamp) ? { ...entry, range: undefined } : entry;
       budget?.(charged, () => removesContent(store, namespace, write, entry));
       if (isDeferred(write)) bytes += encodeEntry(entry).length;
       if (bytes > deferredBytesMax && entries.length > 0) throw contentionError();

@@ -1,7 +1,8 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { logAppendAll } from "../../src/crdt/log-bulk.ts";
-import { logAppend, logCompact, logDelete } from "../../src/crdt/log.ts";
+import { logAppend, logAppends, logCompact, logDelete } from "../../src/crdt/log.ts";
+import { Batch } from "../../src/features/keepers/holder/items.ts";
 import { wallMs } from "../state/fixture.ts";
 import { scaled } from "../support/suite.ts";
 import { Node, ns, text, twoNodes } from "./writing-node.ts";
@@ -58,4 +59,18 @@ test.for([
   { lines: numbered(64, "v".repeat(4_000)), writes: 64 },
 ])("few or long lines stay single items: $writes writes", ({ lines, writes }) => {
   expect(appendAll(lines)).toHaveLength(writes);
+});
+
+test("a full quota and a full keeper take a compaction of the preceding batch, but no new lines", () => {
+  const node = new Node("alice");
+  const [checkpoint] = writesOf(numbered(100)).slice(-1);
+  const isRemoval = () => new Batch(node.bundles.at(-1)!).items().map((item) => item.isRemoval);
+  node.write(checkpoint!);
+  expect(isRemoval()).toEqual([false]);
+
+  node.writeBatch(...logAppends("k", numbered(30).map(text)));
+  vi.spyOn(node.state.quota, "stateBytes", "get").mockReturnValue(4);
+  node.write(logCompact("k"));
+  expect(isRemoval()).toEqual([true]);
+  expect(() => node.write(checkpoint!)).toThrow("quota");
 });

@@ -186,6 +186,14 @@ function decodeContext(bytes: Uint8Array): CausalContext {
 }
 
 /**
+ * True for a checkpoint that appends its items (crdt/log-bulk.ts), instead of replacing earlier ones. They have the timestamp right before
+ * its own. Writers of checkpoints leave that one unused, so a compaction begins earlier. One of 0.8.0 may not, and then counts as new.
+ */
+export function hasNewItems({ range }: Entry, stamp: bigint): boolean {
+  return range !== undefined && range.from === stamp - 1n;
+}
+
+/**
  * Returns why every node refuses an entry with this timestamp, if so. An epoch must not exceed the timestamp, contexts and
  * ranges must be before it, and each field is only allowed in its classes.
  */

@@ -1,6 +1,6 @@
 /** The entries of a bundle, as far as a keeper's log needs to understand them. */
 import { decodeBundle, encodeBundle } from "../../../state/format/bundle.ts";
-import { decodeEntry } from "../../../state/format/entry.ts";
+import { decodeEntry, hasNewItems } from "../../../state/format/entry.ts";
 import { writerOf } from "../../../state/format/header.ts";
 import { LeafSet } from "../../../state/format/merkle.ts";
 import type { VersionedEntry } from "../../../state/merge.ts";
@@ -42,8 +42,7 @@ export class Batch {
       const version = isPath ? versionOf({ encoded, writer, stamp }) : undefined;
       const content = version?.content;
       const file = content?.kind === "file" && content.size > 0 ? content : undefined;
-      // A checkpoint that begins right before its own timestamp has new items, see crdt/log-bulk.ts.
-      const compacts = entry.range !== undefined && entry.range.from < stamp - 1n;
+      const compacts = entry.range !== undefined && !hasNewItems(entry, stamp);
       const isRemoval = entry.body === undefined || compacts || content?.kind === "deleted";
       return {
         index,
