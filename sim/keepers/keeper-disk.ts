@@ -73,6 +73,7 @@ export class KeeperDisk {
           }
         }, 2),
       freeBytes: async () => this.freeBytes,
+      freeBytesNow: () => (typeof this.freeBytes === "number" ? this.freeBytes : undefined),
     };
   }
 }

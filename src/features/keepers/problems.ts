@@ -127,7 +127,7 @@ export function ownProblems(context: ViewContext, only?: Pick<Policy, "id">): Pr
       ),
     );
   if (copies.length === 0) return [];
-  const { isDiskBound, quotaBytes } = context.keepers.server;
+  const { quotaBytes } = context.keepers.server;
   const usedBytes = all.reduce((sum, { bytes }) => sum + bytes, 0);
   if (quotaBytes === 0) {
     const message = "this node is a keeper, but its keeper.quota is 0";
@@ -137,6 +137,7 @@ export function ownProblems(context: ViewContext, only?: Pick<Policy, "id">): Pr
     ];
   }
   if (usedBytes < quotaBytes && !copies.some(({ isFull }) => isFull)) return damaged;
+  const { isDiskBound } = context.keepers.server;
   const bound = isDiskBound
     ? `the disk is full, apart from ${humanBytes(keeperLimits.headroomBytes)} that stay free`
     : `keeper.quota is ${humanBytes(quotaBytes)}`;

@@ -46,8 +46,6 @@ const repairMs = 1_000;
 const scrubPauseMs = 50;
 
 export class KeeperServer {
-  /** As of the last request. See `Room`. */
-  isDiskBound = false;
   readonly #deps: KeepersDeps;
   readonly #kept = new Map<ScopeId, Kept>();
   /** The copies that had no room when a holder last asked, each with the quota of that time. */
@@ -57,18 +55,12 @@ export class KeeperServer {
   readonly #deletions: BackgroundTask;
   readonly #upkeep: BackgroundTask;
   readonly #loading: RetriedStart;
-  readonly #roomCheck: BackgroundTask;
   #isLoaded = false;
+  /** As of the last request. See `Room`. */
+  #wasDiskBound = false;
 
   constructor(deps: KeepersDeps) {
     this.#deps = deps;
-    this.#roomCheck = new BackgroundTask(deps, {
-      failure: "the free space for sealed copies is unknown",
-      work: async () => {
-        for (const [scope, { copy }] of this.#kept)
-          if (this.#full.has(scope)) this.#noteRoom(scope, await this.#roomOf(copy));
-      },
-    });
     this.#deletions = new BackgroundTask(deps, {
       failure: "could not delete a sealed copy",
       work: (signal) => this.#deleteDiscarded(signal),
@@ -89,9 +81,7 @@ export class KeeperServer {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(
-      [this.#deletions, this.#upkeep, this.#loading, this.#roomCheck].map((task) => task.stop()),
-    );
+    await Promise.all([this.#deletions.stop(), this.#upkeep.stop(), this.#loading.stop()]);
     await this.#turns.run(async () => undefined);
   }
 
@@ -104,13 +94,16 @@ export class KeeperServer {
     return this.#deps.quotaBytes();
   }
 
+  /** See `Room`. */
+  get isDiskBound(): boolean {
+    const [kept] = this.#kept.values();
+    return (kept && this.#roomNow(kept.copy))?.isDiskBound ?? this.#wasDiskBound;
+  }
+
   list(): KeptSummary[] {
-    // A holder that has nothing to send never asks again, so a disk that was freed would go on counting as full.
-    if (this.isDiskBound && this.#full.size > 0) this.#roomCheck.within(0);
     return Array.from(this.#kept, ([scope, { copy }]) => {
       const { isBroken, damaged } = copy.state;
-      const quotas = this.#wantsOf(scope).map(({ quotaBytes }) => quotaBytes);
-      const isFull = this.#deps.quotaBytes() <= Math.max(this.#full.get(scope) ?? -1, ...quotas);
+      const isFull = this.#isFull(scope, copy);
       return { scope, bytes: copy.diskBytes, isBroken, damaged, isFull };
     });
   }
@@ -145,7 +138,7 @@ export class KeeperServer {
       await copy.checkHead();
       await copy.sweep((uploader) => uploader !== peer && this.#isConnected(uploader));
     }
-    const room = await this.#roomOf(copy);
+    const room = this.#roomOf(copy, await this.#deps.files.freeBytes());
     if (!isAllowed()) return { status: "denied" };
     // With the audience of its successor, a discarded copy would pass for that one.
     if (this.#kept.get(scope)?.copy !== copy || this.#discarded().includes(scope))
@@ -187,23 +180,36 @@ export class KeeperServer {
     return this.#deps.node.members.isConnected(peer);
   }
 
-  async #roomOf(copy: KeptCopy): Promise<Room> {
-    const { files, quotaBytes, sizes } = this.#deps;
-    const diskFreeBytes = await files.freeBytes();
+  /** True if a holder has found no room, and neither the quota nor the disk has made it since. */
+  #isFull(scope: ScopeId, copy: KeptCopy): boolean {
+    const { quotaBytes, sizes } = this.#deps;
+    const wants = this.#wantsOf(scope);
+    const fullAt = this.#full.get(scope);
+    if (fullAt !== undefined) wants.push({ bytes: sizes.packBytes, quotaBytes: fullAt });
+    return wants.some(
+      (want) =>
+        quotaBytes() <= want.quotaBytes && (this.#roomNow(copy)?.freeBytes ?? 0) < want.bytes,
+    );
+  }
+
+  /** Undefined unless the disk was the limit. A holder with nothing to send never asks again, so no request would notice freed space. */
+  #roomNow(copy: KeptCopy): Room | undefined {
+    const diskFreeBytes = this.#wasDiskBound ? this.#deps.files.freeBytesNow() : undefined;
+    return diskFreeBytes === undefined ? undefined : this.#roomOf(copy, diskFreeBytes);
+  }
+
+  #roomOf(copy: KeptCopy, diskFreeBytes: number): Room {
+    const { quotaBytes, sizes } = this.#deps;
     const copies = [...new Set([copy, ...this.#kept.values().map((kept) => kept.copy)])];
     return new Room({ quotaBytes: quotaBytes(), diskFreeBytes, sizes }, copies, copy);
   }
 
-  #noteRoom(scope: ScopeId, room: Room): void {
-    if (room.freeBytes < this.#deps.sizes.packBytes) this.#full.set(scope, this.#deps.quotaBytes());
-    else this.#full.delete(scope);
-    this.isDiskBound = room.isDiskBound;
-  }
-
   #state(scope: ScopeId, copy: KeptCopy, room: Room): Response {
-    const { node } = this.#deps;
+    const { node, sizes } = this.#deps;
     const whole = (bytes: number): number => Math.min(Math.max(0, Math.floor(bytes)), 2 ** 47);
-    this.#noteRoom(scope, room);
+    if (room.freeBytes < sizes.packBytes) this.#full.set(scope, this.#deps.quotaBytes());
+    else this.#full.delete(scope);
+    this.#wasDiskBound = room.isDiskBound;
     const others = [...this.#kept.keys()].filter((other) => other !== scope);
     const wanted = others.flatMap((other) => this.#wantsOf(other).map(({ bytes }) => bytes));
     const body = encodeState({

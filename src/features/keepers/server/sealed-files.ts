@@ -1,4 +1,5 @@
 /** The directory `sealed` of a keeper, with one subdirectory for each copy. Layout: docs/reference/formats/keepers.md. */
+import { statfsSync } from "node:fs";
 import { mkdir, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { checkClaim } from "../../../host/data-dir/claim.ts";
@@ -25,6 +26,8 @@ export type SealedFiles = {
   remove(copy: string, name?: string): Promise<void>;
   /** What the disk can spare. */
   freeBytes(): Promise<number>;
+  /** The same for `status`, which cannot wait. Undefined if the disk does not tell. */
+  freeBytesNow(): number | undefined;
 };
 
 /** Other errors, such as a lack of descriptors or permissions, say nothing about the data, and must not start a repair. */
@@ -63,5 +66,12 @@ export function sealedFiles(root: string): SealedFiles {
       await rm(path, { recursive: true, force: true });
     },
     freeBytes: async () => freeBytesOn(await statfs(root)) - keeperLimits.headroomBytes,
+    freeBytesNow() {
+      try {
+        return freeBytesOn(statfsSync(root)) - keeperLimits.headroomBytes;
+      } catch {
+        return undefined; // The next request of a holder fails with the reason.
+      }
+    },
   };
 }

@@ -275,3 +275,16 @@ story(
     expect([keys(vps), world.incidentOf(ann)]).toEqual([["a"], undefined]);
   },
 );
+
+story("a keeper is no longer full as soon as its disk has room", async (world) => {
+  const { ann, ask, save, vps } = world;
+  const { server } = vps.keepers!;
+  const report = () => [server.list()[0]!.isFull, server.isDiskBound];
+  await save(ann, { a: text("a") });
+  vps.disk.freeBytes = 0;
+  await ask(ann, { ...state(), wantedBytes: 1_000 });
+  expect(report()).toEqual([true, true]);
+  vps.disk.freeBytes = Infinity;
+  expect(report()).toEqual([false, false]);
+  await ask(ann, state());
+});
