@@ -157,6 +157,11 @@ export type FollowedPage = FeedPage & { readonly passed: bigint };
 /** A reader passes the changes of other keys this long after the first of them, without reading any. */
 const passingDelayMs = 1_000;
 
+/** `behind`: the feed may have changes for the reader. `passing`: it has only those of other keys, and a timer runs. */
+type ReaderState =
+  | { readonly name: "behind" | "current" }
+  | { readonly name: "passing"; readonly cancel: () => void };
+
 /**
  * Pages of changes after revision `after`, then new changes as they happen. A page is empty if there were none, or if values
  * were removed (`State.remove`). `node.onChange` calls its listener in the turn of each change, until the function it returned is called.
@@ -171,31 +176,38 @@ export async function* followChanges(
   const woken = new BoundedQueue<true>(1);
   const isSelected = (keyRef: KeyRef): boolean =>
     keyRef.namespace === query.namespace && query.selects(keyRef);
-  let isBehind = true;
+  let reader: ReaderState = { name: "behind" };
   let passed = after;
-  let cancelPassing: (() => void) | undefined;
+  const become = (name: "behind" | "current"): void => {
+    if (reader.name === "passing") reader.cancel();
+    reader = { name };
+  };
   const stop = node.onChange((keys) => {
-    isBehind ||= keys.some(isSelected);
-    if (isBehind) woken.put(true);
-    else cancelPassing ??= clock.after(passingDelayMs, () => woken.put(true));
-    if (!isBehind && keys.some(({ namespace }) => namespace === query.namespace))
+    if (keys.some(isSelected)) become("behind");
+    if (reader.name === "behind") {
+      woken.put(true);
+      return;
+    }
+    if (reader.name === "current")
+      reader = { name: "passing", cancel: clock.after(passingDelayMs, () => woken.put(true)) };
+    if (keys.some(({ namespace }) => namespace === query.namespace))
       passed = lastRevision(state.signed);
   });
   try {
     for (let last = after; ;) {
       const through = state.revision(); // It may seal a batch, and so call the listener.
-      const page: FeedPage = isBehind
-        ? state.feedPage(last, query)
-        : { changes: [], through, isLast: true };
-      [last, isBehind] = [page.through, !page.isLast];
-      cancelPassing?.();
-      cancelPassing = undefined;
+      const page: FeedPage =
+        reader.name === "behind"
+          ? state.feedPage(last, query)
+          : { changes: [], through, isLast: true };
+      last = page.through;
+      become(page.isLast ? "current" : "behind");
       yield { ...page, passed };
       await (page.isLast ? woken.take(signal) : clock.sleep(0, signal));
     }
   } finally {
     stop();
-    cancelPassing?.();
+    become("current");
   }
 }
 
