@@ -80,7 +80,7 @@ export class Watcher {
       this.seen.set(subject, hashes);
       this.#cursor = revision;
     }
-    return page.length === changesPerPage;
+    return page.length > 0;
   }
 }
 

@@ -1,5 +1,6 @@
 /** Measures what start-writer.ts adds to a counter that a laptop raises once a day, each time right after a start without a neighbour. */
 import { counterType } from "../../src/crdt/counter.ts";
+import { eachChangeAfter } from "../../src/state/change-feed.ts";
 import type { State } from "../../src/state/state.ts";
 import { realSizes } from "./sizes.ts";
 import { dayMs, drawStory, type Meeting, type Story, type Visit } from "./story.ts";
@@ -24,9 +25,9 @@ export function offlineStartsStory(starts: number): Story {
 
 /** Returns the number of live entries of all counters, and their size with their signed batches. */
 export function counterSizes(state: State): { readonly entries: number; readonly bytes: number } {
-  const changes = state
-    .changesAfter(0n, Infinity)
-    .filter(({ keyRef }) => keyRef.type === counterType);
+  const changes = eachChangeAfter(state, 0n)
+    .filter(({ keyRef }) => keyRef.type === counterType)
+    .toArray();
   const batches = new Set(changes.map(({ revision }) => Number(revision >> 7n)));
   const records = [...state.batchSlices(2 ** 20)]
     .flat()

@@ -7,6 +7,7 @@
  */
 import { equals } from "uint8arrays/equals";
 import { toHex } from "../../src/core/hex.ts";
+import { eachChangeAfter } from "../../src/state/change-feed.ts";
 import { decodeEntry, mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";
@@ -78,7 +79,7 @@ export class DiskOracle {
 
   /** Call this at each start. It also reads the keys that are gone from the disk. */
   watch(state: State): void {
-    const keys = [...this.live, ...state.changesAfter(0n, Infinity)];
+    const keys = [...this.live, ...eachChangeAfter(state, 0n)];
     const { unshared } = state;
     const move = unshared.move.bind(unshared);
     unshared.move = (correction) => {

@@ -100,8 +100,9 @@ export async function isUnused(
 function hasOnlyOwnEntries(state: State, self: PeerId): boolean {
   if (state.openNamespace !== undefined) return false;
   const own = `members/${self}`;
-  const changes = state.changesAfter(0n, ownEntriesMax);
+  const { changes, isLast } = state.feedPage(0n, { limit: ownEntriesMax });
   return (
+    isLast &&
     changes.length < ownEntriesMax &&
     changes.filter(({ keyRef }) => keyRef.namespace === "roster").length <= 1 &&
     changes.every(({ keyRef: { namespace, key } }) => {

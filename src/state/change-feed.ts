@@ -4,6 +4,7 @@
  * changed key, but may miss states in between.
  */
 import { BoundedQueue } from "../core/bounded-queue.ts";
+import { limits } from "../core/limits.ts";
 import type { Clock, StoreReader } from "../core/ports.ts";
 import {
   BatchRecord,
@@ -105,9 +106,24 @@ export function feedPage(
   return { changes, through: lastRevision(store), isLast: true };
 }
 
-/** Returns at most `limit` changes after revision `after`, in order, whatever their size. Use it only where entries are small. */
+/**
+ * Returns the next changes after revision `after`, in order: at most `limit`, and about as many bytes as the largest batch. Only an empty
+ * result means that there are no more.
+ */
 export function changesAfter(store: StoreReader, after: bigint, limit: number): Change[] {
-  return [...feedPage(store, after, { limit }, Infinity).changes];
+  for (let from = after; ;) {
+    const { changes, through, isLast } = feedPage(store, from, { limit }, limits.batchBytesMax);
+    if (changes.length > 0 || isLast || limit === 0) return [...changes];
+    from = through;
+  }
+}
+
+/** @internal Yields all changes after a revision, and holds only a page of them at a time. */
+export function* eachChangeAfter(state: State, after: bigint): Generator<Change> {
+  for (let page = state.changesAfter(after, pageChanges); page.length > 0;) {
+    yield* page;
+    page = state.changesAfter(page.at(-1)!.revision, pageChanges);
+  }
 }
 
 /**

@@ -361,6 +361,7 @@ export class State {
     return revision <= this.revision() && !isSkipped(revision, this.#skipped);
   }
 
+  /** Large values make a page shorter than `limit`. Only an empty one is the last. */
   changesAfter(after: bigint, limit: number): Change[] {
     this.trySeal();
     return changesAfter(this.#store, after, limit);

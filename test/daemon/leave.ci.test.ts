@@ -141,7 +141,7 @@ describe("a network is unused", () => {
     const { dataDir } = await startedNode();
     const withStatements = (length: number): State => {
       const changes = Array.from({ length }, () => ({ keyRef: { namespace: "roster", key: "" } }));
-      return { changesAfter: () => changes } as unknown as State;
+      return { feedPage: () => ({ changes, isLast: true }) } as unknown as State;
     };
     expect(await check(dataDir, withStatements(1))).toBe(true);
     expect(await check(dataDir, withStatements(2))).toBe(false);

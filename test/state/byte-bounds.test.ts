@@ -9,7 +9,7 @@ import {
 import { listMultiValues, multiValueWrite } from "../../src/crdt/multi-value.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { ReceivedEntries } from "../../src/reconciliation/transfer.ts";
-import { followChanges } from "../../src/state/change-feed.ts";
+import { eachChangeAfter, followChanges } from "../../src/state/change-feed.ts";
 import { withLifetime } from "../../src/state/lifetimes.ts";
 import { BatchRecord } from "../../src/state/storage/batch-log.ts";
 import type { Page } from "../../src/state/storage/list-keys.ts";
@@ -78,6 +78,20 @@ test("a page of the feed ends with the batch that fills it, also one that is not
     page = next;
   }
   expect([found, pages]).toEqual([["k100", "k110", "k120", "k130"], keys.length + 1]);
+});
+
+test("changes come about a mebibyte at a time, and only the last page is empty", () => {
+  const node = withLargeValues();
+  const { state } = node;
+  expect(state.changesAfter(0n, 1_000)).toHaveLength(6);
+  expect(Array.from(eachChangeAfter(state, 0n), ({ keyRef }) => keyRef.key)).toEqual(keys);
+
+  // The rest of a batch that fills a page by itself has no changes.
+  const before = state.revision();
+  node.writeBatch(...keys.slice(0, 4).map((key) => register(key, "v".repeat(262_100))));
+  node.write(register("last", "v"));
+  const read = state.changesAfter(before, 4).at(-1)!.revision;
+  expect(state.changesAfter(read, 1).map(({ keyRef }) => keyRef.key)).toEqual(["last"]);
 });
 
 test("a follower passes the changes of other keys without reading them, and misses none of its own", async () => {

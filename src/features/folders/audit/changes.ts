@@ -87,7 +87,8 @@ export class Changes {
       seen.add(path);
       return [{ ...amountOf(content), author, oldestAt, path }];
     });
-    if (changes.length < limit) return counted;
+    const [next] = state.changesAfter(changes.at(-1)?.revision ?? last, 1);
+    if (changes.length < limit && (next === undefined || next.revision > last)) return counted;
     const reached = versionOf(state).replace(/\d+$/, String(changes.at(-1)!.revision));
     const rest = Array.from(changesSince(state, reached), ([author, amount]) => ({
       ...amount,

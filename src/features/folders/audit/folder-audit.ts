@@ -1,6 +1,7 @@
 /** One audit of a member. If it has all entries of the snapshot, it can lack only paths that are among its gaps. */
 import { createYielder } from "../../../core/concurrency.ts";
 import { type Lack, nothing, sumOf } from "../../../durability/amount.ts";
+import { eachChangeAfter } from "../../../state/change-feed.ts";
 import { timestampMs } from "../../../state/hybrid-clock.ts";
 import { revisionOf } from "../../../state/storage/live-entries.ts";
 import { folderLimits } from "../limits.ts";
@@ -62,8 +63,8 @@ export class FolderAudit {
     if (items === 0) return;
     const { bases, revision } = this.#moment;
     const span = revisionOf(namedBatchesMax, 0);
-    const latest = this.#deps.state
-      .changesAfter(revision > span ? revision - span : 0n, Number(span))
+    const latest = eachChangeAfter(this.#deps.state, revision > span ? revision - span : 0n)
+      .take(Number(span))
       .filter(({ keyRef, stamp }) => isPathKey(keyRef) && timestampMs(stamp) >= oldestAt);
     const paths = new Set([...latest.map(({ keyRef }) => keyRef.key), ...bases.replacedPaths]);
     await this.#compare([...paths].slice(0, folderLimits.batchPaths));

@@ -99,10 +99,10 @@ export class Gaps implements Answerer {
   /** True if an update would have more than a batch of paths to judge. */
   get isFarBehind(): boolean {
     const { batchPaths } = folderLimits;
-    return (
-      this.#outdated.size >= batchPaths ||
-      this.#deps.state.changesAfter(this.#revision, batchPaths).length === batchPaths
-    );
+    const { state } = this.#deps;
+    if (this.#outdated.size >= batchPaths) return true;
+    const last = state.changesAfter(this.#revision, batchPaths - 1).at(-1);
+    return last !== undefined && state.changesAfter(last.revision, 1).length > 0;
   }
 
   /** Takes in all that has changed before the call. */
@@ -171,7 +171,7 @@ export class Gaps implements Answerer {
       const changes = state.changesAfter(revision, folderLimits.batchPaths);
       for (const { keyRef } of changes) if (isPathKey(keyRef)) paths.add(keyRef.key);
       revision = changes.at(-1)?.revision ?? revision;
-      isBehind = changes.length === folderLimits.batchPaths;
+      isBehind = state.changesAfter(revision, 1).length > 0;
     }
     this.#doubts = engine?.doubts ?? new Set();
     for (const path of this.#doubts) paths.add(path);

@@ -47,7 +47,7 @@ export class LiveChildren {
         this.#onChanged(keyRef.key);
         this.#revision = revision;
       }
-      if (changes.length < folderLimits.batchPaths) return;
+      if (this.#state.changesAfter(this.#revision, 1).length === 0) return;
       await breathe();
     }
     this.#revision = this.#state.revision();
