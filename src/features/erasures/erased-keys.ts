@@ -17,6 +17,7 @@ export type KeyErasure = Erasure & { readonly hold?: Hold | undefined };
 /** A long removal is written in several batches, which follow each other within this time. */
 const batchGapMsMax = 2_000;
 const elementsAtOnce = 64;
+const sliceBytes = 256 * 1024;
 
 /** The keys after another that have the prefix, and something in the history. */
 export function* erasedKeys(place: TypePlace, prefix: string, after?: string): Generator<string> {
@@ -46,11 +47,45 @@ export async function readErasures(
   return place.type === "set" ? (await removalsFrom(place, key)).values() : erasuresOf(place, key);
 }
 
-/** The same for any type but sets. */
-export function erasuresOf(place: TypePlace, key: string): IteratorObject<KeyErasure> {
+/** As `readErasures`, for a caller that awaits in between. Except for a set, it holds only a slice of them at a time. */
+export async function* eachErasure(place: TypePlace, key: string): AsyncGenerator<KeyErasure> {
+  if (place.type === "set") {
+    yield* await removalsFrom(place, key);
+    return;
+  }
+  let upTo: bigint | undefined;
+  do {
+    const { slice, next } = firstSlice(erasuresOf(place, key, upTo));
+    yield* slice;
+    upTo = next;
+  } while (upTo !== undefined);
+}
+
+export const bytesOf = ({ entries }: Erasure): number =>
+  entries.reduce((sum, { encoded }) => sum + encoded.length, 0);
+
+/** `next` is the timestamp at which the rest begins, so erasures that share one stay together. */
+function firstSlice(erasures: Iterable<KeyErasure>): { slice: KeyErasure[]; next?: bigint } {
+  const slice: KeyErasure[] = [];
+  let bytes = 0;
+  for (const erasure of erasures) {
+    if (bytes >= sliceBytes && erasure.stamp < slice.at(-1)!.stamp)
+      return { slice, next: erasure.stamp };
+    slice.push(erasure);
+    bytes += bytesOf(erasure);
+  }
+  return { slice };
+}
+
+/** As `readErasures` for any type but sets, from the timestamp `upTo`. */
+export function erasuresOf(
+  place: TypePlace,
+  key: string,
+  upTo?: bigint,
+): IteratorObject<KeyErasure> {
   const { state } = place;
   const holds = state.history.unseen.list(historyName({ ...place, key })).toArray();
-  return state.erasures.of({ ...place, key }).map((erasure) => {
+  return state.erasures.of({ ...place, key }, upTo).map((erasure) => {
     return { ...erasure, hold: holds.find(({ stamp }) => stamp === erasure.stamp) };
   });
 }

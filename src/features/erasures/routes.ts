@@ -10,7 +10,13 @@ import type { WriteItems } from "../export/write-items.ts";
 import type { FeatureContext } from "../feature.ts";
 import { openHistory, type ResolverContext } from "../namespace-resolver.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
-import { erasedKeys, type KeyErasure, readErasures, type TypePlace } from "./erased-keys.ts";
+import {
+  bytesOf,
+  eachErasure,
+  erasedKeys,
+  type KeyErasure,
+  type TypePlace,
+} from "./erased-keys.ts";
 import { chooseErasures, restoreKey } from "./restore.ts";
 import {
   ErasurePage,
@@ -21,8 +27,8 @@ import {
 } from "./schema.ts";
 
 const keysPerPage = 100;
-/** A page of an undo ends with the key whose erasures reach this size, since its keys are restored together. */
-const undoPageBytes = 1024 * 1024;
+/** A page ends with the key whose erasures reach this size. */
+const pageBytes = 1024 * 1024;
 const erasuresPerKeyMax = 1_000;
 
 export function erasureRoutes(
@@ -41,9 +47,12 @@ export function erasureRoutes(
         const [documents, breathe] = [allDocuments.of(place), createYielder(place.clock)];
         const { keys, next } = pageOfKeys(place, query);
         const items: ErasureView[] = [];
+        let bytes = 0;
         for (const key of keys) {
-          const erasures = await readErasures(place, key);
-          for (const erasure of erasures.take(erasuresPerKeyMax).toArray()) {
+          if (bytes >= pageBytes) return jsonReply({ items, next: items.at(-1)!.key });
+          let left = erasuresPerKeyMax;
+          for await (const erasure of eachErasure(place, key)) {
+            bytes += bytesOf(erasure);
             const { stamp, author, hold } = erasure;
             items.push({
               key,
@@ -55,6 +64,7 @@ export function erasureRoutes(
             });
             await breathe();
             signal.throwIfAborted();
+            if (--left === 0) break;
           }
         }
         if (query.key !== undefined && items.length === 0) throw nothingErased();
@@ -106,10 +116,10 @@ async function choosePage(
   const chosen: ChosenKey[] = [];
   let bytes = 0;
   for (const key of keys) {
-    if (bytes >= undoPageBytes) return { chosen, next: chosen.at(-1)!.key };
+    if (bytes >= pageBytes) return { chosen, next: chosen.at(-1)!.key };
     const erasures = await chooseErasures(place, key, query);
     if (erasures.length > 0) chosen.push({ key, erasures });
-    for (const { entries } of erasures) for (const { encoded } of entries) bytes += encoded.length;
+    for (const erasure of erasures) bytes += bytesOf(erasure);
     await breathe();
   }
   return { chosen, next };

@@ -66,9 +66,9 @@ export class Erasures {
     this.author = author;
   }
 
-  /** The latest first. */
-  of(key: TypedKey): Generator<Erasure> {
-    return decodeErasures(this.history.versionsOf(historyName(key)));
+  /** The latest first, from the timestamp `upTo`. */
+  of(key: TypedKey, upTo?: bigint): Generator<Erasure> {
+    return decodeErasures(this.history.versionsOf(historyName(key), upTo));
   }
 
   /** Keeps what a write is about to replace although it looks like any other change, as an import does. Throws errors of the store. */

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { valueBody } from "../../../src/api/client/client.ts";
 import { listPages } from "../../../src/cli/listing.ts";
 import { NodeClient } from "../../../src/client/node-client.ts";
 import { readErasures } from "../../../src/features/erasures/erased-keys.ts";
@@ -51,4 +52,30 @@ test("other work gets its turn while the removed elements of a large set are rea
   expect(removals.flatMap(({ entries }) => entries)).toHaveLength(elements.length);
   const lengths = [...turns.slice(1), reads.calls.length].map((end, at) => end - turns[at]!);
   expect(Math.max(...lengths)).toBeLessThan(100);
+});
+
+test("a history of large values is read in slices and pages, and skips none", async () => {
+  const expected: string[] = [];
+  for (const key of ["large/a", "large/b"])
+    for (let round = 0; round < 6; round++) {
+      const value = valueBody({ kind: "text", bytes: Buffer.from(String(round).repeat(200_000)) });
+      await fixture.client.request("PUT /v1/multi/{ns}/{key}", { ns, key, ...value });
+      await fixture.client.request("DELETE /v1/multi/{ns}/{key}", { ns, key });
+      expected.push(`${key} ${5 - round}`);
+    }
+  const reads = vi.spyOn(fixture.context.state.erasures, "of").mockClear();
+  const listing = listPages({}, ({ after }) =>
+    fixture.client.request("GET /v1/erasures/{ns}", {
+      ns,
+      query: { type: "multi", prefix: "large/", ...(after && { after }) },
+    }),
+  );
+  const pages = await Array.fromAsync(listing, ({ items }) =>
+    items.map(({ key, content }) => `${key} ${content.at(-2)}`),
+  );
+  expect(pages.filter(({ length }) => length > 0)).toEqual([
+    expected.slice(0, 6),
+    expected.slice(6),
+  ]);
+  expect(reads).toHaveBeenCalledTimes(expected.length / 2);
 });
