@@ -9,7 +9,7 @@ import { checkClaim } from "../host/data-dir/claim.ts";
 import { damagedStorePrefix } from "../host/data-dir/data-dir.ts";
 import { fileError } from "../host/files.ts";
 import { isDamaged } from "../host/store/checksum.ts";
-import { scopePaths, scopeStores } from "../host/store/scope-stores.ts";
+import { scopePaths, scopeStores, unreadableScopes } from "../host/store/scope-stores.ts";
 import {
   type CheckedStore,
   checkStore,
@@ -75,14 +75,15 @@ function addRepairs(a: StateRepair, b: StateRepair): StateRepair {
 
 /**
  * Repairs the damaged stores of private namespaces. These are no longer ready then. The caller holds the lock. A start passes `checked`:
- * seals are then trusted, and the map gets the results for the stores that are whole.
+ * seals are then trusted, unreadable stores are left for later, and the map gets the results for the stores that are whole.
  */
 export async function repairScopes(
   node: StoredNode,
   checked?: Map<string, CheckedStore>,
 ): Promise<StateRepair[]> {
   const repairs: StateRepair[] = [];
-  for (const { scope, generation } of scopeStores(node.paths).list()) {
+  const except = checked && unreadableScopes(node.paths);
+  for (const { scope, generation } of scopeStores(node.paths).list(except)) {
     const paths = scopePaths(node.paths, scope, generation);
     const network = { ...node.network, id: fromHex(scope) };
     const repair = await repairState({ ...node, paths, network }, checked);
@@ -95,7 +96,7 @@ export async function repairScopes(
 export function removeSeals({ paths }: StoredNode): void {
   checkClaim(paths.store);
   removeSeal(paths.store);
-  for (const { scope, generation } of scopeStores(paths).list())
+  for (const { scope, generation } of scopeStores(paths).list(unreadableScopes(paths)))
     removeSeal(scopePaths(paths, scope, generation).store);
 }
 

@@ -26,6 +26,7 @@ const lasting: readonly ReasonCode[] = [
   "unknownDirectory",
   "unlisted",
   "unreadable",
+  "unreadableCopy",
   "unsupported",
 ];
 

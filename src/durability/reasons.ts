@@ -34,6 +34,7 @@ const texts = {
   // This precedes `unknownDirectory`, whose text matches it too.
   orphaned: "the folder has stopped: its namespace is gone from this node",
   unknownDirectory: "the folder has stopped: %",
+  unreadableCopy: "the copy on this node cannot be opened",
   unlisted: "the list of folders cannot be read",
   rulesRefused: "the folder's ignore file cannot be used",
   deletionsHeld: "the deletion waits for confirmation",

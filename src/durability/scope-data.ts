@@ -14,10 +14,19 @@ import { strandedData } from "./stranded-data.ts";
 export const scopeDataId = (scope: string): string => `namespace/${scope}`;
 
 export function scopeDataSets(scopes: Scopes, clock: Clock): DataSet[] {
-  return scopes.held().flatMap((held) => {
+  const unreadable = scopes.unreadable().map((id) => {
+    return unreadableData({ id: scopeDataId(id), name: nameOf(scopes, { id }), kind: "namespace" });
+  });
+  const open = scopes.held().flatMap((held) => {
     const old = held.setAside.map((generation) => frozenData(scopes, held, generation));
     return [scopeData(scopes, held, clock), ...old];
   });
+  return [...open, ...unreadable];
+}
+
+/** Nobody can tell what such a copy has, so it never counts as synced. */
+export function unreadableData(names: Pick<DataSet, "id" | "kind" | "name">): DataSet {
+  return strandedData(names, because("unreadableCopy"));
 }
 
 /** `count` is for a copy that has lost access, if it has other units than entries. */
@@ -70,7 +79,7 @@ export function writtenScopeData(scopes: Scopes, held: HeldScope, clock: Clock):
   };
 }
 
-function nameOf(scopes: Scopes, { id }: HeldScope): string {
+function nameOf(scopes: Scopes, { id }: Pick<HeldScope, "id">): string {
   const policy = scopes.policies.get(id);
   if (policy?.removal !== undefined) return nameWithId(policy.genesis.name, id);
   return `@${policy?.genesis.name ?? id.slice(0, 8)}`;

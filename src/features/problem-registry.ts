@@ -404,6 +404,11 @@ export const problemRegistry = {
     meaning: "No member with a copy of a sharded namespace is online.",
     fix: "Start a member that holds a copy. If all are gone for good, a manager runs `coterie namespace rm`.",
   },
+  NAMESPACE_UNREADABLE: {
+    severity: "error",
+    meaning: "The files of this node's copy of a namespace or folder cannot be read.",
+    fix: "Make the path that the message names readable. The daemon then opens the copy without a restart.",
+  },
   NAMESPACE_UNSHARDED: {
     severity: "warning",
     meaning: "A namespace is no longer sharded, because its creator is not a member any more.",

@@ -14,6 +14,8 @@ type CopyAnnouncerDeps = {
   readonly policies: Policies;
   readonly needs: CopyNeeds;
   readonly held: () => readonly HeldScope[];
+  /** What was announced of such a copy stays, so that others keep the deletions that it lacks. */
+  readonly isUnreadable: (id: ScopeId) => boolean;
 };
 
 /** Between writes, so that two clones of a node do not correct each other at the speed of gossip. */
@@ -63,9 +65,9 @@ export class CopyAnnouncer {
   }
 
   #missing(): PolicyWrite[] {
-    const { self, policies, needs, held } = this.#deps;
+    const { self, policies, needs, held, isUnreadable } = this.#deps;
     const own = policies.registersOf(self);
-    const purged = own.filter(({ name }) => name === "copy");
+    const purged = own.filter(({ name, scope }) => name === "copy" && !isUnreadable(scope));
     const wanted = new Map<string, PolicyWrite["fields"]>();
     for (const { scope } of purged) wanted.set(scope, { state: "none" });
     const geneses: PolicyWrite[] = [];

@@ -41,6 +41,8 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
 
 /** After an error of a store. */
 const retryMs = 1_000;
+/** Opening a store may verify all of it. */
+const failedOpenRetryMs = 30_000;
 
 const joinedRegister = (keep: boolean): Omit<PolicyWrite, "scope"> => ({
   name: "joined",
@@ -61,8 +63,12 @@ export class Scopes {
   readonly #streams: ScopeStreams;
   readonly #announcer: CopyAnnouncer;
   readonly #held = new Map<ScopeId, HeldScope>();
+  /** The copies that could not be opened since the start, with the reasons. They are not held, but must not pass for absent. */
+  readonly #unreadable = new Map<ScopeId, unknown>();
+  readonly #openListeners = new Set<() => void>();
   readonly #purging = new Set<ScopeId>();
   readonly #updates: BackgroundTask;
+  readonly #reopening: BackgroundTask;
   #stops: (() => void)[] = [];
   #ring = "";
 
@@ -71,6 +77,10 @@ export class Scopes {
     this.#updates = new BackgroundTask(deps, {
       failure: "could not update a private namespace; will retry",
       work: () => this.#update(),
+    });
+    this.#reopening = new BackgroundTask(deps, {
+      failure: "could not open a private namespace; will retry",
+      work: async () => this.#reopen(),
     });
     const onChange = (): void => this.#updateSoon();
     const self = (this.self = deps.net.self);
@@ -83,6 +93,7 @@ export class Scopes {
       policies,
       needs,
       held: () => this.held(),
+      isUnreadable: (id) => this.#unreadable.has(id),
     });
     this.placer = new Placer({
       ...deps,
@@ -108,9 +119,9 @@ export class Scopes {
     this.#streams = new ScopeStreams({ ...deps, endpointOf: (id) => this.#held.get(id)?.sync });
   }
 
-  /** Throws errors of the stores. */
+  /** Throws errors of the stores, except that it opens an unreadable one later. */
   start(): void {
-    const { stores, members } = this.#deps;
+    const { log, stores, members } = this.#deps;
     this.#stops = [
       this.policies.start(),
       members.onChange((peers) => {
@@ -120,16 +131,20 @@ export class Scopes {
     ];
     this.downtimes.start();
     this.#streams.start();
-    for (const [id, found] of Map.groupBy(stores.list(), ({ scope }) => scope)) {
-      const generations = found.map(({ generation }) => generation);
-      this.#hold(id, generations).mayBeInBackup = true;
+    for (const [id, error] of stores.unreadable?.() ?? []) {
+      log.error("a private namespace cannot be read; will retry", { id, reason: error.message });
+      this.#unreadable.set(id, error);
+      this.#reopening.within(retryMs);
     }
+    for (const [id, found] of Map.groupBy(stores.list(this.#unreadable), ({ scope }) => scope))
+      this.#holdStored(id, found);
     this.#updateSoon();
   }
 
   stop(): void {
     for (const stop of this.#stops.splice(0)) stop();
     void this.#updates.stop();
+    void this.#reopening.stop();
     this.remover.stop();
     this.#announcer.stop();
     this.placer.stop();
@@ -167,9 +182,44 @@ export class Scopes {
     return this.#held.get(id);
   }
 
+  /** @internal The scopes of which this node has a copy that it cannot open yet. `get` and `held` leave them out. */
+  unreadable(): ScopeId[] {
+    return [...this.#unreadable.keys()];
+  }
+
+  /** @internal Undefined unless the scope is one of `unreadable`. */
+  readError(id: ScopeId): CoterieError | undefined {
+    if (!this.#unreadable.has(id)) return undefined;
+    const name = this.policies.get(id)?.genesis.name;
+    const { code, message } = toCoterieError(this.#unreadable.get(id));
+    const shown = name === undefined ? `the private namespace ${id.slice(0, 8)}` : `@${name}`;
+    const hint =
+      code === "STORE_DAMAGED"
+        ? "restart the daemon, which then repairs it"
+        : "make it readable again; the daemon then opens it without a restart";
+    return new CoterieError(
+      "BAD_DATA_DIR",
+      `this node's copy of ${shown} is not open: ${message}`,
+      { hint },
+    );
+  }
+
+  /** @internal Throws the `readError`, if there is one. */
+  checkReadable(id: ScopeId): void {
+    const error = this.readError(id);
+    if (error !== undefined) throw error;
+  }
+
+  /** @internal Calls `notify` when a copy that was unreadable has been opened, until the result is called. */
+  onOpened(notify: () => void): () => void {
+    this.#openListeners.add(notify);
+    return () => this.#openListeners.delete(notify);
+  }
+
   /** True if this node's user has bound the scope's name, by `create` or `join`. */
   hasJoined({ id, joined, sharding }: Policy): boolean {
-    return sharding === undefined ? this.#held.has(id) : joined.has(this.self);
+    if (sharding !== undefined) return joined.has(this.self);
+    return this.#held.has(id) || this.#unreadable.has(id);
   }
 
   /** Unbinds the name of a sharded scope. */
@@ -222,6 +272,7 @@ export class Scopes {
 
   /** Starts to fill a copy. Of a sharded scope, it only binds the name, unless this node is chosen or `keepsCopy`. */
   async join({ id, genesis, sharding }: Policy, keepsCopy = false): Promise<void> {
+    this.checkReadable(id);
     if (sharding !== undefined) {
       this.#checkName(id, genesis.name);
       return this.policies.write([{ scope: id, ...joinedRegister(keepsCopy) }]);
@@ -281,7 +332,7 @@ export class Scopes {
 
   /** For the placer. It binds no name. */
   #take({ id, genesis }: Policy): void {
-    if (this.#purging.has(id)) return;
+    if (this.#purging.has(id) || this.#unreadable.has(id)) return;
     this.#hold(id, [1]);
     this.policies.remember(id, genesis);
     this.#deps.metrics.count("scopes.taken");
@@ -299,6 +350,41 @@ export class Scopes {
       throw new CoterieError("OVERLOADED", message, { hint });
     }
     return this.#hold(id, [1]);
+  }
+
+  #holdStored(id: ScopeId, found: readonly { readonly generation: number }[]): void {
+    this.#hold(
+      id,
+      found.map(({ generation }) => generation),
+    ).mayBeInBackup = true;
+  }
+
+  #reopen(): void {
+    const { log, stores } = this.#deps;
+    this.#reopening.backOff(retryMs);
+    const still = stores.unreadable!();
+    const stored = Map.groupBy(stores.list(still), ({ scope }) => scope);
+    for (const id of this.unreadable()) {
+      const found = stored.get(id);
+      if (found === undefined) {
+        // Files that are gone may be on their way back, so only a restart gives them up.
+        const gone = "its files are gone; put them back, or restart the daemon";
+        this.#unreadable.set(id, still.get(id) ?? new Error(gone));
+        continue;
+      }
+      try {
+        this.#holdStored(id, found);
+      } catch (error) {
+        this.#unreadable.set(id, error);
+        this.#reopening.backOff(failedOpenRetryMs);
+        continue;
+      }
+      this.#unreadable.delete(id);
+      log.info("a private namespace can be read again", { id });
+      this.#updateSoon();
+      for (const notify of this.#openListeners) notify();
+    }
+    if (this.#unreadable.size === 0) void this.#reopening.stop();
   }
 
   #hold(id: ScopeId, generations: readonly number[]): HeldScope {

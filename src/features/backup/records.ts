@@ -35,7 +35,7 @@ export type BackupContext = Pick<
 > & {
   readonly daemon: Pick<DaemonControl, "features">;
   readonly node: {
-    readonly scopes: Pick<Scopes, "held">;
+    readonly scopes: Pick<Scopes, "held" | "unreadable" | "checkReadable">;
     readonly firstSync: { readonly isFilling: boolean };
   };
 };
@@ -53,6 +53,7 @@ const nodeFiles = [
 /** Throws instead of ending a backup that could not be restored. */
 export async function* backupRecords(context: BackupContext): AsyncGenerator<BackupRecord, void> {
   const { clock, config, identity, network, paths, state } = context;
+  for (const id of context.node.scopes.unreadable()) context.node.scopes.checkReadable(id);
   const scopes = context.node.scopes.held();
   for (const held of scopes) held.mayBeInBackup = true;
   const { lastSync } = readRecency(state.signed);

@@ -43,6 +43,8 @@ export function nodeSources(
     const namespace = hasTwin ? nameWithId(genesis.name, id) : `@${genesis.name}`;
     const held = scopes.get(id);
     if (!bound.includes(policy)) return { namespace, reason: whyUnbound(context, policy) };
+    const unreadable = scopes.readError(id);
+    if (unreadable) return { namespace, reason: unreadable.message, failed: true };
     if (
       held === undefined ||
       (sharding && held.access !== "none" && !answersHere(context, policy, "read"))

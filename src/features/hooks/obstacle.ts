@@ -21,7 +21,8 @@ export function obstacleOf(
     const { scopes } = context.node;
     const { message, hint } = toCoterieError(error);
     const policy = scopes.policies.all().find((each) => refersTo(context, ns, each));
-    const lacksCopy = policy !== undefined && scopes.get(policy.id) === undefined;
+    const lacksCopy =
+      policy !== undefined && !scopes.get(policy.id) && !scopes.readError(policy.id);
     return { message, hint: lacksCopy ? copyHint(context, policy) : hint };
   }
 }

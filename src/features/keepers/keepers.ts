@@ -43,6 +43,7 @@ export class Keepers implements SealedSource {
     this.#stops = [
       // A copy that is joined, filled or purged is announced in `sys` too.
       node.onChange(updateSoon, "sys"),
+      node.scopes.onOpened(updateSoon),
       node.members.onChange(updateSoon),
       roster.onChange(updateSoon),
       calls.serve((peer, request) => this.#answer(peer, request)),

@@ -48,7 +48,12 @@ export function problemsOf(context: ResolverContext): Problem[] {
     .values()
     .flatMap((named) => policyProblems(context, named))
     .map(([policy, problem]) => forReaders(policy, problem));
-  return [...ofPolicies, ...ofCopies, ...ofPlacements];
+  const unreadable = scopes.unreadable().map((id) => {
+    const [{ message, hint }, policy] = [scopes.readError(id)!, scopes.policies.get(id)];
+    const problem = failure("NAMESPACE_UNREADABLE", message, hint!);
+    return policy === undefined ? problem : forReaders(policy, problem);
+  });
+  return [...unreadable, ...ofPolicies, ...ofCopies, ...ofPlacements];
 }
 
 function forReaders(policy: Policy, problem: Problem): Problem {

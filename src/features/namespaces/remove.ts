@@ -34,6 +34,7 @@ export async function removeNamespace(
     });
   }
   const found = findOnly(context, name);
+  scopes.checkReadable(found.id);
   const online = await answering(context, found.memberCopies());
   const fetchBeganAt = context.clock.wallMs();
   const present = [scopes.self, ...(await presentHolders(found, scopes.get(found.id), online))];

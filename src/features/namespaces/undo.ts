@@ -72,6 +72,7 @@ function findCopy(context: FeatureContext, name: PrivateName): RemovedCopy {
     .removed()
     .filter((policy) => hasName(policy, name))
     .toSorted((a, b) => Number(b.removal!.position - a.removal!.position));
+  if (latest) scopes.checkReadable(latest.id);
   const held = latest && scopes.get(latest.id);
   if (latest && held) return { held, policy: latest };
   if (latest === undefined)

@@ -39,7 +39,7 @@ export function fixesOf(data: DataProgress, nameOf: (peer: PeerId) => string): s
   const blind = awaited.find(({ isDirectoryOnly, lacks }) => isDirectoryOnly && lacks.declined);
   if (blind !== undefined) lines.push(onThisMachine + keptFix(blind, nameOf(blind.peer)));
   // Where a share is withheld, or the namespace or list of a folder is gone, the reason explains the lack of holders.
-  const isStranded = withheld.code === "orphaned" || withheld.code === "unlisted";
+  const isStranded = ["orphaned", "unlisted", "unreadableCopy"].includes(withheld.code ?? "");
   const isExplained = kind === "share" ? !isNothing(withheld) : isStranded;
   if (members.length >= copiesWanted || isExplained) return lines;
   const fewer = members.length === 0 ? "" : `; or settle for --copies ${members.length}`;
@@ -92,6 +92,7 @@ function fixesByCode({ kind, name }: DataProgress): Fixes {
     orphaned: `run: ${folder("leave")}, and join it again`,
     unknownDirectory: `mount the folder's disk, or merge what is there now with: ${folder("confirm")} --rejoin`,
     unlisted: doctor,
+    unreadableCopy: status,
     rulesRefused: `correct .coterieignore; ${status}`,
     deletionsHeld: held,
     deletionsInReview: held,

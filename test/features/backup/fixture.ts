@@ -85,7 +85,10 @@ export async function backUp(
     writeKeys(state, 0, keys, wallMs);
     const daemon = { features: () => new Map([["services", { backupFiles: ["services.json"] }]]) };
     const running = {
-      node: { scopes: { held: () => [] }, firstSync: { isFilling: false } },
+      node: {
+        scopes: { held: () => [], unreadable: () => [], checkReadable: () => undefined },
+        firstSync: { isFilling: false },
+      },
       daemon,
     };
     const context = { ...node, ...running, clock: systemClock, state, config: () => config };
