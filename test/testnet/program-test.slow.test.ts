@@ -14,7 +14,7 @@ import { launcher, patient } from "../support/testnet.ts";
 import { codedError } from "../support/coded-error.ts";
 import { runMain } from "./run-command.ts";
 
-const program = `'${process.execPath}' '${join(import.meta.dirname, "netns/election.ts")}'`;
+const program = `'${process.execPath}' '${join(import.meta.dirname, "./netns/election.ts")}'`;
 const hasLeader = "grep -q invoke $COTERIE_HISTORY";
 
 test("the first seed that finds the bug is reduced to one fault", patient, async ({ skip }) => {

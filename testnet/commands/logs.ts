@@ -1,20 +1,16 @@
 /** `coterie testnet logs`. */
 import { existsSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
-import { StringDecoder } from "node:string_decoder";
-import { setTimeout as sleep } from "node:timers/promises";
+import { open } from "node:fs/promises";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { logText } from "../../src/cli/log-line.ts";
 import { printError } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { logPath } from "../processes/launch.ts";
+import { newLines } from "../processes/new-lines.ts";
 import { selectedNodes } from "../processes/nodes.ts";
 import type { NodeRecord } from "../record/schema.ts";
 import { readRecord } from "../record/testnet.ts";
 import { labelLines, needsLabels } from "./labels.ts";
-
-const pollMs = 200;
-const chunkBytes = 64 * 1024;
 
 /** With `--json` the lines as they are written. Following continues over restarts and ends when the reader goes. */
 export async function logs(
@@ -49,26 +45,4 @@ function noLogError(nodes: readonly NodeRecord[]): CoterieError {
     "NOT_FOUND",
     `${names} ${nodes.length === 1 ? "has" : "have"} no log yet`,
   );
-}
-
-/** Whole lines, as many as there are at a time. */
-export async function* newLines(
-  file: FileHandle,
-  follows: () => boolean,
-): AsyncGenerator<string[]> {
-  const buffer = Buffer.alloc(chunkBytes);
-  const decoder = new StringDecoder("utf8");
-  let begun = "";
-  for (let at = 0; ;) {
-    if ((await file.stat()).size < at) at = 0; // it was truncated at its limit
-    const { bytesRead } = await file.read(buffer, 0, chunkBytes, at);
-    at += bytesRead;
-    const lines = (begun + decoder.write(buffer.subarray(0, bytesRead))).split("\n");
-    begun = lines.pop() ?? "";
-    if (lines.length > 0) yield lines;
-    if (bytesRead > 0) continue;
-    if (!follows()) break;
-    await sleep(pollMs);
-  }
-  if (begun !== "") yield [begun];
 }

@@ -1,4 +1,5 @@
 import { createReadStream } from "node:fs";
+import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { plural } from "../../src/cli/format.ts";
 import { readInput } from "../../src/cli/input.ts";
@@ -28,6 +29,8 @@ import {
 } from "../scenario/summary.ts";
 import { notYetText, stepText } from "../scenario/timeline.ts";
 import { figuresOf, keepFailure, writeReport } from "../scenario/write-report.ts";
+import { chaosCommand } from "./chaos.ts";
+import { stepCommands } from "./steps.ts";
 import { noteKept } from "./temporary-testnet.ts";
 
 type RunOptions = {
@@ -38,6 +41,12 @@ type RunOptions = {
   readonly allowInconclusive?: boolean;
   readonly strict?: boolean;
 };
+
+/** The commands of `coterie testnet` that the steps of a scenario file may use. */
+function scenarioCommands(testnet: Command): void {
+  stepCommands(testnet);
+  chaosCommand(testnet);
+}
 
 /** Starts a testnet, runs the steps, and stops the testnet whatever their result. */
 export async function run(
@@ -60,7 +69,7 @@ export async function run(
   refuseDataDir("read", file);
   refuseDataDir("write", folder);
   const source = await readScenario(file);
-  const written = parseScenario(file, source);
+  const written = parseScenario(file, source, scenarioCommands);
   const scenario = {
     ...written,
     ...(allowInconclusive && { allowInconclusive }),

@@ -13,7 +13,7 @@ import { roam, sleep } from "./mobility.ts";
 import { kill, pause, resume, start } from "./start-stop.ts";
 import { parseClockOffset } from "../faults/clock.ts";
 import { parseProbability, parseRate } from "../faults/faults.ts";
-import { natKinds } from "../netns/nat.ts";
+import { natKinds } from "../record/schema.ts";
 import { defaultDir, dirVariable } from "../record/testnet.ts";
 
 export function stepCommands(testnet: Command): void {

@@ -22,7 +22,8 @@ import {
 } from "../processes/launch.ts";
 import { runInterruptibly } from "../processes/interruptible.ts";
 import { startForwarder } from "../loopback/forwarder-control.ts";
-import { type RouterSettings, startRouter } from "../maelstrom/router-control.ts";
+import { startRouter } from "../maelstrom/router-control.ts";
+import type { RouterSettings } from "../maelstrom/settings.ts";
 import { findFirewallTool, turnOffIpv6 } from "../netns/firewall.ts";
 import { holdNamespaces, namespaceAddresses, type NetKind } from "../netns/namespaces.ts";
 import type { NatKind } from "../netns/nat.ts";

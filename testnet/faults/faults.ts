@@ -56,16 +56,6 @@ export function faultsForNode(plan: FaultPlan, index: number): InjectedFaults {
   };
 }
 
-/** What happens to what one node sends to another. */
-export function shapeOfLink(
-  record: TestnetRecord,
-  from: number,
-  to: number,
-): LinkShape | undefined {
-  if (blockedSendersOf(record, to).includes(from)) return { stall: true };
-  return record.links.find((link) => link.from === from && link.to === to)?.shape;
-}
-
 /** For a node that is about to start again. Nobody else enforces a one-way cut for it. */
 export function leaveStartFaults({ index, dataDir }: NodeRecord, record: TestnetRecord): void {
   if (!existsSync(join(dataDir, "identity.key"))) return;

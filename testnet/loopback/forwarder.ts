@@ -10,7 +10,7 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { watchParentProcess } from "../../src/host/process/signals.ts";
 import { canBind, sharedAddress } from "../processes/launch.ts";
-import { shapeOfLink } from "../faults/faults.ts";
+import { shapeOfLink } from "../netns/firewall.ts";
 import { readRecord } from "../record/testnet.ts";
 import type { TestnetRecord } from "../record/schema.ts";
 import { ForwardedConnection, type LinkShapes } from "./forwarded-connection.ts";

@@ -2,7 +2,7 @@
 import { open } from "node:fs/promises";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { escapeText } from "../../src/cli/format.ts";
-import { newLines } from "../commands/logs.ts";
+import { newLines } from "../processes/new-lines.ts";
 import { logPath } from "../processes/launch.ts";
 import { journalPath } from "../record/history-file.ts";
 import { readRecord } from "../record/testnet.ts";

@@ -1,4 +1,4 @@
-/** Starts the process of `router/main.ts`, and calls it: one connection for each call. */
+/** Starts the process of Maelstrom's router, and calls it: one connection for each call. */
 import { closeSync, existsSync, openSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
@@ -8,10 +8,6 @@ import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { startInBackground } from "../processes/background-process.ts";
 import { sharedAddress } from "../processes/launch.ts";
 import { readRecord, routerSocketName } from "../record/testnet.ts";
-import type { MaelstromSettings } from "./settings.ts";
-
-/** With a time limit, the clients begin only at `waitUntilStarted`, and stop on time however busy the tester is. */
-export type RouterSettings = MaelstromSettings & { readonly timeLimitMs?: number | undefined };
 
 /** Why a test cannot continue. It has `failed` if a program is to blame. */
 export type RouterProblem = { readonly verdict: "failed" | "inconclusive"; readonly text: string };
@@ -51,11 +47,11 @@ export type RouterCall = {
 };
 export type RouterAnswer = { readonly value: unknown } | { readonly error: string };
 
-/** The router puts itself on record. */
+/** The router gets `settings` as JSON, and puts itself on record. */
 export async function startRouter(
   { io }: CommandContext,
   dir: string,
-  settings: RouterSettings,
+  settings: object,
 ): Promise<void> {
   const words = [io.script, "testnet", "router", "--dir", dir, JSON.stringify(settings)];
   const router = await startInBackground([process.execPath, ...words], io.env);

@@ -119,3 +119,6 @@ export function flagsText(flags: MaelstromFlags): string {
   });
   return words.join(" ");
 }
+
+/** With a time limit, the clients begin only at `waitUntilStarted`, and stop on time however busy the tester is. */
+export type RouterSettings = MaelstromSettings & { readonly timeLimitMs?: number | undefined };

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { blockedSenders, partitionedFrom } from "../faults/partition.ts";
-import type { NodeRecord, TestnetRecord } from "../record/schema.ts";
+import type { NodeRecord, LinkShape, TestnetRecord } from "../record/schema.ts";
 import {
   addressOf,
   bridgedMacOf,
@@ -129,4 +129,14 @@ export async function applyPartition(plan: PartitionRules, env: Env): Promise<vo
     `${failed.length} of ${nodes.length} namespaces did not apply the partition (${message})`,
     { hint: "run the same command again" },
   );
+}
+
+/** What happens to what one node sends to another. */
+export function shapeOfLink(
+  record: TestnetRecord,
+  from: number,
+  to: number,
+): LinkShape | undefined {
+  if (blockedSendersOf(record, to).includes(from)) return { stall: true };
+  return record.links.find((link) => link.from === from && link.to === to)?.shape;
 }

@@ -7,9 +7,9 @@
  * - `hard`: another port for each destination. Nobody can know it in advance, so such nodes need a relay.
  */
 import { InvalidArgumentError } from "commander";
+import { natKinds } from "../record/schema.ts";
 import { type Endpoint, readEndpoints, writeDestination, writeSource } from "./packets.ts";
 
-export const natKinds = ["none", "easy", "hard"] as const;
 export type NatKind = (typeof natKinds)[number];
 
 /** Kinds such as `none,easy`. Throws an error for the option `--nat`. */

@@ -1,6 +1,7 @@
 /** The layout of `testnet.json`. */
 import { type Static, Type } from "typebox";
-import { natKinds } from "../netns/nat.ts";
+
+export const natKinds = ["none", "easy", "hard"] as const;
 
 /** On record; see `process-tree.ts`. */
 export const ProcessIdentity = Type.Object({

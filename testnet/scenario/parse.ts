@@ -8,7 +8,6 @@ import {
   type ConsistencyModel,
   parseConsistencyModels,
 } from "../checkers/transactions/consistency-models.ts";
-import { chaosCommand } from "../commands/chaos.ts";
 import { parseDirections } from "../faults/faults.ts";
 import { parsePartition } from "../faults/partition.ts";
 import { type MaelstromSettings, parseFlags } from "../maelstrom/settings.ts";
@@ -134,6 +133,8 @@ export type Scenario = {
   /** For all steps together. */
   readonly timeoutMs: number;
   readonly steps: readonly Step[];
+  /** Declares the commands of `coterie testnet` that a step may use. */
+  readonly commands: (testnet: Command) => void;
 };
 
 /** Milliseconds. */
@@ -261,16 +262,11 @@ type ParseContext = {
   readonly hasProgram: boolean;
   readonly hasLeader: boolean;
   readonly maelstrom: MaelstromSettings | undefined;
+  readonly commands: Scenario["commands"];
 };
 
-/** The commands of `coterie testnet` that a step may use. */
-export function scenarioCommands(testnet: Command): void {
-  stepCommands(testnet);
-  chaosCommand(testnet);
-}
-
 /** Throws `BAD_CONFIG` with file and line. */
-export function parseScenario(file: string, text: string): Scenario {
+export function parseScenario(file: string, text: string, commands = stepCommands): Scenario {
   const table = parseTable(file, text);
   const nodes = table.count("nodes", 1, nodesMax);
   if (nodes === undefined)
@@ -287,6 +283,7 @@ export function parseScenario(file: string, text: string): Scenario {
     hasProgram: program !== undefined,
     hasLeader: leader !== undefined,
     maelstrom,
+    commands,
   };
   const steps = table.tables("step").map((step) => parseStep(step, context, true));
   const timeLimitMs = readDuration(table, "time-limit");
@@ -316,6 +313,7 @@ export function parseScenario(file: string, text: string): Scenario {
     allowInconclusive: table.flag("allow-inconclusive"),
     strict: table.flag("strict"),
     steps: program === undefined ? all : [programStep(table.lineOf("program")), ...all],
+    commands,
   };
   table.end(fileKeys);
   if (steps.length === 0) return table.fail("there is no [[step]]");
@@ -382,7 +380,7 @@ type ActionParser = (
 ) => ParsedAction;
 
 const actionParsers: Readonly<Record<string, ActionParser>> = {
-  testnet: (table, { nodes, hasProgram, hasLeader }) => {
+  testnet: (table, { nodes, hasProgram, hasLeader, commands }) => {
     const text = table.text("testnet") ?? "";
     return table.take("testnet", () => {
       const words = shellWords(text);
@@ -392,7 +390,7 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
       if (namesLeader(words) && !hasLeader)
         table.fail("to aim at the leader, set leader to a command that prints it", "testnet");
       const standIn = [...Array(nodes).keys()].find((node) => !words.includes(`${node}`)) ?? 0;
-      const { command } = parseTestnetWords(withLeader(words, standIn), scenarioCommands);
+      const { command } = parseTestnetWords(withLeader(words, standIn), commands);
       checkNodes(command.name(), command.args, nodes);
       if (command.name() === "clock" && !hasProgram) {
         table.fail("only a program's clock can be skewed: set program", "testnet");

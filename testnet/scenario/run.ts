@@ -24,7 +24,7 @@ import { runEventually } from "./eventually.ts";
 import { Evidence } from "./evidence.ts";
 import { checkExpectation, type CheckResult, inconclusive } from "./expect.ts";
 import { findLeader, namesLeader, withLeader } from "./leader.ts";
-import { type Scenario, scenarioCommands, type Step, type StepAction } from "./parse.ts";
+import type { Scenario, Step, StepAction } from "./parse.ts";
 import type { StepResult } from "./recorder.ts";
 import { effectOf, finishes } from "./recovery-step.ts";
 import { skippedText, Timetable } from "./timetable.ts";
@@ -198,7 +198,7 @@ async function runTestnetCommand(
     context.call,
     context.dir,
     words,
-    scenarioCommands,
+    context.scenario.commands,
     (text) => (printed += text),
   );
   context.evidence.noteCommand(words);

@@ -14,7 +14,6 @@ import { runStep } from "../commands/steps.ts";
 import { stopWritesPath } from "../record/history-file.ts";
 import { injectedFaultTexts, pauseAfter } from "./always.ts";
 import { withKeys } from "./evidence.ts";
-import { scenarioCommands } from "./parse.ts";
 import { lastModel } from "./recovery-step.ts";
 import type { ScenarioContext } from "./run.ts";
 
@@ -77,7 +76,7 @@ export async function settle(
   { signal, onHealed }: { readonly signal: AbortSignal; readonly onHealed: () => void },
 ): Promise<Settled> {
   const waitOnce = async (): Promise<Settled | undefined> => {
-    await runStep(call, dir, ["heal", "--all"], scenarioCommands);
+    await runStep(call, dir, ["heal", "--all"]);
     onHealed();
     const { length } = await evidence.readOperations(signal);
     const settling = new Settling(model, scenario.nodes, length);

@@ -10,12 +10,8 @@ import { identify } from "../../../src/host/process/process-tree.ts";
 import { sharedAddress } from "../../processes/launch.ts";
 import { runReaper } from "../../processes/reaper.ts";
 import { changeRecord, readRecord } from "../../record/testnet.ts";
-import {
-  type RouterAnswer,
-  type RouterCall,
-  type RouterSettings,
-  routerSocketPath,
-} from "../router-control.ts";
+import { type RouterAnswer, type RouterCall, routerSocketPath } from "../router-control.ts";
+import type { RouterSettings } from "../settings.ts";
 import { Router } from "./router.ts";
 
 const callBytesMax = 4_096;

@@ -1,5 +1,5 @@
 /** Carries messages between nodes, services and clients. A message is lost only to a fault, however late it is. */
-import { shapeOfLink } from "../../faults/faults.ts";
+import { shapeOfLink } from "../../netns/firewall.ts";
 import type { LinkShape, TestnetRecord } from "../../record/schema.ts";
 import { isClient, type JournalEntry, journalText, monotonicMs } from "../journal.ts";
 import type { MaelstromFlags } from "../settings.ts";
