@@ -4,7 +4,7 @@ import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { CommandContext } from "../src/cli/context.ts";
 import { processIo } from "../src/cli/output.ts";
-import { TemporaryTestnet } from "../testnet/commands/temporary-testnet.ts";
+import { TemporaryTestnet } from "../testnet/run/steps/temporary-testnet.ts";
 
 const script = join(import.meta.dirname, "../bin/coterie.js");
 

@@ -143,7 +143,7 @@ for (const input of [
   "src/host/store/verifier-child.ts",
   "src/host/process/watchdog.ts",
   "src/host/net/public-dht/dht-child.ts",
-  "testnet/scenario/check-worker.ts",
+  "testnet/run/scenario/check-worker.ts",
 ]) {
   await build({ ...forNode, input, output: { dir: "dist", comments: false } });
   if (input.startsWith("src/")) keepForDaemon(`${basename(input, ".ts")}.js`);
@@ -171,7 +171,7 @@ await build({
 // the pages of `coterie ui` and `coterie testnet ui`, for browsers
 for (const [name, source] of [
   ["ui", "src/features/ui/page"],
-  ["testnet-ui", "testnet/ui/page"],
+  ["testnet-ui", "testnet/commands/ui/page"],
 ] as const) {
   const folder = join(root, source);
   await build({

@@ -1,5 +1,5 @@
 /** The smallest plan found that still breaks something: faults are left out first, then nodes, then operations. */
-import { minimize } from "../testnet/faults/minimize.ts";
+import { minimize } from "../testnet/lab/faults/minimize.ts";
 import type { Fault, Operation, Plan } from "./plan.ts";
 
 type Breaks = (plan: Plan) => Promise<boolean>;

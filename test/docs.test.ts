@@ -6,7 +6,7 @@ import { createProgram } from "../src/cli/main.ts";
 import { processIo } from "../src/cli/output.ts";
 import { commands } from "../src/commands.ts";
 import { NodeClient } from "../src/client/node-client.ts";
-import { shellWords } from "../testnet/scenario/parse.ts";
+import { shellWords } from "../testnet/run/scenario/parse.ts";
 
 const root = join(import.meta.dirname, "..");
 const pages = [

@@ -10,32 +10,32 @@ import { functionOptions, testnetOptions } from "../src/api/client/option-table.
 import { daemonClient } from "../src/cli/daemon-client.ts";
 import { NodeClient } from "../src/client/node-client.ts";
 import { parseDuration } from "../src/core/units.ts";
-import type { HistoryVerdict, ModelName } from "./checkers/check.ts";
-import { CrashWatch } from "./library/crash-watch.ts";
-import { DriverClient } from "./library/driver-client.ts";
+import type { HistoryVerdict, ModelName } from "./judge/checkers/check.ts";
+import { CrashWatch } from "./commands/library/crash-watch.ts";
+import { DriverClient } from "./commands/library/driver-client.ts";
 import type {
   ChaosOptions,
   CheckOptions,
   LinkOptions,
   Nodes,
   TestnetOptions,
-} from "./library/options.ts";
-import { addressOf } from "./netns/namespaces.ts";
-import type { NatKind } from "./netns/nat.ts";
-import { logPath } from "./processes/launch.ts";
-import { selectedNode } from "./processes/nodes.ts";
-import { checkHasDaemons, peersOf } from "./processes/program.ts";
-import type { CommandResult } from "./processes/run-command.ts";
-import type { NodeRecord, TestnetRecord } from "./record/schema.ts";
-import { readRecord } from "./record/testnet.ts";
+} from "./commands/library/options.ts";
+import { addressOf } from "./lab/netns/namespaces.ts";
+import type { NatKind } from "./lab/netns/nat.ts";
+import { logPath } from "./lab/processes/launch.ts";
+import { selectedNode } from "./lab/processes/nodes.ts";
+import { checkHasDaemons, peersOf } from "./lab/processes/program.ts";
+import type { CommandResult } from "./lab/processes/run-command.ts";
+import type { NodeRecord, TestnetRecord } from "./lab/record/schema.ts";
+import { readRecord } from "./lab/record/testnet.ts";
 
-export type * from "./library/options.ts";
+export type * from "./commands/library/options.ts";
 export type { NodeClient } from "../src/client/node-client.ts";
-export type { CommandResult } from "./processes/run-command.ts";
-export type { HistoryVerdict, ModelName } from "./checkers/check.ts";
-export type { ConsistencyModel } from "./checkers/transactions/consistency-models.ts";
-export type { NatKind } from "./netns/nat.ts";
-export type { RandomFaultKind } from "./faults/random-faults.ts";
+export type { CommandResult } from "./lab/processes/run-command.ts";
+export type { HistoryVerdict, ModelName } from "./judge/checkers/check.ts";
+export type { ConsistencyModel } from "./judge/checkers/transactions/consistency-models.ts";
+export type { NatKind } from "./lab/netns/nat.ts";
+export type { RandomFaultKind } from "./lab/faults/random-faults.ts";
 export { CoterieError } from "../src/core/errors.ts";
 
 const script = fileURLToPath(new URL("../bin/coterie.js", import.meta.url));

@@ -7,25 +7,25 @@ import { exec } from "./commands/exec.ts";
 import { list } from "./commands/list.ts";
 import { logs } from "./commands/logs.ts";
 import { run } from "./commands/run.ts";
-import { allowInconclusiveHelp } from "./scenario/summary.ts";
-import { strictHelp } from "./scenario/warnings.ts";
-import { down } from "./commands/start-stop.ts";
+import { allowInconclusiveHelp } from "./run/scenario/summary.ts";
+import { strictHelp } from "./run/scenario/warnings.ts";
+import { down } from "./run/steps/start-stop.ts";
 import { testCommand } from "./commands/test.ts";
-import { up } from "./commands/up.ts";
-import { nodesMax } from "./processes/launch.ts";
-import { runDriver } from "./library/driver.ts";
-import { runReaper } from "./processes/reaper.ts";
-import { runForwarder } from "./loopback/forwarder.ts";
-import { runRouter } from "./maelstrom/router/main.ts";
-import { parseNat } from "./netns/nat.ts";
-import { netKinds } from "./netns/namespaces.ts";
-import { runSwitch } from "./netns/switch.ts";
-import { partitionTestCommand } from "./partition-test/command.ts";
-import { soakCommand } from "./soak/command.ts";
-import { setHelp, stepCommands } from "./commands/steps.ts";
-import { ui } from "./ui/command.ts";
+import { up } from "./run/steps/up.ts";
+import { nodesMax } from "./lab/processes/launch.ts";
+import { runDriver } from "./commands/library/driver.ts";
+import { runReaper } from "./lab/processes/reaper.ts";
+import { runForwarder } from "./lab/loopback/forwarder.ts";
+import { runRouter } from "./run/maelstrom/router/main.ts";
+import { parseNat } from "./lab/netns/nat.ts";
+import { netKinds } from "./lab/netns/namespaces.ts";
+import { runSwitch } from "./lab/netns/switch.ts";
+import { partitionTestCommand } from "./commands/partition-test/command.ts";
+import { soakCommand } from "./commands/soak/command.ts";
+import { setHelp, stepCommands } from "./run/steps/steps.ts";
+import { ui } from "./commands/ui/command.ts";
 
-export { maelstromCommands } from "./maelstrom/command.ts";
+export { maelstromCommands } from "./commands/maelstrom/command.ts";
 
 export function testnetCommands(testnet: Command): void {
   testnet.ignoresClosedOutput = true; // what was started must be stopped or recorded

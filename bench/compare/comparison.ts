@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn, type StdioOptions } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { readRecord } from "../../testnet/record/testnet.ts";
+import { readRecord } from "../../testnet/lab/record/testnet.ts";
 import { coterieOf } from "../speed/runs.ts";
 import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { parseFlags } from "../../scripts/flags.ts";
 import { type DaemonProcess, until } from "../../test/support/daemon-process.ts";
-import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
+import { checkoutOf } from "../../test/roaming/builds.ts";
 import { cpuSecondsOf, formGroup, startMember, untilListed } from "../daemon-group.ts";
 import { Results } from "../healing/results.ts";
 import { cpuSeconds, type Figures } from "../healing/split-group.ts";

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { runCommand } from "../../src/cli/main.ts";
 import { type Io, processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
-import { joinEach, openPrivateSpace } from "../../testnet/model/private-spaces.ts";
-import type { LiveTestnet } from "../../testnet/processes/nodes.ts";
-import { nodeDir, workloadDir } from "../../testnet/record/testnet.ts";
+import { joinEach, openPrivateSpace } from "../../testnet/judge/model/private-spaces.ts";
+import type { LiveTestnet } from "../../testnet/lab/processes/nodes.ts";
+import { nodeDir, workloadDir } from "../../testnet/lab/record/testnet.ts";
 
 /** Runs `coterie WORDS` in this process, and resolves with its output. Rejects if it fails. */
 export async function coterie(...words: readonly string[]): Promise<string> {

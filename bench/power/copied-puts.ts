@@ -1,8 +1,8 @@
 /** A run of puts with `--copies 1`, whose batches leave before their flush. Each writes a higher number to one key. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "../../src/host/wait.ts";
-import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
-import { nodeDir } from "../../testnet/record/testnet.ts";
+import type { TemporaryTestnet } from "../../testnet/run/steps/temporary-testnet.ts";
+import { nodeDir } from "../../testnet/lab/record/testnet.ts";
 import { requireThat } from "../measurement.ts";
 import { coterie } from "./confirmed.ts";
 

@@ -7,19 +7,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   type TemporaryTestnet,
   temporaryTestnetDir,
-} from "../../testnet/commands/temporary-testnet.ts";
-import { isPowerFailure } from "../../testnet/faults/fault-kinds.ts";
-import type { PowerLoss } from "../../testnet/faults/power.ts";
+} from "../../testnet/run/steps/temporary-testnet.ts";
+import { isPowerFailure } from "../../testnet/lab/faults/fault-kinds.ts";
+import type { PowerLoss } from "../../testnet/lab/faults/power.ts";
 import {
   faultCommandWords,
   randomFaults,
   seededRandom,
-} from "../../testnet/faults/random-faults.ts";
-import { findingText } from "../../testnet/model/check-history.ts";
-import { tally } from "../../testnet/model/load.ts";
-import { openSpaces, waitForAgreement } from "../../testnet/model/spaces.ts";
-import { checkAll, underLoad, Workload } from "../../testnet/model/workload.ts";
-import { nodeDir } from "../../testnet/record/testnet.ts";
+} from "../../testnet/lab/faults/random-faults.ts";
+import { findingText } from "../../testnet/judge/model/check-history.ts";
+import { tally } from "../../testnet/judge/model/load.ts";
+import { openSpaces, waitForAgreement } from "../../testnet/judge/model/spaces.ts";
+import { checkAll, underLoad, Workload } from "../../testnet/judge/model/workload.ts";
+import { nodeDir } from "../../testnet/lab/record/testnet.ts";
 import { createTestnet } from "../measurement.ts";
 import { Confirmed, contentOf, coterie } from "./confirmed.ts";
 import { CopiedPuts } from "./copied-puts.ts";

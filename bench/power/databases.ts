@@ -1,13 +1,13 @@
 /** Does what `testnet test --faults power` does to a database, but does not reduce a failure. */
 import { join } from "node:path";
 import { quote } from "../../src/cli/next-steps.ts";
-import { checkHistory } from "../../testnet/checkers/check.ts";
-import { temporaryTestnetDir } from "../../testnet/commands/temporary-testnet.ts";
-import { randomFaults } from "../../testnet/faults/random-faults.ts";
-import { parseScenario } from "../../testnet/scenario/parse.ts";
-import { randomScenario } from "../../testnet/scenario/random-scenario.ts";
-import { findFailure } from "../../testnet/scenario/recorder.ts";
-import { runScenario } from "../../testnet/scenario/run-scenario.ts";
+import { checkHistory } from "../../testnet/judge/checkers/check.ts";
+import { temporaryTestnetDir } from "../../testnet/run/steps/temporary-testnet.ts";
+import { randomFaults } from "../../testnet/lab/faults/random-faults.ts";
+import { parseScenario } from "../../testnet/run/scenario/parse.ts";
+import { randomScenario } from "../../testnet/run/scenario/random-scenario.ts";
+import { findFailure } from "../../testnet/run/scenario/recorder.ts";
+import { runScenario } from "../../testnet/run/scenario/run-scenario.ts";
 import { commandContext } from "../measurement.ts";
 import type { SeedOptions, SeedResult } from "./daemons.ts";
 

@@ -4,8 +4,8 @@
  */
 import { countTo } from "../../src/cli/options.ts";
 import { parseDuration } from "../../src/core/units.ts";
-import { seedMax } from "../../testnet/faults/random-faults.ts";
-import { countsText } from "../../testnet/model/load.ts";
+import { seedMax } from "../../testnet/lab/faults/random-faults.ts";
+import { countsText } from "../../testnet/judge/model/load.ts";
 import { type Measurement, report } from "../measurement.ts";
 import { type SeedOptions, type SeedResult, testDaemons } from "./daemons.ts";
 import { testDatabase } from "./databases.ts";

@@ -3,10 +3,10 @@ import { valueBody } from "../../src/api/client/client.ts";
 import { readFileSync } from "node:fs";
 import { availableParallelism, loadavg } from "node:os";
 import type { Status } from "../../src/features/health/schema.ts";
-import { readRecord } from "../../testnet/record/testnet.ts";
-import { connect, type LiveNode } from "../../testnet/processes/nodes.ts";
+import { readRecord } from "../../testnet/lab/record/testnet.ts";
+import { connect, type LiveNode } from "../../testnet/lab/processes/nodes.ts";
 import { MembershipObservers } from "./membership-observers.ts";
-import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
+import type { TemporaryTestnet } from "../../testnet/run/steps/temporary-testnet.ts";
 import { percentile } from "../../src/core/percentile.ts";
 import { createTestnet, rounded } from "../measurement.ts";
 

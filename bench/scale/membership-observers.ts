@@ -1,5 +1,5 @@
 /** Follows the member status that each node of a testnet reports of every other. */
-import type { LiveNode } from "../../testnet/processes/nodes.ts";
+import type { LiveNode } from "../../testnet/lab/processes/nodes.ts";
 
 export type StatusReport = {
   /** `performance.now()` when it was read. */

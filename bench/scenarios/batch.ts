@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { program, until } from "../../test/support/daemon-process.ts";
-import { sshd } from "../../testnet/roaming/tunnel.ts";
+import { sshd } from "../../test/support/roaming/tunnel.ts";
 import { printLoad, requireThat, withTemporaryFolder } from "../measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

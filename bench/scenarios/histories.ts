@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { checkHistory } from "../../testnet/checkers/check.ts";
+import { checkHistory } from "../../testnet/judge/checkers/check.ts";
 
 const [folder] = process.argv.slice(2);
 if (folder === undefined) {

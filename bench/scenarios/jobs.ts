@@ -6,9 +6,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobView } from "../../src/features/jobs/submitter/routes.ts";
 import { Prng } from "../../sim/engine/prng.ts";
-import { formatNodeSet } from "../../testnet/record/node-set.ts";
-import type { TemporaryTestnet } from "../../testnet/commands/temporary-testnet.ts";
-import type { LiveNode } from "../../testnet/processes/nodes.ts";
+import { formatNodeSet } from "../../testnet/lab/record/node-set.ts";
+import type { TemporaryTestnet } from "../../testnet/run/steps/temporary-testnet.ts";
+import type { LiveNode } from "../../testnet/lab/processes/nodes.ts";
 import { createTestnet, type Measurement, report, rounded } from "../measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

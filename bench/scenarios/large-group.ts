@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
-import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
+import { checkoutOf } from "../../test/roaming/builds.ts";
 import { connectionsOf, formGroup, untilListed, untilWritten, writeOn } from "../daemon-group.ts";
 import { splitDaemons } from "../healing/daemons.ts";
 import { splitAndHeal, toDetect, toHeal } from "../healing/faults.ts";

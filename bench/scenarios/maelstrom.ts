@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errnoOf } from "../../src/host/files.ts";
 import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { root } from "../../test/support/daemon-process.ts";
-import type { ScenarioReport } from "../../testnet/scenario/recorder.ts";
+import type { ScenarioReport } from "../../testnet/run/scenario/recorder.ts";
 import { type Measurement, report, withTemporaryFolder } from "../measurement.ts";
 import { withOwnLoopback } from "../own-loopback.ts";
 import { pssMiBOf, usedCpuSeconds } from "../process-usage.ts";
@@ -89,7 +89,7 @@ function measureManyClients(cwd: string): Measurement {
     "--bin",
     process.execPath,
     "--",
-    join(root, "test/testnet/maelstrom/store.ts"),
+    join(root, "test/testnet/run/maelstrom/store.ts"),
     "slow",
   ];
   const startedAt = performance.now();

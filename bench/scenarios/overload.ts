@@ -3,7 +3,7 @@
  * two, and heal. Each build's group is formed once. The groups run at the same time on a core each, and change cores between runs.
  */
 import { join } from "node:path";
-import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
+import { checkoutOf } from "../../test/roaming/builds.ts";
 import { formIsolated } from "../healing/daemons.ts";
 import { falseFailures, toHeal } from "../healing/faults.ts";
 import { allowedCores, pin, runOverloaded } from "../healing/overload.ts";

@@ -14,9 +14,9 @@ import {
   type Laptop,
   replicate,
   until,
-} from "../../test/testnet/public-dht/lab.ts";
-import { formGroup, growBackOff, joinLine, upLine } from "../../test/testnet/public-dht/stories.ts";
-import { launchersOf } from "../../test/testnet/roaming/builds.ts";
+} from "../../test/roaming/public-dht/lab.ts";
+import { formGroup, growBackOff, joinLine, upLine } from "../../test/roaming/public-dht/stories.ts";
+import { launchersOf } from "../../test/roaming/builds.ts";
 import {
   type Measurement,
   report,

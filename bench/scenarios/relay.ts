@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { countTo } from "../../src/cli/options.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { launchersOf } from "../../test/testnet/roaming/builds.ts";
-import { serverAndLaptops } from "../../test/testnet/roaming/worlds.ts";
-import { workloadDir } from "../../testnet/record/testnet.ts";
-import { RoamingNet } from "../../testnet/roaming/roaming-net.ts";
-import { indirectPaths, verify } from "../../testnet/roaming/verify.ts";
+import { launchersOf } from "../../test/roaming/builds.ts";
+import { serverAndLaptops } from "../../test/roaming/worlds.ts";
+import { workloadDir } from "../../testnet/lab/record/testnet.ts";
+import { RoamingNet } from "../../test/support/roaming/roaming-net.ts";
+import { indirectPaths, verify } from "../../test/support/roaming/verify.ts";
 import { type Measurement, report, requireThat, rounded } from "../measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

@@ -2,7 +2,7 @@
  * Times the checkers of sets and counters on generated histories of 3,000 and 30,000 operations: `npm run bench -- set-checks`. The times
  * are medians, and include parsing. The exit code is 1 if the longer history takes 15 times as long, or 2 s of CPU time.
  */
-import { checkHistory, type ModelName } from "../../testnet/checkers/check.ts";
+import { checkHistory, type ModelName } from "../../testnet/judge/checkers/check.ts";
 
 const counts = [3_000, 30_000];
 const rounds = 5;

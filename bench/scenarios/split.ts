@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
-import { checkoutOf } from "../../test/testnet/roaming/builds.ts";
+import { checkoutOf } from "../../test/roaming/builds.ts";
 import { cpuSecondsOf } from "../daemon-group.ts";
 import { formAcrossLink } from "../healing/daemons.ts";
 import {

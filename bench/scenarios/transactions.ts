@@ -5,9 +5,13 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { historyText, simulate } from "../../test/testnet/checkers/transactions/database.ts";
-import { checkHistory, type ModelName, transactionWriteOf } from "../../testnet/checkers/check.ts";
-import type { ConsistencyModel } from "../../testnet/checkers/transactions/consistency-models.ts";
+import { historyText, simulate } from "../../test/testnet/judge/checkers/transactions/database.ts";
+import {
+  checkHistory,
+  type ModelName,
+  transactionWriteOf,
+} from "../../testnet/judge/checkers/check.ts";
+import type { ConsistencyModel } from "../../testnet/judge/checkers/transactions/consistency-models.ts";
 
 const checkMsMax = 10_000;
 

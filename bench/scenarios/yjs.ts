@@ -12,7 +12,7 @@ import { percentile } from "../../src/core/percentile.ts";
 import { DocProvider } from "../../src/yjs.ts";
 import { launchPair } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, until } from "../../test/support/daemon-process.ts";
-import { firstLine } from "../../testnet/processes/background-process.ts";
+import { firstLine } from "../../testnet/lab/background-process.ts";
 import {
   type Measurement,
   report,

@@ -3,8 +3,8 @@ import { pathKindOf } from "../../src/host/net/connections/connections.ts";
 import { isSmall } from "../../src/host/net/neighbours/selection.ts";
 import type { PeerStream } from "../../src/host/net/swarm.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { connectedTo, type Expectation } from "../../testnet/roaming/oracle.ts";
-import type { Pair } from "../../testnet/roaming/world.ts";
+import { connectedTo, type Expectation } from "../../test/support/roaming/oracle.ts";
+import type { Pair } from "../../test/support/roaming/world.ts";
 import type { Machine } from "./machine.ts";
 import type { SwarmConnection } from "./swarm-connection.ts";
 

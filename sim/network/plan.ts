@@ -1,14 +1,18 @@
-/** Draws a roaming plan (testnet/roaming/plan.ts), with what would take too long on real daemons: late joiners, and larger groups. */
-import { type Expectation, expectationOf, ticketKnowledge } from "../../testnet/roaming/oracle.ts";
+/** Draws a roaming plan (test/support/roaming/plan.ts), with what would take too long on real daemons: late joiners, and larger groups. */
+import {
+  type Expectation,
+  expectationOf,
+  ticketKnowledge,
+} from "../../test/support/roaming/oracle.ts";
 import {
   type Choose,
   randomSteps,
   randomWorld,
   usualWeights,
   withOffice,
-} from "../../testnet/roaming/plan.ts";
-import { afterStep, type Step } from "../../testnet/roaming/steps.ts";
-import type { World } from "../../testnet/roaming/world.ts";
+} from "../../test/support/roaming/plan.ts";
+import { afterStep, type Step } from "../../test/support/roaming/steps.ts";
+import type { World } from "../../test/support/roaming/world.ts";
 import type { Prng } from "../engine/prng.ts";
 
 export type NetworkPlan = {

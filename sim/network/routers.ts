@@ -1,5 +1,5 @@
 /**
- * Where packets go in the world of a roaming plan, as testnet/roaming/rules.ts has it for real routers. It goes by IPs alone, and shares
+ * Where packets go in the world of a roaming plan, as test/support/roaming/rules.ts has it for real routers. It goes by IPs alone, and shares
  * no rule with the oracle.
  */
 import { ipOf, isLoopback, isWeb, portOf } from "../../src/host/net/addresses.ts";
@@ -14,7 +14,7 @@ import {
   serverPort,
   tunnelHostIp,
   type World,
-} from "../../testnet/roaming/world.ts";
+} from "../../test/support/roaming/world.ts";
 
 export type Route = {
   readonly to: number;

@@ -3,9 +3,13 @@
  * they move, sleep and restart behind routers. After each step they must do what the roaming test's oracle requires.
  */
 import { netLimits } from "../../src/host/net/limits.ts";
-import { type Expectation, expectationOf, ticketKnowledge } from "../../testnet/roaming/oracle.ts";
-import { afterStep, type Step, stepText } from "../../testnet/roaming/steps.ts";
-import { worldLines } from "../../testnet/roaming/world.ts";
+import {
+  type Expectation,
+  expectationOf,
+  ticketKnowledge,
+} from "../../test/support/roaming/oracle.ts";
+import { afterStep, type Step, stepText } from "../../test/support/roaming/steps.ts";
+import { worldLines } from "../../test/support/roaming/world.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { falseFailure, surplusConnections, unmetExpectation } from "./checks.ts";
 import type { Cpu, Machine } from "./machine.ts";

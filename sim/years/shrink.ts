@@ -1,5 +1,5 @@
 /** Cuts a failing story down: first its meetings, then its visits, and then what happens in each. */
-import { minimize } from "../../testnet/faults/minimize.ts";
+import { minimize } from "../../testnet/lab/faults/minimize.ts";
 import type { Act, Meeting, Mishap, Story, Visit } from "./story.ts";
 
 type Part = Meeting | Visit | Mishap | Act;

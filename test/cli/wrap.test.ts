@@ -5,7 +5,7 @@ import { type Io, Output, processIo } from "../../src/cli/output.ts";
 import { paintFor } from "../../src/cli/table.ts";
 import { fitLine } from "../../src/cli/wrap.ts";
 import { commands } from "../../src/commands.ts";
-import { tableText } from "../../testnet/partition-test/report.ts";
+import { tableText } from "../../testnet/commands/partition-test/report.ts";
 import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
 
 const tooWide = (text: string): string[] => text.split("\n").filter((line) => line.length > 80);

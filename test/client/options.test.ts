@@ -13,7 +13,7 @@ import type * as browser from "../../src/browser.ts";
 import * as library from "../../src/index.ts";
 import type * as plugin from "../../src/plugin.ts";
 import { type DocProvider, TextBinding } from "../../src/yjs.ts";
-import type { CheckOptions } from "../../testnet/checkers/check.ts";
+import type { CheckOptions } from "../../testnet/judge/checkers/check.ts";
 import type { Testnet, testnet } from "../../testnet/index.ts";
 import { collect, type Fixture, startFixture } from "../support/api-server.ts";
 import { codedError } from "../support/coded-error.ts";

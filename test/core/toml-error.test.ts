@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseToml } from "../../src/config/file.ts";
-import { parseScenario } from "../../testnet/scenario/parse.ts";
+import { parseScenario } from "../../testnet/run/scenario/parse.ts";
 
 const parsers = [
   (text: string): unknown => parseToml({ path: "a.toml", text }),

@@ -7,7 +7,7 @@ import {
   enterNamespaceWords,
   holdNamespaces,
   toolEnvironment,
-} from "../../testnet/netns/namespaces.ts";
+} from "../../testnet/lab/netns/namespaces.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";

@@ -1,4 +1,4 @@
-/** What users see without a working `hyperdht`. The real one runs only in the lab (test/testnet/public-dht). */
+/** What users see without a working `hyperdht`. The real one runs only in the lab (test/roaming/public-dht). */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

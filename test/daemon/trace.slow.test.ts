@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import type { LiveNode } from "../../testnet/processes/nodes.ts";
+import type { LiveNode } from "../../testnet/lab/processes/nodes.ts";
 import { Trace } from "../../src/features/trace/schema.ts";
 import { root, until } from "../support/daemon-process.ts";
 import { expectSchema } from "../support/schema-check.ts";

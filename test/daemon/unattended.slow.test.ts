@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { enterNamespaceWords } from "../../testnet/netns/namespaces.ts";
+import { enterNamespaceWords } from "../../testnet/lab/netns/namespaces.ts";
 import { coterie, coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";

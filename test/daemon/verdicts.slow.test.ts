@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { enterNamespaceWords } from "../../testnet/netns/namespaces.ts";
+import { enterNamespaceWords } from "../../testnet/lab/netns/namespaces.ts";
 import type { Client } from "../../src/client/client.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";

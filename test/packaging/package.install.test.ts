@@ -18,8 +18,8 @@ import { root } from "../support/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { skipFor } from "../support/skipping.ts";
 import { expectFirstStepsToWork } from "../support/first-steps.ts";
-import { followGuide } from "../testnet/public-dht/guide.ts";
-import { installPackage } from "../testnet/public-dht/lab.ts";
+import { followGuide } from "../roaming/public-dht/guide.ts";
+import { installPackage } from "../roaming/public-dht/lab.ts";
 
 const run = promisify(execFile);
 const commandMs = 90_000;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { simulateNetwork } from "../../sim/network/simulation.ts";
-import { afterStep, type Step } from "../../testnet/roaming/steps.ts";
-import { createWorld } from "../../testnet/roaming/world.ts";
+import { afterStep, type Step } from "../support/roaming/steps.ts";
+import { createWorld } from "../support/roaming/world.ts";
 import { bySuite } from "../support/suite.ts";
 
 test.each(bySuite([3], [2, 3, 4, 75]))(

@@ -4,7 +4,7 @@ import { existsSync, globSync, readFileSync, renameSync, rmSync, writeFileSync }
 import { join } from "node:path";
 import { expect, type TestContext } from "vitest";
 import { storeFiles } from "../../src/host/store/store-folder.ts";
-import { findClockLibrary } from "../../testnet/faults/clock.ts";
+import { findClockLibrary } from "../../testnet/lab/processes/clock.ts";
 import { testedBuild } from "../releases/build.ts";
 import { untilEqual } from "../releases/network.ts";
 import { coterie, coterieJson, type Outcome } from "./coterie-command.ts";

@@ -1,5 +1,5 @@
 import { CoterieError } from "../../src/core/errors.ts";
-import { holdNamespaces } from "../../testnet/netns/namespaces.ts";
+import { holdNamespaces } from "../../testnet/lab/netns/namespaces.ts";
 
 /** Why this system gives us no network namespaces; undefined if it does. */
 export async function namespacesRefusal(): Promise<string | undefined> {

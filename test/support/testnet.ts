@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { onTestFinished } from "vitest";
 import { killProcess, type ProcessIdentity } from "../../src/host/process/process-tree.ts";
-import { readRecord } from "../../testnet/record/testnet.ts";
-import { type LiveNode, liveNodes } from "../../testnet/processes/nodes.ts";
-import type { TestnetRecord } from "../../testnet/record/schema.ts";
+import { readRecord } from "../../testnet/lab/record/testnet.ts";
+import { type LiveNode, liveNodes } from "../../testnet/lab/processes/nodes.ts";
+import type { TestnetRecord } from "../../testnet/lab/record/schema.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 const root = join(import.meta.dirname, "../..");

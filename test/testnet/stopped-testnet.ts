@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { changeRecord, createRecord } from "../../testnet/record/testnet.ts";
+import { changeRecord, createRecord } from "../../testnet/lab/record/testnet.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 /** Returns the folder of a testnet that is up, but has no processes. */

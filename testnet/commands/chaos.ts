@@ -9,15 +9,15 @@ import {
   disagreementsText,
   type MemberStatusResult,
   waitForMemberStatus,
-} from "../checkers/convergence.ts";
+} from "../judge/checkers/convergence.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { runInterruptibly } from "../processes/interruptible.ts";
-import { type Finding, findingText } from "../model/check-history.ts";
-import { countByType } from "../model/key-load.ts";
-import { countByKind, countsText, type DataKind, tally } from "../model/load.ts";
-import { dataOption, openSpaces, waitForAgreement } from "../model/spaces.ts";
-import { checkAll, underLoad, Workload } from "../model/workload.ts";
-import { checkHasDaemons } from "../processes/program.ts";
+import { runInterruptibly } from "../lab/processes/interruptible.ts";
+import { type Finding, findingText } from "../judge/model/check-history.ts";
+import { countByType } from "../judge/model/key-load.ts";
+import { countByKind, countsText, type DataKind, tally } from "../judge/model/load.ts";
+import { dataOption, openSpaces, waitForAgreement } from "../judge/model/spaces.ts";
+import { checkAll, underLoad, Workload } from "../judge/model/workload.ts";
+import { checkHasDaemons } from "../lab/processes/program.ts";
 import {
   faultCommandText,
   faultCommandWords,
@@ -27,25 +27,25 @@ import {
   seededRandom,
   type ScheduledFault,
   seedMax,
-} from "../faults/random-faults.ts";
+} from "../lab/faults/random-faults.ts";
 import {
   allowInconclusiveOption,
   countWrites,
   crashesOf,
   inconclusiveError,
   whyNoProgress,
-} from "../model/evidence.ts";
-import { countsText as operationsText } from "../checkers/inconclusive.ts";
+} from "../judge/model/evidence.ts";
+import { countsText as operationsText } from "../judge/checkers/inconclusive.ts";
 import {
   daemonFaultsOption,
   leftOutText,
   refuseClock,
   untriedKinds,
-} from "../faults/fault-kinds.ts";
-import { findLeaks, readResourceUsage, type ResourceUsage } from "./status-report.ts";
-import { runStep } from "./steps.ts";
-import { commandFor, openTestnet, readRecord } from "../record/testnet.ts";
-import { liveNodes, LiveTestnet } from "../processes/nodes.ts";
+} from "../lab/faults/fault-kinds.ts";
+import { findLeaks, readResourceUsage, type ResourceUsage } from "../run/steps/status-report.ts";
+import { runStep } from "../run/steps/steps.ts";
+import { commandFor, openTestnet, readRecord } from "../lab/record/testnet.ts";
+import { liveNodes, LiveTestnet } from "../lab/processes/nodes.ts";
 
 /** Connections that ended are closed, and their descriptors given back, within this. */
 const settleMs = 10_000;

@@ -12,16 +12,16 @@ import {
   type HistoryVerdict,
   type ModelName,
   modelNames,
-} from "../checkers/check.ts";
-import { countsText } from "../checkers/inconclusive.ts";
-import { checkOptionsApply, modelOptions } from "../checkers/options.ts";
-import { orders } from "../checkers/order.ts";
-import { writeCountsText } from "../checkers/write-counts.ts";
-import { testnetLimits } from "../limits.ts";
-import { historyPath } from "../record/history-file.ts";
-import { readRecord } from "../record/testnet.ts";
-import { CheckThread } from "../scenario/check-thread.ts";
-import { strictHelp, warningText } from "../scenario/warnings.ts";
+} from "../judge/checkers/check.ts";
+import { countsText } from "../judge/checkers/inconclusive.ts";
+import { checkOptionsApply, modelOptions } from "../judge/checkers/options.ts";
+import { orders } from "../judge/checkers/order.ts";
+import { writeCountsText } from "../judge/checkers/write-counts.ts";
+import { testnetLimits } from "../lab/limits.ts";
+import { historyPath } from "../lab/record/history-file.ts";
+import { readRecord } from "../lab/record/testnet.ts";
+import { CheckThread } from "../run/scenario/check-thread.ts";
+import { strictHelp, warningText } from "../run/scenario/warnings.ts";
 
 export function checkCommand(testnet: Command): void {
   const command = testnet

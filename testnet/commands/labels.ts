@@ -1,6 +1,6 @@
 /** Labels the output of several nodes, line by line. */
 import { escapeJson } from "../../src/cli/format.ts";
-import type { NodeRecord } from "../record/schema.ts";
+import type { NodeRecord } from "../lab/record/schema.ts";
 
 /** `all` gets labels even if it is one node, so that a script works with a testnet of any size. */
 export function needsLabels(set: string, nodes: readonly NodeRecord[]): boolean {

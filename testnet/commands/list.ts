@@ -4,10 +4,10 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import type { Column } from "../../src/cli/table.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { isRunning } from "../../src/host/process/process-tree.ts";
-import { hasProcess, nodeState } from "../processes/nodes.ts";
-import { forgetIfGone, registeredTestnets, type Registration } from "../record/registry.ts";
-import type { TestnetRecord } from "../record/schema.ts";
-import { isRecorded, readRecord } from "../record/testnet.ts";
+import { hasProcess, nodeState } from "../lab/processes/nodes.ts";
+import { forgetIfGone, registeredTestnets, type Registration } from "../lab/record/registry.ts";
+import type { TestnetRecord } from "../lab/record/schema.ts";
+import { isRecorded, readRecord } from "../lab/record/testnet.ts";
 
 type TestnetState =
   | "starting"

@@ -5,11 +5,11 @@ import type { CommandContext } from "../../src/cli/context.ts";
 import { logText } from "../../src/cli/log-line.ts";
 import { printError } from "../../src/cli/output.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
-import { logPath } from "../processes/launch.ts";
-import { newLines } from "../processes/new-lines.ts";
-import { selectedNodes } from "../processes/nodes.ts";
-import type { NodeRecord } from "../record/schema.ts";
-import { readRecord } from "../record/testnet.ts";
+import { logPath } from "../lab/processes/launch.ts";
+import { newLines } from "../lab/processes/new-lines.ts";
+import { selectedNodes } from "../lab/processes/nodes.ts";
+import type { NodeRecord } from "../lab/record/schema.ts";
+import { readRecord } from "../lab/record/testnet.ts";
 import { labelLines, needsLabels } from "./labels.ts";
 
 /** With `--json` the lines as they are written. Following continues over restarts and ends when the reader goes. */

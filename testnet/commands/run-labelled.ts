@@ -8,8 +8,8 @@ import { isBrokenPipe } from "../../src/host/platform/os.ts";
 import { superviseWithPipes } from "../../src/host/process/pipes.ts";
 import { stopProcess } from "../../src/host/process/process-tree.ts";
 import { systemClock } from "../../src/host/system.ts";
-import { testnetLimits } from "../limits.ts";
-import type { Env } from "../netns/namespaces.ts";
+import { testnetLimits } from "../lab/limits.ts";
+import type { Env } from "../lab/netns/namespaces.ts";
 import { labelLines } from "./labels.ts";
 
 export type NodeCommand = {

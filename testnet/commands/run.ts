@@ -6,12 +6,12 @@ import { readInput } from "../../src/cli/input.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
 import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
 import { decodeTextFile } from "../../src/core/text-file.ts";
-import { testnetLimits } from "../limits.ts";
-import { runInterruptibly } from "../processes/interruptible.ts";
-import { summarizeCuts } from "../scenario/cuts.ts";
-import { parseScenario, type Scenario } from "../scenario/parse.ts";
-import { findFailure, isCheck, type ScenarioReport } from "../scenario/recorder.ts";
-import { runScenario } from "../scenario/run-scenario.ts";
+import { testnetLimits } from "../lab/limits.ts";
+import { runInterruptibly } from "../lab/processes/interruptible.ts";
+import { summarizeCuts } from "../run/scenario/cuts.ts";
+import { parseScenario, type Scenario } from "../run/scenario/parse.ts";
+import { findFailure, isCheck, type ScenarioReport } from "../run/scenario/recorder.ts";
+import { runScenario } from "../run/scenario/run-scenario.ts";
 import {
   headline,
   inconclusiveError,
@@ -26,12 +26,12 @@ import {
   printWarnings,
   untriedIn,
   warningCountText,
-} from "../scenario/summary.ts";
-import { notYetText, stepText } from "../scenario/timeline.ts";
-import { figuresOf, keepFailure, writeReport } from "../scenario/write-report.ts";
+} from "../run/scenario/summary.ts";
+import { notYetText, stepText } from "../run/scenario/timeline.ts";
+import { figuresOf, keepFailure, writeReport } from "../run/scenario/write-report.ts";
 import { chaosCommand } from "./chaos.ts";
-import { stepCommands } from "./steps.ts";
-import { noteKept } from "./temporary-testnet.ts";
+import { stepCommands } from "../run/steps/steps.ts";
+import { noteKept } from "../run/steps/temporary-testnet.ts";
 
 type RunOptions = {
   readonly dir: string;

@@ -5,16 +5,20 @@ import { plural } from "../../src/cli/format.ts";
 import { quote } from "../../src/cli/next-steps.ts";
 import { CoterieError, exitCodes } from "../../src/core/errors.ts";
 import { refuseDataDir } from "../../src/host/data-dir/guard.ts";
-import { findInBatches } from "../faults/batches.ts";
-import { randomSeed, type ScheduledFault, seedMax } from "../faults/random-faults.ts";
-import { replaysNeeded } from "../faults/reduce-faults.ts";
-import type { GossipFigures } from "../maelstrom/figures.ts";
-import { runInterruptibly } from "../processes/interruptible.ts";
-import { type Activity, activityOf } from "../scenario/activity.ts";
-import { summarizeCuts } from "../scenario/cuts.ts";
-import { type FailedTest, type ProgramTestOptions, testProgram } from "../scenario/program-test.ts";
-import type { ProgramTest } from "../scenario/random-scenario.ts";
-import type { RunFiles, StepResult } from "../scenario/recorder.ts";
+import { findInBatches } from "../lab/faults/batches.ts";
+import { randomSeed, type ScheduledFault, seedMax } from "../lab/faults/random-faults.ts";
+import { replaysNeeded } from "../lab/faults/reduce-faults.ts";
+import type { GossipFigures } from "../run/maelstrom/figures.ts";
+import { runInterruptibly } from "../lab/processes/interruptible.ts";
+import { type Activity, activityOf } from "../run/scenario/activity.ts";
+import { summarizeCuts } from "../run/scenario/cuts.ts";
+import {
+  type FailedTest,
+  type ProgramTestOptions,
+  testProgram,
+} from "../run/scenario/program-test.ts";
+import type { ProgramTest } from "../run/scenario/random-scenario.ts";
+import type { RunFiles, StepResult } from "../run/scenario/recorder.ts";
 import {
   headline,
   inconclusiveError,
@@ -29,11 +33,11 @@ import {
   printWarnings,
   untriedIn,
   warningCountText,
-} from "../scenario/summary.ts";
-import { notYetText, stepText } from "../scenario/timeline.ts";
-import { warningsOf } from "../scenario/warnings.ts";
-import type { WriteFates } from "../scenario/write-fates.ts";
-import { timedFaults, type TimedFault } from "../scenario/write-report.ts";
+} from "../run/scenario/summary.ts";
+import { notYetText, stepText } from "../run/scenario/timeline.ts";
+import { warningsOf } from "../run/scenario/warnings.ts";
+import type { WriteFates } from "../run/scenario/write-fates.ts";
+import { timedFaults, type TimedFault } from "../run/scenario/write-report.ts";
 
 export const runsMax = 10_000;
 

@@ -8,23 +8,27 @@ import {
   parseDurationOption,
 } from "../../src/cli/options.ts";
 import { CoterieError } from "../../src/core/errors.ts";
-import { type ModelName, modelNames } from "../checkers/check.ts";
-import { availabilityOption, checkOptionsApply, modelOptions } from "../checkers/options.ts";
-import type { ConsistencyModel } from "../checkers/transactions/consistency-models.ts";
-import { leftOutText, parseFaultKindsOrNone, possibleFaultKinds } from "../faults/fault-kinds.ts";
-import { planFaults } from "../faults/fault-plan.ts";
+import { type ModelName, modelNames } from "../judge/checkers/check.ts";
+import { availabilityOption, checkOptionsApply, modelOptions } from "../judge/checkers/options.ts";
+import type { ConsistencyModel } from "../judge/checkers/transactions/consistency-models.ts";
+import {
+  leftOutText,
+  parseFaultKindsOrNone,
+  possibleFaultKinds,
+} from "../lab/faults/fault-kinds.ts";
+import { planFaults } from "../lab/faults/fault-plan.ts";
 import {
   parseWorkload,
   type WorkloadName,
   workloadNames,
   workloads,
-} from "../maelstrom/workloads/workloads.ts";
-import { nodesMax } from "../processes/launch.ts";
-import { type NetKind, netKinds } from "../netns/namespaces.ts";
-import { type RandomFaultKind, faultKindsHelp, seedMax } from "../faults/random-faults.ts";
-import type { ProgramTest } from "../scenario/random-scenario.ts";
-import { allowInconclusiveHelp } from "../scenario/summary.ts";
-import { strictHelp } from "../scenario/warnings.ts";
+} from "../run/maelstrom/workloads/workloads.ts";
+import { nodesMax } from "../lab/processes/launch.ts";
+import { type NetKind, netKinds } from "../lab/netns/namespaces.ts";
+import { type RandomFaultKind, faultKindsHelp, seedMax } from "../lab/faults/random-faults.ts";
+import type { ProgramTest } from "../run/scenario/random-scenario.ts";
+import { allowInconclusiveHelp } from "../run/scenario/summary.ts";
+import { strictHelp } from "../run/scenario/warnings.ts";
 import { runsMax, testSeeds } from "./test-seeds.ts";
 
 const outageKinds: ReadonlySet<RandomFaultKind> = new Set(["all", "outage", "power"]);

@@ -2,9 +2,9 @@
 import { execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
 import { quote } from "../../../src/cli/next-steps.ts";
-import { toolEnvironment, withoutRoot } from "../../../testnet/netns/namespaces.ts";
-import { firstLine } from "../../../testnet/processes/background-process.ts";
-import { ssh, sshd } from "../../../testnet/roaming/tunnel.ts";
+import { toolEnvironment, withoutRoot } from "../../../testnet/lab/netns/namespaces.ts";
+import { firstLine } from "../../../testnet/lab/background-process.ts";
+import { ssh, sshd } from "../../../test/support/roaming/tunnel.ts";
 
 export const nearIp = "10.9.0.1";
 export const farIp = "10.9.0.2";

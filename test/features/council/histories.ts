@@ -3,7 +3,7 @@
  * testnet, while admins change the voters and voters forget deleted registers.
  */
 import { toCoterieError } from "../../../src/core/errors.ts";
-import type { Operation } from "../../../testnet/checkers/history.ts";
+import type { Operation } from "../../../testnet/judge/checkers/history.ts";
 import { type Machine, Machines, type PlantedBug } from "./machines.ts";
 import { key, RegisterHistory } from "./register-history.ts";
 

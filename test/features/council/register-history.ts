@@ -2,8 +2,8 @@
 import type { Council } from "../../../src/features/council/council.ts";
 import type { Change } from "../../../src/features/council/proposing/proposal.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
-import type { Operation } from "../../../testnet/checkers/history.ts";
-import { checkRegister } from "../../../testnet/checkers/register.ts";
+import type { Operation } from "../../../testnet/judge/checkers/history.ts";
+import { checkRegister } from "../../../testnet/judge/checkers/register.ts";
 import type { Machine, Machines } from "./machines.ts";
 
 export const key = "x";

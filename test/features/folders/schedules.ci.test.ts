@@ -4,7 +4,7 @@ import type { Machine } from "../../../sim/folders/machine.ts";
 import { fail } from "../../../sim/folders/sim-files.ts";
 import { move, remove, save, treeOf, writeOpenFile } from "../../../sim/folders/user.ts";
 import { planRestore } from "../../../src/features/folders/restore-plan.ts";
-import { isUneditedCopy } from "../../../testnet/model/folder-user.ts";
+import { isUneditedCopy } from "../../../testnet/judge/model/folder-user.ts";
 import { group, problemsOf, settleMs, withoutTags } from "./sim-of-test.ts";
 import { bySuite } from "../../support/suite.ts";
 

@@ -9,13 +9,13 @@ import { mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { hostIp } from "../../../testnet/roaming/world.ts";
+import { hostIp } from "../../support/roaming/world.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { root } from "../../support/daemon-process.ts";
 import { soon } from "../../support/named-daemons.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { createNet, needsRouters, veryPatient } from "../../testnet/roaming/roaming-of-test.ts";
-import { serverAndLaptops } from "../../testnet/roaming/worlds.ts";
+import { createNet, needsRouters, veryPatient } from "../../roaming/roaming-of-test.ts";
+import { serverAndLaptops } from "../../roaming/worlds.ts";
 import { treeOf, write } from "../folders/folder-of-test.ts";
 
 beforeEach(needsRouters);

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import { enterNamespaceWords, holdNamespaces } from "../../../testnet/netns/namespaces.ts";
+import { enterNamespaceWords, holdNamespaces } from "../../../testnet/lab/netns/namespaces.ts";
 import { joinFolder, treeOf, write } from "../../features/folders/folder-of-test.ts";
 import { coterieJson } from "../../support/coterie-command.ts";
 import { connected, joining } from "../../support/daemon-pair.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { checkResult } from "../../../testnet/commands/chaos.ts";
-import { subjectOf } from "../../../testnet/model/check-history.ts";
-import { findLeaks } from "../../../testnet/commands/status-report.ts";
+import { subjectOf } from "../../../testnet/judge/model/check-history.ts";
+import { findLeaks } from "../../../testnet/run/steps/status-report.ts";
 import { codedError } from "../../support/coded-error.ts";
 
 const members = { tookMs: 1, disagreements: [] };

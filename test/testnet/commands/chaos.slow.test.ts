@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { type CountsByKind, dataKinds } from "../../../testnet/model/load.ts";
-import type { DataType } from "../../../testnet/model/snapshot.ts";
-import { randomFaults } from "../../../testnet/faults/random-faults.ts";
+import { type CountsByKind, dataKinds } from "../../../testnet/judge/model/load.ts";
+import type { DataType } from "../../../testnet/judge/model/snapshot.ts";
+import { randomFaults } from "../../../testnet/lab/faults/random-faults.ts";
 import { patient, startTestnet } from "../../support/testnet.ts";
 
 type Report = {

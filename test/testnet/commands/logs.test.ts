@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { logPath } from "../../../testnet/processes/launch.ts";
-import { nodeDir } from "../../../testnet/record/testnet.ts";
+import { logPath } from "../../../testnet/lab/processes/launch.ts";
+import { nodeDir } from "../../../testnet/lab/record/testnet.ts";
 import { runMain } from "../run-command.ts";
 import { stoppedTestnet } from "../stopped-testnet.ts";
 

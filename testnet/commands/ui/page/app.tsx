@@ -1,0 +1,86 @@
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { Headline } from "../../../../src/pages/shared/headline.tsx";
+import { useUpdates } from "../../../../src/pages/shared/use-updates.ts";
+import type { TestnetView } from "../messages.ts";
+import { Actions } from "./actions.tsx";
+import { Groups } from "./groups.tsx";
+import { KeyForm } from "./key-form.tsx";
+import { dataVersions, summarize } from "./summary.ts";
+import { useShownKey, useValues } from "./values.tsx";
+
+export function App(): JSX.Element {
+  const { state: testnet, connection } = useUpdates<TestnetView | undefined>(
+    undefined,
+    (_before, update) => update as TestnetView,
+  );
+  const [selected, setSelected] = useState<ReadonlySet<number>>(new Set());
+  const [key, setKey] = useShownKey(testnet?.nodes ?? []);
+  const values = useValues(key, testnet?.nodes ?? []);
+  const summary = testnet === undefined ? undefined : summarize(testnet);
+  return (
+    <main>
+      <Headline
+        place={testnet === undefined ? "Testnet" : `Testnet in ${testnet.dir}`}
+        tone={summary?.tone ?? "unknown"}
+        text={summary?.text ?? ""}
+        connection={connection}
+        command="coterie testnet ui"
+      />
+      {testnet !== undefined && (
+        <>
+          {testnet.hasDaemons && (
+            <KeyForm
+              nodes={testnet.nodes}
+              shownKey={key}
+              showKey={setKey}
+              verdict={values.verdict}
+            />
+          )}
+          <Groups
+            testnet={testnet}
+            versions={dataVersions(testnet.nodes)}
+            values={values.byNode}
+            selected={selected}
+            select={setSelected}
+          />
+          <Actions selected={selected} select={setSelected} />
+          {testnet.hasDaemons && <Comparison lines={testnet.comparison} />}
+          <LinkFaults faults={testnet.linkFaults} />
+        </>
+      )}
+    </main>
+  );
+}
+
+function Comparison({ lines }: { readonly lines: readonly string[] }): JSX.Element {
+  return (
+    <section aria-labelledby="data">
+      <h2 id="data">Data</h2>
+      <ul class="panel faults">
+        {lines.map((line) => (
+          <li key={line}>{line}</li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function LinkFaults({ faults }: { readonly faults: readonly string[] }): JSX.Element {
+  return (
+    <section aria-labelledby="links">
+      <h2 id="links">Link faults</h2>
+      {faults.length === 0 ? (
+        <p class="panel">
+          None. Slow down a link with <code>coterie testnet link 0 1 --latency 50ms</code>
+        </p>
+      ) : (
+        <ul class="panel faults">
+          {faults.map((fault) => (
+            <li key={fault}>{fault}</li>
+          ))}
+        </ul>
+      )}
+    </section>
+  );
+}

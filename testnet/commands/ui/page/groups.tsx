@@ -1,0 +1,114 @@
+import type { JSX } from "preact";
+import { plural } from "../../../../src/cli/format.ts";
+import type { NodeView, TestnetView } from "../messages.ts";
+import { type ShownValue, Value } from "./values.tsx";
+
+type Selection = ReadonlySet<number>;
+type Props = {
+  readonly testnet: TestnetView;
+  readonly versions: ReadonlyMap<number, string>;
+  readonly values: ReadonlyMap<number, ShownValue>;
+  readonly selected: Selection;
+  readonly select: (nodes: Selection) => void;
+};
+
+/** All nodes, in one box for each side of the partition. A node on several sides is in the box of the first. */
+export function Groups({ testnet, versions, values, selected, select }: Props): JSX.Element {
+  const { nodes, partition } = testnet;
+  const groupOf = (index: number): number =>
+    partition?.findIndex((group) => group.includes(index)) ?? 0;
+  const groups = [...Map.groupBy(nodes, ({ index }) => groupOf(index))].toSorted(
+    ([a], [b]) => a - b,
+  );
+  const isEqual = new Set(versions.values()).size < 2;
+  return (
+    <div class="groups">
+      {groups.map(([group, members]) => (
+        <fieldset key={group} class="panel">
+          <legend>{groupName(group, partition !== null)}</legend>
+          <SelectAll members={members} selected={selected} select={select} />
+          <div class="nodes">
+            {members.map((node) => (
+              <Node
+                key={node.index}
+                node={node}
+                version={isEqual ? undefined : versions.get(node.index)}
+                value={values.get(node.index)}
+                isBridge={isInSeveral(partition, node.index)}
+                isSelected={selected.has(node.index)}
+                select={(isSelected) => select(changed(selected, [node], isSelected))}
+              />
+            ))}
+          </div>
+        </fieldset>
+      ))}
+    </div>
+  );
+}
+
+function groupName(group: number, isPartitioned: boolean): string {
+  if (!isPartitioned) return "Nodes";
+  return group < 0 ? "Not cut off" : `Group ${group}`;
+}
+
+function isInSeveral(partition: TestnetView["partition"], index: number): boolean {
+  return (partition?.filter((group) => group.includes(index)).length ?? 0) > 1;
+}
+
+type SelectAllProps = Pick<Props, "selected" | "select"> & {
+  readonly members: readonly NodeView[];
+};
+
+function SelectAll({ members, selected, select }: SelectAllProps): JSX.Element {
+  const isSelected = members.every(({ index }) => selected.has(index));
+  return (
+    <label class="all">
+      <input
+        type="checkbox"
+        checked={isSelected}
+        onChange={() => select(changed(selected, members, !isSelected))}
+      />
+      Select all
+    </label>
+  );
+}
+
+function changed(before: Selection, nodes: readonly NodeView[], isSelected: boolean): Selection {
+  const others = [...before].filter((index) => nodes.every((node) => node.index !== index));
+  return new Set(isSelected ? [...others, ...nodes.map(({ index }) => index)] : others);
+}
+
+type NodeProps = {
+  readonly node: NodeView;
+  /** Undefined if all nodes have the same data. */
+  readonly version: string | undefined;
+  /** Undefined if the node did not answer. */
+  readonly value: ShownValue | undefined;
+  readonly isBridge: boolean;
+  readonly isSelected: boolean;
+  readonly select: (isSelected: boolean) => void;
+};
+
+function Node({ node, version, value, isBridge, isSelected, select }: NodeProps): JSX.Element {
+  const { name, state, report } = node;
+  return (
+    <label class="node">
+      <input type="checkbox" checked={isSelected} onChange={() => select(!isSelected)} />
+      <span>
+        {name}
+        <span class={`status ${tones[state]}`}>{state}</span>
+        {report !== null && (
+          <small>
+            sees {plural(report.alive, "node")}
+            {version !== undefined && <span>data {version}</span>}
+          </small>
+        )}
+        {state === "running" && report === null && <small>no answer</small>}
+        {isBridge && <small>in several groups</small>}
+        {value !== undefined && <Value value={value} />}
+      </span>
+    </label>
+  );
+}
+
+const tones = { running: "alive", paused: "suspect", stopped: "offline", ended: "failed" } as const;
