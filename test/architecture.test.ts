@@ -16,6 +16,29 @@ const platform = "src/host/platform/";
 const trust = [core, "src/trust/"];
 const state = [...trust, "src/state/"];
 
+const belowTestnet = [
+  core,
+  platform,
+  "src/api/",
+  "src/cli/",
+  "src/client/client.ts",
+  "src/client/node-client.ts",
+  "src/features/sync/schema.ts",
+  "src/features/sync/text.ts",
+  "src/host/data-dir/guard.ts",
+  // for a testnet's programs on loopback
+  "src/host/net/faults/shaped-connection.ts",
+  "src/host/files.ts",
+  "src/host/observability/log-file.ts",
+  "src/host/process/",
+  "src/host/sqlite.ts",
+  "src/host/system.ts",
+  "src/host/wait.ts",
+  "src/pages/",
+];
+/** Lowest first. */
+const testnetLayers = ["lab", "judge", "run", "commands"].map((name) => `testnet/${name}/`);
+
 /** Files whose path begins with the key may import files whose path begins with one of the values. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   [core]: [core],
@@ -59,27 +82,10 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/migrations/",
   ],
   "src/pages/": [core, platform, "src/api/", "src/host/process/late-files.ts", "src/pages/"],
-  "testnet/": [
-    core,
-    platform,
-    "src/api/",
-    "src/cli/",
-    "src/client/client.ts",
-    "src/client/node-client.ts",
-    "src/features/sync/schema.ts",
-    "src/features/sync/text.ts",
-    "src/host/data-dir/guard.ts",
-    // for a testnet's programs on loopback
-    "src/host/net/faults/shaped-connection.ts",
-    "src/host/files.ts",
-    "src/host/observability/log-file.ts",
-    "src/host/process/",
-    "src/host/sqlite.ts",
-    "src/host/system.ts",
-    "src/host/wait.ts",
-    "src/pages/",
-    "testnet/",
-  ],
+  ...Object.fromEntries(
+    testnetLayers.map((layer, at) => [layer, [...belowTestnet, ...testnetLayers.slice(0, at + 1)]]),
+  ),
+  "testnet/": [...belowTestnet, "testnet/"],
 };
 /** A feature may import everything below it, and itself. */
 const belowFeatures = [
@@ -400,6 +406,8 @@ describe("a fault is found:", () => {
       'import { lock } from "../src/host/data-dir/lock.ts";',
       "imports src/host/data-dir/lock.ts",
     ],
+    ["testnet/lab/a.ts", 'import "../judge/b.ts";', "imports testnet/judge/b.ts"],
+    ["testnet/run/a.ts", 'import "../commands/b.ts";', "imports testnet/commands/b.ts"],
     ["src/stray/a.ts", "export const a = 1;", "is in no folder of the import table"],
     ["src/core/a.ts", "const now = Date.now();", "touches Date.now"],
     ["src/state/a.ts", "all.push(...more);", "calls .push(..."],
