@@ -16,9 +16,9 @@ export {
   DocProvider,
   type DocProviderEvents,
   type DocProviderOptions,
-} from "./features/logs/doc-provider.ts";
-export type { DocWait } from "./features/logs/doc-wait.ts";
-export { createInitialContent } from "./features/logs/initial-content.ts";
+} from "./features/doc-provider/doc-provider.ts";
+export type { DocWait } from "./features/doc-provider/doc-wait.ts";
+export { createInitialContent } from "./features/doc-provider/initial-content.ts";
 
 export type TextBindingOptions = {
   /** From `connect`. */

@@ -17,7 +17,7 @@ import { CID } from "multiformats/cid";
 import { create as multihash } from "multiformats/hashes/digest";
 import { fromHex } from "../../src/core/hex.ts";
 import { identityFromSeed, sha256 } from "../../src/core/identity.ts";
-import type { Blocks } from "../../src/features/files/blocks/cid.ts";
+import type { Blocks } from "../../src/features/files/transfer/cid.ts";
 import { fileLimits } from "../../src/features/files/limits.ts";
 import { Fetcher } from "../../src/features/files/transfer/fetcher.ts";
 import { blocksProtocol } from "../../src/features/files/transfer/frames.ts";

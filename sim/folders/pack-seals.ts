@@ -8,7 +8,7 @@ import { setTimeout } from "node:timers/promises";
 import { encode } from "@ipld/dag-pb";
 import type { CID } from "multiformats/cid";
 import { BlockStore } from "../../src/features/files/blocks/block-store.ts";
-import { blockCodecs, cidFromKey, sha256Of } from "../../src/features/files/blocks/cid.ts";
+import { blockCodecs, cidFromKey, sha256Of } from "../../src/features/files/transfer/cid.ts";
 import { CopyRepair } from "../../src/features/files/copies/copy-repair.ts";
 import { takePackSeal, writePackSeal } from "../../src/features/files/copies/pack-seal.ts";
 import { isWholeOnDisk } from "../../src/features/files/dag/whole-on-disk.ts";

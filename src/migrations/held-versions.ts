@@ -1,7 +1,7 @@
 import { equals } from "uint8arrays/equals";
 import { toCoterieError } from "../core/errors.ts";
 import { BlockIndex } from "../features/files/blocks/block-index.ts";
-import { keyFromCid, parseRootCid } from "../features/files/blocks/cid.ts";
+import { keyFromCid, parseRootCid } from "../features/files/transfer/cid.ts";
 import {
   HeldVersions,
   type HeldVersionsDeps,

@@ -1,6 +1,6 @@
 /** Damages one part of a member's block store, and works out which blocks that costs. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { keyFromCid } from "../../../src/features/files/blocks/cid.ts";
+import { keyFromCid } from "../../../src/features/files/transfer/cid.ts";
 import { encodeU48, rowKey, rowKinds } from "../../../src/features/files/blocks/index-rows.ts";
 import {
   encodeRecordHeader,

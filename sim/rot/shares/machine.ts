@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Hasher, Store } from "../../../src/core/ports.ts";
-import { sha256Of } from "../../../src/features/files/blocks/cid.ts";
+import { sha256Of } from "../../../src/features/files/transfer/cid.ts";
 import { CopyRepair } from "../../../src/features/files/copies/copy-repair.ts";
 import { takePackSeal, writePackSeal } from "../../../src/features/files/copies/pack-seal.ts";
 import {

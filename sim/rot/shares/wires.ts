@@ -1,7 +1,7 @@
 /** Channels and a DHT in memory, over which the real fetcher and server of blocks talk. */
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { BulkChannel, BulkHandler, BulkNet, Providers } from "../../../src/core/ports.ts";
-import { keyString } from "../../../src/features/files/blocks/cid.ts";
+import { keyString } from "../../../src/features/files/transfer/cid.ts";
 import { channelPair, type TunnelChannel } from "../../../src/features/services/tunnel.ts";
 
 type Host = { readonly provided: Set<string>; handler?: BulkHandler };

@@ -12,7 +12,7 @@ import type { NamespaceDigest } from "../../migrations/schema-2/backup-end.ts";
 import { fromSchema2 } from "../../migrations/schema-2/step.ts";
 import type { MigrationStep } from "../../migrations/step.ts";
 import type { StateHash } from "../../state/storage/fingerprints.ts";
-import { isVoterFile } from "../council/voting/voter-backup.ts";
+import { isVoterFile } from "./voter-files.ts";
 import {
   type BackupInfo,
   BackupReader,

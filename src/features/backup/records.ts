@@ -24,7 +24,7 @@ import type { Scopes } from "../../scopes/scopes.ts";
 import type { State } from "../../state/state.ts";
 import { stateHash, type StateHash } from "../../state/storage/fingerprints.ts";
 import { decodeGrant, ranks } from "../../trust/statement.ts";
-import { voterFiles } from "../council/voting/voter-backup.ts";
+import { voterFiles } from "./voter-files.ts";
 import type { DaemonControl, FeatureContext } from "../feature.ts";
 import { type BackupInfo, type BackupRecord, namespacesFile, secretFiles } from "./format.ts";
 import { checkIdentityFiles, malformedIn } from "./small-files.ts";

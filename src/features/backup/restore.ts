@@ -36,7 +36,7 @@ import { State } from "../../state/state.ts";
 import { rosterNamespace } from "../../state/format/statements.ts";
 import { saveRecency } from "../../reconciliation/last-sync.ts";
 import { decodeGrant, type Grant, type Issuer, ranks, signGrant } from "../../trust/statement.ts";
-import { isVoterFile, restoreVoterFile } from "../council/voting/voter-backup.ts";
+import { isVoterFile, restoreVoterFile } from "./voter-files.ts";
 import {
   type BackupContent,
   BackupFile,

@@ -13,7 +13,7 @@ import {
 } from "../../cli/options.ts";
 import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError } from "../../core/errors.ts";
-import { erasureCommands } from "../erasures/commands.ts";
+import { erasureCommands } from "../erasure-commands.ts";
 import type { CounterItem } from "./routes.ts";
 
 export function counterCommands(counter: Command): void {

@@ -15,7 +15,7 @@ import {
 import { openOutputFile } from "../../cli/output-file.ts";
 import type { Output } from "../../cli/output.ts";
 import { type Column, timeColumn } from "../../cli/table.ts";
-import { erasureCommands } from "../erasures/commands.ts";
+import { erasureCommands } from "../erasure-commands.ts";
 import { editCommand } from "./edit-command.ts";
 import type { DocList } from "./routes.ts";
 

@@ -7,7 +7,7 @@ import { type Erasure, historyName, typedKeyOf } from "../../state/history/erasu
 import type { Hold } from "../../state/history/unseen-work.ts";
 import { timestampMs } from "../../state/hybrid-clock.ts";
 import type { OpenNamespace } from "../namespace-resolver.ts";
-import type { ErasableType } from "./schema.ts";
+import type { ErasableType } from "../erasure-schema.ts";
 
 export type TypePlace = OpenNamespace & { readonly type: ErasableType };
 

@@ -9,7 +9,7 @@ import type { Item } from "../export/format.ts";
 import type { WriteItems } from "../export/write-items.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
 import { erasuresOf, type KeyErasure, readErasures, type TypePlace } from "./erased-keys.ts";
-import type { Restored, RestoreQuery } from "./schema.ts";
+import type { Restored, RestoreQuery } from "../erasure-schema.ts";
 import { hasImport, lossBy } from "../../state/history/declared-losses.ts";
 
 export type RestoreDeps = {

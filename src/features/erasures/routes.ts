@@ -24,7 +24,7 @@ import {
   type ErasureView,
   RestoredPage,
   RestoreQuery,
-} from "./schema.ts";
+} from "../erasure-schema.ts";
 
 const keysPerPage = 100;
 /** A page ends with the key whose erasures reach this size. */

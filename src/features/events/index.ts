@@ -3,9 +3,9 @@
  * They are delivered at most once and never stored. Neither is the presence in rooms, which only the readers of a log get.
  */
 import type { Feature } from "../feature.ts";
-import { LogSearch } from "./rooms/log-search.ts";
-import { Rooms } from "./rooms/rooms.ts";
-import { roomRoutes } from "./rooms/routes.ts";
+import { LogSearch } from "../doc-provider/rooms/log-search.ts";
+import { Rooms } from "../doc-provider/rooms/rooms.ts";
+import { roomRoutes } from "../doc-provider/rooms/routes.ts";
 import { eventRoutes } from "./routes.ts";
 import { UserEvents } from "./user-events.ts";
 

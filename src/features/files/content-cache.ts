@@ -1,7 +1,7 @@
 /** Lets another feature keep content only for as long as nothing else needs its space. */
 import type { CoterieError } from "../../core/errors.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
-import { parseRootCid } from "./blocks/cid.ts";
+import { parseRootCid } from "./transfer/cid.ts";
 import type { DagFetcher } from "./transfer/transfer.ts";
 
 type Explainer = (cid: string) => CoterieError | undefined;

@@ -4,7 +4,7 @@ import { refuseDataDir } from "../../host/data-dir/guard.ts";
 import type { Content, ContentStore } from "../content-store.ts";
 import { addPath } from "./dag/add.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
-import { parseRootCid } from "./blocks/cid.ts";
+import { parseRootCid } from "./transfer/cid.ts";
 import { OfflineDag } from "./dag/dag.ts";
 import { extract } from "./dag/extract.ts";
 import type { Files, FilesDeps } from "./files.ts";

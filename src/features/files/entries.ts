@@ -3,7 +3,7 @@ import type { CID } from "multiformats/cid";
 import { type Static, Type } from "typebox";
 import { Count } from "../../api/schema.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
-import { blockCodecs } from "./blocks/cid.ts";
+import { blockCodecs } from "./transfer/cid.ts";
 import { readCar } from "./dag/car.ts";
 import type { Files } from "./files.ts";
 import { fileLimits } from "./limits.ts";

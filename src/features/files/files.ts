@@ -16,7 +16,7 @@ import type { Announcer } from "./copies/announcer.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { isOnlyCached } from "./blocks/block-index.ts";
 import { BlockWriter } from "./blocks/block-writer.ts";
-import { isCid, isLeaf, parseRootCid } from "./blocks/cid.ts";
+import { isCid, isLeaf, parseRootCid } from "./transfer/cid.ts";
 import { readCar, writeCar } from "./dag/car.ts";
 import { isUnavailable, OfflineDag } from "./dag/dag.ts";
 import { diagnose } from "./diagnose.ts";
@@ -33,7 +33,7 @@ import { OnlineDag } from "./online-dag.ts";
 import { PartialDag } from "./partial-dag.ts";
 import type { PinFetcher } from "./pins/pin-fetcher.ts";
 import type { Pins } from "./pins/pins.ts";
-import { countBytes, type ProgressCount, reportProgress } from "./progress.ts";
+import { countBytes, type ProgressCount, reportProgress } from "./transfer/progress.ts";
 import type {
   DiagnosisStep,
   EarlierVersion,

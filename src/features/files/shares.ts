@@ -31,7 +31,7 @@ import {
   type RegisterRecord,
 } from "../../crdt/register.ts";
 import type { FeatureContext } from "../feature.ts";
-import { isCid, parseRootCid } from "./blocks/cid.ts";
+import { isCid, parseRootCid } from "./transfer/cid.ts";
 import { fileLimits } from "./limits.ts";
 import type { Share } from "./schemas.ts";
 

@@ -2,7 +2,7 @@
 import type { CID } from "multiformats/cid";
 import { CoterieError } from "../../core/errors.ts";
 import type { PeerId } from "../../core/ports.ts";
-import { blockCodecs, type Blocks, cidFromKey, discardingBlocks } from "../files/blocks/cid.ts";
+import { blockCodecs, type Blocks, cidFromKey, discardingBlocks } from "../files/transfer/cid.ts";
 import { Fetcher, type FetcherDeps } from "../files/transfer/fetcher.ts";
 import { BlockServer, type BlockServerDeps } from "../files/transfer/server.ts";
 import { checkBlock, locateBlock, readLocalBlocks } from "./engine/local-blocks.ts";

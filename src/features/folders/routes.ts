@@ -6,7 +6,7 @@ import { createYielder } from "../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../core/errors.ts";
 import { DiskMeter } from "../../host/disk/disk-meter.ts";
 import type { FeatureContext } from "../feature.ts";
-import { reportProgress } from "../files/progress.ts";
+import { reportProgress } from "../files/transfer/progress.ts";
 import { progressSchema } from "../files/schemas.ts";
 import { withLosses } from "../losses/losses.ts";
 import { memberName } from "../namespace-errors.ts";

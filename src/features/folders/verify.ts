@@ -1,6 +1,6 @@
 /** Reads all files of a folder back, and compares each with its record. */
 import { createYielder } from "../../core/concurrency.ts";
-import type { ProgressCount } from "../files/progress.ts";
+import type { ProgressCount } from "../files/transfer/progress.ts";
 import type { Cause } from "./disk/causes.ts";
 import { type FileStat, isSameFile } from "./disk/file-system.ts";
 import type { Found } from "./disk/listings.ts";

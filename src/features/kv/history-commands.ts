@@ -9,7 +9,7 @@ import { ProgressLine } from "../../cli/output.ts";
 import { type Column, timeColumn, truncate } from "../../cli/table.ts";
 import { checkUndoChoice, type UndoOptions, withUndoOptions } from "../../cli/undo-options.ts";
 import { exitCodes } from "../../core/errors.ts";
-import { listErasures, undoErasures } from "../erasures/commands.ts";
+import { listErasures, undoErasures } from "../erasure-commands.ts";
 import type { KeyUndo, KeyVersion } from "./history/history-routes.ts";
 import { expiryPrefix } from "./expiry/expiry-text.ts";
 

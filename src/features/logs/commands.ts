@@ -27,7 +27,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import { type LineBytes, LineSplitter } from "../../core/line-splitter.ts";
 import { asUtf8 } from "../../core/text-file.ts";
-import { erasureCommands } from "../erasures/commands.ts";
+import { erasureCommands } from "../erasure-commands.ts";
 import { logLimits } from "./limits.ts";
 import type { LogItemView } from "./routes.ts";
 

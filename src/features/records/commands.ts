@@ -18,7 +18,7 @@ import type { WrittenValue } from "../../api/schema.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { ifFound } from "../../core/if-found.ts";
 import { quote } from "../../host/platform/shell.ts";
-import { erasureCommands } from "../erasures/commands.ts";
+import { erasureCommands } from "../erasure-commands.ts";
 import type { RecordItem } from "./routes.ts";
 
 export function recordCommands(record: Command): void {

@@ -15,7 +15,7 @@ import {
 import { type Column, timeColumn } from "../../cli/table.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { ifFound } from "../../core/if-found.ts";
-import { erasureCommands } from "../erasures/commands.ts";
+import { erasureCommands } from "../erasure-commands.ts";
 import { setLimits } from "./limits.ts";
 import type { SetElementView } from "./routes.ts";
 

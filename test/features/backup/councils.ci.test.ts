@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
 import { councilLimits } from "../../../src/features/council/limits.ts";
-import { restoreVoterFile, voterFiles } from "../../../src/features/council/voting/voter-backup.ts";
+import { restoreVoterFile, voterFiles } from "../../../src/features/backup/voter-files.ts";
 import { metaKey } from "../../../src/state/storage/tables.ts";
 import { runPiped } from "../../support/cli-terminal.ts";
 import { memoryStore } from "../../support/memory-store.ts";

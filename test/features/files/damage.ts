@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { CID } from "multiformats/cid";
 import type { Store } from "../../../src/core/ports.ts";
 import { BlockIndex } from "../../../src/features/files/blocks/block-index.ts";
-import { isValidBlock, keyFromCid } from "../../../src/features/files/blocks/cid.ts";
+import { isValidBlock, keyFromCid } from "../../../src/features/files/transfer/cid.ts";
 import { encodeBlockRow, rowKey, rowKinds } from "../../../src/features/files/blocks/index-rows.ts";
 import { recordHeaderBytes } from "../../../src/features/files/blocks/pack-files.ts";
 

@@ -17,7 +17,7 @@ import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { toHex } from "../../../src/core/hex.ts";
-import { sha256Of } from "../../../src/features/files/blocks/cid.ts";
+import { sha256Of } from "../../../src/features/files/transfer/cid.ts";
 import { isPartialName } from "../../../src/features/files/download/partial-name.ts";
 import { fileLimits } from "../../../src/features/files/limits.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";

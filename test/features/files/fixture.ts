@@ -4,7 +4,7 @@ import { CID } from "multiformats/cid";
 import { create as createDigest } from "multiformats/hashes/digest";
 import type { Clock, Metrics, Store } from "../../../src/core/ports.ts";
 import { BlockStore } from "../../../src/features/files/blocks/block-store.ts";
-import { sha256Of } from "../../../src/features/files/blocks/cid.ts";
+import { sha256Of } from "../../../src/features/files/transfer/cid.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { createMetrics } from "../../../src/host/observability/metrics.ts";
 import { systemClock } from "../../../src/host/system.ts";

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { parseRootCid } from "../../../src/features/files/blocks/cid.ts";
+import { parseRootCid } from "../../../src/features/files/transfer/cid.ts";
 import { openPinFile, pinFileName } from "../../../src/features/files/pins/pin-file.ts";
 import { pinFileProblems } from "../../../src/features/files/pins/pin-problems.ts";
 import { Pins } from "../../../src/features/files/pins/pins.ts";

@@ -1,7 +1,7 @@
 /** Files that a member keeps because it was told to. */
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { parseRootCid } from "../../../src/features/files/blocks/cid.ts";
+import { parseRootCid } from "../../../src/features/files/transfer/cid.ts";
 import { leaf, node } from "./fixture.ts";
 import { done, member, options, patience, plant, signal } from "./member-of-test.ts";
 import { Network } from "./memory-network.ts";

@@ -1,4 +1,4 @@
-import { shareBytes } from "./buffer-pool.ts";
+import { shareBytes } from "../transfer/buffer-pool.ts";
 
 type Reader = (bytes: Uint8Array | undefined) => void;
 

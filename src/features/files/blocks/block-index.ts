@@ -15,7 +15,7 @@
 import { freeingSpace } from "../../../core/headroom.ts";
 import type { Store, StoreReader, StoreWriter } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
-import { isInnerKey } from "./cid.ts";
+import { isInnerKey } from "../transfer/cid.ts";
 import {
   type BlockRow,
   cachedKey,

@@ -11,7 +11,14 @@ import type { FilesUsage } from "../schemas.ts";
 import { SizedCache } from "../sized-cache.ts";
 import { AwaitedBlocks } from "./awaited-blocks.ts";
 import { isOnlyCached } from "./block-index.ts";
-import { type Blocks, cidFromKey, isValidBlock, keyFromCid, keyString, linkedKeys } from "./cid.ts";
+import {
+  type Blocks,
+  cidFromKey,
+  isValidBlock,
+  keyFromCid,
+  keyString,
+  linkedKeys,
+} from "../transfer/cid.ts";
 import { GarbageCollector } from "./garbage-collector.ts";
 import type { RetentionReason, RootRow } from "./index-rows.ts";
 import { recordBytes } from "./pack-files.ts";

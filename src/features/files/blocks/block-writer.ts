@@ -6,7 +6,7 @@ import { CID } from "multiformats/cid";
 import { create as createDigest } from "multiformats/hashes/digest";
 import type { HashResult, Hasher } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
-import { blockCodecs, type Blocks, sha256Of } from "./cid.ts";
+import { blockCodecs, type Blocks, sha256Of } from "../transfer/cid.ts";
 
 type Block = { readonly cid: CID; readonly bytes: Uint8Array };
 

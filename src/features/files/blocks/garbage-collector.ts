@@ -12,7 +12,7 @@ import { toCoterieError } from "../../../core/errors.ts";
 import { invariant } from "../../../core/invariant.ts";
 import type { Clock, Log } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
-import { isInnerKey, linkedKeys } from "./cid.ts";
+import { isInnerKey, linkedKeys } from "../transfer/cid.ts";
 import type { BlockLocation } from "./pack-files.ts";
 import type { PackLog } from "./pack-log.ts";
 import { recount } from "./recount.ts";

@@ -3,7 +3,7 @@
  * the table and the kind of the row.
  */
 import { concatBytes, BinaryReader, BinaryWriter } from "../../../core/codec.ts";
-import { blockKeyBytes } from "./cid.ts";
+import { blockKeyBytes } from "../transfer/cid.ts";
 import type { BlockLocation } from "./pack-files.ts";
 
 const tablePrefix = 32;

@@ -17,7 +17,7 @@ import type { Hasher } from "../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
 import { fileLimits } from "../limits.ts";
 import { writeAll } from "../write-all.ts";
-import { blockKeyBytes, sha256Of } from "./cid.ts";
+import { blockKeyBytes, sha256Of } from "../transfer/cid.ts";
 import { syncFolder } from "../../../host/platform/files/flush.ts";
 import { checkClaim } from "../../../host/data-dir/claim.ts";
 import { holdFile } from "../../../host/disk/held-file.ts";

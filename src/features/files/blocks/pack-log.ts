@@ -17,7 +17,7 @@ import {
   isSameLocation,
   type TouchedBlock,
 } from "./block-index.ts";
-import { isInnerKey, keyString, linkedKeys } from "./cid.ts";
+import { isInnerKey, keyString, linkedKeys } from "../transfer/cid.ts";
 import {
   blockInRecord,
   checkOnThread,

@@ -10,7 +10,7 @@
  * No step takes a count below the true one, so a crash at any point only leaves work for the next recount.
  */
 import { type BlockIndex, isOnlyCached } from "./block-index.ts";
-import { blockCodecs, isInnerKey, keyFromString, keyString, linkedKeys } from "./cid.ts";
+import { blockCodecs, isInnerKey, keyFromString, keyString, linkedKeys } from "../transfer/cid.ts";
 import type { PackLog } from "./pack-log.ts";
 
 class References {

@@ -3,7 +3,7 @@ import type { Log } from "../../../core/ports.ts";
 import { reportProgress } from "../../../host/data-dir/start-progress.ts";
 import { fileLimits } from "../limits.ts";
 import type { AppendedBlock, BlockIndex } from "./block-index.ts";
-import { linkedKeys } from "./cid.ts";
+import { linkedKeys } from "../transfer/cid.ts";
 import { type PackFiles, scanRecords } from "./pack-files.ts";
 
 /** Indexes what the last run appended without writing rows. Returns the sizes of the packs without incomplete records. */

@@ -10,7 +10,7 @@ import QuickLRU from "quick-lru";
 import { toCoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../../core/ports.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { fileLimits } from "../limits.ts";
 import type { DagFetcher, ProbeResult } from "../transfer/transfer.ts";
 

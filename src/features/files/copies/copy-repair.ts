@@ -8,7 +8,7 @@ import { BackgroundTask } from "../../../core/background-task.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { fileLimits } from "../limits.ts";
 import type { ReplicatorDeps } from "./replicator.ts";
 import type { ShareCatalog } from "../share-catalog.ts";

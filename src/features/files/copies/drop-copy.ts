@@ -15,7 +15,7 @@ import { toCoterieError } from "../../../core/errors.ts";
 import { invariant } from "../../../core/invariant.ts";
 import type { Metrics, PeerId } from "../../../core/ports.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { type HeldVersions, isHeld } from "./held-versions.ts";
 import { fileLimits } from "../limits.ts";
 import type { LocalCopies } from "./local-copies.ts";

@@ -4,7 +4,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import type { Holding } from "../../feature.ts";
 import { type AllocationCandidates, presentMembers } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { isUnavailable } from "../dag/dag.ts";
 import type { EarlierVersion } from "../schemas.ts";
 import type { ShareState } from "../shares.ts";

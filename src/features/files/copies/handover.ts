@@ -8,7 +8,7 @@
 import { createYielder } from "../../../core/concurrency.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { expectedFetchers } from "./allocation.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { fileLimits, transferMs } from "../limits.ts";
 import type { ReplicatorDeps } from "./replicator.ts";
 import type { CatalogEntry } from "../share-catalog.ts";

@@ -5,7 +5,7 @@ import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { isLeaf, keyString } from "../blocks/cid.ts";
+import { isLeaf, keyString } from "../transfer/cid.ts";
 import { OfflineDag, walkDag } from "../dag/dag.ts";
 import { fileLimits } from "../limits.ts";
 import type { ReadBlock } from "../dag/unixfs.ts";

@@ -9,7 +9,7 @@ import { settledWithin } from "../../../core/concurrency.ts";
 import type { Clock, PeerId } from "../../../core/ports.ts";
 import type { Answerer, Ask } from "../../../durability/data-set.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { isHeld } from "./held-versions.ts";
 import { fileLimits } from "../limits.ts";
 import type { LocalCopies } from "./local-copies.ts";

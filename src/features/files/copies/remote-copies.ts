@@ -6,7 +6,7 @@ import { isNothing } from "../../../durability/amount.ts";
 import type { Ask } from "../../../durability/data-set.ts";
 import { decodeLack } from "../../../durability/messages.ts";
 import type { AllocationCandidates } from "./allocation.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { fileLimits, transferMs } from "../limits.ts";
 import { askToRead, readTokenBytes } from "./read-requests.ts";
 import type { CatalogEntry, ShareCatalog } from "../share-catalog.ts";

@@ -24,7 +24,7 @@ import {
   type SharedRoot,
 } from "./allocation.ts";
 import type { Announcer } from "./announcer.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { CopyChecks } from "./copy-checks.ts";
 import { freeSpaceOf } from "./free-space.ts";
 import { isHeld, isRetained } from "./held-versions.ts";

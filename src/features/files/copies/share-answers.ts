@@ -7,7 +7,7 @@ import { type Lack, nothing } from "../../../durability/amount.ts";
 import { encodeLack } from "../../../durability/messages.ts";
 import type { AllocationCandidates } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import type { DropProof } from "./drop-copy.ts";
 import { type HeldVersions, isHeld } from "./held-versions.ts";
 import type { LocalCopies } from "./local-copies.ts";

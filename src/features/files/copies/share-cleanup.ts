@@ -2,7 +2,7 @@
 import type { Clock } from "../../../core/ports.ts";
 import type { AllocationCandidates } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import type { HeldVersions } from "./held-versions.ts";
 import type { ShareState } from "../shares.ts";
 

@@ -1,6 +1,6 @@
 /** The question of an audit of shares. Layout: docs/reference/formats/wire.md, "Audits". */
 import { badFormat, BinaryReader, BinaryWriter, decodeUtf8 } from "../../../core/codec.ts";
-import { isCid } from "../blocks/cid.ts";
+import { isCid } from "../transfer/cid.ts";
 
 export type Question = {
   readonly root: string;

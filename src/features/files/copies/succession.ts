@@ -13,7 +13,7 @@ import { createYielder } from "../../../core/concurrency.ts";
 import type { Clock } from "../../../core/ports.ts";
 import type { AllocationCandidates } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import type { DropProof } from "./drop-copy.ts";
 import { type HeldVersions, isHeld, isRetained } from "./held-versions.ts";
 import type { LocalCopies } from "./local-copies.ts";

@@ -15,7 +15,7 @@ import { refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { errnoOf, pathError } from "../../../host/files.ts";
 import { type TreeOptions, UserTree, type Withheld } from "../../user-tree.ts";
 import { BlockWriter } from "../blocks/block-writer.ts";
-import { discardingBlocks } from "../blocks/cid.ts";
+import { discardingBlocks } from "../transfer/cid.ts";
 import { fileLimits } from "../limits.ts";
 import {
   buildFile,

@@ -6,7 +6,7 @@ import { CarWriter } from "@ipld/car";
 import { bytesReader, readHeader } from "@ipld/car/decoder";
 import { CID } from "multiformats/cid";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { isValidBlock, keyFromCid } from "../blocks/cid.ts";
+import { isValidBlock, keyFromCid } from "../transfer/cid.ts";
 import { walkDag } from "./dag.ts";
 import { fileLimits } from "../limits.ts";
 import type { ReadBlock } from "./unixfs.ts";

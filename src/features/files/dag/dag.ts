@@ -2,7 +2,7 @@
 import { CID } from "multiformats/cid";
 import { CoterieError, type ErrorCode } from "../../../core/errors.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { isLeaf, keyFromString, keyString, orderedLinks } from "../blocks/cid.ts";
+import { isLeaf, keyFromString, keyString, orderedLinks } from "../transfer/cid.ts";
 import { fileLimits } from "../limits.ts";
 import { type ReadBlock, tooDeep } from "./unixfs.ts";
 

@@ -26,7 +26,7 @@ import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { Random } from "../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
 import { linkStaysInside } from "./add.ts";
-import { isLeaf } from "../blocks/cid.ts";
+import { isLeaf } from "../transfer/cid.ts";
 import { isUnavailable } from "./dag.ts";
 import { Flushes, SpaceBudget } from "./disk-writes.ts";
 import { fileLimits } from "../limits.ts";

@@ -20,8 +20,8 @@ import type { CID } from "multiformats/cid";
 import { BinaryReader } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { BlockWriter } from "../blocks/block-writer.ts";
-import { isPooled, releasePooled } from "../blocks/buffer-pool.ts";
-import { blockCodecs } from "../blocks/cid.ts";
+import { isPooled, releasePooled } from "../transfer/buffer-pool.ts";
+import { blockCodecs } from "../transfer/cid.ts";
 import { fileLimits } from "../limits.ts";
 
 /** `tsize`: size of all blocks in bytes, each counted once per link. */

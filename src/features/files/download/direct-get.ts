@@ -9,7 +9,7 @@ import type { CID } from "multiformats/cid";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { Clock, Hasher } from "../../../core/ports.ts";
 import { freeBytesOn, pathError } from "../../../host/files.ts";
-import { isLeaf, orderedLinks } from "../blocks/cid.ts";
+import { isLeaf, orderedLinks } from "../transfer/cid.ts";
 import { SpaceBudget } from "../dag/disk-writes.ts";
 import { checkPathFree, type ExtractOptions, extractThrough } from "../dag/extract.ts";
 import type { ReadBlock } from "../dag/unixfs.ts";

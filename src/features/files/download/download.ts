@@ -13,7 +13,7 @@ import type { Clock } from "../../../core/ports.ts";
 import { errnoOf } from "../../../host/files.ts";
 import { syncFolder } from "../../../host/platform/files/flush.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
-import { isValidBlock } from "../blocks/cid.ts";
+import { isValidBlock } from "../transfer/cid.ts";
 import { Flushes, type SpaceBudget } from "../dag/disk-writes.ts";
 import type { FileFiller, FileToFill } from "../dag/extract.ts";
 import { fileLayout, type FileNode, type FolderEntry, type ReadBlock } from "../dag/unixfs.ts";

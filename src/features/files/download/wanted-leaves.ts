@@ -1,7 +1,7 @@
 /** Collects the leaves that a download lacks, and fetches them in batches: one is transferred while the next is collected. */
 import type { CID } from "multiformats/cid";
 import type { CoterieError } from "../../../core/errors.ts";
-import { type Blocks, discardingBlocks } from "../blocks/cid.ts";
+import { type Blocks, discardingBlocks } from "../transfer/cid.ts";
 import { isUnavailable } from "../dag/dag.ts";
 import { fileLimits } from "../limits.ts";
 import { cidMapKey } from "../transfer/missing-blocks.ts";

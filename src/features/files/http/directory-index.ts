@@ -1,5 +1,5 @@
 import { CID } from "multiformats/cid";
-import { keyFromString, keyString } from "../blocks/cid.ts";
+import { keyFromString, keyString } from "../transfer/cid.ts";
 import type { SizedCache } from "../sized-cache.ts";
 import type { FolderEntry } from "../dag/unixfs.ts";
 

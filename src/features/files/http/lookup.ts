@@ -3,7 +3,7 @@ import { murmur3128 } from "@multiformats/murmur3";
 import type { CID } from "multiformats/cid";
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { toHex } from "../../../core/hex.ts";
-import { keyString } from "../blocks/cid.ts";
+import { keyString } from "../transfer/cid.ts";
 import { linksOf } from "../entries.ts";
 import type { PartialDag } from "../partial-dag.ts";
 import { decodeUnixfs, type FolderEntry, readNode, type UnixfsNode } from "../dag/unixfs.ts";

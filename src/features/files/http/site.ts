@@ -6,7 +6,7 @@ import parseRange from "range-parser";
 import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { escapeHtml } from "../../../core/html.ts";
-import { isLeaf } from "../blocks/cid.ts";
+import { isLeaf } from "../transfer/cid.ts";
 import type { PartialDag } from "../partial-dag.ts";
 import { type FileNode, readNode } from "../dag/unixfs.ts";
 import { entriesOf, type Found, lookUp, type Tree } from "./lookup.ts";

@@ -4,7 +4,7 @@
  */
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import { type CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { freeSpaceOf } from "../copies/free-space.ts";
 import { fileLimits } from "../limits.ts";
 import { damagedCopyError } from "../copies/local-copies.ts";

@@ -2,7 +2,7 @@
 import { type Static, Type } from "typebox";
 import { CoterieError, quotePath, toCoterieError } from "../../../core/errors.ts";
 import { readJsonFile, writeJsonFile } from "../../json-file.ts";
-import { parseRootCid } from "../blocks/cid.ts";
+import { parseRootCid } from "../transfer/cid.ts";
 import { PinView } from "../schemas.ts";
 
 export const pinFileName = "pins.json";

@@ -6,7 +6,7 @@ import PQueue from "p-queue";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { normalizeName } from "../../../core/names.ts";
 import type { Log } from "../../../core/ports.ts";
-import { isCid, parseRootCid } from "../blocks/cid.ts";
+import { isCid, parseRootCid } from "../transfer/cid.ts";
 import type { PinView } from "../schemas.ts";
 import type { SuccessionDeps } from "../copies/succession.ts";
 import type { Pin, PinFile } from "./pin-file.ts";

@@ -4,7 +4,7 @@
  */
 import { availableParallelism } from "node:os";
 import type { Clock, Hasher } from "../../../core/ports.ts";
-import { sha256Of } from "../blocks/cid.ts";
+import { sha256Of } from "./cid.ts";
 import { fileLimits } from "../limits.ts";
 
 type Stopwatch = Pick<Clock, "monotonicMs">;

@@ -6,8 +6,8 @@
 import type { CID } from "multiformats/cid";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, PeerId } from "../../../core/ports.ts";
-import { BufferPool, releasePooled } from "../blocks/buffer-pool.ts";
-import { type Blocks, isLeaf } from "../blocks/cid.ts";
+import { BufferPool, releasePooled } from "./buffer-pool.ts";
+import { type Blocks, isLeaf } from "./cid.ts";
 import { fileLimits } from "../limits.ts";
 import { type LinkSelector, MissingBlocks } from "./missing-blocks.ts";
 import type { PeerSession } from "./peer-session.ts";

@@ -18,8 +18,8 @@ import type {
   PeerId,
   RateLimiter,
 } from "../../../core/ports.ts";
-import { isPooled } from "../blocks/buffer-pool.ts";
-import { type Blocks, discardingBlocks } from "../blocks/cid.ts";
+import { isPooled } from "./buffer-pool.ts";
+import { type Blocks, discardingBlocks } from "./cid.ts";
 import { fileLimits } from "../limits.ts";
 import { type FetchProgress, FetchSession, type Want } from "./fetch.ts";
 import { blocksProtocol } from "./frames.ts";

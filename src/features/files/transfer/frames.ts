@@ -7,7 +7,7 @@ import { CID } from "multiformats/cid";
 import { badFormat, BinaryReader, BinaryWriter } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, Clock } from "../../../core/ports.ts";
-import { BufferPool } from "../blocks/buffer-pool.ts";
+import { BufferPool } from "./buffer-pool.ts";
 import { fileLimits } from "../limits.ts";
 
 export const blocksProtocol = "/coterie/blocks/1.0.0";

@@ -8,7 +8,7 @@
 import type { CID } from "multiformats/cid";
 import { bytesKey } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { type Blocks, isLeaf, orderedLinks } from "../blocks/cid.ts";
+import { type Blocks, isLeaf, orderedLinks } from "./cid.ts";
 import { fileLimits } from "../limits.ts";
 import { checkVerifiable, inlineBytes } from "./verify.ts";
 

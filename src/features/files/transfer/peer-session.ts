@@ -5,7 +5,7 @@
 import type { CID } from "multiformats/cid";
 import { CoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, Clock } from "../../../core/ports.ts";
-import type { BufferPool } from "../blocks/buffer-pool.ts";
+import type { BufferPool } from "./buffer-pool.ts";
 import { fileLimits } from "../limits.ts";
 import {
   type AnswerHeader,

@@ -21,7 +21,7 @@ import type {
   RateLimiter,
 } from "../../../core/ports.ts";
 import { TokenBuckets } from "../../../core/token-bucket.ts";
-import type { Blocks } from "../blocks/cid.ts";
+import type { Blocks } from "./cid.ts";
 import { fileLimits } from "../limits.ts";
 import {
   type AnswerKind,

@@ -6,7 +6,7 @@ import type { Audience, Clock, Hasher, PeerId, Random, RateLimiter } from "../..
 import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
 import { parseRateLimit } from "../../../core/units.ts";
 import type { FeatureContext } from "../../feature.ts";
-import { type Blocks, discardingBlocks, orderedLinks } from "../blocks/cid.ts";
+import { type Blocks, discardingBlocks, orderedLinks } from "./cid.ts";
 import { fileLimits } from "../limits.ts";
 import type { ShareState } from "../shares.ts";
 import { downloadHasher } from "./download-hasher.ts";

@@ -1,7 +1,7 @@
 /** Random changes to the block index, against a model that keeps no counts. */
 import { expect, test } from "vitest";
 import { BlockIndex } from "../../../../src/features/files/blocks/block-index.ts";
-import { blockKeyBytes } from "../../../../src/features/files/blocks/cid.ts";
+import { blockKeyBytes } from "../../../../src/features/files/transfer/cid.ts";
 import type { RetentionReason } from "../../../../src/features/files/blocks/index-rows.ts";
 import {
   type BlockLocation,

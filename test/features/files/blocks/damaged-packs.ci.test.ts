@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { BlockIndex } from "../../../../src/features/files/blocks/block-index.ts";
-import { keyFromCid } from "../../../../src/features/files/blocks/cid.ts";
+import { keyFromCid } from "../../../../src/features/files/transfer/cid.ts";
 import {
   encodeRecordHeader,
   recordHeaderBytes,

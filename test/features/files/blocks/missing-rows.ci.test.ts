@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { BlockIndex } from "../../../../src/features/files/blocks/block-index.ts";
-import { keyFromCid } from "../../../../src/features/files/blocks/cid.ts";
+import { keyFromCid } from "../../../../src/features/files/transfer/cid.ts";
 import { PackFiles } from "../../../../src/features/files/blocks/pack-files.ts";
 import { PackLog } from "../../../../src/features/files/blocks/pack-log.ts";
 import { memoryStore } from "../../../support/memory-store.ts";

@@ -2,7 +2,7 @@
 import { readdirSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { keyFromCid, linkedKeys } from "../../../../src/features/files/blocks/cid.ts";
+import { keyFromCid, linkedKeys } from "../../../../src/features/files/transfer/cid.ts";
 import { GarbageCollector } from "../../../../src/features/files/blocks/garbage-collector.ts";
 import type { RetentionReason } from "../../../../src/features/files/blocks/index-rows.ts";
 import { recordBytes } from "../../../../src/features/files/blocks/pack-files.ts";

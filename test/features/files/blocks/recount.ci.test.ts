@@ -4,7 +4,7 @@ import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import type { Store } from "../../../../src/core/ports.ts";
 import { BlockIndex } from "../../../../src/features/files/blocks/block-index.ts";
-import { keyFromCid, linkedKeys } from "../../../../src/features/files/blocks/cid.ts";
+import { keyFromCid, linkedKeys } from "../../../../src/features/files/transfer/cid.ts";
 import { rowKey, rowKinds } from "../../../../src/features/files/blocks/index-rows.ts";
 import { PackFiles } from "../../../../src/features/files/blocks/pack-files.ts";
 import { PackLog } from "../../../../src/features/files/blocks/pack-log.ts";

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { parseRootCid } from "../../../../src/features/files/blocks/cid.ts";
+import { parseRootCid } from "../../../../src/features/files/transfer/cid.ts";
 import { Handover } from "../../../../src/features/files/copies/handover.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
 import { damageBlock } from "../damage.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { BlockStore } from "../../../../src/features/files/blocks/block-store.ts";
 import { BlockIndex } from "../../../../src/features/files/blocks/block-index.ts";
-import { keyFromCid } from "../../../../src/features/files/blocks/cid.ts";
+import { keyFromCid } from "../../../../src/features/files/transfer/cid.ts";
 import { CopyRepair } from "../../../../src/features/files/copies/copy-repair.ts";
 import { takePackSeal, writePackSeal } from "../../../../src/features/files/copies/pack-seal.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";

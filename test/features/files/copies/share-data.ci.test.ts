@@ -2,7 +2,7 @@ import { globSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { type Lack, nothing } from "../../../../src/durability/amount.ts";
-import { parseRootCid } from "../../../../src/features/files/blocks/cid.ts";
+import { parseRootCid } from "../../../../src/features/files/transfer/cid.ts";
 import { MiB } from "../fixture.ts";
 import {
   all,

@@ -12,7 +12,7 @@ import type { CID } from "multiformats/cid";
 import { expect, onTestFinished, vi } from "vitest";
 import { CoterieError, toCoterieError } from "../../../../src/core/errors.ts";
 import type { Clock, Random } from "../../../../src/core/ports.ts";
-import { parseRootCid } from "../../../../src/features/files/blocks/cid.ts";
+import { parseRootCid } from "../../../../src/features/files/transfer/cid.ts";
 import { CopyRepair } from "../../../../src/features/files/copies/copy-repair.ts";
 import { freeSpaceOf } from "../../../../src/features/files/copies/free-space.ts";
 import { HeldVersions } from "../../../../src/features/files/copies/held-versions.ts";

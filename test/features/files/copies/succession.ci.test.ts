@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { parseRootCid } from "../../../../src/features/files/blocks/cid.ts";
+import { parseRootCid } from "../../../../src/features/files/transfer/cid.ts";
 import { freeSpaceOf } from "../../../../src/features/files/copies/free-space.ts";
 import { createShareState } from "../../../../src/features/files/shares.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";

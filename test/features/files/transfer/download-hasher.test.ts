@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { sha256Of } from "../../../../src/features/files/blocks/cid.ts";
+import { sha256Of } from "../../../../src/features/files/transfer/cid.ts";
 import { downloadHasher } from "../../../../src/features/files/transfer/download-hasher.ts";
 
 test.each([

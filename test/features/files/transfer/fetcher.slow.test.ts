@@ -5,7 +5,7 @@ import { fromHex, toHex } from "../../../../src/core/hex.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import type { BulkChannel, Hasher, PeerId } from "../../../../src/core/ports.ts";
 import { type Clock } from "../../../../src/core/ports.ts";
-import { type Blocks, orderedLinks } from "../../../../src/features/files/blocks/cid.ts";
+import { type Blocks, orderedLinks } from "../../../../src/features/files/transfer/cid.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { FetchError } from "../../../../src/features/files/transfer/fetcher.ts";
 import {

@@ -9,7 +9,7 @@ import type {
   PeerId,
   RateLimiter,
 } from "../../../../src/core/ports.ts";
-import type { Blocks } from "../../../../src/features/files/blocks/cid.ts";
+import type { Blocks } from "../../../../src/features/files/transfer/cid.ts";
 import {
   Fetcher,
   type FetchOptions,

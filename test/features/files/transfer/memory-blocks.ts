@@ -3,7 +3,7 @@ import { createLink, createNode, code as dagPbCode, encode } from "@ipld/dag-pb"
 import { CID } from "multiformats/cid";
 import { create as multihash } from "multiformats/hashes/digest";
 import { sha256 } from "../../../../src/core/identity.ts";
-import type { Blocks } from "../../../../src/features/files/blocks/cid.ts";
+import type { Blocks } from "../../../../src/features/files/transfer/cid.ts";
 
 type Block = { readonly cid: CID; readonly bytes: Uint8Array };
 

@@ -1,7 +1,7 @@
 import type { CID } from "multiformats/cid";
 import { expect, test, vi } from "vitest";
 import type { BulkChannel, Clock } from "../../../../src/core/ports.ts";
-import { type Blocks, discardingBlocks } from "../../../../src/features/files/blocks/cid.ts";
+import { type Blocks, discardingBlocks } from "../../../../src/features/files/transfer/cid.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
 import { encodeWants } from "../../../../src/features/files/transfer/frames.ts";
 import { BlockServer } from "../../../../src/features/files/transfer/server.ts";

@@ -4,11 +4,11 @@
  */
 import { Type } from "typebox";
 import { Check } from "typebox/schema";
-import { badFormat, decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
-import type { Store, StoreReader } from "../../../core/ports.ts";
-import { parseJsonFields } from "../../../core/value.ts";
-import { metaKey, prefixEnd } from "../../../state/storage/tables.ts";
-import { retired } from "./local-voters.ts";
+import { badFormat, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
+import type { Store, StoreReader } from "../../core/ports.ts";
+import { parseJsonFields } from "../../core/value.ts";
+import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
+import { retired } from "../council/voting/local-voters.ts";
 
 /** The name after `council/`, and the text. */
 type Row = [name: string, text: string];

@@ -1,13 +1,13 @@
 /** `history` and `undo` of records, counters, sets, logs, documents and multi-value keys. */
-import { authorNames } from "../../cli/author-names.ts";
-import type { Command } from "../../cli/command.ts";
-import type { CommandContext } from "../../cli/context.ts";
-import { listPages, printListing } from "../../cli/listing.ts";
-import { namespaceOption, type NamespaceOptions, prefixOption } from "../../cli/options.ts";
-import { type Column, timeColumn } from "../../cli/table.ts";
-import { checkUndoChoice, type UndoOptions, withUndoOptions } from "../../cli/undo-options.ts";
-import { CoterieError } from "../../core/errors.ts";
-import type { ErasableType, ErasureView, Restored } from "./schema.ts";
+import { authorNames } from "../cli/author-names.ts";
+import type { Command } from "../cli/command.ts";
+import type { CommandContext } from "../cli/context.ts";
+import { listPages, printListing } from "../cli/listing.ts";
+import { namespaceOption, type NamespaceOptions, prefixOption } from "../cli/options.ts";
+import { type Column, timeColumn } from "../cli/table.ts";
+import { checkUndoChoice, type UndoOptions, withUndoOptions } from "../cli/undo-options.ts";
+import { CoterieError } from "../core/errors.ts";
+import type { ErasableType, ErasureView, Restored } from "./erasure-schema.ts";
 
 type Words = {
   readonly noun: string;

@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { PageEnd, Timestamp } from "../../api/schema.ts";
+import { PageEnd, Timestamp } from "../api/schema.ts";
 
 export const erasableTypes = ["multi", "record", "counter", "set", "log", "doc"] as const;
 export type ErasableType = (typeof erasableTypes)[number];

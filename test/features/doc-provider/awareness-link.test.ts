@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Awareness } from "y-protocols/awareness";
 import * as Y from "yjs";
-import { AwarenessLink } from "../../../src/features/logs/awareness-link.ts";
+import { AwarenessLink } from "../../../src/features/doc-provider/awareness-link.ts";
 
 function linked() {
   vi.useFakeTimers();

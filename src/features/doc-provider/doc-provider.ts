@@ -11,7 +11,7 @@ import { AwarenessLink } from "./awareness-link.ts";
 import { type DocWait, waitForAnswers, waitForRest } from "./doc-wait.ts";
 import { LogMirror } from "./log-mirror.ts";
 import type { RoomEvent } from "../../api/log-schema.ts";
-import type { LogItemView, LogTail } from "./routes.ts";
+import type { LogItemView, LogTail } from "../logs/routes.ts";
 
 export type DocProviderOptions = {
   /** From `connect`. */

@@ -5,7 +5,7 @@
 import * as Y from "yjs";
 import { readPlainValue } from "../../api/plain-value.ts";
 import { hasMark, markOf } from "./namespace-mark.ts";
-import type { LogItemView } from "./routes.ts";
+import type { LogItemView } from "../logs/routes.ts";
 import { UpdateItems } from "./update-items.ts";
 
 export class LogMirror {

@@ -1,6 +1,6 @@
 import { equals } from "uint8arrays/equals";
 import { expect, test } from "vitest";
-import { BufferPool, releasePooled } from "../../../../src/features/files/blocks/buffer-pool.ts";
+import { BufferPool, releasePooled } from "../../../../src/features/files/transfer/buffer-pool.ts";
 import {
   type FileNode,
   type ReadBlock,
@@ -8,7 +8,7 @@ import {
 } from "../../../../src/features/files/dag/unixfs.ts";
 import { leaf, MiB } from "../fixture.ts";
 import { signal } from "../dag/unixfs-fixture.ts";
-import { blocksOfTest } from "./block-store-of-test.ts";
+import { blocksOfTest } from "../blocks/block-store-of-test.ts";
 
 test("an arriving block is not copied, and its buffer is reused only after its last reader", async () => {
   const { blocks } = await blocksOfTest();

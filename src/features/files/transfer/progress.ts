@@ -1,7 +1,7 @@
-import { settledWithin } from "../../core/concurrency.ts";
-import type { Clock } from "../../core/ports.ts";
-import { fileLimits } from "./limits.ts";
-import type { FilesProgress } from "./schemas.ts";
+import { settledWithin } from "../../../core/concurrency.ts";
+import type { Clock } from "../../../core/ports.ts";
+import { fileLimits } from "../limits.ts";
+import type { FilesProgress } from "../schemas.ts";
 
 /** Updated by the operation while it runs. */
 export type ProgressCount = { bytes: number; total: number | null };
