@@ -61,6 +61,8 @@ export type RunningFeature<Api = unknown> = {
   readonly extendData?: (data: DataSet) => DataSet;
   /** @internal For the commands that change access, or give data up. */
   readonly sealedCopies?: SealedCopies;
+  /** @internal For hooks, which cannot import it. */
+  readonly health?: NodeHealth;
   /** @internal Takes the questions of audits that are addressed to none of its data sets. */
   answerers?(): readonly Answerer[];
   /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */
@@ -76,6 +78,13 @@ export type RunningFeature<Api = unknown> = {
   drain?(): readonly string[];
   /** Called in reverse order of the starts, while the node still runs. */
   stop?(): void | Promise<void>;
+};
+
+/** @internal The verdict of `coterie status --check`. */
+export type NodeHealth = {
+  /** Cheap enough to poll. */
+  isHealthy(): boolean;
+  read(): Promise<{ readonly healthy: boolean; readonly copies?: unknown }>;
 };
 
 /** @internal What other features may ask of keepers (features/keepers), which import them. Namespaces are given by their ids. */

@@ -3,7 +3,8 @@ import { createHash } from "node:crypto";
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Client } from "../../src/client/client.ts";
-import type { DiagnosisStep, FilesProgress } from "../../src/features/files/schemas.ts";
+import type { DiagnosisStep } from "../../src/features/files/schemas.ts";
+import type { FilesProgress } from "../../src/features/files/transfer/progress.ts";
 import { configSet } from "../../src/daemon/setup.ts";
 import type { DaemonProcess } from "../support/daemon-process.ts";
 

@@ -165,3 +165,8 @@ export async function explainNotRunning(
   }
   return job.isEnabled ? explained(error.message, "start it with: coterie up --detach") : error;
 }
+
+export async function warnOfFailedJob(call: CommandContext): Promise<void> {
+  const job = await supervisedJob(call);
+  warnOf(call, job && failureProblem(call.dataDir, job));
+}

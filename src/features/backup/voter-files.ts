@@ -8,7 +8,9 @@ import { badFormat, decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
 import type { Store, StoreReader } from "../../core/ports.ts";
 import { parseJsonFields } from "../../core/value.ts";
 import { metaKey, prefixEnd } from "../../state/storage/tables.ts";
-import { retired } from "../council/voting/local-voters.ts";
+
+/** It stands in the place of a voter's writer, so that earlier releases do not vote either. */
+export const retired = "retired";
 
 /** The name after `council/`, and the text. */
 type Row = [name: string, text: string];

@@ -33,11 +33,15 @@ import { OnlineDag } from "./online-dag.ts";
 import { PartialDag } from "./partial-dag.ts";
 import type { PinFetcher } from "./pins/pin-fetcher.ts";
 import type { Pins } from "./pins/pins.ts";
-import { countBytes, type ProgressCount, reportProgress } from "./transfer/progress.ts";
+import {
+  type FilesProgress,
+  countBytes,
+  type ProgressCount,
+  reportProgress,
+} from "./transfer/progress.ts";
 import type {
   DiagnosisStep,
   EarlierVersion,
-  FilesProgress,
   FilesUsage,
   GetResult,
   OutsideLinks,

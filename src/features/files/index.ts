@@ -1,5 +1,5 @@
 /**
- * Shared files: a block store on this node, transfers of blocks between members, and a replicator that keeps as many
+ * Shared files: a block store on this node, and a replicator that keeps as many
  * copies of each share as it asks for.
  */
 import type { ContentStore } from "../content-store.ts";
@@ -33,27 +33,25 @@ import { openPinFile, pinFileName } from "./pins/pin-file.ts";
 import { outdatedPinProblems, pinFileProblems, stalledPinProblem } from "./pins/pin-problems.ts";
 import { ownShares } from "./removed-shares.ts";
 import { ShareProtection } from "./share-protection.ts";
-import { openPins, startCopies, startReplication, type TransferTools } from "./start-phases.ts";
+import { openPins, startCopies, startReplication } from "./start-phases.ts";
 import { filesRoutes } from "./routes.ts";
 import { unavailableData } from "./copies/share-data.ts";
 import { sharedAt } from "./shares.ts";
-import { createRateLimiters } from "./transfer/transfer.ts";
-import { HashThread } from "./transfer/verify.ts";
+import { feature as transfer, type TransferTools } from "./transfer/index.ts";
 
-type FilesApi = ContentStore &
-  TransferTools & {
-    readonly sites: ShareSites;
-    readonly listShares: Files["list"];
-    readonly cache: ContentCache;
-    /** True if this node keeps the root only as an earlier version of a share. */
-    readonly isEarlierVersion: (root: string) => boolean;
-    /** @internal True while a share or pin on this node is known to be damaged. */
-    readonly hasDamage?: () => boolean;
-    /** Absent while the block store cannot be used. */
-    readonly blocks?: Pick<BlockStore, "roots" | "usage"> | undefined;
-    /** @internal Calls back now if the block store can be used, and otherwise as soon as it can. */
-    readonly whenStarted: (listener: () => void) => void;
-  };
+type FilesApi = ContentStore & {
+  readonly sites: ShareSites;
+  readonly listShares: Files["list"];
+  readonly cache: ContentCache;
+  /** True if this node keeps the root only as an earlier version of a share. */
+  readonly isEarlierVersion: (root: string) => boolean;
+  /** @internal True while a share or pin on this node is known to be damaged. */
+  readonly hasDamage?: () => boolean;
+  /** Absent while the block store cannot be used. */
+  readonly blocks?: Pick<BlockStore, "roots" | "usage"> | undefined;
+  /** @internal Calls back now if the block store can be used, and otherwise as soon as it can. */
+  readonly whenStarted: (listener: () => void) => void;
+};
 
 /** The parts that need the block store. */
 type StartedFiles = Required<
@@ -70,14 +68,13 @@ type StartedFiles = Required<
 
 export const feature: Feature<FilesApi> = {
   name: "files",
-  needs: [notices],
+  needs: [notices, transfer],
   start,
 };
 
 /** The daemon also runs without files: until the block store has opened, their routes reply with the reason. */
 async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>> {
-  const rateLimiters = createRateLimiters(context.clock, () => context.config().files);
-  const tools = { hasher: new HashThread(), rateLimiters };
+  const tools = apiOf(context, transfer);
   const cache = new ContentCache();
   const waiting: (() => void)[] = [];
   let started: StartedFiles | undefined;
@@ -104,7 +101,6 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
   return {
     api: {
       ...deferredContent(() => started?.content ?? starting.error!),
-      ...tools,
       sites: shareSites(files, sharedAt.bind(undefined, context)),
       listShares: () => files().list(),
       cache,
@@ -127,7 +123,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
     drain: () => started?.drain() ?? [],
     stop: async () => {
       await starting.stop();
-      await (started?.stop() ?? tools.hasher.stop());
+      await started?.stop();
     },
   };
 }
@@ -238,7 +234,7 @@ async function startFiles(
     },
     stop: async () => {
       stopPublishing();
-      await stopCopies([reopeningPins, ...rounds, hasher, replicator, repair]);
+      await stopCopies([reopeningPins, ...rounds, replicator, repair]);
       if (repair.wholeAt !== undefined) writePackSeal(context, repair.wholeAt);
     },
   };

@@ -6,12 +6,6 @@ export const fileLimits = {
   /** Interval for publishing small changes of the free space. Changes by more than this fraction are published at once. */
   freeSpaceIntervalMs: 60_000,
   freeSpaceChangeMin: 0.05,
-
-  // files
-  /** The largest block that IPFS software transfers. */
-  blockBytesMax: 2 * MiB,
-  /** Links of one block. A file has up to 1,024 chunks per block, an unsharded folder some thousands of names. */
-  blockLinksMax: 16_384,
   packBytesMin: 4 * MiB,
   packBytesMax: 32 * MiB,
   /** Free disk space that files leave for the state. */
@@ -81,7 +75,6 @@ export const fileLimits = {
   releaseWaitMs: 15_000,
   /** How long `share unpin` waits for its copy to be dropped, and `share ls` for the search for missing blocks. */
   commandWaitMs: 5_000,
-  filesProgressMs: 250,
   /** One step of the garbage collection. */
   collectBlocks: 256,
   /** At least the largest block with its header: two chunks of files. */
@@ -92,54 +85,9 @@ export const fileLimits = {
   // control
   /** Time for the first chunk of a byte stream, after which the headers are sent anyway: clients wait 30 s for them. */
   firstChunkMs: 20_000,
-
-  // transfers of blocks
-  /** Content of a CID with an identity hash. */
-  identityBytesMax: 128,
-  cidBytesMax: 128 + 16,
-  /**
-   * Inner blocks of one DAG (a file of 1 TiB has 1,025, a million small files about 12,000), those loaded at once, and links
-   * that wait to be followed.
-   */
-  dagNodesMax: 262_144,
-  dagNodesAtOnceMax: 32,
-  dagFrontierMax: 262_144,
-  /** Requested from one provider and not received yet. */
-  blockWindowBytes: 8 * MiB,
-  blockWindowMax: 512,
-  blockWindowFirst: 4,
   /** What a streaming read fetches in one transfer. */
   readAheadBytes: { first: 1 * MiB, max: 32 * MiB },
-  /** Verified blocks that wait for the disk, and the size of one write. */
-  blockIntakeBytesMax: 8 * MiB,
-  blockIntakeBatchBytes: 4 * MiB,
-  /** Reusable buffers of one transfer, of at most `blockBytesMax` each. */
-  blockBuffersSpareMax: 16,
-  /** Blocks of one provider that are verified in parallel. */
-  blockChecksMax: 4,
-  /** Smaller contents are hashed on the main thread, since a transfer to the worker would take as long. */
-  hashInThreadBytesMin: 256 * KiB,
-  /** Downloads are hashed on the main thread with at most these cores and at least this speed. */
-  hashInlineCoresMax: 2,
-  hashInlineBytesPerSecondMin: 800 * MiB,
-  hashHeapMiBMax: 32,
-  hashYoungMiBMax: 1,
-  hashMsMax: 30_000,
-  hashesWaitingMax: 1_024,
-  /** Timeout of a provider that sends nothing. */
-  blockAnswerMs: 10_000,
-  /** Time until a block is also requested from an idle second provider. */
-  blockStealMs: 1_000,
-  /** Time for which a fetch relies on the recorded holders before it searches the DHT too. */
-  holdersFirstMs: 3_000,
-  /** A share up to this size uses the libp2p connection. More would delay pings on a slow link. */
-  tinyShareBytesMax: 8 * KiB,
-  fetchSourcesMax: 8,
-  /** Fetches from one provider at the same time. It leaves one of `blockChannelsPerPeerMax` for a probe. */
-  fetchesPerPeerMax: 5,
-  /** Random paths to leaves of a DAG that a probe follows, the inner blocks on them, and its timeout. */
-  probePaths: 3,
-  probeNodesMax: 64,
+  /** The timeout of a probe. */
   probeMs: 300_000,
   /** Members that are probed at the same time, and what each sends: the mean rate, and the burst as its time at that rate. */
   probesAtOnceMax: 8,
@@ -170,21 +118,6 @@ export const fileLimits = {
   copyInFlightMs: 30_000,
   /** Versions of a share that a node remembers for its user. */
   knownVersionsMax: 32,
-  /** Failed attempts in a row with one provider, and the first pause between them, which doubles. */
-  fetchTriesMax: 3,
-  fetchRetryMs: 500,
-  /** Limits of a provider: channels per peer and in all, requested blocks per frame and waiting, and read-ahead. */
-  blockChannelsPerPeerMax: 6,
-  blockChannelsMax: 32,
-  blockWantsPerFrameMax: 256,
-  blockWantsQueuedMax: 1_024,
-  blockGroupBytes: 2 * MiB,
-  blockGroupMax: 64,
-  /** Requests of one peer for blocks that are not here: burst, then per second. Later ones wait. */
-  absentWantsBurst: 4_096,
-  absentWantsPerSecond: 2_048,
-  /** An idle channel is closed after this time. */
-  blockIdleMs: 60_000,
 } as const;
 
 /** The time that a member is given to fetch this much. */

@@ -18,12 +18,12 @@ import {
   includeIgnored,
   OutsideLinks,
   PinResult,
-  progressSchema,
   Share,
   ShareList,
   ShareStatuses,
   VerifyResult,
 } from "./schemas.ts";
+import { progressSchema } from "./transfer/progress.ts";
 
 const CopyCount = Type.Integer({ minimum: 1, maximum: fileLimits.copiesMax });
 const shareProperties = {

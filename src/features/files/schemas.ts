@@ -1,5 +1,5 @@
 /** JSON shapes of the API of shared files. `root` is always a CID. */
-import { type Static, type TSchema, Type } from "typebox";
+import { type Static, Type } from "typebox";
 
 const Count = Type.Integer({ minimum: 0 });
 
@@ -134,20 +134,6 @@ export const ShareStatuses = Type.Object(
   { shares: Type.Array(ShareStatus) },
   { title: "ShareStatuses" },
 );
-
-/** Progress of a long operation, in bytes. `total` is null while unknown; the last item has the result. */
-export type FilesProgress<Result> = {
-  readonly bytes: number;
-  readonly total: number | null;
-  readonly result?: Result;
-};
-export function progressSchema<Result extends TSchema>(result: Result) {
-  return Type.Object({
-    bytes: Count,
-    total: Type.Union([Count, Type.Null()]),
-    result: Type.Optional(result),
-  });
-}
 
 export const GetResult = Type.Object(
   {

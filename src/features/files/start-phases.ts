@@ -22,11 +22,8 @@ import { ShareCatalog } from "./share-catalog.ts";
 import { ShareData } from "./copies/share-data.ts";
 import type { ShareProtection } from "./share-protection.ts";
 import { createShareState } from "./shares.ts";
-import { type RateLimiters, startTransfers } from "./transfer/transfer.ts";
-import type { HashThread } from "./transfer/verify.ts";
-
-/** What transfers of folders share with those of shares. */
-export type TransferTools = { readonly hasher: HashThread; readonly rateLimiters: RateLimiters };
+import { startTransfers } from "./transfer/transfer.ts";
+import type { TransferTools } from "./transfer/index.ts";
 
 /** What the parts that fetch, keep or drop copies have in common. */
 type Copies = ReplicatorDeps & RemoteCopiesDeps;

@@ -6,7 +6,7 @@ import QuickLRU from "quick-lru";
 import { CoterieError } from "../../core/errors.ts";
 import type { Clock, PeerId } from "../../core/ports.ts";
 import { TokenBucket } from "../../core/token-bucket.ts";
-import { fileLimits } from "../files/limits.ts";
+import { transferLimits } from "../files/transfer/limits.ts";
 
 export type SourceSearchDeps = {
   readonly clock: Clock;
@@ -24,7 +24,7 @@ export type Search = {
   ask(peers: readonly PeerId[]): Promise<readonly PeerId[]>;
 };
 
-const { fetchSourcesMax } = fileLimits;
+const { fetchSourcesMax } = transferLimits;
 /** Neighbours learn of a version when this node does, and get this long to fetch it. The pause between questions doubles. */
 const neighboursMs = 1_500;
 const firstPauseMs = 250;

@@ -3,7 +3,6 @@
  * state: so a command that failed gets what is true when it is tried again.
  */
 import type { FeatureContext } from "../feature.ts";
-import { currentHealth, isHealthy } from "../health/health-facts.ts";
 import { ChangeReader } from "./change-reader.ts";
 import { FolderReader } from "./folder-reader.ts";
 import { hookLimits } from "./limits.ts";
@@ -52,13 +51,14 @@ class HealthReader implements EventReader {
   }
 
   async read(_max: number, signal: AbortSignal): Promise<readonly string[]> {
-    const { clock } = this.#context;
+    const { clock, daemon } = this.#context;
+    const verdict = [...daemon.features().values()].find(({ health }) => health)!.health!;
     let sinceMs = clock.monotonicMs();
     for (;;) {
       const nowMs = clock.monotonicMs();
-      if (String(isHealthy(this.#context)) === this.position) sinceMs = nowMs;
+      if (String(verdict.isHealthy()) === this.position) sinceMs = nowMs;
       else if (nowMs - sinceMs >= hookLimits.healthLastsMs) {
-        const { copies: _copies, ...health } = await currentHealth(this.#context);
+        const { copies: _copies, ...health } = await verdict.read();
         if (String(health.healthy) !== this.position)
           return [JSON.stringify({ event: "health-changed", ...health })];
       }

@@ -12,7 +12,7 @@ import { openPinFile, pinFileName } from "../../../src/features/files/pins/pin-f
 import { Pins } from "../../../src/features/files/pins/pins.ts";
 import { ReadRequests } from "../../../src/features/files/copies/read-requests.ts";
 import { Replicator } from "../../../src/features/files/copies/replicator.ts";
-import type { FilesProgress } from "../../../src/features/files/schemas.ts";
+import type { FilesProgress } from "../../../src/features/files/transfer/progress.ts";
 import { ShareCatalog } from "../../../src/features/files/share-catalog.ts";
 import { ShareData } from "../../../src/features/files/copies/share-data.ts";
 import { ShareProtection } from "../../../src/features/files/share-protection.ts";

@@ -11,6 +11,7 @@ import { type Answer, type Question, type QuestionKind } from "../protocol.ts";
 import type { Register } from "../register.ts";
 import type { Marks } from "./vote-mark.ts";
 import { type Voter, type VoterSet, votersOf } from "../voters.ts";
+import { retired } from "../../backup/voter-files.ts";
 
 /** The proposer assumes other voters. */
 export class OtherVotersError extends CoterieError {
@@ -42,8 +43,7 @@ type Handlers = {
 };
 
 const forAdmins: ReadonlySet<QuestionKind> = new Set(["join", "install"]);
-/** These stand in the place of the writer, so that earlier releases do not vote either. */
-export const retired = "retired";
+/** Like `retired`, it stands in the place of the writer. */
 const rolledBack = "rolled-back";
 type End = typeof retired | typeof rolledBack;
 

@@ -7,6 +7,7 @@ import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock, Hasher } from "../../../core/ports.ts";
 import { fileLimits, quotaAdvice } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 import type { FilesUsage } from "../schemas.ts";
 import { SizedCache } from "../sized-cache.ts";
 import { AwaitedBlocks } from "./awaited-blocks.ts";
@@ -333,8 +334,8 @@ export class BlockStore implements Blocks {
   }
 
   #prepare(cid: CID, bytes: Uint8Array): NewBlock {
-    if (bytes.length > fileLimits.blockBytesMax) {
-      const size = `${bytes.length} bytes, more than the limit of ${fileLimits.blockBytesMax}`;
+    if (bytes.length > transferLimits.blockBytesMax) {
+      const size = `${bytes.length} bytes, more than the limit of ${transferLimits.blockBytesMax}`;
       throw new CoterieError("BAD_BLOCK", `a block has ${size}`);
     }
     const key = keyFromCid(cid);

@@ -6,6 +6,7 @@ import { CID } from "multiformats/cid";
 import { create as createDigest } from "multiformats/hashes/digest";
 import type { HashResult, Hasher } from "../../../core/ports.ts";
 import { fileLimits } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 import { blockCodecs, type Blocks, sha256Of } from "../transfer/cid.ts";
 
 type Block = { readonly cid: CID; readonly bytes: Uint8Array };
@@ -53,7 +54,11 @@ export class BlockWriter {
 
   async #hashed(bytes: Uint8Array): Promise<HashResult> {
     const ownsBuffer = bytes.length === bytes.buffer.byteLength;
-    if (this.#hasher !== undefined && ownsBuffer && bytes.length >= fileLimits.hashInThreadBytesMin)
+    if (
+      this.#hasher !== undefined &&
+      ownsBuffer &&
+      bytes.length >= transferLimits.hashInThreadBytesMin
+    )
       return this.#hasher.sha256(bytes);
     return { bytes, digest: sha256Of(bytes) };
   }

@@ -15,7 +15,7 @@ import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../../core/errors.ts";
 import type { Hasher } from "../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../host/files.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 import { writeAll } from "../write-all.ts";
 import { blockKeyBytes, sha256Of } from "../transfer/cid.ts";
 import { syncFolder } from "../../../host/platform/files/flush.ts";
@@ -308,7 +308,7 @@ function decodeRecordHeader(bytes: Buffer, at: number): RecordHeader | undefined
   if (!head.subarray(0, recordMagic.length).equals(recordMagic)) return undefined;
   if (head.readUInt32BE(crcOffset) !== crc32(head.subarray(0, crcOffset))) return undefined;
   const length = head.readUInt32BE(4);
-  if (length > fileLimits.blockBytesMax) return undefined;
+  if (length > transferLimits.blockBytesMax) return undefined;
   const key = new Uint8Array(head.subarray(keyOffset, keyOffset + blockKeyBytes));
   return { key, length, crc: head.readUInt32BE(8) };
 }
@@ -319,7 +319,7 @@ export async function checkOnThread(
   key: Uint8Array,
   hasher: Hasher,
 ): Promise<Uint8Array | undefined> {
-  if (hasher.crc32 === undefined || record.length < fileLimits.hashInThreadBytesMin)
+  if (hasher.crc32 === undefined || record.length < transferLimits.hashInThreadBytesMin)
     return blockInRecord(record, key);
   const head = decodeRecordHeader(record, 0);
   if (head === undefined || !equals(head.key, key)) return undefined;

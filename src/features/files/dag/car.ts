@@ -8,7 +8,7 @@ import { CID } from "multiformats/cid";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { isValidBlock, keyFromCid } from "../transfer/cid.ts";
 import { walkDag } from "./dag.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 import type { ReadBlock } from "./unixfs.ts";
 
 const carHeaderBytesMax = 64 * 1024;
@@ -54,7 +54,7 @@ async function* readSections(reader: SectionReader): AsyncGenerator<CarItem> {
   if (header === undefined) throw badCar("it is empty");
   yield { kind: "roots", roots: await rootsInHeader(header) };
   for (;;) {
-    const section = await reader.next(fileLimits.blockBytesMax + cidBytesMax);
+    const section = await reader.next(transferLimits.blockBytesMax + cidBytesMax);
     if (section === undefined) return;
     const [cid, bytes] = decodeOrThrow(() => CID.decodeFirst(section));
     keyFromCid(cid);

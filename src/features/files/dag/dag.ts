@@ -4,6 +4,7 @@ import { CoterieError, type ErrorCode } from "../../../core/errors.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { isLeaf, keyFromString, keyString, orderedLinks } from "../transfer/cid.ts";
 import { fileLimits } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 import { type ReadBlock, tooDeep } from "./unixfs.ts";
 
 export type DagBlock = { readonly cid: CID; readonly bytes: Uint8Array };
@@ -38,7 +39,8 @@ export async function* walkDag(
     if (known.has(link)) continue;
     if (isLeaf(cid) && leaves.size >= fileLimits.walkLeavesRemembered) leaves.clear();
     known.add(link);
-    if (seen.size > fileLimits.dagNodesMax) throw tooMany(fileLimits.dagNodesMax, "inner blocks");
+    if (seen.size > transferLimits.dagNodesMax)
+      throw tooMany(transferLimits.dagNodesMax, "inner blocks");
     if (isLeaf(cid) && !wantsLeaf(cid)) continue;
     const bytes = await read(cid, signal);
     yield { cid, bytes };

@@ -23,6 +23,7 @@ import type { BlockWriter } from "../blocks/block-writer.ts";
 import { isPooled, releasePooled } from "../transfer/buffer-pool.ts";
 import { blockCodecs } from "../transfer/cid.ts";
 import { fileLimits } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 
 /** `tsize`: size of all blocks in bytes, each counted once per link. */
 export type BuiltNode = { readonly cid: CID; readonly tsize: number };
@@ -302,7 +303,7 @@ export async function leavesIn(
 ): Promise<CID[]> {
   const leaves: CID[] = [];
   for await (const part of fileLayout(read, file, signal, offset, offset + length)) {
-    if ("cid" in part && leaves.push(part.cid) >= fileLimits.blockWantsQueuedMax) break;
+    if ("cid" in part && leaves.push(part.cid) >= transferLimits.blockWantsQueuedMax) break;
   }
   return leaves;
 }

@@ -18,6 +18,7 @@ import { Flushes, type SpaceBudget } from "../dag/disk-writes.ts";
 import type { FileFiller, FileToFill } from "../dag/extract.ts";
 import { fileLayout, type FileNode, type FolderEntry, type ReadBlock } from "../dag/unixfs.ts";
 import { fileLimits } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 import { type GrowingFile, LeafWriter, type Place } from "./leaf-writer.ts";
 import { adjustMode, type PartialTarget } from "./partial-target.ts";
 import type { SameFiles } from "./same-files.ts";
@@ -202,7 +203,7 @@ async function readLeaf(path: string, cid: CID, place: Place): Promise<Uint8Arra
       constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
     );
     const size = place.size ?? (await file.stat()).size;
-    if (size > fileLimits.blockBytesMax) return undefined;
+    if (size > transferLimits.blockBytesMax) return undefined;
     const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(size), 0, size, place.at);
     return bytesRead === size && isValidBlock(cid, buffer) ? buffer : undefined;
   } catch (error) {

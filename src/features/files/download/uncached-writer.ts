@@ -6,7 +6,7 @@ import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import { Semaphore } from "../../../core/semaphore.ts";
 import { errnoOf } from "../../../host/files.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "../transfer/limits.ts";
 
 /** Offsets and lengths must be multiples of the disk's block size, and must not share a page with a cached write. */
 const alignmentBytes = 64 * 1024;
@@ -20,7 +20,7 @@ export class UncachedWriter {
   /** Resolves with false if the caller has to write the buffers in the usual way. They still need a flush. */
   async write(path: string, buffers: readonly Uint8Array[], at: number): Promise<boolean> {
     const length = buffers.reduce((sum, buffer) => sum + buffer.length, 0);
-    const fits = length <= fileLimits.blockIntakeBatchBytes;
+    const fits = length <= transferLimits.blockIntakeBatchBytes;
     if (!this.#isSupported || !fits || at % alignmentBytes !== 0 || length % alignmentBytes !== 0)
       return false;
     try {
@@ -33,7 +33,7 @@ export class UncachedWriter {
   }
 
   async #write(path: string, buffers: readonly Uint8Array[], at: number): Promise<number> {
-    const size = fileLimits.blockIntakeBatchBytes;
+    const size = transferLimits.blockIntakeBatchBytes;
     // The memory must be aligned too, and V8 gives a resizable buffer pages of its own.
     this.#buffer ??= new Uint8Array(new ArrayBuffer(size, { maxByteLength: size }), 0, size);
     let length = 0;

@@ -3,7 +3,7 @@
  * garbage collection. A buffer returns to its pool when all its users have released it; if one
  * never does, the garbage collector frees it.
  */
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 
 type Loan = { readonly spare: ArrayBufferLike[]; users: number };
 
@@ -14,7 +14,7 @@ export class BufferPool {
 
   /** The buffer is not zeroed. */
   take(length: number): Uint8Array {
-    if (length < fileLimits.hashInThreadBytesMin) return allocateBuffer(length);
+    if (length < transferLimits.hashInThreadBytesMin) return allocateBuffer(length);
     const at = this.#spare.findIndex(({ byteLength }) => byteLength >= length);
     // a buffer that is too small is given up
     const [spare] = this.#spare.splice(Math.max(at, 0), 1);
@@ -47,7 +47,7 @@ export function releasePooled({ buffer }: Uint8Array): void {
   const loan = loans.get(buffer);
   if (loan === undefined) return;
   loan.users--;
-  if (loan.users === 0 && loan.spare.length < fileLimits.blockBuffersSpareMax)
+  if (loan.users === 0 && loan.spare.length < transferLimits.blockBuffersSpareMax)
     loan.spare.push(buffer);
 }
 

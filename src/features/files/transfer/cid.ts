@@ -11,7 +11,7 @@ import { create as createDigest } from "multiformats/hashes/digest";
 import { BinaryReader } from "../../../core/codec.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 
 /** Blocks as transfers need them. Callers must not change the bytes they get. */
 export interface Blocks {
@@ -97,7 +97,7 @@ export function keyFromString(name: string): Uint8Array {
 
 /** True if the hash of the bytes is that of the CID. */
 export function isValidBlock(cid: CID, bytes: Uint8Array): boolean {
-  if (cid.multihash.code !== sha256 || bytes.length > fileLimits.blockBytesMax) return false;
+  if (cid.multihash.code !== sha256 || bytes.length > transferLimits.blockBytesMax) return false;
   return equals(sha256Of(bytes), cid.multihash.digest);
 }
 
@@ -131,7 +131,7 @@ export function linkedKeys(key: Uint8Array, bytes: Uint8Array): Uint8Array[] {
 function dagPbLinks(bytes: Uint8Array): CID[] {
   try {
     // counted before decoding: a block of 2 MiB may have a hundred thousand links
-    if (countFields(bytes) <= fileLimits.blockLinksMax)
+    if (countFields(bytes) <= transferLimits.blockLinksMax)
       return decode(bytes).Links.map(({ Hash }) => Hash);
   } catch (error) {
     const { message } = toCoterieError(error);
@@ -139,7 +139,10 @@ function dagPbLinks(bytes: Uint8Array): CID[] {
       cause: error,
     });
   }
-  throw new CoterieError("BAD_BLOCK", `a block has more than ${fileLimits.blockLinksMax} links`);
+  throw new CoterieError(
+    "BAD_BLOCK",
+    `a block has more than ${transferLimits.blockLinksMax} links`,
+  );
 }
 
 /** Number of fields in a protobuf message whose fields are all length-delimited. */

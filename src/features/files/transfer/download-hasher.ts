@@ -5,7 +5,7 @@
 import { availableParallelism } from "node:os";
 import type { Clock, Hasher } from "../../../core/ports.ts";
 import { sha256Of } from "./cid.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 
 type Stopwatch = Pick<Clock, "monotonicMs">;
 
@@ -17,7 +17,7 @@ export function downloadHasher(
   clock: Stopwatch,
   cores: number = availableParallelism(),
 ): Hasher {
-  if (cores > fileLimits.hashInlineCoresMax) return thread;
+  if (cores > transferLimits.hashInlineCoresMax) return thread;
   let isFast: boolean | undefined;
   return {
     async sha256(bytes) {
@@ -34,7 +34,7 @@ function hashesFast(clock: Stopwatch): boolean {
     const beganMs = clock.monotonicMs();
     sha256Of(bytes);
     const seconds = (clock.monotonicMs() - beganMs) / 1_000;
-    if (seconds * fileLimits.hashInlineBytesPerSecondMin <= sampleBytes) return true;
+    if (seconds * transferLimits.hashInlineBytesPerSecondMin <= sampleBytes) return true;
   }
   return false;
 }

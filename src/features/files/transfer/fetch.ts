@@ -8,7 +8,7 @@ import { toCoterieError } from "../../../core/errors.ts";
 import type { Clock, PeerId } from "../../../core/ports.ts";
 import { BufferPool, releasePooled } from "./buffer-pool.ts";
 import { type Blocks, isLeaf } from "./cid.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 import { type LinkSelector, MissingBlocks } from "./missing-blocks.ts";
 import type { PeerSession } from "./peer-session.ts";
 
@@ -106,7 +106,7 @@ export class FetchSession {
   async changed(): Promise<void> {
     if (this.isDone || this.signal.aborted) return;
     await new Promise<void>((resolve) => {
-      const cancel = this.#clock.after(fileLimits.blockStealMs, resolve);
+      const cancel = this.#clock.after(transferLimits.blockStealMs, resolve);
       this.#waiting.push(() => {
         cancel();
         resolve();
@@ -205,14 +205,14 @@ export class FetchSession {
 
   /** Undefined while many wants wait for other peers: a peer that has nothing must not run ahead through the DAG. */
   #takeNew(): Want | undefined {
-    if (this.#returned.length >= fileLimits.blockWantsQueuedMax) return undefined;
+    if (this.#returned.length >= transferLimits.blockWantsQueuedMax) return undefined;
     const cid = this.#missing.take();
     return cid && { cid, unavailableFrom: new Set(), askedOf: new Set(), isSettled: false };
   }
 
   /** Requests again what a slow peer has not answered for a while: the later half of the longest queue. */
   #steal(peer: PeerId, max: number): Want[] {
-    const before = this.#clock.monotonicMs() - fileLimits.blockStealMs;
+    const before = this.#clock.monotonicMs() - transferLimits.blockStealMs;
     const overdue = [...this.#sessions.values()].map(({ pending }) =>
       pending.flatMap(({ want, askedAtMs }) =>
         askedAtMs <= before &&
@@ -259,7 +259,7 @@ class ReceivedBlocks {
     this.#waiting.push(block);
     this.#waitingBytes += block.bytes.length;
     if (!this.#isWriting) void this.#write();
-    while (this.#waitingBytes > fileLimits.blockIntakeBytesMax) {
+    while (this.#waitingBytes > transferLimits.blockIntakeBytesMax) {
       await new Promise<void>((resolve) => this.#waitingForSpace.push(resolve));
     }
   }
@@ -288,7 +288,7 @@ class ReceivedBlocks {
     let bytes = 0;
     const count = this.#waiting.findIndex((block) => {
       bytes += block.bytes.length;
-      return bytes > fileLimits.blockIntakeBatchBytes;
+      return bytes > transferLimits.blockIntakeBatchBytes;
     });
     return this.#waiting.splice(0, count === -1 ? this.#waiting.length : Math.max(1, count));
   }

@@ -20,7 +20,7 @@ import type {
 } from "../../../core/ports.ts";
 import { isPooled } from "./buffer-pool.ts";
 import { type Blocks, discardingBlocks } from "./cid.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 import { type FetchProgress, FetchSession, type Want } from "./fetch.ts";
 import { blocksProtocol } from "./frames.ts";
 import type { LinkSelector } from "./missing-blocks.ts";
@@ -147,7 +147,7 @@ class ChannelQueues {
   /** Resolves or rejects with the task, or rejects if the signal is aborted before the task begins. */
   async run(peer: PeerId, signal: AbortSignal, task: () => Promise<void>): Promise<void> {
     const queue =
-      this.#queues.get(peer) ?? new PQueue({ concurrency: fileLimits.fetchesPerPeerMax });
+      this.#queues.get(peer) ?? new PQueue({ concurrency: transferLimits.fetchesPerPeerMax });
     this.#queues.set(peer, queue);
     let running: Promise<void> | undefined;
     try {
@@ -230,7 +230,7 @@ class FetchRun {
   /** Sources stay until the end, so one more is needed if all of them lack a block. */
   get #hasEnoughSources(): boolean {
     const peers = [...this.#active.keys()];
-    return peers.length >= fileLimits.fetchSourcesMax && !this.#session.unavailableCid(peers);
+    return peers.length >= transferLimits.fetchSourcesMax && !this.#session.unavailableCid(peers);
   }
 
   /** True if the sources that have not failed may still have every block. */
@@ -242,7 +242,7 @@ class FetchRun {
   async *#sources(): AsyncGenerator<PeerId> {
     const { clock } = this.#deps;
     const { sources, moreSources } = this.#options;
-    const searchAtMs = clock.monotonicMs() + fileLimits.holdersFirstMs;
+    const searchAtMs = clock.monotonicMs() + transferLimits.holdersFirstMs;
     yield* sources;
     if (moreSources === undefined) return;
     while (!this.#isOver && this.#maySourcesSuffice && clock.monotonicMs() < searchAtMs)
@@ -277,8 +277,8 @@ class FetchRun {
     const session = this.#session;
     const { signal } = session;
     const report = this.#reports.get(peer)!;
-    let pauseMs: number = fileLimits.fetchRetryMs;
-    for (let tries = 1; tries <= fileLimits.fetchTriesMax && !signal.aborted; tries++) {
+    let pauseMs: number = transferLimits.fetchRetryMs;
+    for (let tries = 1; tries <= transferLimits.fetchTriesMax && !signal.aborted; tries++) {
       const before = report.blocks;
       try {
         await this.#channels.run(peer, signal, () => this.#connect(peer, report));
@@ -291,8 +291,8 @@ class FetchRun {
         session.notifyWaiters();
         if (permanentErrorCodes.has(code)) break;
       }
-      if (report.blocks > before) [tries, pauseMs] = [1, fileLimits.fetchRetryMs];
-      if (tries === fileLimits.fetchTriesMax) break;
+      if (report.blocks > before) [tries, pauseMs] = [1, transferLimits.fetchRetryMs];
+      if (tries === transferLimits.fetchTriesMax) break;
       await this.#deps.clock.sleep(pauseMs, signal).catch(() => undefined); // checked by the loop
       pauseMs *= 2;
     }
@@ -329,7 +329,7 @@ class FetchRun {
   async #exchange(peerSession: PeerSession<Want>, report: SourceReport): Promise<void> {
     const session = this.#session;
     const failed = new AbortController();
-    const checks = new PQueue({ concurrency: fileLimits.blockChecksMax });
+    const checks = new PQueue({ concurrency: transferLimits.blockChecksMax });
     const check = async (answer: BlockAnswer<Want>): Promise<void> => {
       try {
         await this.#onAnswer(answer, report);

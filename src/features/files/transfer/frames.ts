@@ -8,7 +8,7 @@ import { badFormat, BinaryReader, BinaryWriter } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, Clock } from "../../../core/ports.ts";
 import { BufferPool } from "./buffer-pool.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 
 export const blocksProtocol = "/coterie/blocks/1.0.0";
 
@@ -23,7 +23,7 @@ export type AnswerHeader = { readonly kind: AnswerKind; readonly size: number };
 
 const answerKinds: readonly AnswerKind[] = ["block", "absent", "damaged"];
 
-/** Length (u32), then 1 to `fileLimits.blockWantsPerFrameMax` CIDs, each with its length. */
+/** Length (u32), then 1 to `transferLimits.blockWantsPerFrameMax` CIDs, each with its length. */
 export function encodeWants(cids: readonly CID[]): Uint8Array {
   const body = new BinaryWriter();
   for (const { bytes } of cids) body.prefixed(bytes);
@@ -34,7 +34,7 @@ export function encodeWants(cids: readonly CID[]): Uint8Array {
 /** Length of the body of a frame of wants. Throws `BAD_FORMAT`. */
 export function wantsLength(header: Uint8Array): number {
   const length = new BinaryReader(header).u32();
-  const max = fileLimits.blockWantsPerFrameMax * (fileLimits.cidBytesMax + 2);
+  const max = transferLimits.blockWantsPerFrameMax * (transferLimits.cidBytesMax + 2);
   return length === 0 || length > max ? badFormat("invalid length of a frame of wants") : length;
 }
 
@@ -43,8 +43,9 @@ export function decodeWants(body: Uint8Array): CID[] {
   const reader = new BinaryReader(body);
   const cids: CID[] = [];
   while (reader.remaining > 0) {
-    if (cids.length >= fileLimits.blockWantsPerFrameMax) badFormat("too many wants in one frame");
-    cids.push(decodeCid(reader.prefixed(fileLimits.cidBytesMax)));
+    if (cids.length >= transferLimits.blockWantsPerFrameMax)
+      badFormat("too many wants in one frame");
+    cids.push(decodeCid(reader.prefixed(transferLimits.cidBytesMax)));
   }
   return cids;
 }
@@ -77,7 +78,7 @@ export function decodeAnswers(body: Uint8Array): AnswerHeader[] {
   while (reader.remaining > 0) {
     const kind = answerKinds[reader.u8()] ?? badFormat("unknown kind of answer");
     const size = reader.u32();
-    if (size > fileLimits.blockBytesMax) badFormat(`a block of ${size} bytes is too large`);
+    if (size > transferLimits.blockBytesMax) badFormat(`a block of ${size} bytes is too large`);
     if (kind !== "block" && size > 0) badFormat("size of an answer without a block");
     answers.push({ kind, size });
   }

@@ -9,7 +9,7 @@ import type { CID } from "multiformats/cid";
 import { bytesKey } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { type Blocks, isLeaf, orderedLinks } from "./cid.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 import { checkVerifiable, inlineBytes } from "./verify.ts";
 
 export type LinkSelector = (cid: CID, bytes: Uint8Array) => readonly CID[];
@@ -54,7 +54,7 @@ export class MissingBlocks {
         if (this.#taken.has(key) || this.#isHere(cid)) continue;
       } else {
         if (this.#nodes.has(key)) continue;
-        if (this.#open >= fileLimits.dagNodesAtOnceMax) {
+        if (this.#open >= transferLimits.dagNodesAtOnceMax) {
           this.#stack.push(cid);
           return undefined;
         }
@@ -92,8 +92,11 @@ export class MissingBlocks {
   }
 
   #begin(key: string): void {
-    if (this.#nodes.size >= fileLimits.dagNodesMax) {
-      throw new CoterieError("TOO_LARGE", `the DAG has more than ${fileLimits.dagNodesMax} nodes`);
+    if (this.#nodes.size >= transferLimits.dagNodesMax) {
+      throw new CoterieError(
+        "TOO_LARGE",
+        `the DAG has more than ${transferLimits.dagNodesMax} nodes`,
+      );
     }
     this.#nodes.add(key);
     this.#open++;
@@ -119,7 +122,7 @@ export class MissingBlocks {
 
   #follow(cid: CID, bytes: Uint8Array): void {
     const links = this.#links(cid, bytes);
-    if (this.#stack.length + links.length > fileLimits.dagFrontierMax) {
+    if (this.#stack.length + links.length > transferLimits.dagFrontierMax) {
       throw new CoterieError("TOO_LARGE", "the DAG has too many links at once");
     }
     this.#open--;

@@ -6,7 +6,7 @@ import type { CID } from "multiformats/cid";
 import { CoterieError } from "../../../core/errors.ts";
 import type { BulkChannel, Clock } from "../../../core/ports.ts";
 import type { BufferPool } from "./buffer-pool.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 import {
   type AnswerHeader,
   answerHeaderBytes,
@@ -28,7 +28,7 @@ const timeoutCheckMs = 1_000;
 /** Wants are sent when at least this share of the window is free. */
 const requestShareMin = 1 / 4;
 /** Assumed until the first block arrives. */
-const initialBlockBytes = fileLimits.blockWindowBytes / fileLimits.blockWindowFirst;
+const initialBlockBytes = transferLimits.blockWindowBytes / transferLimits.blockWindowFirst;
 
 export class PeerSession<W extends { readonly cid: CID }> {
   readonly channel: BulkChannel;
@@ -37,7 +37,7 @@ export class PeerSession<W extends { readonly cid: CID }> {
   readonly #pending: PendingWant<W>[] = [];
   /** Headers of the answers that follow in the current group. */
   readonly #headers: AnswerHeader[] = [];
-  #window: number = fileLimits.blockWindowFirst;
+  #window: number = transferLimits.blockWindowFirst;
   #meanBytes = initialBlockBytes;
   #cancelWatch: (() => void) | undefined;
 
@@ -55,7 +55,7 @@ export class PeerSession<W extends { readonly cid: CID }> {
 
   /** How many more wants may be sent now; 0 while it would be few, since a frame for each block is expensive. */
   get freeWindow(): number {
-    const byBytes = Math.max(2, Math.floor(fileLimits.blockWindowBytes / this.#meanBytes));
+    const byBytes = Math.max(2, Math.floor(transferLimits.blockWindowBytes / this.#meanBytes));
     const window = Math.min(this.#window, byBytes);
     const free = Math.max(0, window - this.#pending.length);
     return free >= window * requestShareMin ? free : 0;
@@ -64,8 +64,8 @@ export class PeerSession<W extends { readonly cid: CID }> {
   async sendWants(wants: readonly W[]): Promise<void> {
     const askedAtMs = this.#clock.monotonicMs();
     for (const want of wants) this.#pending.push({ want, askedAtMs });
-    for (let at = 0; at < wants.length; at += fileLimits.blockWantsPerFrameMax) {
-      const part = wants.slice(at, at + fileLimits.blockWantsPerFrameMax);
+    for (let at = 0; at < wants.length; at += transferLimits.blockWantsPerFrameMax) {
+      const part = wants.slice(at, at + transferLimits.blockWantsPerFrameMax);
       await this.channel.write(encodeWants(part.map(({ cid }) => cid)));
     }
   }
@@ -91,7 +91,7 @@ export class PeerSession<W extends { readonly cid: CID }> {
   async end(): Promise<void> {
     this.#cancelWatch?.();
     const late = new CoterieError("TIMEOUT", "the peer does not close the channel");
-    const cancel = this.#clock.after(fileLimits.blockAnswerMs, () => this.channel.abort(late));
+    const cancel = this.#clock.after(transferLimits.blockAnswerMs, () => this.channel.abort(late));
     this.channel.onClose(cancel);
     await this.channel.end();
   }
@@ -105,13 +105,13 @@ export class PeerSession<W extends { readonly cid: CID }> {
   }
 
   #grow(bytes: number): void {
-    this.#window = Math.min(this.#window + 1, fileLimits.blockWindowMax);
+    this.#window = Math.min(this.#window + 1, transferLimits.blockWindowMax);
     this.#meanBytes += (bytes + 1 - this.#meanBytes) / 8;
   }
 
   #watch(): void {
     this.#cancelWatch = this.#clock.after(timeoutCheckMs, () => {
-      if (this.#pending.length > 0 && this.#reader.waitedMs > fileLimits.blockAnswerMs) {
+      if (this.#pending.length > 0 && this.#reader.waitedMs > transferLimits.blockAnswerMs) {
         this.channel.abort(new CoterieError("TIMEOUT", "the peer does not answer"));
       } else {
         this.#watch();

@@ -1,7 +1,23 @@
+import { type TSchema, Type } from "typebox";
+import { Count } from "../../../api/schema.ts";
 import { settledWithin } from "../../../core/concurrency.ts";
 import type { Clock } from "../../../core/ports.ts";
-import { fileLimits } from "../limits.ts";
-import type { FilesProgress } from "../schemas.ts";
+import { transferLimits } from "./limits.ts";
+
+/** Progress of a long operation, in bytes. `total` is null while unknown; the last item has the result. */
+export type FilesProgress<Result> = {
+  readonly bytes: number;
+  readonly total: number | null;
+  readonly result?: Result;
+};
+
+export function progressSchema<Result extends TSchema>(result: Result) {
+  return Type.Object({
+    bytes: Count,
+    total: Type.Union([Count, Type.Null()]),
+    result: Type.Optional(result),
+  });
+}
 
 /** Updated by the operation while it runs. */
 export type ProgressCount = { bytes: number; total: number | null };
@@ -19,7 +35,7 @@ export async function* reportProgress<Result>(
   const over = new AbortController();
   const running = work(progress, AbortSignal.any([signal, over.signal]));
   try {
-    const { filesProgressMs } = fileLimits;
+    const { filesProgressMs } = transferLimits;
     while (!(await settledWithin(clock, filesProgressMs, running))) yield { ...progress };
     yield { ...progress, result: await running };
   } finally {

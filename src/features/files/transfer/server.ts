@@ -22,7 +22,7 @@ import type {
 } from "../../../core/ports.ts";
 import { TokenBuckets } from "../../../core/token-bucket.ts";
 import type { Blocks } from "./cid.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 import {
   type AnswerKind,
   ByteReader,
@@ -55,13 +55,13 @@ const noBytes = new Uint8Array(0);
 const pieceBytes = 64 * 1024;
 
 export class BlockServer implements BulkHandler {
-  readonly channelsMax = fileLimits.blockChannelsMax;
-  readonly channelsPerPeerMax = fileLimits.blockChannelsPerPeerMax;
+  readonly channelsMax = transferLimits.blockChannelsMax;
+  readonly channelsPerPeerMax = transferLimits.blockChannelsPerPeerMax;
   readonly #deps: BlockServerDeps;
   #open = 0;
   readonly #absentWants = new TokenBuckets({
-    burst: fileLimits.absentWantsBurst,
-    perSecond: fileLimits.absentWantsPerSecond,
+    burst: transferLimits.absentWantsBurst,
+    perSecond: transferLimits.absentWantsPerSecond,
   });
   readonly #recentWants: RecentWants = new QuickLRU({ maxSize: recentWantsMax });
 
@@ -103,7 +103,7 @@ class ServedChannel {
   readonly #wants: CID[] = [];
   #hasEnded = false;
   readonly #breathe: () => Promise<void>;
-  #meanBytes = fileLimits.blockGroupBytes / 4;
+  #meanBytes = transferLimits.blockGroupBytes / 4;
   #activeAtMs: number;
   #wake: (() => void)[] = [];
 
@@ -148,7 +148,7 @@ class ServedChannel {
         for (const want of wants) this.#wants.push(want);
         this.#notify();
         while (
-          this.#wants.length >= fileLimits.blockWantsQueuedMax &&
+          this.#wants.length >= transferLimits.blockWantsQueuedMax &&
           !this.#closed.signal.aborted
         ) {
           await this.#changed();
@@ -180,8 +180,8 @@ class ServedChannel {
 
   /** Reads the next answers, about `blockGroupBytes` of them; none if there are no wants. */
   async #read(): Promise<LoadedAnswer[]> {
-    const fitting = Math.floor(fileLimits.blockGroupBytes / this.#meanBytes);
-    const count = Math.min(Math.max(fitting, 1), fileLimits.blockGroupMax);
+    const fitting = Math.floor(transferLimits.blockGroupBytes / this.#meanBytes);
+    const count = Math.min(Math.max(fitting, 1), transferLimits.blockGroupMax);
     const group = await Promise.all(this.#wants.splice(0, count).map((cid) => this.#get(cid)));
     this.#notify();
     for (const { bytes } of group) this.#meanBytes += (bytes.length + 1 - this.#meanBytes) / 8;
@@ -246,13 +246,13 @@ class ServedChannel {
     const { clock } = this.#deps;
     const look = (): void => {
       const idleMs = clock.monotonicMs() - this.#activeAtMs;
-      if (idleMs > fileLimits.blockIdleMs) {
+      if (idleMs > transferLimits.blockIdleMs) {
         this.#channel.abort(new CoterieError("TIMEOUT", "the channel was idle for too long"));
       } else {
-        cancel = clock.after(fileLimits.blockIdleMs / 4, look);
+        cancel = clock.after(transferLimits.blockIdleMs / 4, look);
       }
     };
-    let cancel = clock.after(fileLimits.blockIdleMs / 4, look);
+    let cancel = clock.after(transferLimits.blockIdleMs / 4, look);
     return () => cancel();
   }
 

@@ -7,8 +7,7 @@ import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket
 import { parseRateLimit } from "../../../core/units.ts";
 import type { FeatureContext } from "../../feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "./cid.ts";
-import { fileLimits } from "../limits.ts";
-import type { ShareState } from "../shares.ts";
+import { transferLimits } from "./limits.ts";
 import { downloadHasher } from "./download-hasher.ts";
 import type { FetchProgress } from "./fetch.ts";
 import { Fetcher, FetchError, type FetchOptions, problemOf } from "./fetcher.ts";
@@ -64,7 +63,7 @@ export type TransfersDeps = Pick<
   "net" | "node" | "clock" | "machine" | "random" | "log" | "metrics"
 > & {
   readonly blocks: Blocks;
-  readonly shares: Pick<ShareState, "holders">;
+  readonly shares: { holders(root: string): readonly PeerId[] };
   /** The size in bytes of the share with this root, if there is one. */
   readonly sizeOf: (root: string) => number | undefined;
   readonly hasher: Hasher;
@@ -154,7 +153,7 @@ export function startTransfers(deps: TransfersDeps): Transfers {
 /** A tiny share is not worth the handshakes of a socket of its own. */
 function transportFor(root: CID, { sizeOf }: TransfersDeps): Pick<FetchOptions, "transport"> {
   const bytes = sizeOf(root.toString()) ?? Infinity;
-  return bytes <= fileLimits.tinyShareBytesMax ? { transport: "libp2p" } : {};
+  return bytes <= transferLimits.tinyShareBytesMax ? { transport: "libp2p" } : {};
 }
 
 /** Yields providers from the DHT, then the holders, whose records may have arrived meanwhile. */
@@ -193,12 +192,12 @@ export async function probePeer(
  * end early in a DAG that is too deep: somebody may have made it to waste traffic.
  */
 export function randomPaths(root: CID, random: Random): LinkSelector {
-  const paths = new Map<string, number>([[cidMapKey(root), fileLimits.probePaths]]);
+  const paths = new Map<string, number>([[cidMapKey(root), transferLimits.probePaths]]);
   let nodes = 0;
   return (cid, bytes) => {
     const links = orderedLinks(cid, bytes);
     const selected = new Map<string, CID>();
-    if (links.length === 0 || ++nodes > fileLimits.probeNodesMax) return [];
+    if (links.length === 0 || ++nodes > transferLimits.probeNodesMax) return [];
     for (let left = paths.get(cidMapKey(cid)) ?? 1; left > 0; left--) {
       const link = links[new BinaryReader(random.bytes(4)).u32() % links.length]!;
       const key = cidMapKey(link);

@@ -6,16 +6,16 @@ import { sha256 } from "../../../core/identity.ts";
 import type { HashResult, Hasher } from "../../../core/ports.ts";
 import { entryUrl } from "../../../host/process/entry-url.ts";
 import { WorkerThread } from "../../../host/process/worker-thread.ts";
-import { fileLimits } from "../limits.ts";
+import { transferLimits } from "./limits.ts";
 
 /** SHA-256 on a thread that starts with the first request. Buffers are transferred to it and back, not copied. */
 export class HashThread implements Hasher {
   readonly #thread = new WorkerThread({
     entry: entryUrl("hash-worker", import.meta.url),
-    heapMiBMax: fileLimits.hashHeapMiBMax,
-    youngMiBMax: fileLimits.hashYoungMiBMax,
-    requestMsMax: fileLimits.hashMsMax,
-    waitingMax: fileLimits.hashesWaitingMax,
+    heapMiBMax: transferLimits.hashHeapMiBMax,
+    youngMiBMax: transferLimits.hashYoungMiBMax,
+    requestMsMax: transferLimits.hashMsMax,
+    waitingMax: transferLimits.hashesWaitingMax,
   });
 
   /** Rejects with `OVERLOADED`, or `SHUTTING_DOWN` after `stop`. */
@@ -42,7 +42,7 @@ const identityCode = 0x00;
 export function checkVerifiable(cid: CID): void {
   const { code, digest } = cid.multihash;
   if (code === sha256Code && digest.length === 32) return;
-  if (code === identityCode && digest.length <= fileLimits.identityBytesMax) return;
+  if (code === identityCode && digest.length <= transferLimits.identityBytesMax) return;
   throw new CoterieError("UNSUPPORTED_TYPE", `${cid.toString()} has an unsupported hash`);
 }
 

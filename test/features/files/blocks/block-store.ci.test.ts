@@ -12,6 +12,7 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import type { BlockStore } from "../../../../src/features/files/blocks/block-store.ts";
 import { fileLimits } from "../../../../src/features/files/limits.ts";
+import { transferLimits } from "../../../../src/features/files/transfer/limits.ts";
 import { noSmallDisk, smallDisk } from "../../../daemon/small-disk.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
@@ -79,7 +80,7 @@ describe("blocks", () => {
     await codedError(() => blocks.putMany([leaf(1, 2 * MiB + 1)]), "BAD_BLOCK");
     await codedError(() => blocks.putMany([blockOf(0x70, Buffer.from("no node"))]), "BAD_BLOCK");
     const wide = node(
-      Array.from({ length: fileLimits.blockLinksMax + 1 }, (_, seed) => leaf(seed, 8)),
+      Array.from({ length: transferLimits.blockLinksMax + 1 }, (_, seed) => leaf(seed, 8)),
     );
     await codedError(() => blocks.putMany([wide]), "BAD_BLOCK");
   });
@@ -218,7 +219,7 @@ describe("the quota", () => {
     expect(blocks.usage().diskBytes).toBeLessThan(1 * MiB);
   });
 
-  test.each([64 * KiB, fileLimits.fileChunkBytes, fileLimits.blockBytesMax])(
+  test.each([64 * KiB, fileLimits.fileChunkBytes, transferLimits.blockBytesMax])(
     "is not spent on what lies dead beside living blocks of %i bytes",
     async (length) => {
       const { blocks } = await blocksOfTest({ packBytes: 8 * MiB });

@@ -6,7 +6,7 @@ import { CoterieError } from "../../../../src/core/errors.ts";
 import type { BulkChannel, Hasher, PeerId } from "../../../../src/core/ports.ts";
 import { type Clock } from "../../../../src/core/ports.ts";
 import { type Blocks, orderedLinks } from "../../../../src/features/files/transfer/cid.ts";
-import { fileLimits } from "../../../../src/features/files/limits.ts";
+import { transferLimits } from "../../../../src/features/files/transfer/limits.ts";
 import { FetchError } from "../../../../src/features/files/transfer/fetcher.ts";
 import {
   blocksProtocol,
@@ -52,7 +52,7 @@ test.each([undefined, "libp2p"] as const)(
 );
 
 slowTest("a further source is asked if all that are in use lack a block", async () => {
-  const { others, here, get } = await group("many", fileLimits.fetchSourcesMax + 1);
+  const { others, here, get } = await group("many", transferLimits.fetchSourcesMax + 1);
   const there = new MemoryBlocks();
   const root = there.file(3, 100);
   for (const other of others) serve(other, other === others.at(-1) ? there : new MemoryBlocks());
@@ -75,7 +75,7 @@ test("what is here is not asked for again, wherever it ends", async () => {
   expect(channels).toHaveLength(2);
   expect(first.blocks).toBe(there.blocks.size);
   // what was under way when it died, once more
-  expect(asked).toBeLessThan(there.blocks.size + fileLimits.blockWindowMax);
+  expect(asked).toBeLessThan(there.blocks.size + transferLimits.blockWindowMax);
   asked = 0;
   for (const name of [...here.blocks.keys()].slice(100, 110)) here.blocks.delete(name);
   expect((await get(root, others)).blocks).toBe(10);
@@ -219,7 +219,7 @@ test("what an idle holder could bring does not wait for one that is silent", asy
   };
   let lastMs = Number.POSITIVE_INFINITY;
   const { others, here, get } = await group("silent", 2, neverGivesUp);
-  lastMs = systemClock.monotonicMs() + fileLimits.blockAnswerMs - 1;
+  lastMs = systemClock.monotonicMs() + transferLimits.blockAnswerMs - 1;
   const there = new MemoryBlocks();
   const root = there.file(40, 3_000);
   const never = new Promise<Uint8Array>(() => undefined);
@@ -255,7 +255,7 @@ test("more than was asked, blocks over the limit and nonsense end the channel wi
     encodeGroupHeader(Array.from({ length: 2 }, () => ({ kind: "absent" as const, size: 0 }))),
   );
   serveByHand(large, () =>
-    encodeGroupHeader([{ kind: "block", size: fileLimits.blockBytesMax + 1 }]),
+    encodeGroupHeader([{ kind: "block", size: transferLimits.blockBytesMax + 1 }]),
   );
   serveByHand(odd, () => Uint8Array.of(0, 1, 9, 0, 0, 0, 0));
   const error = await codedError(() => get(root, others), "BAD_FORMAT");
@@ -307,7 +307,7 @@ slowTest("DAGs made to be walked for ever are walked once, or refused", async ()
     bomb = there.node(Array.from({ length: 10 }, () => bomb));
   expect((await get(bomb, others)).blocks).toBe(there.blocks.size);
   stored(here, there);
-  const wide = there.node(Array.from({ length: fileLimits.blockLinksMax + 1 }, () => bomb));
+  const wide = there.node(Array.from({ length: transferLimits.blockLinksMax + 1 }, () => bomb));
   await codedError(() => get(wide, others), "BAD_BLOCK");
   const notNode = there.add(Uint8Array.of(0xff, 1), 0x70);
   await codedError(() => get(notNode, others), "BAD_BLOCK");
@@ -350,7 +350,7 @@ test("a holder serves a peer a bounded number of channels, and charges each byte
   const open = (): Promise<BulkChannel> =>
     getter.bulk.open(others[0]!.self, blocksProtocol, AbortSignal.timeout(10_000));
   const channels = [];
-  for (let index = 0; index < fileLimits.blockChannelsPerPeerMax; index++)
+  for (let index = 0; index < transferLimits.blockChannelsPerPeerMax; index++)
     channels.push(await open());
   await codedError(open, "OVERLOADED");
   for (const channel of channels) channel.abort(new Error("done"));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Clock } from "../../../../src/core/ports.ts";
-import { fileLimits } from "../../../../src/features/files/limits.ts";
+import { transferLimits } from "../../../../src/features/files/transfer/limits.ts";
 import { group, impatient, serve, serveByHand, stored } from "./fixture.ts";
 import { MemoryBlocks } from "./memory-blocks.ts";
 
@@ -19,7 +19,7 @@ test.each(["delivers", "lacks the blocks", "refuses", "hangs"] as const)(
     if (behaviour === "lacks the blocks") serve(holder, new MemoryBlocks());
     if (behaviour === "hangs") {
       serveByHand(holder, () => {
-        nowMs += fileLimits.holdersFirstMs;
+        nowMs += transferLimits.holdersFirstMs;
         return new Promise(() => undefined);
       });
     }

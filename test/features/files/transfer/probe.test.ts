@@ -1,6 +1,6 @@
 import type { CID } from "multiformats/cid";
 import { expect, test } from "vitest";
-import { fileLimits } from "../../../../src/features/files/limits.ts";
+import { transferLimits } from "../../../../src/features/files/transfer/limits.ts";
 import { probePeer, randomPaths } from "../../../../src/features/files/transfer/transfer.ts";
 import { systemRandom } from "../../../../src/host/system.ts";
 import { group, serve } from "./fixture.ts";
@@ -29,7 +29,7 @@ test("a probe requests a few random blocks, which differ each time", async () =>
   for (let probes = 0; probes < 10; probes++) {
     const { copy, cids } = await probe(root);
     expect(copy).toBe("present");
-    expect(cids.length).toBeLessThanOrEqual(1 + 2 * fileLimits.probePaths);
+    expect(cids.length).toBeLessThanOrEqual(1 + 2 * transferLimits.probePaths);
     for (const cid of cids) requested.add(cid);
   }
   expect(requested.size).toBeGreaterThan(20);
@@ -51,7 +51,8 @@ test("a probe finds out that a member has only the root, or a part of the file",
 test("a probe of a very deep DAG ends early", async () => {
   const blocks = new MemoryBlocks();
   let root = blocks.file(1, 100);
-  for (let depth = 0; depth < 10 * fileLimits.probeNodesMax; depth++) root = blocks.node([root]);
+  for (let depth = 0; depth < 10 * transferLimits.probeNodesMax; depth++)
+    root = blocks.node([root]);
   const { copy, cids } = await (await holderOfTest("deep", blocks))(root);
-  expect([copy, cids.length]).toEqual(["present", fileLimits.probeNodesMax + 1]);
+  expect([copy, cids.length]).toEqual(["present", transferLimits.probeNodesMax + 1]);
 });

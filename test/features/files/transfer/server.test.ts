@@ -2,7 +2,7 @@ import type { CID } from "multiformats/cid";
 import { expect, test, vi } from "vitest";
 import type { BulkChannel, Clock } from "../../../../src/core/ports.ts";
 import { type Blocks, discardingBlocks } from "../../../../src/features/files/transfer/cid.ts";
-import { fileLimits } from "../../../../src/features/files/limits.ts";
+import { transferLimits } from "../../../../src/features/files/transfer/limits.ts";
 import { encodeWants } from "../../../../src/features/files/transfer/frames.ts";
 import { BlockServer } from "../../../../src/features/files/transfer/server.ts";
 import { createMetrics } from "../../../../src/host/observability/metrics.ts";
@@ -40,10 +40,10 @@ function serverOf(blocks: Blocks, clock: Clock = systemClock) {
 test("requests for blocks that a holder lacks are limited", async () => {
   const waits: number[] = [];
   const clock: Clock = { ...systemClock, sleep: async (ms) => void waits.push(ms) };
-  const wants = Array.from({ length: fileLimits.blockWantsPerFrameMax }, (_, index) =>
+  const wants = Array.from({ length: transferLimits.blockWantsPerFrameMax }, (_, index) =>
     cidOf(Buffer.from(`${index}`)),
   );
-  const length = (2 * fileLimits.absentWantsBurst) / fileLimits.blockWantsPerFrameMax;
+  const length = (2 * transferLimits.absentWantsBurst) / transferLimits.blockWantsPerFrameMax;
   await serverOf(new MemoryBlocks(), clock)(
     "a",
     Array.from({ length }, () => wants),

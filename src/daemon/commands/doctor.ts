@@ -1,0 +1,103 @@
+import { unlockNode } from "./passphrase.ts";
+import type { Doctor, DoctorCheck } from "../../features/health/schema.ts";
+import { runnableFix } from "../../features/sync/text.ts";
+import type { Command } from "../../cli/command.ts";
+import type { CommandContext } from "../../cli/context.ts";
+import { escapeText, plural, withoutPeerIds } from "../../cli/format.ts";
+import type { Style } from "../../cli/table.ts";
+import { exitCodes, toCoterieError } from "../../core/errors.ts";
+import { warnOfFailedJob } from "./job-problems.ts";
+
+export function doctorCommand(command: Command): void {
+  command
+    .description("Works with and without a running daemon. The exit code is 0 if no check failed.")
+    .examples("coterie doctor")
+    .run(doctor);
+}
+
+async function doctor(call: CommandContext): Promise<number> {
+  const found = await requestDoctorReport(call);
+  const { withAutostartChecks } = await import("./autostart.ts");
+  const { shellProxyChecks } = await import("../../features/health/proxy-variables.ts");
+  const checks = [...found.checks, ...shellProxyChecks(call.io.env, found)];
+  const report: Doctor = {
+    checks: (await withAutostartChecks(call, checks)).map((check) => ({
+      ...check,
+      remedy: check.remedy && runnableFix(check.remedy, (text) => call.runnable(text)),
+    })),
+  };
+  if (call.out.json) await call.out.printJson(report);
+  else await printChecks(call, report);
+  const failed = report.checks.some((check) => check.verdict === "fail");
+  return failed ? exitCodes.error : exitCodes.ok;
+}
+
+/** From the daemon; without one that answers, from the data directory. */
+async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
+  try {
+    const { withOlderDaemonCheck } = await import("../../features/health/older-daemon-problem.ts");
+    return await withOlderDaemonCheck(await call.client.request("GET /v1/doctor"), call.client);
+  } catch (thrown) {
+    const error = toCoterieError(thrown);
+    await unlockNode(call).catch(async (refusal: unknown) => {
+      // No report follows, and the service may have failed for the same reason.
+      if (!call.out.json) await warnOfFailedJob(call);
+      throw refusal;
+    });
+    const { offlineDoctor } = await import("../start-checks.ts");
+    const { checks } = await offlineDoctor(call.dataDir);
+    if (error.code === "NOT_RUNNING") return { checks };
+    const mayHang = error.code === "TIMEOUT" || error.hint === undefined;
+    const answering: DoctorCheck = {
+      name: "daemon answers",
+      verdict: "fail",
+      detail: error.message,
+      remedy: mayHang ? "stop it with: coterie down; then start it again" : (error.hint ?? null),
+    };
+    return { checks: [answering, ...checks] };
+  }
+}
+
+async function printChecks(call: CommandContext, { checks }: Doctor): Promise<void> {
+  const { out } = call;
+  if (!out.tty) {
+    await out.printTable(
+      [
+        { title: "VERDICT", plain: (check: DoctorCheck) => check.verdict },
+        { title: "CHECK", plain: (check) => check.name },
+        { title: "DETAIL", plain: (check) => check.detail },
+        { title: "REMEDY", plain: (check) => check.remedy ?? "-" },
+      ],
+      checks,
+    );
+    return out.note(summaryOf(checks)); // Scripts expect only rows on stdout.
+  }
+  const width = Math.max(0, ...checks.map((check) => escapeText(check.name).length));
+  const indent = " ".repeat(width + 8);
+  for (const { name, verdict, detail, remedy } of checks) {
+    const mark = out.paint(verdictStyles[verdict], verdict.padEnd(4));
+    const text = name === "addresses" ? withoutPeerIds(detail) : detail;
+    await out.printWrapped(`${mark}  ${escapeText(name).padEnd(width)}  ${escapeText(text)}`);
+    if (remedy !== null)
+      await out.printWrapped(`${indent}${out.paint("bold", escapeText(remedy))}`);
+  }
+  return out.printWrapped(`\n${escapeText(summaryOf(checks))}`);
+}
+
+/** Counts the checks by verdict, and names those that need attention. */
+function summaryOf(checks: readonly DoctorCheck[]): string {
+  const outcomes = { fail: "failed", warn: "with a warning", ok: "passed", skip: "skipped" };
+  const parts = Object.entries(outcomes).flatMap(([verdict, outcome]) => {
+    const names = checks.filter((check) => check.verdict === verdict).map(({ name }) => name);
+    const which = ["fail", "warn"].includes(verdict) ? ` (${[...new Set(names)].join(", ")})` : "";
+    return names.length === 0 ? [] : `${names.length} ${outcome}${which}`;
+  });
+  return `${plural(checks.length, "check")}: ${parts.join(", ")}.`;
+}
+
+const verdictStyles: Readonly<Record<DoctorCheck["verdict"], Style>> = {
+  ok: "green",
+  warn: "yellow",
+  fail: "red",
+  skip: "dim",
+};
