@@ -136,13 +136,13 @@ await build({
 
 // threads and processes, each in one file beside the code that starts it
 for (const input of [
-  "src/features/documents/worker.ts",
+  "src/features/data/documents/worker.ts",
   "src/features/files/transfer/hash-worker.ts",
-  "src/features/folders/disk/disk-worker.ts",
+  "src/features/files/folders/disk/disk-worker.ts",
   "src/host/store/checkpoint-worker.ts",
   "src/host/store/verifier-child.ts",
   "src/host/process/watchdog.ts",
-  "src/host/net/public-dht/dht-child.ts",
+  "src/net/public-dht/dht-child.ts",
   "testnet/run/scenario/check-worker.ts",
 ]) {
   await build({ ...forNode, input, output: { dir: "dist", comments: false } });
@@ -170,7 +170,7 @@ await build({
 
 // the pages of `coterie ui` and `coterie testnet ui`, for browsers
 for (const [name, source] of [
-  ["ui", "src/features/ui/page"],
+  ["ui", "src/features/status/ui/page"],
   ["testnet-ui", "testnet/commands/ui/page"],
 ] as const) {
   const folder = join(root, source);

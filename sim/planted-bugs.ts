@@ -167,7 +167,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--private`: a private namespace is sent to whoever asks. */
   "sends-to-all": {
-    file: "src/scopes/scope-sync.ts",
+    file: "src/private-namespaces/scope-sync.ts",
     from: 'policy.accessOf(peer) !== "none" && ',
     to: "",
     found: {
@@ -179,14 +179,14 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--private`: the entries of whoever may read are accepted. */
   "accepts-all": {
-    file: "src/scopes/scope-copy.ts",
+    file: "src/private-namespaces/scope-copy.ts",
     from: "mayWrite(from) ||",
     to: "true ||",
     found: { mode: ["--private"], seed: 1, seedsMax: 20, violation: /^4: .* took an entry of/ },
   },
   /** With `--sharded`: a copy is deleted whether or not it got its receipts. */
   "early-deletion": {
-    file: "src/scopes/held-scope.ts",
+    file: "src/private-namespaces/held-scope.ts",
     from: "(await Promise.all(asked)).every(Boolean)",
     to: "true",
     found: {
@@ -198,7 +198,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--sharded`: a receipt is given before the flush. */
   "unflushed-receipts": {
-    file: "src/scopes/receipts.ts",
+    file: "src/private-namespaces/flush-receipts.ts",
     from: "if (mayGive(peer)) await flushed();",
     to: "",
     found: {
@@ -210,28 +210,28 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--folders`: an edit also overwrites versions that its author never had. */
   "covers-unseen": {
-    file: "src/features/folders/model/planner.ts",
+    file: "src/features/files/folders/model/planner.ts",
     from: "vectorOf(base?.content ?? absent, live)]",
     to: "...live.map(({ vector }) => vector)]",
     found: { mode: ["--folders"], seed: 1, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: a file that has lost a conflict is replaced like an outdated one. */
   "loser-replaced": {
-    file: "src/features/folders/model/planner.ts",
+    file: "src/features/files/folders/model/planner.ts",
     from: "hasLost && mayWrite ?",
     to: "false ?",
     found: { mode: ["--folders"], seed: 9, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {
-    file: "src/features/folders/engine/build-files.ts",
+    file: "src/features/files/folders/engine/build-files.ts",
     from: "await this.#flush();",
     to: "",
     found: { mode: ["--folders"], seed: 4, seedsMax: 20, violation: /^5: .* has a part of/ },
   },
   /** With `--folders`: after a crash, what was just put on the disk is taken for an edit. */
   "intents-dropped": {
-    file: "src/features/folders/engine/applier.ts",
+    file: "src/features/files/folders/engine/applier.ts",
     from: "await this.#settle(path, intent, seen, kept);",
     to: "index.intents.set(path, undefined);",
     found: {
@@ -243,7 +243,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--folders`: a disk that was rolled back is taken for one with edits. */
   "rollback-unseen": {
-    file: "src/features/folders/engine/marker.ts",
+    file: "src/features/files/folders/engine/marker.ts",
     from: "!(Number(counter) >= meta.counter)",
     to: "false",
     found: {
@@ -255,70 +255,70 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--folders`: a hash is trusted while a mapping can still write without a page fault. */
   "times-trusted": {
-    file: "src/features/folders/engine/hidden-edits.ts",
+    file: "src/features/files/folders/engine/hidden-edits.ts",
     from: "readsAll || !stat?.isSettled",
     to: "readsAll",
     found: { mode: ["--folders"], seed: 9, seedsMax: 60, violation: lostContent },
   },
   /** With `--folders`: a write to a file that was just replaced stays in history. */
   "late-writes-lost": {
-    file: "src/features/folders/engine/late-writes.ts",
+    file: "src/features/files/folders/engine/late-writes.ts",
     from: "await this.#rescue(entry)",
     to: "true",
     found: { mode: ["--folders"], seed: 10, seedsMax: 40, violation: lostContent },
   },
   /** With `--folders`: a path takes its base back, but also leaves it on the shelf. */
   "shelf-kept": {
-    file: "src/features/folders/engine/shelf.ts",
+    file: "src/features/files/folders/engine/shelf.ts",
     from: "index.shelf.set(path, undefined);",
     to: "",
     found: { mode: ["--folders"], seed: 9, seedsMax: 40, violation: /^6: .* a shelved base$/ },
   },
   /** With `--folders`: the stat cache vouches for a file that can have changed within one tick. */
   "racy-stats-cached": {
-    file: "src/features/folders/store/stat-cache.ts",
+    file: "src/features/files/folders/store/stat-cache.ts",
     from: "!isRacy && ",
     to: "",
     found: { mode: ["--folders"], seed: 1, seedsMax: 20, violation: /^8: .* the stat cache / },
   },
   /** With `--folders`: a write counts as flushed because the clock was set back before it. */
   "write-back-trusts-clock": {
-    file: "src/features/folders/disk/write-back.ts",
+    file: "src/features/files/folders/disk/write-back.ts",
     from: "Math.min(this.#flushed.wallMs, this.#clock.wallMs() - ageMs)",
     to: "this.#flushed.wallMs",
     found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* write-back mark / },
   },
   /** With `--folders`: a gap that the search has found is not saved, so a restart forgets it. */
   "gaps-unsaved": {
-    file: "src/features/folders/store/gap-rows.ts",
+    file: "src/features/files/folders/store/gap-rows.ts",
     from: "[...found, ...marked",
     to: "[...marked",
     found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* in the gap rows$/ },
   },
   /** With `--folders`: the last deletion that a search has passed is not read again after it has changed. */
   "revived-child-missed": {
-    file: "src/features/folders/store/live-children.ts",
+    file: "src/features/files/folders/store/live-children.ts",
     from: "encodeUtf8(last)) <= 0",
     to: "encodeUtf8(last)) < 0",
     found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* the live children / },
   },
   /** With `--folders`: brief sessions put the hourly checks off for ever. */
   "checks-put-off": {
-    file: "src/features/folders/engine/postponed-checks.ts",
+    file: "src/features/files/folders/engine/postponed-checks.ts",
     from: "leftMs - folderLimits.restartCountsMs",
     to: "leftMs + folderLimits.restartCountsMs",
     found: { mode: ["--folders"], seed: 4, seedsMax: 40, violation: /^8: .* late after a stop$/ },
   },
   /** With `--folders`: a store's seal outlasts another program's write to the database. */
   "seal-ignores-writes": {
-    file: "src/host/store/seal.ts",
+    file: "src/host/store/clean-stop.ts",
     from: ", ...paths.map(fileStamp)]",
     to: "]",
     found: { mode: ["--folders"], seed: 6, seedsMax: 80, violation: /^8: the store seal covers/ },
   },
   /** With `--folders`: the pack seal outlasts another program's write to a pack. */
   "pack-seal-ignores-writes": {
-    file: "src/features/files/copies/pack-seal.ts",
+    file: "src/features/files/shares/copies/clean-stop.ts",
     from: ", fileStamp(file)]",
     to: "]",
     found: { mode: ["--folders"], seed: 7, seedsMax: 80, violation: /^8: the pack seal covers/ },
@@ -365,7 +365,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** A member without neighbours expires keys by its own clock. */
   "unconfirmed-clock": {
-    file: "src/features/kv/expiry/expiry-clock.ts",
+    file: "src/features/data/kv/expiry/expiry-clock.ts",
     from: "node.clocks.neighbours > 0",
     to: "true",
     found: { mode: ["--lifetimes"], seed: 5, seedsMax: 60, violation: /^early: / },
@@ -396,7 +396,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--folders --sync`: a member that has a file's entry counts as having its content. */
   "entries-as-contents": {
-    file: "src/features/folders/audit/folder-data.ts",
+    file: "src/features/files/folders/audit/folder-data.ts",
     from: "await audit.compareGaps();",
     to: "",
     found: {
@@ -408,28 +408,28 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--network`: a node knows only the addresses of members that it has met, as in 0.4.0. */
   "only-met-members": {
-    file: "src/host/net/overlay.ts",
+    file: "src/net/overlay.ts",
     from: "!this.routes.setPublished(peer, addresses)",
     to: "true",
     found: { mode: ["--network"], seed: 13, seedsMax: 200, violation: /^no path.* after start/ },
   },
   /** With `--network`: a node is content with a relayed path. */
   "stays-relayed": {
-    file: "src/host/net/paths/choice.ts",
+    file: "src/net/paths/choice.ts",
     from: '? "tcp" : "direct";',
     to: '? "tcp" : undefined;',
     found: { mode: ["--network"], seed: 2, seedsMax: 100, violation: /^worse path: relayed/ },
   },
   /** With `--network`: only the relays that a member advertises are asked, not common neighbours. */
   "no-guessed-relays": {
-    file: "src/host/net/paths/choice.ts",
+    file: "src/net/paths/choice.ts",
     from: "[...known, ...guessed, ...advertised]",
     to: "[...known, ...advertised]",
     found: { mode: ["--network"], seed: 3, seedsMax: 100, violation: /^(no|dead) path/ },
   },
   /** With `--network`: a silent path stays in use although a later one answers. */
   "silent-path-stays": {
-    file: "src/host/net/paths/choice.ts",
+    file: "src/net/paths/choice.ts",
     from: "if (isAnswering(path) && !isSurplus(",
     to: "if (!isAnswering(path) || !isSurplus(",
     found: { mode: ["--network"], seed: 1, seedsMax: 100, violation: /^not alive/ },
@@ -443,42 +443,42 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--removals`: a copy goes after the days of history, although it has unsent writes. */
   "removal-saves-nothing": {
-    file: "src/scopes/remover.ts",
+    file: "src/private-namespaces/remover.ts",
     from: "values.length > 0",
     to: "false",
     found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* did not keep/ },
   },
   /** With `--removals`: the days of history count from the manager's timestamp, so a holder that was away has none. */
   "removal-counts-from-manager": {
-    file: "src/scopes/remover.ts",
+    file: "src/private-namespaces/remover.ts",
     from: "markRetained(current, removal, clock.wallMs())",
     to: "markRetained(current, removal, Number(removal.position >> 16n))",
     found: { mode: ["--removals"], seed: 6, seedsMax: 40, violation: /^8: .* before the days/ },
   },
   /** With `--removals`: the holders that a manager without a copy has only pinged give up all that they have. */
   "removal-unseen-by-ping": {
-    file: "src/scopes/removal.ts",
+    file: "src/private-namespaces/removal.ts",
     from: 'ownRole === "manager" ||',
     to: '(policy.removal!.fields["digest"] === undefined) || ownRole === "manager" ||',
     found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* did not keep/ },
   },
   /** With `--removals`: a holder assumes that the other authors still have their writes. */
   "removal-saves-only-own": {
-    file: "src/scopes/removal.ts",
+    file: "src/private-namespaces/removal.ts",
     from: 'roleOf(peerIdOf(writer.subarray(0, authorBytes))) === "manager"',
     to: "peerIdOf(writer.subarray(0, authorBytes)) !== self",
     found: { mode: ["--removals"], seed: 21, seedsMax: 100, violation: /^8: .* did not keep/ },
   },
   /** With `--removals`: any member can remove a namespace. */
   "anybody-removes": {
-    file: "src/scopes/policy.ts",
+    file: "src/private-namespaces/policy.ts",
     from: "standing.find(({ author }) => this.isManager(author))",
     to: "standing[0]",
     found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^invariant: only a manager/ },
   },
   /** With `--removals`: a removal lapses when its author is demoted. */
   "removal-not-adopted": {
-    file: "src/scopes/policies.ts",
+    file: "src/private-namespaces/policies.ts",
     from: "staysRemoved ? [removal]",
     to: "staysRemoved ? []",
     found: { mode: ["--removals"], seed: 1, seedsMax: 40, violation: /^8: .* a removed namespace/ },

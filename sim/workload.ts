@@ -1,8 +1,8 @@
 /** Writes of every class and type, as the daemon's control API makes them. */
 import { encodeUtf8 } from "../src/core/codec.ts";
 import type { Value } from "../src/core/value.ts";
-import { readUpdateRow } from "../src/features/documents/updates.ts";
-import { YjsText } from "../src/features/documents/yjs-text.ts";
+import { readUpdateRow } from "../src/features/data/documents/updates.ts";
+import { YjsText } from "../src/features/data/documents/yjs-text.ts";
 import { mergeClasses, type Entry } from "../src/state/format/entry.ts";
 import type { WriteOptions } from "../src/state/writes/local-writes.ts";
 import type { State } from "../src/state/state.ts";

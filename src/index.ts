@@ -20,7 +20,7 @@ export type { FollowEvent, FollowOptions } from "./client/follow.ts";
 export type { LoggedValue, ReadLogOptions } from "./client/read-log.ts";
 export { errorCodes, exitCodes, type ErrorCode } from "./core/errors.ts";
 export { type Item, NodeClient, type SyncOptions, type Writes } from "./client/node-client.ts";
-export type { SyncProgress } from "./features/sync/schema.ts";
+export type { SyncProgress } from "./features/safety/sync/schema.ts";
 export type * from "./api/schema.ts";
 
 export const controlSocketPath = withCheckedArguments(

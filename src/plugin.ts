@@ -6,7 +6,7 @@ import { functionOptions, noOptions } from "./api/client/option-table.ts";
 import * as reply from "./api/reply.ts";
 import * as route from "./api/route.ts";
 import * as register from "./crdt/register.ts";
-import type { PluginState } from "./features/plugin-interface.ts";
+import type { PluginState } from "./features/framework/plugin-interface.ts";
 
 export { Type } from "typebox";
 export type { Command } from "./cli/command.ts";
@@ -17,9 +17,9 @@ export type {
   PluginContext as FeatureContext,
   PluginFeature as Feature,
   RunningPlugin as RunningFeature,
-} from "./features/plugin-interface.ts";
-export type { Plugin } from "./features/plugins.ts";
-export type { Problem } from "./features/problem.ts";
+} from "./features/framework/plugin-interface.ts";
+export type { Plugin } from "./features/framework/plugins.ts";
+export type { Problem } from "./features/framework/problem.ts";
 
 /** The same function, for the state that a plugin gets. */
 type ForPlugins<Read> = Read extends (state: never, ...rest: infer Rest) => infer Result

@@ -7,18 +7,18 @@ import { checkArguments, checkMethods } from "./api/client/check-options.ts";
 import { functionOptions, noOptions } from "./api/client/option-table.ts";
 import { pause } from "./api/client/pause.ts";
 import type { Client } from "./client/client.ts";
-import { type PinnedNamespace, pinNamespace } from "./features/pin-namespace.ts";
+import { type PinnedNamespace, pinNamespace } from "./features/data/pin-namespace.ts";
 import { fromBase64 } from "./core/base64.ts";
 import { CoterieError, toCoterieError } from "./core/errors.ts";
-import { EditorCopy, textOf } from "./features/documents/editor-copy.ts";
+import { EditorCopy, textOf } from "./features/data/documents/editor-copy.ts";
 
 export {
   DocProvider,
   type DocProviderEvents,
   type DocProviderOptions,
-} from "./features/doc-provider/doc-provider.ts";
-export type { DocWait } from "./features/doc-provider/doc-wait.ts";
-export { createInitialContent } from "./features/doc-provider/initial-content.ts";
+} from "./features/data/doc-provider/doc-provider.ts";
+export type { DocWait } from "./features/data/doc-provider/doc-wait.ts";
+export { createInitialContent } from "./features/data/doc-provider/initial-content.ts";
 
 export type TextBindingOptions = {
   /** From `connect`. */

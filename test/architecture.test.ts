@@ -23,11 +23,11 @@ const belowTestnet = [
   "src/cli/",
   "src/client/client.ts",
   "src/client/node-client.ts",
-  "src/features/sync/schema.ts",
-  "src/features/sync/text.ts",
+  "src/features/safety/sync/schema.ts",
+  "src/features/safety/sync/text.ts",
   "src/host/data-dir/guard.ts",
   // for a testnet's programs on loopback
-  "src/host/net/faults/shaped-connection.ts",
+  "src/net/faults/shaped-connection.ts",
   "src/host/files.ts",
   "src/host/observability/log-file.ts",
   "src/host/process/",
@@ -48,15 +48,22 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   "src/reconciliation/": [...state, "src/reconciliation/"],
   "src/gossip/": [...state, "src/gossip/"],
   "src/membership/": [...state, "src/crdt/", "src/membership/"],
-  "src/scopes/": [...state, "src/crdt/", "src/membership/", "src/reconciliation/", "src/scopes/"],
+  "src/private-namespaces/": [
+    ...state,
+    "src/crdt/",
+    "src/membership/",
+    "src/reconciliation/",
+    "src/private-namespaces/",
+  ],
   "src/durability/": [
     ...state,
     "src/membership/",
     "src/reconciliation/",
-    "src/scopes/",
+    "src/private-namespaces/",
     "src/durability/",
   ],
   "src/host/": [core, "src/host/"],
+  "src/net/": [core, "src/host/", "src/net/"],
   "src/config/": [core, "src/config/"],
   "src/api/": [core, platform, "src/api/"],
   // the data directory says where the daemon listens, and is no place for input and output files
@@ -78,7 +85,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/membership/",
     "src/host/",
     "src/config/",
-    "src/features/files/",
+    "src/features/files/shares/",
+    "src/features/files/transfer/cid.ts",
     "src/migrations/",
   ],
   "src/pages/": [core, platform, "src/api/", "src/host/process/late-files.ts", "src/pages/"],
@@ -87,96 +95,29 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ),
   "testnet/": [...belowTestnet, "testnet/"],
 };
-/** A feature may import everything below it, and itself. */
+/** What every feature may import. */
 const belowFeatures = [
   "src/client/client.ts",
   "src/migrations/",
   "src/yjs.ts",
-  ...[
-    "command-file",
-    "content-store",
-    "feature",
-    "feature-entries",
-    "json-file",
-    "member-calls",
-    "problem",
-    "first-sync",
-    "namespace-errors",
-    "namespace-resolver",
-    "pin-namespace",
-    "put-lifetime",
-    "delete-in-slices",
-    "refused-routes",
-    "reporting",
-    "retried-start",
-    "user-tree",
-  ].map((name) => `src/features/${name}.ts`),
   ...state,
   ...[
     "crdt",
     "reconciliation",
     "gossip",
     "membership",
-    "scopes",
+    "private-namespaces",
     "durability",
     "host",
+    "net",
     "config",
     "api",
     "cli",
     "pages",
   ].map((name) => `src/${name}/`),
 ];
-/** The features that a feature may import besides. */
-const featureLinks: Readonly<Record<string, readonly string[]>> = {
-  admin: ["health", "losses"],
-  backup: ["council", "losses", "sync"],
-  counters: ["erasures"],
-  documents: ["erasures"],
-  erasures: ["documents", "export", "notices"],
-  export: ["backup", "documents", "logs"],
-  files: ["notices"],
-  folders: ["files", "losses", "namespaces", "notices", "sync"],
-  health: ["folders", "keepers", "sync"],
-  keepers: ["files", "folders", "losses", "members", "namespaces", "sync"],
-  hooks: ["events", "folders", "health", "members", "notices"],
-  council: ["losses", "sync"],
-  jobs: ["council", "files", "sync"],
-  kv: ["erasures", "sync"],
-  logs: ["erasures"],
-  losses: ["sync"],
-  members: ["losses", "untrusted"],
-  namespaces: [
-    "counters",
-    "documents",
-    "erasures",
-    "export",
-    "kv",
-    "logs",
-    "losses",
-    "notices",
-    "records",
-    "sets",
-  ],
-  "public-dht": ["sync"],
-  records: ["erasures", "kv"],
-  sets: ["erasures"],
-  schedules: ["council"],
-  services: ["files"],
-  top: ["health"],
-  ui: [
-    "files",
-    "folders",
-    "health",
-    "keepers",
-    "losses",
-    "members",
-    "namespaces",
-    "services",
-    "usage",
-  ],
-  untrusted: ["sync"],
-  usage: ["files", "folders", "jobs"],
-};
+/** The directories of `src/features`, the lowest first. Each may import itself and those before it. */
+const featureGroups = ["framework", "safety", "network", "data", "files", "programs", "status"];
 /** Files directly in these folders put the parts together, and may import them all. */
 const composition = /^src\/(?:(?:client|daemon|daemon\/commands|features)\/)?[^/]+$/;
 
@@ -189,7 +130,7 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   "src/reconciliation/": [],
   "src/gossip/": [],
   "src/membership/": [],
-  "src/scopes/": [],
+  "src/private-namespaces/": [],
   "src/durability/": [],
   // browsers load these
   "src/client/node-client.ts": [],
@@ -204,9 +145,9 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   "src/api/client/option-table.ts": [],
 };
 
-/** Where clocks, timers and randomness may be touched: in the host, in programs of their own, and in the browser. */
+/** Where clocks, timers and randomness may be touched: in the host and the network, in programs of their own, and in the browser. */
 const impure =
-  /^(?:src\/host\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/ui\/page)\/|testnet\/)|^src\/features\/[\w-]+\/(?:commands\/)?(?:[\w-]*commands?|status|doctor|waiter)\.ts$|^src\/daemon\/commands\/(?:commands|lifecycle|stop-commands)\.ts$/;
+  /^(?:src\/(?:host|net)\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/status\/ui\/page)\/|testnet\/)|^src\/features\/\w+\/(?:[\w-]+\/)?(?:commands\/)?(?:[\w-]*commands?|status|doctor|waiter)\.ts$|^src\/daemon\/commands\/(?:logs|lifecycle|stop-commands)\.ts$/;
 const impurities =
   /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\bset(?:Timeout|Interval|Immediate)\b|\bperformance\b|\bMath\.random\b|\brandom(?:Bytes|UUID|Int|Fill\w*)\b|\bgetRandomValues\b|\bgenerateKey\w*|\bAbortSignal\.timeout\b|\bhrtime\b|["']node:(?:timers|perf_hooks)\b/g;
 
@@ -217,12 +158,10 @@ function rowOf<Row>(table: Readonly<Record<string, Row>>, path: string): Row | u
 
 function allowedImports(path: string): readonly string[] | undefined {
   if (composition.test(path)) return ["src/", "testnet/main.ts"];
-  const [, feature] = /^src\/features\/([^/]+)\//.exec(path) ?? [];
-  if (feature === undefined) return rowOf(mayImport, path);
-  const features = [feature, ...(featureLinks[feature] ?? [])].map(
-    (name) => `src/features/${name}/`,
-  );
-  return [...belowFeatures, ...features];
+  const group = featureGroups.findIndex((name) => path.startsWith(`src/features/${name}/`));
+  if (group < 0) return rowOf(mayImport, path);
+  const groups = featureGroups.slice(0, group + 1).map((name) => `src/features/${name}/`);
+  return [...belowFeatures, ...groups, ...(group === 0 ? ["src/node.ts"] : [])];
 }
 
 /** The text without comments; strings, templates and regular expressions are stepped over. */
@@ -305,23 +244,37 @@ test("the source tree is in order", () => {
   expect(found).toEqual([]);
 });
 
-/** Imports of another folder, also of types, from which imports lead back. The linter finds cycles of values within a folder. */
-function cyclesAcrossFolders(texts: Readonly<Record<string, string>>): string[] {
-  const graph = new Map(
+const textsOf = (pattern: string): Record<string, string> =>
+  Object.fromEntries(
+    sourcePaths(pattern).map((path) => [path, readFileSync(join(root, path), "utf8")]),
+  );
+
+/** The files that each file imports, also for their types. */
+function importGraph(texts: Readonly<Record<string, string>>): Map<string, string[]> {
+  return new Map(
     Object.entries(texts).map(([path, text]) => [
       path,
-      importsOf(withoutComments(text)).map((name) => posix.join(posix.dirname(path), name)),
+      importsOf(withoutComments(text))
+        .filter((name) => name.startsWith("."))
+        .map((name) => posix.join(posix.dirname(path), name)),
     ]),
   );
-  const reachable = (from: string): Set<string> => {
-    const found = new Set([from]);
-    for (const path of found) for (const next of graph.get(path) ?? []) found.add(next);
-    return found;
-  };
+}
+
+function reachable(graph: ReadonlyMap<string, Iterable<string>>, from: string): Set<string> {
+  const found = new Set([from]);
+  for (const path of found) for (const next of graph.get(path) ?? []) found.add(next);
+  return found;
+}
+
+/** Imports of another folder, from which imports lead back. The linter finds cycles of values within a folder. */
+function cyclesAcrossFolders(texts: Readonly<Record<string, string>>): string[] {
+  const graph = importGraph(texts);
   return [...graph].flatMap(([path, targets]) =>
     targets
       .filter(
-        (target) => posix.dirname(target) !== posix.dirname(path) && reachable(target).has(path),
+        (target) =>
+          posix.dirname(target) !== posix.dirname(path) && reachable(graph, target).has(path),
       )
       .map((target) => `${path} -> ${target}`),
   );
@@ -333,46 +286,75 @@ test("no cycle of imports crosses a folder", () => {
     "b/b.ts": 'import("../a/a.ts");',
   };
   expect(cyclesAcrossFolders(planted)).toHaveLength(2);
-  const paths = sourcePaths("{bench,sim,src,testnet}/**/*.{ts,tsx}");
-  const texts = paths.map((path) => [path, readFileSync(join(root, path), "utf8")]);
-  expect(cyclesAcrossFolders(Object.fromEntries(texts))).toEqual([]);
+  expect(cyclesAcrossFolders(textsOf("{bench,sim,src,testnet}/**/*.{ts,tsx}"))).toEqual([]);
+});
+
+/** Where an import leaves one entry of a directory for another: the two entries. */
+function partingOf(from: string, to: string): [from: string, to: string] {
+  const [a, b] = [from.split("/"), to.split("/")];
+  const depth = 1 + a.findIndex((name, at) => name !== b[at]);
+  return [a.slice(0, depth).join("/"), b.slice(0, depth).join("/")];
+}
+
+/** Directories that lead back to each other as wholes, by any of their files, and also by way of a file beside them. */
+function directoryCycles(texts: Readonly<Record<string, string>>): string[] {
+  const graph = new Map<string, Set<string>>();
+  for (const [path, targets] of importGraph(texts))
+    for (const [from, to] of targets.map((target) => partingOf(path, target)))
+      graph.set(from, (graph.get(from) ?? new Set<string>()).add(to));
+  const directories = [...graph.keys()].filter((path) => !(path in texts));
+  const reached = new Map(directories.map((path) => [path, reachable(graph, path)]));
+  return directories.flatMap((a) =>
+    directories
+      .filter((b) => a < b && reached.get(a)!.has(b) && reached.get(b)!.has(a))
+      .map((b) => `${a} <-> ${b}`),
+  );
+}
+
+test("no two directories of the features or of the testnet form a cycle", () => {
+  const planted = {
+    "f/g/a/one.ts": 'import "../b/one.ts";',
+    "f/g/b/two.ts": 'import "../loose.ts";',
+    "f/g/loose.ts": 'import type { A } from "./a/two.ts";',
+    "f/g/c/one.ts": 'import "../a/one.ts"; import "../loose.ts";',
+  };
+  expect(directoryCycles(planted)).toEqual(["f/g/a <-> f/g/b"]);
+  for (const top of ["src/features", "testnet"])
+    expect(directoryCycles(textsOf(`${top}/**/*.{ts,tsx}`))).toEqual([]);
 });
 
 /** Features that talk to other members, and why `coterie sync` has nothing to wait for. */
 const replicatesNothing: Readonly<Record<string, string>> = {
   council: "a change is on a majority's disks before it is acknowledged",
+  "doc-provider": "presence is not stored",
   events: "messages are not stored",
   health: "it only asks for verdicts",
   jobs: "inputs and results are the submitter's files",
   services: "tunnels store nothing",
   trace: "it only asks about batches",
+  transfer: "it moves the blocks of other features",
   untrusted: "what it hands over is the public state",
 };
 
 /** Features with a protocol of their own and neither `dataSets` nor `extendData`. The others write through a state, which answers for them. */
 function featuresWithoutAnswer(texts: Readonly<Record<string, string>>): string[] {
-  const byFeature = Map.groupBy(Object.keys(texts), (path) => path.split("/")[2]!);
-  return [...byFeature].flatMap(([name, paths]) => {
+  const byFeature = Map.groupBy(Object.keys(texts), (path) => path.split("/", 4).join("/"));
+  return [...byFeature].flatMap(([folder, paths]) => {
     const code = paths.map((path) => withoutComments(texts[path]!)).join("\n");
     const hasProtocol =
       /\bbulk\.(?:on|open)\(|\bnode\.(?:subscribe|publish)\(|\bmemberCalls\(/.test(code);
     const answers = /\b(?:dataSets|extendData)\b/.test(
-      withoutComments(texts[`src/features/${name}/index.ts`] ?? ""),
+      withoutComments(texts[`${folder}/index.ts`] ?? ""),
     );
-    return hasProtocol && !answers ? name : [];
+    return hasProtocol && !answers ? posix.basename(folder) : [];
   });
 }
 
 test("each feature that replicates data says who has it", () => {
-  const planted = { "src/features/a/index.ts": "net.bulk.on(purpose, server); // dataSets" };
+  const planted = { "src/features/data/a/index.ts": "net.bulk.on(purpose, server); // dataSets" };
   expect(featuresWithoutAnswer(planted)).toEqual(["a"]);
-  const texts = sourcePaths("src/features/*/**/*.ts").map((path) => [
-    path,
-    readFileSync(join(root, path), "utf8"),
-  ]);
-  expect(featuresWithoutAnswer(Object.fromEntries(texts)).toSorted()).toEqual(
-    Object.keys(replicatesNothing),
-  );
+  const texts = textsOf("src/features/*/*/**/*.ts");
+  expect(featuresWithoutAnswer(texts).toSorted()).toEqual(Object.keys(replicatesNothing));
 });
 
 describe("a fault is found:", () => {
@@ -382,24 +364,24 @@ describe("a fault is found:", () => {
     ["src/state/a.ts", 'import type { B } from "../gossip/b.ts";', "imports src/gossip/b.ts"],
     ["src/reconciliation/a.ts", 'import { hash } from "node:crypto";', "imports node:crypto"],
     [
-      "src/features/files/a.ts",
-      'export * from "../services/b.ts";',
-      "imports src/features/services/b.ts",
+      "src/features/files/shares/a.ts",
+      'export * from "../../programs/services/b.ts";',
+      "imports src/features/programs/services/b.ts",
     ],
     ["src/host/a.ts", 'if (process.platform === "linux");', "reads process.platform"],
-    ["src/host/net/a.ts", 'import "../../gossip/b.ts";', "imports src/gossip/b.ts"],
+    ["src/net/a.ts", 'import "../gossip/b.ts";', "imports src/gossip/b.ts"],
     ["src/host/a.ts", "import { b } from '../api/schema.ts';", "imports src/api/schema.ts"],
     ["src/api/a.ts", 'const b = await import("../host/b.ts");', "imports src/host/b.ts"],
     ["src/api/routes/a.ts", 'import {\n  node,\n} from "../../node.ts";', "imports src/node.ts"],
     [
       "src/cli/a.ts",
-      'import { serve } from "../features/kv/index.ts";',
-      "imports src/features/kv/index.ts",
+      'import { serve } from "../features/data/kv/index.ts";',
+      "imports src/features/data/kv/index.ts",
     ],
     [
       "src/gossip/receiver.ts",
-      'import { book } from "../host/net/address-file.ts";',
-      "imports src/host/net/address-file.ts",
+      'import { book } from "../net/address-file.ts";',
+      "imports src/net/address-file.ts",
     ],
     [
       "testnet/a.ts",

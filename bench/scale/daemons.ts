@@ -2,7 +2,7 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { readFileSync } from "node:fs";
 import { availableParallelism, loadavg } from "node:os";
-import type { Status } from "../../src/features/health/schema.ts";
+import type { Status } from "../../src/features/status/health/schema.ts";
 import { readRecord } from "../../testnet/lab/record/testnet.ts";
 import { connect, type LiveNode } from "../../testnet/lab/processes/nodes.ts";
 import { MembershipObservers } from "./membership-observers.ts";

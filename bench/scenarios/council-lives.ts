@@ -1,5 +1,5 @@
 /** Checks whole lives of councils in virtual time: `npm run bench -- council-lives [--lives 1000] [--first 1]`. The exit code is 1 if one is wrong. */
-import { runLife } from "../../test/features/council/lives.ts";
+import { runLife } from "../../test/features/data/council/lives.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 
 const { values } = parseFlags({

@@ -3,9 +3,9 @@
  * `npm run bench -- council [--histories 1000] [--operations 200] [--voters 5] [--first 1]`. The exit code is 1 if a history is wrong, or if
  * a bug is not found.
  */
-import { runHistory } from "../../test/features/council/histories.ts";
-import { runLeaseHistory } from "../../test/features/council/leases/lease-histories.ts";
-import { type PlantedBug, plantedBugs } from "../../test/features/council/machines.ts";
+import { runHistory } from "../../test/features/data/council/histories.ts";
+import { runLeaseHistory } from "../../test/features/data/council/leases/lease-histories.ts";
+import { type PlantedBug, plantedBugs } from "../../test/features/data/council/machines.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 
 const { values } = parseFlags({

@@ -4,7 +4,7 @@
  * acknowledged was lost.
  */
 import { type CrashRound, type CrashReport, crashRounds } from "../../test/daemon/crash-rounds.ts";
-import { crashRounds as blockStoreCrashRounds } from "../../test/features/files/blocks/crash-rounds.ts";
+import { crashRounds as blockStoreCrashRounds } from "../../test/features/files/shares/blocks/crash-rounds.ts";
 import { withTemporaryFolder } from "../measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

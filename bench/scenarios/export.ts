@@ -8,7 +8,7 @@ import { createWriteStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { endLine, headerLine, type Item, itemLine } from "../../src/features/export/format.ts";
+import { endLine, headerLine, type Item, itemLine } from "../../src/features/data/export/format.ts";
 import { coterieJson } from "../../test/support/coterie-command.ts";
 import { launchDaemon, program } from "../../test/support/daemon-process.ts";
 import { type Measurement, report, requireThat, withTemporaryFolder } from "../measurement.ts";

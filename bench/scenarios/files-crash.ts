@@ -6,8 +6,8 @@
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { resultOf } from "../../test/daemon/shared-files.ts";
-import { bytesOf, KiB } from "../../test/features/files/fixture.ts";
+import { resultOf } from "../../test/features/files/shares/shared-files.ts";
+import { bytesOf, KiB } from "../../test/features/files/shares/fixture.ts";
 import { connected, joining } from "../../test/support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon } from "../../test/support/daemon-process.ts";
 import { seededRandom } from "../../test/support/seeded-random.ts";

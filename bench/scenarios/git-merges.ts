@@ -7,7 +7,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { mergeTexts } from "../../src/crdt/merge-text.ts";
-import { mergeLines } from "../../src/features/folders/model/merge-lines.ts";
+import { mergeLines } from "../../src/features/files/folders/model/merge-lines.ts";
 import { type Measurement, report, rounded, withTemporaryFolder } from "../measurement.ts";
 
 type Versions = { readonly name: string; readonly texts: readonly [string, string, string] };

@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { parseFlags } from "../../scripts/flags.ts";
 import { median } from "../../src/core/percentile.ts";
-import { endLine, headerLine, type Item, itemLine } from "../../src/features/export/format.ts";
+import { endLine, headerLine, type Item, itemLine } from "../../src/features/data/export/format.ts";
 import { buildRelease, lastRelease } from "../../test/releases/build.ts";
 import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
 import { requireThat } from "../measurement.ts";

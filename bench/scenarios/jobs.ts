@@ -4,7 +4,7 @@
  * another result than its own.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { JobView } from "../../src/features/jobs/submitter/routes.ts";
+import type { JobView } from "../../src/features/programs/jobs/submitter/routes.ts";
 import { Prng } from "../../sim/engine/prng.ts";
 import { formatNodeSet } from "../../testnet/lab/record/node-set.ts";
 import type { TemporaryTestnet } from "../../testnet/run/steps/temporary-testnet.ts";

@@ -3,7 +3,7 @@
  * and have wrong clocks: `npm run bench -- schedules [SEEDS]`. The exit code is 1 if a council lets a tick run twice.
  */
 import { parseFlags, refuse } from "../../scripts/flags.ts";
-import { runMachines } from "../../test/features/schedules/machines-of-test.ts";
+import { runMachines } from "../../test/features/programs/schedules/machines-of-test.ts";
 
 const help = "usage: npm run bench -- schedules [SEEDS]";
 const seeds = Number(parseFlags({ help, allowPositionals: true }).positionals[0] ?? 100);

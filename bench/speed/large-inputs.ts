@@ -2,7 +2,7 @@
 import { LineSplitter } from "../../src/core/line-splitter.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { sliceProperties } from "../../src/core/value.ts";
-import { YjsText } from "../../src/features/documents/yjs-text.ts";
+import { YjsText } from "../../src/features/data/documents/yjs-text.ts";
 import { evaluate } from "../../src/trust/standing.ts";
 import { ranks, signRemoval } from "../../src/trust/statement.ts";
 import { mergeTexts } from "../../src/crdt/merge-text.ts";

@@ -9,7 +9,7 @@ import { identityFromSeed, sha256 } from "../../src/core/identity.ts";
 import type { NetworkKeys } from "../../src/core/ports.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
-import { type RunningNet, startNet } from "../../src/host/net/network.ts";
+import { type RunningNet, startNet } from "../../src/net/network.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import type { Entry } from "../../src/state/format/entry.ts";

@@ -13,7 +13,7 @@ export type Checkout = {
 
 export const probePath = "scripts/mutate/probe.ts";
 /** Pages run only in a browser, where no mutant can be activated. */
-const instrumented = /^src\/(?!pages\/shared\/|features\/ui\/page\/).*(?<!\.d)\.ts$/;
+const instrumented = /^src\/(?!pages\/shared\/|features\/status\/ui\/page\/).*(?<!\.d)\.ts$/;
 
 export function git(root: string, ...words: string[]): string {
   return execFileSync("git", words, { cwd: root, encoding: "utf8", maxBuffer: 2 ** 28 });

@@ -1,4 +1,4 @@
-import { problemRegistry } from "../../src/features/problem-registry.ts";
+import { problemRegistry } from "../../src/features/framework/problem-registry.ts";
 import { code, table } from "./markdown.ts";
 
 export function problemsPage(): string {

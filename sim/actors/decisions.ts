@@ -5,7 +5,7 @@ import {
   readmitMember,
   removeMember,
   tagMember,
-} from "../../src/features/members/ranks.ts";
+} from "../../src/features/network/members/ranks.ts";
 import { outsiders } from "../checks/agreement.ts";
 import type { Model } from "../checks/model.ts";
 import type { Decision } from "../plan.ts";

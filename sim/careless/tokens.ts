@@ -1,5 +1,5 @@
 /** Each value that a user stores is a token that occurs nowhere else, so that a look at an export tells which of them are there. */
-import { itemTypes, type ItemType } from "../../src/features/export/selection.ts";
+import { itemTypes, type ItemType } from "../../src/features/data/export/selection.ts";
 
 /** Nobody erases anything in a key that is `addOnly`. */
 export type Key = { readonly type: ItemType; readonly name: string; readonly addOnly: boolean };

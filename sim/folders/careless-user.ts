@@ -2,7 +2,7 @@
  * Users delete directories that exceed the history's budget, join with old archives, and come back days or weeks later. The oracle knows
  * nothing of the engine: what a user has stored can be had again, unless a user who had seen it has erased it and 30 days have passed.
  */
-import { folderLimits } from "../../src/features/folders/limits.ts";
+import { folderLimits } from "../../src/features/files/folders/limits.ts";
 import type { Prng } from "../engine/prng.ts";
 import { Findings } from "./findings.ts";
 import { chunkBytes, type Machine } from "./machine.ts";

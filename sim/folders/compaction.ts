@@ -3,7 +3,7 @@
  * deletions. It then comes back in one of the ways that a holder can.
  */
 import { createYielder } from "../../src/core/concurrency.ts";
-import { compactDeletions } from "../../src/features/folders/compact.ts";
+import { compactDeletions } from "../../src/features/files/folders/compact.ts";
 import { readHorizon } from "../../src/state/storage/deletions.ts";
 import type { Prng } from "../engine/prng.ts";
 import { gracePeriodMs, type Machine } from "./machine.ts";

@@ -1,8 +1,8 @@
 /** Finds the files from which a version that a machine waits for could be fetched. */
-import { bytesId } from "../../src/features/folders/model/content.ts";
-import { parentOf } from "../../src/features/folders/model/paths.ts";
-import { winnerOf } from "../../src/features/folders/model/planner.ts";
-import { liveOf } from "../../src/features/folders/store/versions.ts";
+import { bytesId } from "../../src/features/files/folders/model/content.ts";
+import { parentOf } from "../../src/features/files/folders/model/paths.ts";
+import { winnerOf } from "../../src/features/files/folders/model/planner.ts";
+import { liveOf } from "../../src/features/files/folders/store/versions.ts";
 import type { Machine } from "./machine.ts";
 import { idOf } from "./removals.ts";
 import { type Tree, treeOf } from "./user.ts";

@@ -1,8 +1,12 @@
 /** A simulated file system as the engine of one process reaches it. */
-import type { FileSystem } from "../../src/features/folders/disk/file-system.ts";
-import { callDisk, type Disk, remoteDisk } from "../../src/features/folders/disk/folder-disk.ts";
-import type { Watcher, WatchListener } from "../../src/features/folders/disk/watcher.ts";
-import { parentOf } from "../../src/features/folders/model/paths.ts";
+import type { FileSystem } from "../../src/features/files/folders/disk/file-system.ts";
+import {
+  callDisk,
+  type Disk,
+  remoteDisk,
+} from "../../src/features/files/folders/disk/folder-disk.ts";
+import type { Watcher, WatchListener } from "../../src/features/files/folders/disk/watcher.ts";
+import { parentOf } from "../../src/features/files/folders/model/paths.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
 import type { SimFiles } from "./sim-files.ts";

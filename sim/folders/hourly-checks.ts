@@ -3,9 +3,9 @@
  * the sweep, and an expired file in history for the pruning. Each must be found within an hour of uptime, of which a restart takes a
  * minute; within five minutes of a start; and at once after a crash.
  */
-import { historyDirectory } from "../../src/features/folders/disk/folder-disk.ts";
-import { folderLimits } from "../../src/features/folders/limits.ts";
-import { bytesId } from "../../src/features/folders/model/content.ts";
+import { historyDirectory } from "../../src/features/files/folders/disk/folder-disk.ts";
+import { folderLimits } from "../../src/features/files/folders/limits.ts";
+import { bytesId } from "../../src/features/files/folders/model/content.ts";
 import type { Time } from "../engine/virtual-clock.ts";
 import type { Findings } from "./findings.ts";
 import type { Machine } from "./machine.ts";

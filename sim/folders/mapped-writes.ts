@@ -1,5 +1,5 @@
 /** Programs that map a file, and write its first page again and again, even after it is replaced. */
-import { ignoreFile } from "../../src/features/folders/model/paths.ts";
+import { ignoreFile } from "../../src/features/files/folders/model/paths.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { Ledger } from "./ledger.ts";
 import type { Machine } from "./machine.ts";

@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { encode } from "@ipld/dag-pb";
 import type { CID } from "multiformats/cid";
-import { BlockStore } from "../../src/features/files/blocks/block-store.ts";
+import { BlockStore } from "../../src/features/files/shares/blocks/block-store.ts";
 import { blockCodecs, cidFromKey, sha256Of } from "../../src/features/files/transfer/cid.ts";
-import { CopyRepair } from "../../src/features/files/copies/copy-repair.ts";
-import { takePackSeal, writePackSeal } from "../../src/features/files/copies/pack-seal.ts";
-import { isWholeOnDisk } from "../../src/features/files/dag/whole-on-disk.ts";
-import { fileLimits } from "../../src/features/files/limits.ts";
+import { CopyRepair } from "../../src/features/files/shares/copies/copy-repair.ts";
+import { takePackSeal, writePackSeal } from "../../src/features/files/shares/copies/clean-stop.ts";
+import { isWholeOnDisk } from "../../src/features/files/shares/dag/whole-on-disk.ts";
+import { fileLimits } from "../../src/features/files/shares/limits.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import { ProcessClock, VirtualTime } from "../engine/virtual-clock.ts";
@@ -61,7 +61,7 @@ class PackSealStory extends SealStory {
     }
   }
 
-  /** Starts and stops as src/features/files/index.ts does. */
+  /** Starts and stops as src/features/files/shares/index.ts does. */
   async #session(): Promise<void> {
     const folder = this.directory;
     const clock = new ProcessClock(this.#time, () => this.wallMs);

@@ -1,7 +1,7 @@
 /** What must hold for one machine's index after every pass of its engine, whatever faults occur. */
 import { isDeepStrictEqual } from "node:util";
-import { isOpen, type Phase, workingPhase } from "../../src/features/folders/model/phase.ts";
-import type { FolderIndex } from "../../src/features/folders/store/folder-index.ts";
+import { isOpen, type Phase, workingPhase } from "../../src/features/files/folders/model/phase.ts";
+import type { FolderIndex } from "../../src/features/files/folders/store/folder-index.ts";
 
 /** Yields each invariant that is broken. */
 export function* checkPass(phase: Phase, index: FolderIndex): Generator<string> {

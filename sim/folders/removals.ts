@@ -1,17 +1,17 @@
 /** The synchronized versions that users have replaced or deleted. None may be back at the end (invariant 3), unless it is exempt. */
-import type { EngineDeps } from "../../src/features/folders/engine/parts.ts";
+import type { EngineDeps } from "../../src/features/files/folders/engine/parts.ts";
 import {
   absent,
   buildHashLists,
   bytesId,
   hashOf,
-} from "../../src/features/folders/model/content.ts";
-import { ignoreFile, parentOf } from "../../src/features/folders/model/paths.ts";
-import { contendersOf } from "../../src/features/folders/model/planner.ts";
-import { covers, type Vector } from "../../src/features/folders/model/vector.ts";
-import type { NewBase } from "../../src/features/folders/store/folder-index.ts";
-import { decodeLines } from "../../src/features/folders/store/journal-lines.ts";
-import { liveVersions } from "../../src/features/folders/store/versions.ts";
+} from "../../src/features/files/folders/model/content.ts";
+import { ignoreFile, parentOf } from "../../src/features/files/folders/model/paths.ts";
+import { contendersOf } from "../../src/features/files/folders/model/planner.ts";
+import { covers, type Vector } from "../../src/features/files/folders/model/vector.ts";
+import type { NewBase } from "../../src/features/files/folders/store/folder-index.ts";
+import { decodeLines } from "../../src/features/files/folders/store/journal-lines.ts";
+import { liveVersions } from "../../src/features/files/folders/store/versions.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
 import { type Tree, treeOf } from "./user.ts";
 

@@ -4,9 +4,9 @@
  *
  * It has a world of its own, because the ledger of simulation.ts tells files apart by their content.
  */
-import { childOf, parentOf } from "../../src/features/folders/model/paths.ts";
-import { restore } from "../../src/features/folders/restore.ts";
-import type { RestoreRequest } from "../../src/features/folders/schema.ts";
+import { childOf, parentOf } from "../../src/features/files/folders/model/paths.ts";
+import { restore } from "../../src/features/files/folders/restore.ts";
+import type { RestoreRequest } from "../../src/features/files/folders/schema.ts";
 import type { Prng } from "../engine/prng.ts";
 import { chunkBytes, type Machine } from "./machine.ts";
 import { makeDirectories, move, remove, save, treeOf } from "./user.ts";

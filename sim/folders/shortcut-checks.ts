@@ -5,17 +5,17 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { toHex } from "../../src/core/hex.ts";
-import type { FileStat } from "../../src/features/folders/disk/file-system.ts";
-import { type KnownStats, StatReader } from "../../src/features/folders/disk/stat-list.ts";
-import { bytesId, stateId } from "../../src/features/folders/model/content.ts";
-import type { IgnoreRules } from "../../src/features/folders/model/ignore-rules.ts";
-import { childOf, nameOf, parentOf } from "../../src/features/folders/model/paths.ts";
-import { contendersOf, type Version } from "../../src/features/folders/model/planner.ts";
-import type { Base } from "../../src/features/folders/store/folder-index.ts";
-import { folderTables, JsonTable } from "../../src/features/folders/store/json-table.ts";
-import { LiveChildren } from "../../src/features/folders/store/live-children.ts";
-import { liveVersions, revisionsOf } from "../../src/features/folders/store/versions.ts";
-import { scopeNamespace } from "../../src/scopes/genesis.ts";
+import type { FileStat } from "../../src/features/files/folders/disk/file-system.ts";
+import { type KnownStats, StatReader } from "../../src/features/files/folders/disk/stat-list.ts";
+import { bytesId, stateId } from "../../src/features/files/folders/model/content.ts";
+import type { IgnoreRules } from "../../src/features/files/folders/model/ignore-rules.ts";
+import { childOf, nameOf, parentOf } from "../../src/features/files/folders/model/paths.ts";
+import { contendersOf, type Version } from "../../src/features/files/folders/model/planner.ts";
+import type { Base } from "../../src/features/files/folders/store/folder-index.ts";
+import { folderTables, JsonTable } from "../../src/features/files/folders/store/json-table.ts";
+import { LiveChildren } from "../../src/features/files/folders/store/live-children.ts";
+import { liveVersions, revisionsOf } from "../../src/features/files/folders/store/versions.ts";
+import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import { mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { liveKeys } from "../../src/state/storage/list-keys.ts";

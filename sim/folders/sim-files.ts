@@ -7,8 +7,8 @@ import {
   type FileSystem,
   type Inode,
   isSameStat,
-} from "../../src/features/folders/disk/file-system.ts";
-import { childOf, nameOf, parentOf } from "../../src/features/folders/model/paths.ts";
+} from "../../src/features/files/folders/disk/file-system.ts";
+import { childOf, nameOf, parentOf } from "../../src/features/files/folders/model/paths.ts";
 import { unlessFailing } from "../../src/host/files.ts";
 import type { Prng } from "../engine/prng.ts";
 

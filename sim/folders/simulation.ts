@@ -3,9 +3,9 @@
  * file system by the engine may be preceded by a crash, an error, or a user's write to that very path.
  */
 import { onViolation } from "../../src/core/invariant.ts";
-import { UnknownDirectory } from "../../src/features/folders/engine/marker.ts";
-import { ignoreFile, isReserved, parentOf } from "../../src/features/folders/model/paths.ts";
-import { stignoreFile } from "../../src/features/folders/model/stignore.ts";
+import { UnknownDirectory } from "../../src/features/files/folders/engine/marker.ts";
+import { ignoreFile, isReserved, parentOf } from "../../src/features/files/folders/model/paths.ts";
+import { stignoreFile } from "../../src/features/files/folders/model/stignore.ts";
 import { Prng } from "../engine/prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { Trace } from "../engine/trace.ts";

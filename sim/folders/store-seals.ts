@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { Database, databaseFile } from "../../src/host/store/database.ts";
-import { sealedBytesMin, writeSeal } from "../../src/host/store/seal.ts";
+import { sealedBytesMin, writeSeal } from "../../src/host/store/clean-stop.ts";
 import { type CheckedStore, checkStore, scanStore } from "../../src/host/store/store-folder.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import type { StoryResult } from "./restores.ts";

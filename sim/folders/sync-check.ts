@@ -2,7 +2,7 @@
  * Runs `sync` on machines, and judges each success by the disks alone: every token that the machine had at the call, and that no user has
  * overwritten or deleted, must be in another machine's directory even after the worst power cut.
  */
-import { ownDirectory } from "../../src/features/folders/model/paths.ts";
+import { ownDirectory } from "../../src/features/files/folders/model/paths.ts";
 import { type Ledger, tokensOf } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 import { treeOf } from "./user.ts";

@@ -1,6 +1,6 @@
 /** What people and their programs do in a folder. It is on the disk at once. */
-import { tempDirectory } from "../../src/features/folders/disk/folder-disk.ts";
-import { childOf, ownDirectory, parentOf } from "../../src/features/folders/model/paths.ts";
+import { tempDirectory } from "../../src/features/files/folders/disk/folder-disk.ts";
+import { childOf, ownDirectory, parentOf } from "../../src/features/files/folders/model/paths.ts";
 import type { Drive } from "./drive.ts";
 import type { SimInode } from "./sim-files.ts";
 

@@ -3,9 +3,9 @@
  * checks, deep trees that come and go, clean stops, searches for gaps that are far apart, and clocks that go back after a flush. Only the
  * shortcuts are judged, by shortcut-checks.ts and hourly-checks.ts.
  */
-import { Gaps } from "../../src/features/folders/audit/gaps.ts";
-import { folderLimits } from "../../src/features/folders/limits.ts";
-import { ignoreFile } from "../../src/features/folders/model/paths.ts";
+import { Gaps } from "../../src/features/files/folders/audit/gaps.ts";
+import { folderLimits } from "../../src/features/files/folders/limits.ts";
+import { ignoreFile } from "../../src/features/files/folders/model/paths.ts";
 import type { Prng } from "../engine/prng.ts";
 import { Findings } from "./findings.ts";
 import { baitFiles, HourlyChecks } from "./hourly-checks.ts";

@@ -1,7 +1,7 @@
 /** Random things that users do, on few paths, so that they collide. */
 import { errnoOf } from "../../src/host/files.ts";
-import { twinReason } from "../../src/features/folders/engine/scanner.ts";
-import { ignoreFile } from "../../src/features/folders/model/paths.ts";
+import { twinReason } from "../../src/features/files/folders/engine/scanner.ts";
+import { ignoreFile } from "../../src/features/files/folders/model/paths.ts";
 import type { Prng } from "../engine/prng.ts";
 import { type Ledger, textLines } from "./ledger.ts";
 import { chunkBytes, type Machine } from "./machine.ts";

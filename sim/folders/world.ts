@@ -1,8 +1,8 @@
 /** Machines that share a folder. Batches reach every machine on the same side late and in any order. */
 import { hash } from "node:crypto";
-import { readLocalBlocks } from "../../src/features/folders/engine/local-blocks.ts";
-import type { BlockSource } from "../../src/features/folders/engine/parts.ts";
-import type { ScopeDeletions } from "../../src/scopes/scope-deletions.ts";
+import { readLocalBlocks } from "../../src/features/files/folders/engine/local-blocks.ts";
+import type { BlockSource } from "../../src/features/files/folders/engine/parts.ts";
+import type { ScopeDeletions } from "../../src/private-namespaces/scope-deletions.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import type { State } from "../../src/state/state.ts";
@@ -10,7 +10,7 @@ import { Prng } from "../engine/prng.ts";
 import { SimCalls } from "../transport/sim-calls.ts";
 import { VirtualTime } from "../engine/virtual-clock.ts";
 import { Machine, type MachineOptions, type Running, type Surroundings } from "./machine.ts";
-import { hashOf } from "../../src/features/folders/model/content.ts";
+import { hashOf } from "../../src/features/files/folders/model/content.ts";
 
 /** Later than any timestamp, so that none is quarantined. */
 const farFutureMs = 2 ** 46;

@@ -2,7 +2,7 @@
 import { raceSignal, withDeadline } from "../../src/core/concurrency.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { MemberCalls, PeerId } from "../../src/core/ports.ts";
-import type { KeeperCalls } from "../../src/features/keepers/protocol.ts";
+import type { KeeperCalls } from "../../src/features/files/keepers/protocol.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
 
 export type CallWorld = {

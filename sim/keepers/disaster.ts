@@ -3,10 +3,10 @@
  * root key. Each file must return or be named, nothing intact may be deleted, and `keeper rm` must warn of what only the keeper has.
  */
 import { toCoterieError } from "../../src/core/errors.ts";
-import { recoverFromKeepers, removeKeeper } from "../../src/features/keepers/manage.ts";
-import type { KeeperRecovery } from "../../src/features/keepers/schema.ts";
-import { spareOf } from "../../src/features/keepers/server/spares.ts";
-import { rulePrefix } from "../../src/scopes/policy.ts";
+import { recoverFromKeepers, removeKeeper } from "../../src/features/files/keepers/manage.ts";
+import type { KeeperRecovery } from "../../src/features/files/keepers/schema.ts";
+import { spareOf } from "../../src/features/files/keepers/server/spares.ts";
+import { rulePrefix } from "../../src/private-namespaces/policy.ts";
 import { rootKey } from "../../test/trust/fixture.ts";
 import { treeOf } from "../folders/user.ts";
 import { ampleBytes, Group, signal, turnMs } from "./group.ts";

@@ -4,8 +4,12 @@ import { BinaryReader, BinaryWriter } from "../../src/core/codec.ts";
 import { identityFromSeed } from "../../src/core/identity.ts";
 import { authorBytes } from "../../src/core/ids.ts";
 import type { Random } from "../../src/core/ports.ts";
-import { blockKeyBytes, openBlock, sealBlock } from "../../src/features/keepers/format/blocks.ts";
-import type { Envelopes } from "../../src/features/keepers/format/envelopes.ts";
+import {
+  blockKeyBytes,
+  openBlock,
+  sealBlock,
+} from "../../src/features/files/keepers/format/blocks.ts";
+import type { Envelopes } from "../../src/features/files/keepers/format/envelopes.ts";
 
 export function sealEnvelope(
   random: Random,

@@ -1,5 +1,5 @@
 /** A keeper's directory in memory. A write is on disk only shortly before it returns, and a power cut can undo deletions. */
-import type { SealedFiles } from "../../src/features/keepers/server/sealed-files.ts";
+import type { SealedFiles } from "../../src/features/files/keepers/server/sealed-files.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
 

@@ -2,29 +2,29 @@
 import type { PeerId } from "../../src/core/ports.ts";
 import type { DataSet } from "../../src/durability/data-set.ts";
 import { scopeData } from "../../src/durability/scope-data.ts";
-import { FolderData, folderDataId } from "../../src/features/folders/audit/folder-data.ts";
-import { WriteBack } from "../../src/features/folders/disk/write-back.ts";
-import { Engine } from "../../src/features/folders/engine/engine.ts";
-import { readLocalBlocks } from "../../src/features/folders/engine/local-blocks.ts";
-import type { BlockSource, EngineDeps } from "../../src/features/folders/engine/parts.ts";
-import { hashOf } from "../../src/features/folders/model/content.ts";
-import { Patterns } from "../../src/features/folders/model/ignore-rules.ts";
+import { FolderData, folderDataId } from "../../src/features/files/folders/audit/folder-data.ts";
+import { WriteBack } from "../../src/features/files/folders/disk/write-back.ts";
+import { Engine } from "../../src/features/files/folders/engine/engine.ts";
+import { readLocalBlocks } from "../../src/features/files/folders/engine/local-blocks.ts";
+import type { BlockSource, EngineDeps } from "../../src/features/files/folders/engine/parts.ts";
+import { hashOf } from "../../src/features/files/folders/model/content.ts";
+import { Patterns } from "../../src/features/files/folders/model/ignore-rules.ts";
 import {
   type FolderContents,
   folderContents,
   withSealedSource,
-} from "../../src/features/folders/sealed-copies.ts";
-import { FolderIndex } from "../../src/features/folders/store/folder-index.ts";
-import type { KeepersDeps } from "../../src/features/keepers/deps.ts";
-import type { Envelopes } from "../../src/features/keepers/format/envelopes.ts";
-import { Keepers } from "../../src/features/keepers/keepers.ts";
-import type { KeeperSizes } from "../../src/features/keepers/limits.ts";
-import type { RemovalContext } from "../../src/features/keepers/manage.ts";
-import { sealedCopiesOf } from "../../src/features/keepers/sealed-copies.ts";
-import { withKeepers } from "../../src/features/keepers/sealed-data.ts";
-import type { HeldScope } from "../../src/scopes/held-scope.ts";
-import type { Policy } from "../../src/scopes/policy.ts";
-import type { ScopeCopy } from "../../src/scopes/scope-copy.ts";
+} from "../../src/features/files/folders/sealed-copies.ts";
+import { FolderIndex } from "../../src/features/files/folders/store/folder-index.ts";
+import type { KeepersDeps } from "../../src/features/files/keepers/deps.ts";
+import type { Envelopes } from "../../src/features/files/keepers/format/envelopes.ts";
+import { Keepers } from "../../src/features/files/keepers/keepers.ts";
+import type { KeeperSizes } from "../../src/features/files/keepers/limits.ts";
+import type { RemovalContext } from "../../src/features/files/keepers/manage.ts";
+import { sealedCopiesOf } from "../../src/features/files/keepers/sealed-copies.ts";
+import { withKeepers } from "../../src/features/files/keepers/sealed-data.ts";
+import type { HeldScope } from "../../src/private-namespaces/held-scope.ts";
+import type { Policy } from "../../src/private-namespaces/policy.ts";
+import type { ScopeCopy } from "../../src/private-namespaces/scope-copy.ts";
 import { silentLog } from "../../test/support/silent-log.ts";
 import type { Prng } from "../engine/prng.ts";
 import { diskOf, type Drive, watcherOf } from "../folders/drive.ts";

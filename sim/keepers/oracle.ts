@@ -1,10 +1,10 @@
 /** Checks the invariants of docs/internals/keepers.md; the numbers in its messages are theirs. */
 import { bytesKey } from "../../src/core/codec.ts";
 import { publicKeyOf } from "../../src/core/ids.ts";
-import { absent, hashOf, hasSameBytes } from "../../src/features/folders/model/content.ts";
-import { blockRefBytes } from "../../src/features/keepers/format/records.ts";
-import { Batch, type Item } from "../../src/features/keepers/holder/items.ts";
-import type { ScopeCopy } from "../../src/scopes/scope-copy.ts";
+import { absent, hashOf, hasSameBytes } from "../../src/features/files/folders/model/content.ts";
+import { blockRefBytes } from "../../src/features/files/keepers/format/records.ts";
+import { Batch, type Item } from "../../src/features/files/keepers/holder/items.ts";
+import type { ScopeCopy } from "../../src/private-namespaces/scope-copy.ts";
 import { vouchingOf } from "../../src/state/deletions/version-vector.ts";
 import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
 import { decodeEntry } from "../../src/state/format/entry.ts";

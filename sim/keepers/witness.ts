@@ -1,22 +1,26 @@
 /** Reads a keeper's disk with only the root key. It shares the formats with the product, and none of its decisions. */
 import { bytesKey } from "../../src/core/codec.ts";
-import { hashOf, levelSizes, parseHashList } from "../../src/features/folders/model/content.ts";
-import type { Version } from "../../src/features/folders/model/planner.ts";
-import { versionOf } from "../../src/features/folders/store/versions.ts";
-import { openBlock } from "../../src/features/keepers/format/blocks.ts";
+import {
+  hashOf,
+  levelSizes,
+  parseHashList,
+} from "../../src/features/files/folders/model/content.ts";
+import type { Version } from "../../src/features/files/folders/model/planner.ts";
+import { versionOf } from "../../src/features/files/folders/store/versions.ts";
+import { openBlock } from "../../src/features/files/keepers/format/blocks.ts";
 import {
   decodeCommit,
   idOf,
   type Place,
   type SignedCommit,
-} from "../../src/features/keepers/format/commit.ts";
-import type { History } from "../../src/features/keepers/format/history.ts";
+} from "../../src/features/files/keepers/format/commit.ts";
+import type { History } from "../../src/features/files/keepers/format/history.ts";
 import {
   type BlockRef,
   decodeRecords,
   type LogRecord,
-} from "../../src/features/keepers/format/records.ts";
-import { Batch, type Item } from "../../src/features/keepers/holder/items.ts";
+} from "../../src/features/files/keepers/format/records.ts";
+import { Batch, type Item } from "../../src/features/files/keepers/holder/items.ts";
 import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
 import type { WriterStamp } from "../../src/state/write.ts";
 import { rootKey } from "../../test/trust/fixture.ts";

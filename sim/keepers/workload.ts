@@ -6,7 +6,7 @@ import { multiValueWrite } from "../../src/crdt/multi-value.ts";
 import { recordChange } from "../../src/crdt/record.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { setAdd, setRemove } from "../../src/crdt/set.ts";
-import { scopeNamespace } from "../../src/scopes/genesis.ts";
+import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import type { State } from "../../src/state/state.ts";
 import type { Write } from "../../src/state/write.ts";
 import type { Prng } from "../engine/prng.ts";

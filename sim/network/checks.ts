@@ -1,7 +1,7 @@
 /** Compares the running nodes with the roaming oracle. Each function returns the first thing that is wrong. */
-import { pathKindOf } from "../../src/host/net/connections/connections.ts";
-import { isSmall } from "../../src/host/net/neighbours/selection.ts";
-import type { PeerStream } from "../../src/host/net/swarm.ts";
+import { pathKindOf } from "../../src/net/connections/connections.ts";
+import { isSmall } from "../../src/net/neighbours/selection.ts";
+import type { PeerStream } from "../../src/net/swarm.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { connectedTo, type Expectation } from "../../test/support/roaming/oracle.ts";
 import type { Pair } from "../../test/support/roaming/world.ts";

@@ -1,10 +1,10 @@
 /** A member of a roaming plan: its node, its settings, and the address books that outlast its processes. */
 import { reportPresence } from "../../src/daemon/report-presence.ts";
-import { addressAt, ipOf, portOf } from "../../src/host/net/addresses.ts";
-import { AddressBook } from "../../src/host/net/discovery/address-book.ts";
-import { ticketAddresses } from "../../src/host/net/discovery/known-addresses.ts";
-import { publishedAddresses } from "../../src/host/net/discovery/lasting-addresses.ts";
-import type { OverlayDeps } from "../../src/host/net/overlay.ts";
+import { addressAt, ipOf, portOf } from "../../src/net/addresses.ts";
+import { AddressBook } from "../../src/net/discovery/address-book.ts";
+import { ticketAddresses } from "../../src/net/discovery/known-addresses.ts";
+import { publishedAddresses } from "../../src/net/discovery/lasting-addresses.ts";
+import type { OverlayDeps } from "../../src/net/overlay.ts";
 import {
   announcedIp,
   announcedPort,

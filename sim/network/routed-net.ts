@@ -1,10 +1,10 @@
-/** A `SimNet` whose connections the daemon's own `Overlay` makes, put together as in src/host/net/assemble.ts. */
+/** A `SimNet` whose connections the daemon's own `Overlay` makes, put together as in src/net/assemble.ts. */
 import { configLimits } from "../../src/config/limits.ts";
 import type { FrameChannel, Gate, PeerId } from "../../src/core/ports.ts";
-import type { PeerHandler } from "../../src/host/net/connections/connections.ts";
-import { Handshakes } from "../../src/host/net/connections/handshakes.ts";
-import { InterruptionMonitor } from "../../src/host/net/connections/interruption-monitor.ts";
-import { Overlay } from "../../src/host/net/overlay.ts";
+import type { PeerHandler } from "../../src/net/connections/connections.ts";
+import { Handshakes } from "../../src/net/connections/handshakes.ts";
+import { InterruptionMonitor } from "../../src/net/connections/interruption-monitor.ts";
+import { Overlay } from "../../src/net/overlay.ts";
 import type { Connection } from "../transport/sim-connection.ts";
 import { SimNet } from "../transport/sim-net.ts";
 import type { NetParts } from "../machine/sim-node.ts";

@@ -2,7 +2,7 @@
  * Where packets go in the world of a roaming plan, as test/support/roaming/rules.ts has it for real routers. It goes by IPs alone, and shares
  * no rule with the oracle.
  */
-import { ipOf, isLoopback, isWeb, portOf } from "../../src/host/net/addresses.ts";
+import { ipOf, isLoopback, isWeb, portOf } from "../../src/net/addresses.ts";
 import {
   announcedPort,
   hostIp,

@@ -1,7 +1,7 @@
 /** The `PublicDht` of a simulated process. It stands in for notes and punching, and has no keys. */
 import type { PeerId } from "../../src/core/ports.ts";
-import type { PublicDht } from "../../src/host/net/public-dht/calls.ts";
-import { DhtError } from "../../src/host/net/public-dht/causes.ts";
+import type { PublicDht } from "../../src/net/public-dht/calls.ts";
+import { DhtError } from "../../src/net/public-dht/causes.ts";
 import type { RoutedNet } from "./routed-net.ts";
 import { punchUdp, watchDial } from "./transports.ts";
 

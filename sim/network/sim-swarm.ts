@@ -2,18 +2,12 @@
 import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { PeerId } from "../../src/core/ports.ts";
-import {
-  bareAddress,
-  isRelayed,
-  isWeb,
-  relayedAddress,
-  relayOf,
-} from "../../src/host/net/addresses.ts";
-import { netLimits } from "../../src/host/net/limits.ts";
-import type { RelayQuestion } from "../../src/host/net/nat/messages.ts";
-import { partProtocol, syncProtocol } from "../../src/host/net/protocol-ids.ts";
-import type { DialOptions, Identification, Swarm } from "../../src/host/net/swarm.ts";
-import { timeoutSignal } from "../../src/host/net/timeout-signal.ts";
+import { bareAddress, isRelayed, isWeb, relayedAddress, relayOf } from "../../src/net/addresses.ts";
+import { netLimits } from "../../src/net/limits.ts";
+import type { RelayQuestion } from "../../src/net/nat/messages.ts";
+import { partProtocol, syncProtocol } from "../../src/net/protocol-ids.ts";
+import type { DialOptions, Identification, Swarm } from "../../src/net/swarm.ts";
+import { timeoutSignal } from "../../src/net/timeout-signal.ts";
 import type { Connection } from "../transport/sim-connection.ts";
 import type { RoutedNet } from "./routed-net.ts";
 import type { SwarmConnection } from "./swarm-connection.ts";

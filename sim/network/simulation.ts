@@ -2,7 +2,7 @@
  * `npm run sim -- --network`: whole nodes find each other with the daemon's own decisions about addresses, paths and neighbours, while
  * they move, sleep and restart behind routers. After each step they must do what the roaming test's oracle requires.
  */
-import { netLimits } from "../../src/host/net/limits.ts";
+import { netLimits } from "../../src/net/limits.ts";
 import {
   type Expectation,
   expectationOf,

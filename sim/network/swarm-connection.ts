@@ -3,8 +3,8 @@ import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { PeerId } from "../../src/core/ports.ts";
-import { isRelayed } from "../../src/host/net/addresses.ts";
-import type { PeerConnection, PeerStream } from "../../src/host/net/swarm.ts";
+import { isRelayed } from "../../src/net/addresses.ts";
+import type { PeerConnection, PeerStream } from "../../src/net/swarm.ts";
 import type { Connection } from "../transport/sim-connection.ts";
 
 /** What lies between the two ends. */

@@ -1,10 +1,10 @@
 /** Opens simulated connections: over TCP, through a relay, or by hole punching. */
 import { CoterieError } from "../../src/core/errors.ts";
 import type { PeerId } from "../../src/core/ports.ts";
-import { addressAt, isWeb, relayedAddress } from "../../src/host/net/addresses.ts";
-import { netLimits } from "../../src/host/net/limits.ts";
-import { relayedProtocol, relayProtocol } from "../../src/host/net/nat/messages.ts";
-import { DhtError } from "../../src/host/net/public-dht/causes.ts";
+import { addressAt, isWeb, relayedAddress } from "../../src/net/addresses.ts";
+import { netLimits } from "../../src/net/limits.ts";
+import { relayedProtocol, relayProtocol } from "../../src/net/nat/messages.ts";
+import { DhtError } from "../../src/net/public-dht/causes.ts";
 import { Connection } from "../transport/sim-connection.ts";
 import { passGates } from "../trust.ts";
 import type { Direction } from "../transport/wires.ts";

@@ -1,6 +1,6 @@
 /** Stories about what a folder keeps beside its files, and about the checks that a confirmation must not leave for later. */
-import { historyDirectory } from "../../src/features/folders/disk/folder-disk.ts";
-import { ignoreFile, ownDirectory } from "../../src/features/folders/model/paths.ts";
+import { historyDirectory } from "../../src/features/files/folders/disk/folder-disk.ts";
+import { ignoreFile, ownDirectory } from "../../src/features/files/folders/model/paths.ts";
 import { restoreOn } from "../folders/restores.ts";
 import { fail } from "../folders/sim-files.ts";
 import { makeDirectories, save, treeOf, writeOpenFile } from "../folders/user.ts";

@@ -1,9 +1,9 @@
 /** A world of folders whose blocks travel through the real fetcher and server, so that refusals reach the holder as they would. */
 import { CoterieError } from "../../src/core/errors.ts";
 import type { BulkChannel, BulkNet, Machine as Host, PeerId } from "../../src/core/ports.ts";
-import { blockFetcher, blockServer } from "../../src/features/folders/block-exchange.ts";
-import type { BlockSource } from "../../src/features/folders/engine/parts.ts";
-import { SourceSearch } from "../../src/features/folders/source-search.ts";
+import { blockFetcher, blockServer } from "../../src/features/files/folders/block-exchange.ts";
+import type { BlockSource } from "../../src/features/files/folders/engine/parts.ts";
+import { SourceSearch } from "../../src/features/files/folders/source-search.ts";
 import type { BlockServer } from "../../src/features/files/transfer/server.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { silentLog } from "../../test/support/silent-log.ts";

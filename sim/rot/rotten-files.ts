@@ -2,9 +2,12 @@
  * Files rot on nas while ann, who has them intact, is away. Users then do things in any order, and ann returns. The oracle knows only
  * what was written, what each disk has, and what each user has been told.
  */
-import { historyDirectory, tempDirectory } from "../../src/features/folders/disk/folder-disk.ts";
-import { shortId } from "../../src/features/folders/explain.ts";
-import { verifyFolder } from "../../src/features/folders/verify.ts";
+import {
+  historyDirectory,
+  tempDirectory,
+} from "../../src/features/files/folders/disk/folder-disk.ts";
+import { shortId } from "../../src/features/files/folders/explain.ts";
+import { verifyFolder } from "../../src/features/files/folders/verify.ts";
 import type { Machine } from "../folders/machine.ts";
 import { restoreOn } from "../folders/restores.ts";
 import { move, remove, treeOf } from "../folders/user.ts";

@@ -11,7 +11,7 @@ import type { OpenNode } from "../../src/daemon/node-options.ts";
 import { isDamaged } from "../../src/host/store/checksum.ts";
 import { Database } from "../../src/host/store/database.ts";
 import { pathValidMs } from "../../src/host/store/row-tree.ts";
-import { removeSeal, sealedBytesMin, writeSeal } from "../../src/host/store/seal.ts";
+import { removeSeal, sealedBytesMin, writeSeal } from "../../src/host/store/clean-stop.ts";
 import { checkStore, scanStore } from "../../src/host/store/store-folder.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { systemClock } from "../../src/host/system.ts";

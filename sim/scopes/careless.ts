@@ -1,4 +1,4 @@
-import type { Scopes } from "../../src/scopes/scopes.ts";
+import type { Scopes } from "../../src/private-namespaces/scopes.ts";
 
 /** Makes a node skip its own checks: it takes everybody for a writer, itself included, and its copy for complete. */
 export function makeCareless({ policies }: Scopes): void {

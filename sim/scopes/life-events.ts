@@ -1,9 +1,9 @@
 /** Lasting changes to a sharded namespace whose copies are in place. After each, they have to get into place again. */
 import { publicKeyOf } from "../../src/core/ids.ts";
-import { answersHere } from "../../src/features/namespace-resolver.ts";
-import { scopeLimits } from "../../src/scopes/limits.ts";
-import { type Access, rulePrefix } from "../../src/scopes/policy.ts";
-import type { Scopes } from "../../src/scopes/scopes.ts";
+import { answersHere } from "../../src/features/framework/namespace-resolver.ts";
+import { scopeLimits } from "../../src/private-namespaces/limits.ts";
+import { type Access, rulePrefix } from "../../src/private-namespaces/policy.ts";
+import type { Scopes } from "../../src/private-namespaces/scopes.ts";
 import { signRemoval } from "../../src/trust/statement.ts";
 import { nowMs, root } from "../../test/trust/fixture.ts";
 import type { Prng } from "../engine/prng.ts";

@@ -1,5 +1,5 @@
 /** What happens to one private namespace in a run. Node 3, a plain member, creates it; the last node skips its own checks. */
-import type { Access } from "../../src/scopes/policy.ts";
+import type { Access } from "../../src/private-namespaces/policy.ts";
 import type { Pair } from "../plan.ts";
 import { Prng } from "../engine/prng.ts";
 

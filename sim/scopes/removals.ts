@@ -8,10 +8,14 @@ import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { counterAdd, counterKeyRef } from "../../src/crdt/counter.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
-import { type ScopeId, scopeNamespace } from "../../src/scopes/genesis.ts";
-import { type Policy, removalName, rulePrefix } from "../../src/scopes/policy.ts";
-import { countedCopy, presentHolders, removalWrites } from "../../src/scopes/removal.ts";
-import type { Scopes } from "../../src/scopes/scopes.ts";
+import { type ScopeId, scopeNamespace } from "../../src/private-namespaces/genesis.ts";
+import { type Policy, removalName, rulePrefix } from "../../src/private-namespaces/policy.ts";
+import {
+  countedCopy,
+  presentHolders,
+  removalWrites,
+} from "../../src/private-namespaces/removal.ts";
+import type { Scopes } from "../../src/private-namespaces/scopes.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { entryKeyPrefix } from "../../src/state/storage/tables.ts";
 import { ranks, signRemoval } from "../../src/trust/statement.ts";

@@ -6,9 +6,9 @@
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
-import { scopeNamespace } from "../../src/scopes/genesis.ts";
-import type { HeldScope } from "../../src/scopes/held-scope.ts";
-import { rulePrefix } from "../../src/scopes/policy.ts";
+import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
+import type { HeldScope } from "../../src/private-namespaces/held-scope.ts";
+import { rulePrefix } from "../../src/private-namespaces/policy.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { entryKeyPrefix } from "../../src/state/storage/tables.ts";
 import { cutLinks, shapeLinks } from "../actors/link-faults.ts";

@@ -1,7 +1,7 @@
 /** The workload of `--copies`: writes that wait for copies, while their keys are overwritten. */
 import { writeWithCopies } from "../../src/durability/copied-write.ts";
 import { writtenScopeData } from "../../src/durability/scope-data.ts";
-import { scopeNamespace } from "../../src/scopes/genesis.ts";
+import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import { keyRefOf } from "../../src/state/storage/tables.ts";
 import type { Operation } from "../plan.ts";
 import { entriesOf, subjectName, type Written } from "../machine/recorded-state.ts";

@@ -2,11 +2,11 @@
 import * as Y from "yjs";
 import { CoterieError } from "../../src/core/errors.ts";
 import { docClientsMax } from "../../src/crdt/text.ts";
-import { EditorCopy } from "../../src/features/documents/editor-copy.ts";
-import { mergeCopy } from "../../src/features/documents/merge-copy.ts";
-import { YjsText } from "../../src/features/documents/yjs-text.ts";
-import { mergeLines } from "../../src/features/folders/model/merge-lines.ts";
-import { SharedTextArea } from "../../src/features/ui/page/text-area.ts";
+import { EditorCopy } from "../../src/features/data/documents/editor-copy.ts";
+import { mergeCopy } from "../../src/features/data/documents/merge-copy.ts";
+import { YjsText } from "../../src/features/data/documents/yjs-text.ts";
+import { mergeLines } from "../../src/features/files/folders/model/merge-lines.ts";
+import { SharedTextArea } from "../../src/features/status/ui/page/text-area.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { Sight } from "./oracle.ts";
 import { type Story, textOf } from "./story.ts";

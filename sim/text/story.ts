@@ -1,5 +1,5 @@
 /** A text, and the edits that two or three authors make in their copies of it. */
-import { documentLimits } from "../../src/features/documents/limits.ts";
+import { documentLimits } from "../../src/features/data/documents/limits.ts";
 import type { Prng } from "../engine/prng.ts";
 import { possibleEdits } from "./possible.ts";
 import { type TextKind, textKinds, Writer } from "./texts.ts";

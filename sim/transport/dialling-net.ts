@@ -1,13 +1,13 @@
 /**
  * A `SimNet` that dials peers by their ids, without addresses or paths. Whom to dial again and when is decided by the daemon's own
- * src/host/net/connections/reconnect.ts; the peers that a node may find (in the daemon by the DHT, its book and its ticket) are given.
+ * src/net/connections/reconnect.ts; the peers that a node may find (in the daemon by the DHT, its book and its ticket) are given.
  */
 import { configLimits } from "../../src/config/limits.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { Gate, PeerId } from "../../src/core/ports.ts";
 import { tickMs } from "../../src/core/ticks.ts";
-import { ReconnectQueue } from "../../src/host/net/connections/reconnect.ts";
-import { netLimits } from "../../src/host/net/limits.ts";
+import { ReconnectQueue } from "../../src/net/connections/reconnect.ts";
+import { netLimits } from "../../src/net/limits.ts";
 import { Connection } from "./sim-connection.ts";
 import { SimNet, type SimNetParts } from "./sim-net.ts";
 import { passGates } from "../trust.ts";
@@ -20,7 +20,7 @@ export type DiallingNetParts = SimNetParts & {
 export class DiallingNet extends SimNet {
   readonly gate: Gate;
   readonly #redial: ReconnectQueue;
-  /** Ends every dial when the process stops, as in src/host/net/connections/dialer.ts. */
+  /** Ends every dial when the process stops, as in src/net/connections/dialer.ts. */
   readonly #stopping = new AbortController();
 
   constructor(parts: DiallingNetParts) {

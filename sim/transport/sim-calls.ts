@@ -1,9 +1,9 @@
-/** Requests between simulated processes, as features/member-calls.ts makes them: late, lost, or failed by their deadline. */
+/** Requests between simulated processes, as features/framework/member-calls.ts makes them: late, lost, or failed by their deadline. */
 import { raceSignal, withDeadline } from "../../src/core/concurrency.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { MemberCalls, PeerId } from "../../src/core/ports.ts";
 import type { DurabilityHost } from "../../src/durability/auditor.ts";
-import { callLimits } from "../../src/features/member-calls.ts";
+import { callLimits } from "../../src/features/framework/member-calls.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
 
 /** Of one message; undefined if it is lost. */

@@ -2,7 +2,7 @@
 import { CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { FrameChannel, PeerId } from "../../src/core/ports.ts";
-import { netLimits } from "../../src/host/net/limits.ts";
+import { netLimits } from "../../src/net/limits.ts";
 import type { Connection } from "./sim-connection.ts";
 
 /** Bytes on their way or unread after which a sender waits. */

@@ -1,7 +1,7 @@
 /** One end of a connection between two processes, as the one at this end has it. */
 import { CoterieError } from "../../src/core/errors.ts";
 import type { PeerId } from "../../src/core/ports.ts";
-import { netLimits } from "../../src/host/net/limits.ts";
+import { netLimits } from "../../src/net/limits.ts";
 import { type ChannelKind, SimChannel } from "./sim-channel.ts";
 import type { SimNet } from "./sim-net.ts";
 import { checksum } from "../engine/trace.ts";
@@ -201,7 +201,7 @@ export class Connection {
     });
   }
 
-  /** As src/host/net/connections/keep-alive.ts: who gives no sign of life for long is dropped. */
+  /** As src/net/connections/keep-alive.ts: who gives no sign of life for long is dropped. */
   keepAlive(): void {
     this.#cancelPulse = this.clock.after(
       netLimits.pingIntervalMs * this.#wires.prng.between(0.9, 1.1),

@@ -1,5 +1,5 @@
 /**
- * The `PubSub` port over simulated wires, as src/host/net/libp2p/gossipsub.ts sets gossipsub up: a mesh of 3 to 8 peers a
+ * The `PubSub` port over simulated wires, as src/net/libp2p/gossipsub.ts sets gossipsub up: a mesh of 3 to 8 peers a
  * topic, small messages of one's own to all, no lazy gossip. A message is judged before it is relayed. Scores are left
  * out: whom to drop is for the driver here.
  */
@@ -8,7 +8,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { MessageValidator, PeerId, PubSub, ValidationResult } from "../../src/core/ports.ts";
-import { netLimits } from "../../src/host/net/limits.ts";
+import { netLimits } from "../../src/net/limits.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { SimNet } from "./sim-net.ts";
 

@@ -4,21 +4,21 @@
  */
 import { CoterieError } from "../../src/core/errors.ts";
 import type { Gate, FrameChannel, Net, PeerId } from "../../src/core/ports.ts";
-import { DenyList } from "../../src/host/net/connections/connection-gater.ts";
-import type { PeerHandler } from "../../src/host/net/connections/connections.ts";
+import { DenyList } from "../../src/net/connections/connection-gater.ts";
+import type { PeerHandler } from "../../src/net/connections/connections.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { ChannelKind, SimChannel } from "./sim-channel.ts";
 import type { Connection } from "./sim-connection.ts";
 import { SimGossip } from "./sim-gossip.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
 import type { Wires } from "./wires.ts";
-import { blindProtocols, blindTopics } from "../../src/host/net/blind-list.ts";
+import { blindProtocols, blindTopics } from "../../src/net/blind-list.ts";
 import {
   probeProtocol,
   pullProtocol,
   scopeProtocol,
   syncProtocol,
-} from "../../src/host/net/protocol-ids.ts";
+} from "../../src/net/protocol-ids.ts";
 import { network } from "../trust.ts";
 
 /** Who listens, by peer id. */
@@ -98,7 +98,7 @@ export class SimNet implements Net {
     return this.#bans.has(peer);
   }
 
-  /** As src/host/net/blind-links.ts, for a protocol or a topic. */
+  /** As src/net/blind-links.ts, for a protocol or a topic. */
   allows(peer: PeerId, name: string): boolean {
     return onBlindLinks.has(name) || this.#gate?.isClear?.(peer) !== false;
   }

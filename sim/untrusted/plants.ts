@@ -18,7 +18,7 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
   },
   /** The state's gossip may cross a blind link. */
   "gossip-crosses": {
-    file: "src/host/net/blind-list.ts",
+    file: "src/net/blind-list.ts",
     from: "`graft:/coterie/${toHex(network)}/members`",
     to: "`/coterie/${toHex(network)}/state`",
     found: found(/^1: /),

@@ -2,7 +2,7 @@
 import { fromHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { rebuildStore } from "../../src/daemon/rebuild-store.ts";
-import { StateRestorer } from "../../src/features/backup/restore-state.ts";
+import { StateRestorer } from "../../src/features/safety/backup/restore-state.ts";
 import { encodeLastSync, readRecency } from "../../src/reconciliation/last-sync.ts";
 import { BatchRecord } from "../../src/state/storage/batch-log.ts";
 import { verifyBundle } from "../../src/state/format/bundle.ts";

@@ -1,10 +1,10 @@
 /** With `--private`, the laptops keep their data in a private namespace. This is what their users do to keep it usable. */
 import { authorBytes, peerIdOf } from "../../src/core/ids.ts";
-import { scopeNamespace } from "../../src/scopes/genesis.ts";
-import type { HeldScope } from "../../src/scopes/held-scope.ts";
-import type { PolicyWrite } from "../../src/scopes/policies.ts";
-import { type Access, rulePrefix } from "../../src/scopes/policy.ts";
-import type { ScopeCopy } from "../../src/scopes/scope-copy.ts";
+import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
+import type { HeldScope } from "../../src/private-namespaces/held-scope.ts";
+import type { PolicyWrite } from "../../src/private-namespaces/policies.ts";
+import { type Access, rulePrefix } from "../../src/private-namespaces/policy.ts";
+import type { ScopeCopy } from "../../src/private-namespaces/scope-copy.ts";
 import type { State } from "../../src/state/state.ts";
 import { isDeferred, type Write } from "../../src/state/write.ts";
 import type { Written } from "../machine/recorded-state.ts";

@@ -19,7 +19,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   },
   /** A copy vouches for the writers that its entries name, although a repair has lost a value that only a denied holder has. */
   "guessed-vector": {
-    file: "src/scopes/scope-deletions.ts",
+    file: "src/private-namespaces/scope-deletions.ts",
     from: "return copy.isReady &&",
     to: "this.#versions.merge(copy.state.changesAfter(0n, Infinity), 2n ** 63n); return copy.isReady &&",
     violation: "erased",
@@ -33,7 +33,7 @@ export const regressions: Readonly<Record<string, Regression>> = {
   },
   /** A reader accepts a value from a stale copy, although it has the signed deletion. */
   "reader-takes-value-back": {
-    file: "src/scopes/scope-deletions.ts",
+    file: "src/private-namespaces/scope-deletions.ts",
     from: "this.#handBack(peer, value)",
     to: "false",
     violation: "resurrected",

@@ -8,7 +8,7 @@ import { fromHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { docKeyRef, docType } from "../../src/crdt/text.ts";
-import { scopeNamespace } from "../../src/scopes/genesis.ts";
+import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import { archivedDeletion } from "../../src/state/deletions/deletion-archive.ts";
 import { oldestDeletions } from "../../src/state/storage/deletions.ts";
 import { supersedesEntry } from "../../src/state/merge.ts";

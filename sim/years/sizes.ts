@@ -1,5 +1,5 @@
 /** The limits of the deletion protocol. A story is far too small to reach the real ones, so most seeds shrink them. */
-import { documentLimits } from "../../src/features/documents/limits.ts";
+import { documentLimits } from "../../src/features/data/documents/limits.ts";
 import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import type { Prng } from "../engine/prng.ts";

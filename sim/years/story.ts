@@ -1,5 +1,5 @@
 /** Draws two years in the life of a few laptops, as data that does not depend on how the nodes behave. */
-import type { Access } from "../../src/scopes/policy.ts";
+import type { Access } from "../../src/private-namespaces/policy.ts";
 import type { OperationKind } from "../plan.ts";
 import { Prng } from "../engine/prng.ts";
 import { editorsChance, withEditors } from "./editors.ts";

@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { stringifyExactly } from "../api/stored-json.ts";
 import { type ErrorBody, errorCodes, toCoterieError } from "../core/errors.ts";
-import { journalPrefix } from "../host/platform/journal.ts";
+import { journalPrefix } from "../host/platform/systemd-journal.ts";
 import { escapeJson, escapeText } from "./format.ts";
 import { runnableCommands } from "./next-steps.ts";
 import { type Column, fitColumns, type Paint, paintFor, tableLines, truncate } from "./table.ts";

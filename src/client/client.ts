@@ -9,12 +9,12 @@ import { functionOptions } from "../api/client/option-table.ts";
 import type { OpenapiRoute } from "../api/openapi.ts";
 import type { Routes } from "../features/routes.ts";
 
-export type { LogRecord } from "../features/admin/schema.ts";
-export type { Status } from "../features/health/schema.ts";
-export type { LogTail } from "../features/logs/routes.ts";
-export type { InjectedFaults, LinkFaults } from "../features/members/faults.ts";
-export type { Invite } from "../features/members/invitations.ts";
-export type { Identity, Member, Members, Peer, Peers } from "../features/members/routes.ts";
+export type { LogRecord } from "../features/status/admin/schema.ts";
+export type { Status } from "../features/status/health/schema.ts";
+export type { LogTail } from "../features/data/logs/routes.ts";
+export type { InjectedFaults, LinkFaults } from "../features/network/members/faults.ts";
+export type { Invite } from "../features/network/members/invitations.ts";
+export type { Identity, Member, Members, Peer, Peers } from "../features/network/members/routes.ts";
 
 export type Client = ApiClient<Routes | OpenapiRoute>;
 

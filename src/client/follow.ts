@@ -9,8 +9,8 @@ import { pause } from "../api/client/pause.ts";
 import { readPlainFields, readPlainValue } from "../api/plain-value.ts";
 import type { Client } from "./client.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../core/errors.ts";
-import type { SnapshotEvent } from "../features/kv/snapshot.ts";
-import type { WatchEvent } from "../features/kv/watch.ts";
+import type { SnapshotEvent } from "../features/data/kv/snapshot.ts";
+import type { WatchEvent } from "../features/data/kv/watch.ts";
 import { readCounterValue } from "./counter-value.ts";
 
 export type FollowOptions = {

@@ -1,4 +1,4 @@
-/** WebSocket addresses as users write them. `host/net/addresses.ts` defines their multiaddrs. */
+/** WebSocket addresses as users write them. `net/addresses.ts` defines their multiaddrs. */
 import { isIP } from "node:net";
 import { limits } from "../core/limits.ts";
 

@@ -3,8 +3,8 @@ import { equals } from "uint8arrays/equals";
 import type { Identity } from "../core/identity.ts";
 import { peerIdOf } from "../core/ids.ts";
 import type { Clock, PeerId } from "../core/ports.ts";
-import { dhtLimits } from "../host/net/public-dht/limits.ts";
-import type { Partners } from "../host/net/public-dht/pair-keys.ts";
+import { dhtLimits } from "../net/public-dht/limits.ts";
+import type { Partners } from "../net/public-dht/pair-keys.ts";
 import { usesOf } from "../trust/invitation.ts";
 import type { Roster } from "../trust/roster.ts";
 

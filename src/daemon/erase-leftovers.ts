@@ -6,7 +6,7 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Store } from "../core/ports.ts";
 import { damagedStorePrefix } from "../host/data-dir/data-dir.ts";
-import { removeSeal } from "../host/store/seal.ts";
+import { removeSeal } from "../host/store/clean-stop.ts";
 import { installStore } from "../host/store/store-folder.ts";
 import { openStore } from "../host/store/store.ts";
 import { systemRandom } from "../host/system.ts";

@@ -10,7 +10,7 @@ import type {
   JoinProgress,
   JoinRequest,
   Joins,
-} from "../features/admin/join-schema.ts";
+} from "../features/framework/join-schema.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { readNetwork } from "../host/data-dir/node-files.ts";
 import type { State } from "../state/state.ts";

@@ -3,11 +3,11 @@
  * problem `PLUGIN_FAULTY` names the plugin until that callback works again.
  */
 import { inspect } from "node:util";
-import type { FeatureContext, RunningFeature } from "../features/feature.ts";
-import { Status } from "../features/health/schema.ts";
-import type { PluginContext, RunningPlugin } from "../features/plugin-interface.ts";
-import { failure, type Problem, warning } from "../features/problem.ts";
-import { checksOf } from "../features/reporting.ts";
+import type { FeatureContext, RunningFeature } from "../features/framework/feature.ts";
+import { Status } from "../features/status/health/schema.ts";
+import type { PluginContext, RunningPlugin } from "../features/framework/plugin-interface.ts";
+import { failure, type Problem, warning } from "../features/framework/problem.ts";
+import { checksOf } from "../features/framework/reporting.ts";
 import { quote } from "../host/platform/shell.ts";
 import { demand, notPromised, validGauge, validProblem, validStatus } from "./plugin-results.ts";
 

@@ -1,6 +1,6 @@
 /** Validates what the callbacks of a plugin return. Each function returns a copy that is safe to use, or throws an error that says what is wrong. */
-import type { Gauge } from "../features/feature.ts";
-import type { Problem } from "../features/problem.ts";
+import type { Gauge } from "../features/framework/feature.ts";
+import type { Problem } from "../features/framework/problem.ts";
 
 export function demand(isValid: boolean, fault: string): asserts isValid {
   if (!isValid) throw new TypeError(fault);

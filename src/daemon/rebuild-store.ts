@@ -11,7 +11,7 @@ import type { Row } from "../core/ports.ts";
 import type { FileScan, RowVisitor } from "../host/store/checksum.ts";
 import { updateLearned } from "../membership/learned-statements.ts";
 import { saveRecency } from "../reconciliation/last-sync.ts";
-import { readyRow } from "../scopes/scope-copy.ts";
+import { readyRow } from "../private-namespaces/scope-copy.ts";
 import { BatchRecord } from "../state/storage/batch-log.ts";
 import { decodeEntry, mergeClasses } from "../state/format/entry.ts";
 import { LeafSet } from "../state/format/merkle.ts";

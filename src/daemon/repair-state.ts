@@ -18,7 +18,7 @@ import {
   storeBytes,
   storeFiles,
 } from "../host/store/store-folder.ts";
-import { removeSeal } from "../host/store/seal.ts";
+import { removeSeal } from "../host/store/clean-stop.ts";
 import { openStore } from "../host/store/store.ts";
 import { readableChunks } from "../host/store/unreadable-pages.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";

@@ -10,7 +10,7 @@ import { basename, join } from "node:path";
 import { CoterieError } from "../core/errors.ts";
 import { invariant } from "../core/invariant.ts";
 import { parseObject } from "../core/network-file.ts";
-import type { PreviousNetwork } from "../features/admin/join-schema.ts";
+import type { PreviousNetwork } from "../features/framework/join-schema.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { checkIntact, writeCheckedFile } from "../host/data-dir/file-checksums.ts";
 import { fileError, readTextFile } from "../host/files.ts";

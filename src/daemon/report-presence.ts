@@ -1,6 +1,6 @@
 import type { PeerId } from "../core/ports.ts";
 import { oldestRelease } from "../core/versions.ts";
-import type { RunningNet } from "../host/net/network.ts";
+import type { RunningNet } from "../net/network.ts";
 import type { MemberList } from "../membership/members.ts";
 import { runsVersionBefore } from "../membership/versions.ts";
 import type { Roster } from "../trust/roster.ts";

@@ -4,8 +4,8 @@ import { Check } from "typebox/schema";
 import { badFormat } from "../core/codec.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { parseJson } from "../core/value.ts";
-import type { FeatureContext } from "../features/feature.ts";
-import { InjectedFaults, injectFaults } from "../features/members/faults.ts";
+import type { FeatureContext } from "../features/framework/feature.ts";
+import { InjectedFaults, injectFaults } from "../features/network/members/faults.ts";
 
 /** Deletes the file, since later requests replace these faults. */
 export async function injectStartFaults(net: FeatureContext["net"], file: string): Promise<void> {

@@ -1,15 +1,15 @@
 import type { Route } from "../api/route.ts";
-import { withRetries } from "../features/absent-members.ts";
+import { withRetries } from "../features/framework/absent-members.ts";
 import {
   type DaemonControl,
   type Feature,
   type FeatureContext,
   routesOf,
   type RunningFeature,
-} from "../features/feature.ts";
-import { afterFirstSync, needsFirstSync } from "../features/first-sync.ts";
-import { pluginContext, type PluginFeature } from "../features/plugin-interface.ts";
-import { withRefusals } from "../features/refused-routes.ts";
+} from "../features/framework/feature.ts";
+import { afterFirstSync, needsFirstSync } from "../features/framework/first-sync.ts";
+import { pluginContext, type PluginFeature } from "../features/framework/plugin-interface.ts";
+import { withRefusals } from "../features/framework/refused-routes.ts";
 import { PluginGuard } from "./plugin-guard.ts";
 
 export type StartContext = Omit<FeatureContext, "daemon"> & {

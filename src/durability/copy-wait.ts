@@ -13,7 +13,7 @@ import type { Auditor, Contact, DurabilityDeps } from "./auditor.ts";
 import { type DataSet, Obstacle } from "./data-set.ts";
 import type { EntryQuestions } from "./entry-questions.ts";
 import { durabilityLimits } from "./limits.ts";
-import { RollCall } from "./roll-call.ts";
+import { RollCall } from "./last-exchange.ts";
 import { memberTurns } from "./sync-run.ts";
 
 export type CopiesRequest = {

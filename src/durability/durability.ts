@@ -9,7 +9,7 @@ import { type CopiesRequest, type CopiesResult, CopyWait, type CopyWaitDeps } fr
 import type { Ask, DataSet } from "./data-set.ts";
 import { EntryQuestions } from "./entry-questions.ts";
 import { durabilityLimits } from "./limits.ts";
-import { pairKey, type Receipt } from "./receipts.ts";
+import { pairKey, type Receipt } from "./audit-receipts.ts";
 import { Refresher } from "./refresher.ts";
 import { Responder, retraction } from "./responder.ts";
 import { chooseForFarewell } from "./selection.ts";

@@ -1,9 +1,9 @@
 /** The copies of private and sharded namespaces as data sets. */
 import type { Clock, PeerId } from "../core/ports.ts";
-import { nameWithId } from "../scopes/genesis.ts";
-import type { HeldScope } from "../scopes/held-scope.ts";
-import type { Policy } from "../scopes/policy.ts";
-import type { Scopes } from "../scopes/scopes.ts";
+import { nameWithId } from "../private-namespaces/genesis.ts";
+import type { HeldScope } from "../private-namespaces/held-scope.ts";
+import type { Policy } from "../private-namespaces/policy.ts";
+import type { Scopes } from "../private-namespaces/scopes.ts";
 import type { Lack } from "./amount.ts";
 import { type DataSet, Obstacle } from "./data-set.ts";
 import { because } from "./reasons.ts";

@@ -1,7 +1,7 @@
 /** Finds what only this node may have of a copy that no longer replicates. No member answers audits about it. */
 import { publicKeyOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
-import type { Policy } from "../scopes/policy.ts";
+import type { Policy } from "../private-namespaces/policy.ts";
 import { readConfirmation } from "../state/deletions/confirmations.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import type { State } from "../state/state.ts";

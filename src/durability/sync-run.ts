@@ -7,7 +7,7 @@ import type { Auditor, DurabilityDeps } from "./auditor.ts";
 import type { DataSet } from "./data-set.ts";
 import { type DataProgress, DataSync, type SyncGoal } from "./data-sync.ts";
 import { durabilityLimits } from "./limits.ts";
-import { RollCall } from "./roll-call.ts";
+import { RollCall } from "./last-exchange.ts";
 
 export type SyncRequest = SyncGoal & {
   /** All data sets by default. */

@@ -1,13 +1,13 @@
 import { equals } from "uint8arrays/equals";
 import { toCoterieError } from "../core/errors.ts";
-import { BlockIndex } from "../features/files/blocks/block-index.ts";
+import { BlockIndex } from "../features/files/shares/blocks/block-index.ts";
 import { keyFromCid, parseRootCid } from "../features/files/transfer/cid.ts";
 import {
   HeldVersions,
   type HeldVersionsDeps,
   isHeld,
-} from "../features/files/copies/held-versions.ts";
-import { sharePages } from "../features/files/shares.ts";
+} from "../features/files/shares/copies/held-versions.ts";
+import { sharePages } from "../features/files/shares/shares.ts";
 import type { State } from "../state/state.ts";
 import { putWithNext } from "../state/storage/metadata.ts";
 import { metaKey } from "../state/storage/tables.ts";

@@ -58,7 +58,7 @@ export type CatchUp = {
   drop(shard: string, items: readonly SyncItem[]): void;
 };
 
-/** What a session asks about old entries. Scopes answer in their own way, see scopes/scope-deletions.ts. */
+/** What a session asks about old entries. Scopes answer in their own way, see private-namespaces/scope-deletions.ts. */
 export type SessionRecency = Omit<Recency, "stop" | "isOutdated" | "outdatedSince" | "sieveOfOld">;
 
 type RecencyDeps = ObsoleteDeps & {

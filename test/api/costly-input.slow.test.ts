@@ -5,7 +5,7 @@ import { Type } from "typebox";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { readJsonLines } from "../../src/api/json-lines.ts";
 import { limits } from "../../src/core/limits.ts";
-import { itemLine, parseLine } from "../../src/features/export/format.ts";
+import { itemLine, parseLine } from "../../src/features/data/export/format.ts";
 import { chunked, collect } from "../support/api-server.ts";
 import { temporaryFolder } from "../support/cli-process.ts";
 import { type DaemonProcess, launchDaemon } from "../support/daemon-process.ts";

@@ -2,7 +2,7 @@ import { get, type IncomingMessage } from "node:http";
 import { Compile } from "typebox/schema";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { apiLimits } from "../../src/api/limits.ts";
-import { LogRecord } from "../../src/features/admin/schema.ts";
+import { LogRecord } from "../../src/features/status/admin/schema.ts";
 import { ask, collect, type Fixture, startFixture } from "../support/api-server.ts";
 import { endpointOf } from "../../src/host/platform/network/control-pipe.ts";
 

@@ -1,7 +1,7 @@
 /** A command does not act on an answer if what it showed has changed while its question was open. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { keeperGroup } from "../features/keepers/group.ts";
+import { keeperGroup } from "../features/files/keepers/group.ts";
 import { runOnTerminal } from "../support/cli-terminal.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { prepareDataDir } from "../../src/host/data-dir/data-dir.ts";
 import { askLsof } from "../../src/host/platform/files/descriptor-path.ts";
-import { write } from "../features/folders/folder-of-test.ts";
+import { write } from "../features/files/folders/folder-of-test.ts";
 import { runPiped, runRedirected } from "../support/cli-terminal.ts";
 import { needsProgram, needsSymlinks, needsUnix } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

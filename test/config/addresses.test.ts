@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { loadConfig } from "../../src/config/config.ts";
-import { checkEndpoint, checkTcpTarget } from "../../src/features/services/endpoint.ts";
+import { checkEndpoint, checkTcpTarget } from "../../src/features/programs/services/endpoint.ts";
 
 const everywhere = ["/ip4/0.0.0.0/tcp/8082", "/ip6/::/tcp/8082"];
 const load = (text: string) => loadConfig({ env: {}, file: { path: "f", text } });

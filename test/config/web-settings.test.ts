@@ -2,7 +2,7 @@ import { multiaddr } from "@multiformats/multiaddr";
 import { expect, test } from "vitest";
 import { diffConfig, loadConfig, setConfigValue } from "../../src/config/config.ts";
 import { asWebAddress } from "../../src/config/web-address.ts";
-import { webUrl } from "../../src/host/net/addresses.ts";
+import { webUrl } from "../../src/net/addresses.ts";
 
 const load = (text: string) => loadConfig({ env: {}, file: { path: "f", text } });
 const set = (name: string, value: string) =>

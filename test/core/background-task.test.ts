@@ -1,7 +1,7 @@
 import { setImmediate as settle } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { BackgroundTask } from "../../src/core/background-task.ts";
-import { virtualClock } from "../host/net/fixture.ts";
+import { virtualClock } from "../net/fixture.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 import { silentLog } from "../support/silent-log.ts";
 

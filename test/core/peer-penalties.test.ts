@@ -4,8 +4,8 @@ import { limits } from "../../src/core/limits.ts";
 import { PeerPenalties } from "../../src/core/peer-penalties.ts";
 import type { Clock } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
-import { DenyList } from "../../src/host/net/connections/connection-gater.ts";
-import { manualClock } from "../host/net/fixture.ts";
+import { DenyList } from "../../src/net/connections/connection-gater.ts";
+import { manualClock } from "../net/fixture.ts";
 import { TestNet } from "../support/test-net.ts";
 import { silentLog } from "../support/silent-log.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { onTick } from "../../src/core/ticks.ts";
-import { virtualClock } from "../host/net/fixture.ts";
+import { virtualClock } from "../net/fixture.ts";
 
 test("listeners share one timer at whole seconds, which ends with the last of them", async () => {
   const clock = virtualClock();

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { limits } from "../../src/core/limits.ts";
 import { ByteRateLimiter, type ByteRateLimits } from "../../src/core/token-bucket.ts";
 import { systemClock } from "../../src/host/system.ts";
-import { virtualClock } from "../host/net/fixture.ts";
+import { virtualClock } from "../net/fixture.ts";
 
 const turn = (): Promise<unknown> => new Promise((resolve) => setImmediate(resolve));
 const burst = limits.budgetBurstMs;

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { logAppendAll } from "../../src/crdt/log-bulk.ts";
 import { logAppend, logAppends, logCompact, logDelete } from "../../src/crdt/log.ts";
-import { Batch } from "../../src/features/keepers/holder/items.ts";
+import { Batch } from "../../src/features/files/keepers/holder/items.ts";
 import { wallMs } from "../state/fixture.ts";
 import { scaled } from "../support/suite.ts";
 import { Node, ns, text, twoNodes } from "./writing-node.ts";

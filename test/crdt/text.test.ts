@@ -2,15 +2,15 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import * as Y from "yjs";
 import { encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
-import { joinDocUpdates } from "../../src/features/documents/worker.ts";
-import { YjsText } from "../../src/features/documents/yjs-text.ts";
+import { joinDocUpdates } from "../../src/features/data/documents/worker.ts";
+import { YjsText } from "../../src/features/data/documents/yjs-text.ts";
 import {
   decodeDocUpdate,
   docClientId,
   encodeDocUpdate,
   sharedClientId,
 } from "../../src/crdt/text.ts";
-import { key, letter, updateOf, writerNamed } from "../features/documents/sample-updates.ts";
+import { key, letter, updateOf, writerNamed } from "../features/data/documents/sample-updates.ts";
 
 const client = 2 ** 52 + 77;
 const badFormat = expect.objectContaining({ code: "BAD_FORMAT" });

@@ -5,9 +5,9 @@ import { simulateText } from "../../sim/text/simulation.ts";
 import { editsOfCopy } from "../../src/crdt/copy-edits.ts";
 import { valueChangesBetween } from "../../src/crdt/diff/text-diff.ts";
 import { docClientsMax } from "../../src/crdt/text.ts";
-import { mergeCopy } from "../../src/features/documents/merge-copy.ts";
-import { YjsText } from "../../src/features/documents/yjs-text.ts";
-import { mergeLines } from "../../src/features/folders/model/merge-lines.ts";
+import { mergeCopy } from "../../src/features/data/documents/merge-copy.ts";
+import { YjsText } from "../../src/features/data/documents/yjs-text.ts";
+import { mergeLines } from "../../src/features/files/folders/model/merge-lines.ts";
 import { type Edit, merged, rows, tableRow } from "./merged-texts.ts";
 import { clashes } from "./reported-merges.ts";
 

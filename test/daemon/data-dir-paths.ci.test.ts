@@ -11,8 +11,8 @@ import {
   soon,
   treeOf,
   write,
-} from "../features/folders/folder-of-test.ts";
-import { pairOfFile } from "../features/folders/pair-of-file.ts";
+} from "../features/files/folders/folder-of-test.ts";
+import { pairOfFile } from "../features/files/folders/pair-of-file.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 import { needsSymlinks } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

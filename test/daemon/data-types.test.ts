@@ -3,7 +3,7 @@ import { valueBody } from "../../src/api/client/client.ts";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
-import type { WatchEvent } from "../../src/features/kv/watch.ts";
+import type { WatchEvent } from "../../src/features/data/kv/watch.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";

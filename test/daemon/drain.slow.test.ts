@@ -3,13 +3,13 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { dial, echo, tcpProgram } from "../features/services/fixture.ts";
+import { dial, echo, tcpProgram } from "../features/programs/services/fixture.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { launchPair } from "../support/daemon-pair.ts";
 import { type DaemonProcess, until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { configure } from "./shared-files.ts";
+import { configure } from "../features/files/shares/shared-files.ts";
 
 /** A daemon with an open connection to a service, through its own forward. */
 async function busyDaemon(): Promise<{ daemon: DaemonProcess; listen: string; client: Client }> {

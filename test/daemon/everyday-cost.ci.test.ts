@@ -2,8 +2,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PackFiles } from "../../src/features/files/blocks/pack-files.ts";
-import { usageLimits } from "../../src/features/usage/limits.ts";
+import { PackFiles } from "../../src/features/files/shares/blocks/pack-files.ts";
+import { usageLimits } from "../../src/features/status/usage/limits.ts";
 import { Layers } from "../../src/host/store/layers.ts";
 import { openNode, type OpenNode } from "../../src/index.ts";
 import { tables } from "../../src/state/storage/tables.ts";

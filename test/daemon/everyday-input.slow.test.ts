@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { runnableCommands } from "../../src/cli/next-steps.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { loadConfig } from "../../src/config/config.ts";
-import { openTicks } from "../../src/features/schedules/ticks.ts";
+import { openTicks } from "../../src/features/programs/schedules/ticks.ts";
 import { temporaryFolder } from "../support/cli-process.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 import { coterie } from "../support/coterie-command.ts";

@@ -1,6 +1,6 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { describe, expect, test } from "vitest";
-import type { Doctor } from "../../src/features/health/schema.ts";
+import type { Doctor } from "../../src/features/status/health/schema.ts";
 import { type CoterieError, toCoterieError } from "../../src/core/errors.ts";
 import { coterie, type Outcome } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";

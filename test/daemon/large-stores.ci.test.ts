@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { repairNode } from "../../src/daemon/repair-state.ts";
 import { Database } from "../../src/host/store/database.ts";
-import { hasSeal, removeSeal, sealedBytesMin } from "../../src/host/store/seal.ts";
+import { hasSeal, removeSeal, sealedBytesMin } from "../../src/host/store/clean-stop.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { openNode } from "../../src/index.ts";
 import { Scrubber } from "../../src/state/storage/scrubber.ts";

@@ -6,7 +6,7 @@ import { connect, type FollowEvent, openNode, type OpenNode } from "../../src/in
 import { systemClock } from "../../src/host/system.ts";
 import { until } from "../support/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import type { Feature } from "../../src/features/feature.ts";
+import type { Feature } from "../../src/features/framework/feature.ts";
 import { builtInFeatures } from "../../src/features/index.ts";
 
 const settings = { "network.listen": "/ip4/127.0.0.1/tcp/0", "network.mdns": false };

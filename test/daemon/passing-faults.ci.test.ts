@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../src/browser.ts";
 import { builtInFeatures } from "../../src/features/index.ts";
-import { write } from "../features/folders/folder-of-test.ts";
+import { write } from "../features/files/folders/folder-of-test.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { createCouncil } from "../support/council.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";

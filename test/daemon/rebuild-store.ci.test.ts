@@ -4,7 +4,7 @@ import { getRegister } from "../../src/crdt/register.ts";
 import type { FileScan } from "../../src/host/store/checksum.ts";
 import { readLearned } from "../../src/membership/learned-statements.ts";
 import { readRecency } from "../../src/reconciliation/last-sync.ts";
-import { readyRow } from "../../src/scopes/scope-copy.ts";
+import { readyRow } from "../../src/private-namespaces/scope-copy.ts";
 import { rosterNamespace, statementEntry } from "../../src/state/format/statements.ts";
 import { oldestDeletions } from "../../src/state/storage/deletions.ts";
 import { metaKey, tables } from "../../src/state/storage/tables.ts";

@@ -13,7 +13,7 @@ import { systemClock } from "../../src/host/system.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { storedStatements } from "../../src/state/storage/stored-statements.ts";
 import { Roster } from "../../src/trust/roster.ts";
-import { node as bareNode, type TestNode } from "../host/net/fixture.ts";
+import { node as bareNode, type TestNode } from "../net/fixture.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { until } from "../support/daemon-process.ts";

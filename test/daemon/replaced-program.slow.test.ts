@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { pageFileTypes } from "../../src/pages/page-files.ts";
-import { treeOf, write } from "../features/folders/folder-of-test.ts";
+import { treeOf, write } from "../features/files/folders/folder-of-test.ts";
 import { ask } from "../support/api-server.ts";
 import { coterie, follow } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";

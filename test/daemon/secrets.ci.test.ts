@@ -12,7 +12,7 @@ import { processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
 import { ifPresent } from "../../src/host/files.ts";
 import { lendingRefusal } from "../../src/host/platform/refusals.ts";
-import { joinFolder, settled, treeOf, write } from "../features/folders/folder-of-test.ts";
+import { joinFolder, settled, treeOf, write } from "../features/files/folders/folder-of-test.ts";
 import { runRedirected } from "../support/cli-terminal.ts";
 import { program } from "../support/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { documentLimits } from "../../src/features/documents/limits.ts";
+import { documentLimits } from "../../src/features/data/documents/limits.ts";
 import { buildRelease, testedBuild, lastRelease } from "../releases/build.ts";
 import { foundGroup, inSync, type Laptop, snapshot, switchOff } from "../support/laptops.ts";
 import { createNamespace, untilCopiesEqual } from "../support/private-copies.ts";

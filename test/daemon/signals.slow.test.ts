@@ -6,7 +6,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import type { LogRecord } from "../../src/features/admin/schema.ts";
+import type { LogRecord } from "../../src/features/status/admin/schema.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { connected, joining } from "../support/daemon-pair.ts";

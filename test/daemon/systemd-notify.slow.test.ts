@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { removeSeal, sealedBytesMin } from "../../src/host/store/seal.ts";
+import { removeSeal, sealedBytesMin } from "../../src/host/store/clean-stop.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { metaKey } from "../../src/state/storage/tables.ts";
 import { coterie } from "../support/coterie-command.ts";

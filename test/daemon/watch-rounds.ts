@@ -2,7 +2,7 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import type { WatchEvent } from "../../src/features/kv/watch.ts";
+import type { WatchEvent } from "../../src/features/data/kv/watch.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
 import { connected, joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";

@@ -1,7 +1,7 @@
 /** A steady load: several callers at once that put, delete and write batches over a few hundred keys, or one stream of puts. */
 import { valueBody } from "../../src/api/client/client.ts";
 import type { Client } from "../../src/client/client.ts";
-import type { KvOp } from "../../src/features/kv/write-operations.ts";
+import type { KvOp } from "../../src/features/data/kv/write-operations.ts";
 import type { Random } from "../../src/core/ports.ts";
 import type { Write, WriteHistory } from "./write-history.ts";
 

@@ -6,7 +6,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import type { MemberCalls } from "../../src/core/ports.ts";
 import type { DataSet } from "../../src/durability/data-set.ts";
 import { Durability } from "../../src/durability/durability.ts";
-import type { Receipt } from "../../src/durability/receipts.ts";
+import type { Receipt } from "../../src/durability/audit-receipts.ts";
 import { stateData } from "../../src/durability/state-data.ts";
 import type { SyncRequest } from "../../src/durability/sync-run.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";

@@ -1,7 +1,7 @@
 /** What a member that is away lacks for certain, although it could have visited a keeper before. */
 import { expect, test } from "vitest";
-import { summarizeCopies } from "../../src/features/health/copies.ts";
-import { standingText } from "../../src/features/health/copies-text.ts";
+import { summarizeCopies } from "../../src/features/status/health/copies.ts";
+import { standingText } from "../../src/features/status/health/copies-text.ts";
 import { Group, type Member } from "./group.ts";
 
 test("a member lacks the changes since it left, while the keeper is there to tell of a visit", async () => {

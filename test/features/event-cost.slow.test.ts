@@ -6,11 +6,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { limits } from "../../src/core/limits.ts";
 import { startFeatures } from "../../src/daemon/start-features.ts";
-import { feature as files } from "../../src/features/files/index.ts";
-import { LogCompactor } from "../../src/features/logs/compactor.ts";
-import { followLog, readTail } from "../../src/features/logs/follow.ts";
-import { watchMembers } from "../../src/features/members/members.ts";
-import { feature as services } from "../../src/features/services/index.ts";
+import { feature as files } from "../../src/features/files/shares/index.ts";
+import { LogCompactor } from "../../src/features/data/logs/compactor.ts";
+import { followLog, readTail } from "../../src/features/data/logs/follow.ts";
+import { watchMembers } from "../../src/features/network/members/members.ts";
+import { feature as services } from "../../src/features/programs/services/index.ts";
 import { memberKey } from "../../src/membership/metadata.ts";
 import type { Entry } from "../../src/state/format/entry.ts";
 import { logAppend } from "../../src/crdt/log.ts";
@@ -20,7 +20,7 @@ import { makeBatch, somePeer, stampOf, testWriter, type TestWriter } from "../st
 import { until } from "../support/api-server.ts";
 import { countingStore } from "../support/counting-store.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../support/feature-context.ts";
-import { openNamespace } from "../../src/features/namespace-resolver.ts";
+import { openNamespace } from "../../src/features/framework/namespace-resolver.ts";
 
 type Scene = {
   readonly context: TestContext;

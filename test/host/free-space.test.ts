@@ -1,10 +1,10 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { diskProblems } from "../../src/features/health/disk-problems.ts";
-import { freeBytesOf } from "../../src/features/health/doctor.ts";
-import { roomOnDisk } from "../../src/features/jobs/executors/usage.ts";
-import { collectMetrics } from "../../src/features/metrics/collect.ts";
+import { diskProblems } from "../../src/features/status/health/disk-problems.ts";
+import { freeBytesOf } from "../../src/features/status/health/doctor.ts";
+import { roomOnDisk } from "../../src/features/programs/jobs/executors/usage.ts";
+import { collectMetrics } from "../../src/features/status/metrics/collect.ts";
 import { freeBytesOn } from "../../src/host/files.ts";
 import { createFeatureContext } from "../support/feature-context.ts";
 

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { resultOf } from "../daemon/shared-files.ts";
+import { resultOf } from "../features/files/shares/shared-files.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { joining } from "../support/daemon-pair.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";

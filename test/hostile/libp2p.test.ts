@@ -5,7 +5,7 @@ import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
-import { chain, testNetwork, type TestNode, until } from "../host/net/fixture.ts";
+import { chain, testNetwork, type TestNode, until } from "../net/fixture.ts";
 import { register } from "../state/fixture.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { silentLog } from "../support/silent-log.ts";

@@ -6,12 +6,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Connection, Stream } from "@libp2p/interface";
 import { multiaddr } from "@multiformats/multiaddr";
 import { BinaryWriter } from "../../src/core/codec.ts";
-import { encodeUserEvent, eventsTopic } from "../../src/features/events/event.ts";
+import { encodeUserEvent, eventsTopic } from "../../src/features/network/events/event.ts";
 import { blocksProtocol, encodeWants } from "../../src/features/files/transfer/frames.ts";
-import { tunnelPurpose } from "../../src/features/services/tunnel.ts";
+import { tunnelPurpose } from "../../src/features/programs/services/tunnel.ts";
 import { encodeBatchAnnouncement, membersTopic, stateTopic } from "../../src/gossip/messages.ts";
-import type { Libp2pNode } from "../../src/host/net/libp2p/libp2p.ts";
-import type { RunningNet } from "../../src/host/net/network.ts";
+import type { Libp2pNode } from "../../src/net/libp2p/libp2p.ts";
+import type { RunningNet } from "../../src/net/network.ts";
 import {
   decodeProbeFrame,
   encodeMemberUpdate,

@@ -4,7 +4,7 @@ import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signRemoval, type Statement } from "../../src/trust/statement.ts";
-import { manualClock, node, testNetwork, until } from "../host/net/fixture.ts";
+import { manualClock, node, testNetwork, until } from "../net/fixture.ts";
 import { silentLog } from "../support/silent-log.ts";
 import { grantTo, holder, keyOf, network, nowMs, root } from "../trust/fixture.ts";
 

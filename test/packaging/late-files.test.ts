@@ -61,8 +61,8 @@ test("the script of each thread and child process is in the archive, and imports
 
 test("only known code looks for the installation; new code must use matchingScript or lateFile", () => {
   expect(filesWith(/(?<!(?:entry: |matchingScript\()entryUrl\("[\w-]+", )import\.meta\./)).toEqual([
-    "src/features/public-dht/install.ts", // in a command
-    "src/host/net/public-dht/dht-child.ts", // for a package in the data directory
+    "src/features/network/public-dht/install.ts", // in a command
+    "src/net/public-dht/dht-child.ts", // for a package in the data directory
     "src/host/platform/processes/windows-process-table.ts", // falls back on PowerShell
     "src/host/system.ts", // at the start
     "src/pages/page-files.ts", // after lateFile
@@ -74,7 +74,7 @@ test("only known code uses the path of Node; new code must use nodeProgram", () 
     "src/daemon/commands/autostart.ts",
     "src/daemon/commands/lifecycle.ts",
     "src/daemon/commands/start-again.ts",
-    "src/features/health/version-problems.ts",
+    "src/features/status/health/version-problems.ts",
     "src/host/platform/files/privacy-advice.ts",
     "src/host/platform/node-program.ts",
     "src/host/platform/processes/replace-process.ts",

@@ -1,4 +1,4 @@
-/** What the server of a page does over restarts. How it treats attackers is in test/features/ui/page-server.slow.test.ts. */
+/** What the server of a page does over restarts. How it treats attackers is in test/features/status/ui/page-server.slow.test.ts. */
 import { expect, onTestFinished, test } from "vitest";
 import { jsonReply } from "../../src/api/reply.ts";
 import { defineRoute } from "../../src/api/route.ts";

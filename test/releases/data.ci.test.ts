@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { restoreBackup, verifyBackup } from "../../src/features/backup/restore.ts";
+import { restoreBackup, verifyBackup } from "../../src/features/safety/backup/restore.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 import { setClockOfTest } from "../support/clock-of-test.ts";
 import { coterieJson } from "../support/coterie-command.ts";

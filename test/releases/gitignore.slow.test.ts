@@ -1,7 +1,7 @@
 /** Folders with a `.gitignore` beside 0.8.0, which does not read it. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { detailsOf, settled, treeOf, write } from "../features/folders/folder-of-test.ts";
+import { detailsOf, settled, treeOf, write } from "../features/files/folders/folder-of-test.ts";
 import { root } from "../support/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
 import { buildRelease, lastRelease } from "./build.ts";

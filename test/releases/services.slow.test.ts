@@ -1,7 +1,7 @@
 /** Services between this version and 0.8.0, which knows neither pools nor inquiries. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { fetchBy, httpProgram } from "../features/services/fixture.ts";
+import { fetchBy, httpProgram } from "../features/programs/services/fixture.ts";
 import { runPiped } from "../support/cli-terminal.ts";
 import { root } from "../support/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";

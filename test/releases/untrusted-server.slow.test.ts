@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { keeperGroup } from "../features/keepers/group.ts";
+import { keeperGroup } from "../features/files/keepers/group.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { root } from "../support/daemon-process.ts";
 import { soon } from "../support/named-daemons.ts";

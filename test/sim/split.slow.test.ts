@@ -2,8 +2,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { simulateSilentSplits } from "../../sim/network/silent-splits.ts";
 import { simulateSplit } from "../../sim/split.ts";
 import { ProcessClock } from "../../sim/engine/virtual-clock.ts";
-import { Handshakes } from "../../src/host/net/connections/handshakes.ts";
-import { Neighbours } from "../../src/host/net/neighbours/neighbours.ts";
+import { Handshakes } from "../../src/net/connections/handshakes.ts";
+import { Neighbours } from "../../src/net/neighbours/neighbours.ts";
 
 test("healing a split over slow links fails no member that stayed reachable", async () => {
   const outcome = await simulateSplit({ seed: 1, nodes: 12, slowdownMs: 1_500 });

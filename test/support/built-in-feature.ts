@@ -1,5 +1,5 @@
 /** Plugins do not reach the daemon's classes. A test that has to, such as to play a hostile member, adds a built-in feature. */
-import type { Feature } from "../../src/features/feature.ts";
+import type { Feature } from "../../src/features/framework/feature.ts";
 import { builtInFeatures } from "../../src/features/index.ts";
 
 /** Export the result as `feature`, name the module in the setting `plugins`, and start the daemon with the build `fromSource`. */

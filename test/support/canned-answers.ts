@@ -1,8 +1,8 @@
 /** Answers for tests of what commands print, in the place of those of a real node. */
 import { eventStream, jsonReply } from "../../src/api/reply.ts";
 import type { Route } from "../../src/api/route.ts";
-import type { ConfigView, LogRecord } from "../../src/features/admin/schema.ts";
-import type { Doctor, Health, Status } from "../../src/features/health/schema.ts";
+import type { ConfigView, LogRecord } from "../../src/features/status/admin/schema.ts";
+import type { Doctor, Health, Status } from "../../src/features/status/health/schema.ts";
 import type { CoterieError } from "../../src/core/errors.ts";
 import type { LogLevel } from "../../src/core/ports.ts";
 

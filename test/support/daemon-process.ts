@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { violationsVariable } from "../../src/cli/violations-file.ts";
 import { type Client, createClient } from "../../src/client/client.ts";
-import type { LogRecord } from "../../src/features/admin/schema.ts";
+import type { LogRecord } from "../../src/features/status/admin/schema.ts";
 import type { ReadyInfo } from "../../src/daemon/node-options.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { isWindows } from "../../src/host/platform/os.ts";

@@ -2,7 +2,7 @@
 import { publicKeyOf } from "../../src/core/ids.ts";
 import type { Gate } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
-import { type RunningNet, startNet } from "../../src/host/net/network.ts";
+import { type RunningNet, startNet } from "../../src/net/network.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { joinNode, type LoadedNode, loadNode } from "../../src/daemon/setup.ts";
 import { GateSession } from "../../src/trust/gate.ts";

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { get } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { expect } from "vitest";
-import { filesUnder } from "../features/keepers/group.ts";
+import { filesUnder } from "../features/files/keepers/group.ts";
 
 export const secret = (): string => randomBytes(16).toString("hex");
 

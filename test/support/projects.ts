@@ -27,7 +27,7 @@ function hasLongVariants(file: string): boolean {
 /** The slow suite is divided by folder, so that each part is short. The first match wins, and `core` has the rest. */
 const slowParts: Record<string, RegExp> = {
   releases: /^test\/(compat|migrations|releases)\//,
-  files: /^test\/features\/(files|folders)\//,
+  files: /^test\/features\/files\//,
   features: /^test\/features\//,
   daemon: /^test\/daemon\//,
   testnet: /^test\/testnet\//,

@@ -23,7 +23,7 @@ import { joining } from "../support/daemon-pair.ts";
 import { type DaemonProcess, launchDaemon, program, until } from "../support/daemon-process.ts";
 import { windowsPath } from "./wine-prefix.ts";
 import { useWine } from "./wine.ts";
-import { soon, treeOf, write } from "../features/folders/folder-of-test.ts";
+import { soon, treeOf, write } from "../features/files/folders/folder-of-test.ts";
 
 const { node, attempt, coterie, isRunning, path } = useWine();
 const json = async (...words: string[]) => JSON.parse(await coterie(...words, "--json"));

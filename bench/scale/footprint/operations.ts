@@ -4,7 +4,7 @@ import { limits } from "../../../src/core/limits.ts";
 import { median } from "../../../src/core/percentile.ts";
 import { openState } from "../../../src/daemon/open-state.ts";
 import { type LoadedNode, loadNode } from "../../../src/daemon/setup.ts";
-import { rankCandidates } from "../../../src/features/files/copies/allocation.ts";
+import { rankCandidates } from "../../../src/features/files/shares/copies/allocation.ts";
 import { FailureDetector } from "../../../src/membership/detector.ts";
 import { MemberList } from "../../../src/membership/members.ts";
 import {

@@ -3,7 +3,7 @@
  * CPU time as `npm run bench -- scale --calibrate` measures on 10 of them. Only that sum is measured; how it divides among the steps is an estimate.
  */
 import { encodeBundleMessage, stateTopic } from "../../../src/gossip/messages.ts";
-import { encodeFrameLength } from "../../../src/host/net/channels/frame-stream.ts";
+import { encodeFrameLength } from "../../../src/net/channels/frame-stream.ts";
 import { makeBatch, network, register, testWriter } from "../../../test/state/fixture.ts";
 
 export type Costs = {

@@ -5,7 +5,7 @@
  * at last every node stands still now and then, and nobody is dead.
  */
 import { limits } from "../../../src/core/limits.ts";
-import { netLimits } from "../../../src/host/net/limits.ts";
+import { netLimits } from "../../../src/net/limits.ts";
 import type { MemberStatus } from "../../../src/membership/effects.ts";
 import { Prng } from "../../../sim/engine/prng.ts";
 import { membershipLimits } from "../../../src/membership/limits.ts";

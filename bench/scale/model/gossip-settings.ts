@@ -1,6 +1,6 @@
 /** The mesh settings of the daemon's gossipsub router, including those that it leaves at the library's defaults. */
 import type { GossipSubComponents, GossipsubOpts } from "@chainsafe/libp2p-gossipsub";
-import { createGossipRouter } from "../../../src/host/net/libp2p/gossipsub.ts";
+import { createGossipRouter } from "../../../src/net/libp2p/gossipsub.ts";
 
 type GossipSettings = Required<
   Pick<GossipsubOpts, "D" | "Dlo" | "Dhi" | "Dout" | "heartbeatInterval" | "pruneBackoff">

@@ -2,7 +2,7 @@
  * How long a group that was split in two halves takes to become one again: real states and the real reconciliation, no
  * gossip. Both halves have written; the connections between them come back as lost ones are redialled.
  */
-import { netLimits } from "../../../src/host/net/limits.ts";
+import { netLimits } from "../../../src/net/limits.ts";
 import { stateHash, stateFingerprint } from "../../../src/state/storage/fingerprints.ts";
 import { makeBatch, openState, register, testWriter, wallMs } from "../../../test/state/fixture.ts";
 import { memoryStore } from "../../../test/support/memory-store.ts";

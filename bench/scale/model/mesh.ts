@@ -4,7 +4,7 @@
  * subscribe, and scores are left out, since nobody misbehaves.
  */
 import { limits } from "../../../src/core/limits.ts";
-import { netLimits } from "../../../src/host/net/limits.ts";
+import { netLimits } from "../../../src/net/limits.ts";
 import { type Costs, rpcBytes, wire } from "./costs.ts";
 import { gossipSettings } from "./gossip-settings.ts";
 import type { World } from "./world.ts";

@@ -3,8 +3,8 @@
  * not redialled. Nodes that are connected through others share one view of who is live.
  */
 import { configLimits } from "../../../src/config/limits.ts";
-import { netLimits } from "../../../src/host/net/limits.ts";
-import { MemberRing } from "../../../src/host/net/neighbours/member-ring.ts";
+import { netLimits } from "../../../src/net/limits.ts";
+import { MemberRing } from "../../../src/net/neighbours/member-ring.ts";
 import {
   agreesToPart,
   type Group,
@@ -13,7 +13,7 @@ import {
   membersToDial,
   membersToExplore,
   partRequests,
-} from "../../../src/host/net/neighbours/selection.ts";
+} from "../../../src/net/neighbours/selection.ts";
 import type { Prng } from "../../../sim/engine/prng.ts";
 import type { Members } from "./members.ts";
 

@@ -1,13 +1,17 @@
 /** Damages one part of a member's block store, and works out which blocks that costs. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { keyFromCid } from "../../../src/features/files/transfer/cid.ts";
-import { encodeU48, rowKey, rowKinds } from "../../../src/features/files/blocks/index-rows.ts";
+import {
+  encodeU48,
+  rowKey,
+  rowKinds,
+} from "../../../src/features/files/shares/blocks/index-rows.ts";
 import {
   encodeRecordHeader,
   recordHeaderBytes,
-} from "../../../src/features/files/blocks/pack-files.ts";
-import type { BadSectors } from "../../../test/features/files/bad-sectors.ts";
-import { miscount, recordOf } from "../../../test/features/files/damage.ts";
+} from "../../../src/features/files/shares/blocks/pack-files.ts";
+import type { BadSectors } from "../../../test/features/files/shares/bad-sectors.ts";
+import { miscount, recordOf } from "../../../test/features/files/shares/damage.ts";
 import type { Prng } from "../../engine/prng.ts";
 import { type Damage, pageBytes, spoil } from "../damage.ts";
 import type { ShareMachine } from "./machine.ts";

@@ -1,19 +1,22 @@
-/** A member with real packs and real transfers. It starts and stops as src/features/files/index.ts does, and it can crash. */
+/** A member with real packs and real transfers. It starts and stops as src/features/files/shares/index.ts does, and it can crash. */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Hasher, Store } from "../../../src/core/ports.ts";
 import { sha256Of } from "../../../src/features/files/transfer/cid.ts";
-import { CopyRepair } from "../../../src/features/files/copies/copy-repair.ts";
-import { takePackSeal, writePackSeal } from "../../../src/features/files/copies/pack-seal.ts";
+import { CopyRepair } from "../../../src/features/files/shares/copies/copy-repair.ts";
+import {
+  takePackSeal,
+  writePackSeal,
+} from "../../../src/features/files/shares/copies/clean-stop.ts";
 import {
   startTransfers,
   type TransfersDeps,
 } from "../../../src/features/files/transfer/transfer.ts";
 import { unlessFailing } from "../../../src/host/files.ts";
 import { systemClock as clock, systemRandom } from "../../../src/host/system.ts";
-import { openBlocks } from "../../../test/features/files/fixture.ts";
-import { startMember } from "../../../test/features/files/memory-member.ts";
-import type { Network } from "../../../test/features/files/memory-network.ts";
+import { openBlocks } from "../../../test/features/files/shares/fixture.ts";
+import { startMember } from "../../../test/features/files/shares/memory-member.ts";
+import type { Network } from "../../../test/features/files/shares/memory-network.ts";
 import { pluggedIn } from "../../../test/support/machine.ts";
 import { memoryStore } from "../../../test/support/memory-store.ts";
 import { silentLog } from "../../../test/support/silent-log.ts";

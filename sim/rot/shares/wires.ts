@@ -2,7 +2,7 @@
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { BulkChannel, BulkHandler, BulkNet, Providers } from "../../../src/core/ports.ts";
 import { keyString } from "../../../src/features/files/transfer/cid.ts";
-import { channelPair, type TunnelChannel } from "../../../src/features/services/tunnel.ts";
+import { channelPair, type TunnelChannel } from "../../../src/features/programs/services/tunnel.ts";
 
 type Host = { readonly provided: Set<string>; handler?: BulkHandler };
 

@@ -12,8 +12,8 @@ import { hasAutostart } from "../../host/platform/autostart/index.ts";
 import type { Job } from "../../host/platform/autostart/manager.ts";
 import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
 import { isWindows } from "../../host/platform/os.ts";
-import { proxyVariables } from "../../features/health/proxy-variables.ts";
-import type { DoctorCheck } from "../../features/health/schema.ts";
+import { proxyVariables } from "../../features/status/health/proxy-variables.ts";
+import type { DoctorCheck } from "../../features/status/health/schema.ts";
 import { entryProblem, missingNodeError, runProblem, unreachableProblem } from "./job-problems.ts";
 import {
   cancelRetries,
@@ -24,7 +24,7 @@ import {
   supervisedJob,
 } from "./login-job.ts";
 import { untilJobAnswers } from "./supervised-start.ts";
-import { keptVariables } from "../../features/admin/kept-variables.ts";
+import { keptVariables } from "../../features/status/admin/kept-variables.ts";
 import { unlockNode } from "./passphrase.ts";
 
 export function autostartCommands(autostart: Command): void {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { ConfigItemView, ConfigView } from "../../features/admin/schema.ts";
+import type { ConfigItemView, ConfigView } from "../../features/status/admin/schema.ts";
 import type { Command } from "../../cli/command.ts";
 import { readForNote } from "../../cli/confirmations.ts";
 import type { CommandContext } from "../../cli/context.ts";

@@ -1,6 +1,6 @@
 import { unlockNode } from "./passphrase.ts";
-import type { Doctor, DoctorCheck } from "../../features/health/schema.ts";
-import { runnableFix } from "../../features/sync/text.ts";
+import type { Doctor, DoctorCheck } from "../../features/status/health/schema.ts";
+import { runnableFix } from "../../features/safety/sync/text.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, plural, withoutPeerIds } from "../../cli/format.ts";
@@ -18,7 +18,7 @@ export function doctorCommand(command: Command): void {
 async function doctor(call: CommandContext): Promise<number> {
   const found = await requestDoctorReport(call);
   const { withAutostartChecks } = await import("./autostart.ts");
-  const { shellProxyChecks } = await import("../../features/health/proxy-variables.ts");
+  const { shellProxyChecks } = await import("../../features/status/health/proxy-variables.ts");
   const checks = [...found.checks, ...shellProxyChecks(call.io.env, found)];
   const report: Doctor = {
     checks: (await withAutostartChecks(call, checks)).map((check) => ({
@@ -35,7 +35,8 @@ async function doctor(call: CommandContext): Promise<number> {
 /** From the daemon; without one that answers, from the data directory. */
 async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
   try {
-    const { withOlderDaemonCheck } = await import("../../features/health/older-daemon-problem.ts");
+    const { withOlderDaemonCheck } =
+      await import("../../features/status/health/older-daemon-problem.ts");
     return await withOlderDaemonCheck(await call.client.request("GET /v1/doctor"), call.client);
   } catch (thrown) {
     const error = toCoterieError(thrown);

@@ -3,9 +3,9 @@ import { parseToml } from "../../config/file.ts";
 import { toCoterieError } from "../../core/errors.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { readTextFile } from "../../host/files.ts";
-import { gitignoreTraps } from "../../features/folders/downgrade-traps.ts";
-import type { FolderSettings } from "../../features/folders/schema.ts";
-import type { ServicesFile } from "../../features/services/local-services.ts";
+import { gitignoreTraps } from "../../features/files/folders/downgrade-traps.ts";
+import type { FolderSettings } from "../../features/files/folders/schema.ts";
+import type { ServicesFile } from "../../features/programs/services/local-services.ts";
 
 /** A check that fails is reported, but does not stand in the way of a rollback. */
 export async function findTraps(paths: DataDirPaths): Promise<string[]> {

@@ -3,9 +3,13 @@ import type { CommandContext } from "../../cli/context.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
 import { waitUntil } from "../../host/wait.ts";
-import type { Loss } from "../../features/losses/loss-schema.ts";
-import { withLosses } from "../../features/losses/losses.ts";
-import type { JoinAnswer, JoinProgress, JoinRequest } from "../../features/admin/join-schema.ts";
+import type { Loss } from "../../features/safety/losses/loss-schema.ts";
+import { withLosses } from "../../features/safety/losses/losses.ts";
+import type {
+  JoinAnswer,
+  JoinProgress,
+  JoinRequest,
+} from "../../features/framework/join-schema.ts";
 import { reportAdmission, warnOfWrongClock } from "./lifecycle.ts";
 import { joinMessages, printNode, printPrevious } from "./node-text.ts";
 import { isAbsent } from "./stop-commands.ts";

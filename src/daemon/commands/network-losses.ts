@@ -2,8 +2,8 @@
 import type { CommandContext } from "../../cli/context.ts";
 import { toHex } from "../../core/hex.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
-import { findLosses } from "../../features/losses/farewell.ts";
-import type { Loss } from "../../features/losses/loss-schema.ts";
+import { findLosses } from "../../features/safety/losses/farewell.ts";
+import type { Loss } from "../../features/safety/losses/loss-schema.ts";
 
 export function leavingWords(isRunning: boolean): { doing: string; advice: string } {
   const start = isRunning ? "" : "coterie up; then: ";
@@ -15,7 +15,7 @@ export function leavingWords(isRunning: boolean): { doing: string; advice: strin
 
 export async function networkLosses(call: CommandContext, isRunning: boolean): Promise<Loss[]> {
   if (isRunning) return findLosses(call, call.client.request("GET /v1/losses"));
-  const { readSavedLosses } = await import("../../features/losses/saved-losses.ts");
+  const { readSavedLosses } = await import("../../features/safety/losses/saved-losses.ts");
   return readSavedLosses(dataDirPaths(call.dataDir));
 }
 

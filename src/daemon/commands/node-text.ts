@@ -2,7 +2,11 @@
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText, humanCount, plural } from "../../cli/format.ts";
 import { runnableCommands } from "../../cli/next-steps.ts";
-import type { BroughtKeys, JoinAnswer, PreviousNetwork } from "../../features/admin/join-schema.ts";
+import type {
+  BroughtKeys,
+  JoinAnswer,
+  PreviousNetwork,
+} from "../../features/framework/join-schema.ts";
 
 type Left = PreviousNetwork["left"];
 

@@ -1,5 +1,5 @@
 import type { CommandGroup } from "../../cli/main.ts";
-import { loadPlugins } from "../../features/plugins.ts";
+import { loadPlugins } from "../../features/framework/plugins.ts";
 import { readConfig } from "../setup.ts";
 
 /** The commands of the plugins of a node. */

@@ -2,8 +2,8 @@
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { decodeTicket } from "../../core/ticket.ts";
-import { parseRootKey } from "../../features/members/recovery.ts";
-import { readRootKey } from "../../features/members/root-key-prompt.ts";
+import { parseRootKey } from "../../features/network/members/recovery.ts";
+import { readRootKey } from "../../features/network/members/root-key-prompt.ts";
 import { migrateNode } from "../../migrations/index.ts";
 import { checkMayEnterRootKey, joinAsOwner } from "../setup.ts";
 import { leftText } from "./node-text.ts";

@@ -8,7 +8,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { hasPassphrase, passphraseOfEnvironment } from "../../host/data-dir/passphrase.ts";
 import { replaceProcess } from "../../host/platform/processes/replace-process.ts";
-import { adminLimits } from "../../features/admin/limits.ts";
+import { adminLimits } from "../../features/status/admin/limits.ts";
 import { lastErrorIn } from "./start-log.ts";
 import { restartDirectory } from "../../host/process/start-directory.ts";
 

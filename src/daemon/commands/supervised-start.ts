@@ -8,7 +8,7 @@ import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
 import { waitUntil } from "../../host/wait.ts";
-import type { Status } from "../../features/health/schema.ts";
+import type { Status } from "../../features/status/health/schema.ts";
 import {
   entryProblem,
   failureCause,

@@ -21,7 +21,7 @@ import { listJournals, readJournals, removeJournals, wasFlushed } from "./journa
 import { KeyFilter } from "./key-filter.ts";
 import type { Memtable } from "./memtable.ts";
 import { lmdbDataFile, schemaMarker } from "./schema-marker.ts";
-import { hasSeal, readSeal, removeSeal, sealedBytesMin, type Verification } from "./seal.ts";
+import { hasSeal, readSeal, removeSeal, sealedBytesMin, type Verification } from "./clean-stop.ts";
 import { checkWhole, damageError, storeError, unmigratedError } from "./store-errors.ts";
 import { renameSync } from "../platform/files/rename.ts";
 import { syncFileNow, syncFolderNow } from "../platform/files/flush.ts";

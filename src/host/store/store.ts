@@ -28,7 +28,7 @@ import { Journal, JournalDamage, removeJournals } from "./journal.ts";
 import { Layers } from "./layers.ts";
 import { takeBuffer } from "./memtable-buffers.ts";
 import { joinMemtables, Memtable } from "./memtable.ts";
-import { writeSeal } from "./seal.ts";
+import { writeSeal } from "./clean-stop.ts";
 import { checkDiskWritable, damageError, failedError, storeError } from "./store-errors.ts";
 import {
   type CheckedStore,

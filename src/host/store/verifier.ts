@@ -8,7 +8,7 @@ import { entryUrl } from "../process/entry-url.ts";
 import { environmentForPrograms } from "../process/service-manager.ts";
 import { systemClock } from "../system.ts";
 import { keyFilterBytes } from "./key-filter.ts";
-import { fileStamp, isRecent, sealedBytesMin } from "./seal.ts";
+import { fileStamp, isRecent, sealedBytesMin } from "./clean-stop.ts";
 import { sizeOf } from "./store-folder.ts";
 import { nodeProgram } from "../platform/node-program.ts";
 import { matchingScript } from "../process/spare-scripts.ts";

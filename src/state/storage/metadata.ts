@@ -44,7 +44,7 @@ export const metaKeys = {
 } as const;
 
 export const storeIdBytes = 8;
-/** So many of the first and of the latest nonces are kept. A voter is tied to one of each, see features/council/voting/local-voters.ts. */
+/** So many of the first and of the latest nonces are kept. A voter is tied to one of each, see features/data/council/voting/local-voters.ts. */
 const noncesPerEnd = 16;
 
 type StoreMetadata = {

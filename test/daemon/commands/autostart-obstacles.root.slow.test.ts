@@ -1,7 +1,7 @@
 /** What commands say when a real systemd cannot, or must not, run the daemon. */
 import { expect, test } from "vitest";
 import { dataDirPaths } from "../../../src/host/data-dir/data-dir.ts";
-import { packageIn } from "../../../src/host/net/public-dht/package.ts";
+import { packageIn } from "../../../src/net/public-dht/package.ts";
 import { skipAllFor } from "../../support/skipping.ts";
 import { home, startUserSystemd, userSystemdProblem } from "../../support/user-systemd.ts";
 

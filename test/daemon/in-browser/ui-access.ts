@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { writeRedirect } from "../../../src/features/ui/redirect-file.ts";
+import { writeRedirect } from "../../../src/features/status/ui/redirect-file.ts";
 import { executablePath } from "../../support/chromium.ts";
 import { launchOne, type Setup } from "./setup.ts";
 import { press, signIn, submit } from "./ui-page.ts";

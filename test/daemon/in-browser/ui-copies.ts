@@ -10,7 +10,7 @@ import {
   soon,
   treeOf,
   write,
-} from "../../features/folders/folder-of-test.ts";
+} from "../../features/files/folders/folder-of-test.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import type { Setup } from "./setup.ts";
 import { press, signIn, submit, told } from "./ui-page.ts";

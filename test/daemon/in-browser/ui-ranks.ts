@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { joinFolder, soon, write } from "../../features/folders/folder-of-test.ts";
+import { joinFolder, soon, write } from "../../features/files/folders/folder-of-test.ts";
 import { coterie } from "../../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
 import type { Setup } from "./setup.ts";

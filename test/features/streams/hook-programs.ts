@@ -1,10 +1,10 @@
 /** Programs that fold the events of ann's hooks. A command is a function here, so that it takes virtual time. */
 import { expect } from "vitest";
 import { toCoterieError } from "../../../src/core/errors.ts";
-import type { Feature } from "../../../src/features/feature.ts";
-import { isHealthy } from "../../../src/features/health/health-facts.ts";
-import { Hooks } from "../../../src/features/hooks/hooks.ts";
-import type { HookEvent, HookRequest } from "../../../src/features/hooks/routes.ts";
+import type { Feature } from "../../../src/features/framework/feature.ts";
+import { isHealthy } from "../../../src/features/status/health/health-facts.ts";
+import { Hooks } from "../../../src/features/programs/hooks/hooks.ts";
+import type { HookEvent, HookRequest } from "../../../src/features/programs/hooks/routes.ts";
 import { type Group, ns } from "./group.ts";
 import { type Check, keyFilters, KeyTable, listenToTopic } from "./watchers.ts";
 

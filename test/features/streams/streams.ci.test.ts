@@ -4,8 +4,8 @@
  */
 import fc from "fast-check";
 import { afterAll, expect, test, vi } from "vitest";
-import { eventLimits } from "../../../src/features/events/limits.ts";
-import { type HookEvent, HookSettings } from "../../../src/features/hooks/routes.ts";
+import { eventLimits } from "../../../src/features/network/events/limits.ts";
+import { type HookEvent, HookSettings } from "../../../src/features/programs/hooks/routes.ts";
 import { hostLimits } from "../../../src/host/limits.ts";
 import { bySuite } from "../../support/suite.ts";
 import { Group, keys, names, type Step, types } from "./group.ts";

@@ -2,13 +2,13 @@ import fs from "node:fs";
 import { join, relative } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openOutputFile } from "../../../src/cli/output-file.ts";
-import { addBackup } from "../../../src/features/backup/backup-folder.ts";
-import { nodeFileSystem } from "../../../src/features/folders/disk/file-system.ts";
+import { addBackup } from "../../../src/features/safety/backup/backup-folder.ts";
+import { nodeFileSystem } from "../../../src/features/files/folders/disk/file-system.ts";
 import { DataDirGuard } from "../../../src/host/data-dir/guard.ts";
 import { acquireLock } from "../../../src/host/data-dir/lock.ts";
 import { addOwnDataDir } from "../../../src/host/data-dir/own-files.ts";
 import { isWindows } from "../../../src/host/platform/os.ts";
-import { write } from "../../features/folders/folder-of-test.ts";
+import { write } from "../../features/files/folders/folder-of-test.ts";
 import { needsSymlinks } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 

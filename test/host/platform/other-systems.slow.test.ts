@@ -15,7 +15,7 @@ import { needsLinux } from "../../support/skipping.ts";
 import { patient, Testnet } from "../../support/testnet.ts";
 import { macOs } from "./recorded-output.ts";
 import { daemonOfTest } from "../../support/daemon-of-test.ts";
-import { write } from "../../features/folders/folder-of-test.ts";
+import { write } from "../../features/files/folders/folder-of-test.ts";
 
 beforeEach(({ skip }) => needsLinux({ skip }));
 
@@ -150,7 +150,7 @@ test("a refused connection on Windows mentions the elevated shell", async () => 
 });
 
 test("Windows is not lent, and learns what to do instead", async () => {
-  const module = new URL("../../../src/features/jobs/worker/lending.ts", import.meta.url);
+  const module = new URL("../../../src/features/programs/jobs/worker/lending.ts", import.meta.url);
   const script = `const { Lending } = await import("${module.href}");
     await new Lending({}).change({}).catch(({ code, message }) => console.log(code, message));`;
   expect(await runScript(script, pretend("win32").env)).toMatch(/^REFUSED .* in WSL\n$/);

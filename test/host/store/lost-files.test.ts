@@ -11,7 +11,7 @@ import {
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
-import { PackFiles } from "../../../src/features/files/blocks/pack-files.ts";
+import { PackFiles } from "../../../src/features/files/shares/blocks/pack-files.ts";
 import { checkHeld, holdFile } from "../../../src/host/disk/held-file.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { breakStore } from "../../support/break-store.ts";

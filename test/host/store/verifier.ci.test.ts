@@ -4,7 +4,12 @@ import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { keyFilterBytes } from "../../../src/host/store/key-filter.ts";
-import { fileStamp, isRecent, readSeal, sealedBytesMin } from "../../../src/host/store/seal.ts";
+import {
+  fileStamp,
+  isRecent,
+  readSeal,
+  sealedBytesMin,
+} from "../../../src/host/store/clean-stop.ts";
 import { Verifier } from "../../../src/host/store/verifier.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { replaceBuiltins } from "../../support/replace-builtins.ts";

@@ -12,7 +12,7 @@ import {
   logKeyRef,
   logPages,
 } from "../../../src/crdt/log.ts";
-import { deleteInSlices } from "../../../src/features/delete-in-slices.ts";
+import { deleteInSlices } from "../../../src/features/data/delete-in-slices.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import type { State } from "../../../src/state/state.ts";
 import { firstSweep } from "../../../src/state/storage/sweep-rows.ts";

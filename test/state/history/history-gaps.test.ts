@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { BinaryWriter } from "../../../src/core/codec.ts";
 import { peerIdOf } from "../../../src/core/ids.ts";
 import { registerEntry, registerKeyRef } from "../../../src/crdt/register.ts";
-import { planUndo } from "../../../src/features/kv/history/history.ts";
+import { planUndo } from "../../../src/features/data/kv/history/history.ts";
 import { moveHorizon } from "../../../src/state/storage/deletions.ts";
 import { timestampAt } from "../../../src/state/hybrid-clock.ts";
 import { State } from "../../../src/state/state.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { registerEntry } from "../../../src/crdt/register.ts";
-import { planUndo } from "../../../src/features/kv/history/history.ts";
+import { planUndo } from "../../../src/features/data/kv/history/history.ts";
 import { State } from "../../../src/state/state.ts";
 import { tables } from "../../../src/state/storage/tables.ts";
 import { memoryStore } from "../../support/memory-store.ts";

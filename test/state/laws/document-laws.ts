@@ -7,7 +7,7 @@ import fc from "fast-check";
 import * as Y from "yjs";
 import { BinaryWriter } from "../../../src/core/codec.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
-import { YjsText } from "../../../src/features/documents/yjs-text.ts";
+import { YjsText } from "../../../src/features/data/documents/yjs-text.ts";
 import { mergeClasses, type Entry } from "../../../src/state/format/entry.ts";
 import type { LiveEntry } from "../../../src/state/storage/live-entries.ts";
 import {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { Scrubber } from "../../../src/state/storage/scrubber.ts";
-import { virtualClock } from "../../host/net/fixture.ts";
+import { virtualClock } from "../../net/fixture.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { silentLog } from "../../support/silent-log.ts";
 

@@ -10,7 +10,7 @@ import { toHex } from "../../../src/core/hex.ts";
 import { identityFromSeed } from "../../../src/core/identity.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { encodeValue } from "../../../src/core/value.ts";
-import { encodeUserEvent, eventsTopic } from "../../../src/features/events/event.ts";
+import { encodeUserEvent, eventsTopic } from "../../../src/features/network/events/event.ts";
 import { encodeBundleMessage, stateTopic } from "../../../src/gossip/messages.ts";
 import { encodeMetadata, memberKey } from "../../../src/membership/metadata.ts";
 import { mergeClasses, encodeEntry, type Entry } from "../../../src/state/format/entry.ts";

@@ -5,14 +5,11 @@ import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { fromHex, toHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
-import { verifyUserEvent } from "../../../src/features/events/event.ts";
+import { verifyUserEvent } from "../../../src/features/network/events/event.ts";
 import { decodeBundleMessage } from "../../../src/gossip/messages.ts";
 import { openStore } from "../../../src/host/store/store.ts";
-import {
-  encryptionProtocol,
-  legacyPrologueTag,
-} from "../../../src/host/net/libp2p/legacy-handshake.ts";
-import { noisePrologue } from "../../../src/host/net/libp2p/encryption.ts";
+import { encryptionProtocol, legacyPrologueTag } from "../../../src/net/libp2p/legacy-handshake.ts";
+import { noisePrologue } from "../../../src/net/libp2p/encryption.ts";
 import { decodeMetadata } from "../../../src/membership/metadata.ts";
 import { verifyBundle } from "../../../src/state/format/bundle.ts";
 import { decodeEntry } from "../../../src/state/format/entry.ts";

@@ -3,8 +3,8 @@
  * contents of folders and shares are judged by what the daemons report as lacking (docs/internals/durability.md).
  */
 import { hash } from "node:crypto";
-import type { DataCopies, Lack } from "../../../src/features/sync/schema.ts";
-import { dataTitle, lackText } from "../../../src/features/sync/text.ts";
+import type { DataCopies, Lack } from "../../../src/features/safety/sync/schema.ts";
+import { dataTitle, lackText } from "../../../src/features/safety/sync/text.ts";
 import { digestGroupText } from "../checkers/convergence.ts";
 import { formatNodeSet } from "../../lab/record/node-set.ts";
 import type { NamespaceCopy, NodeData } from "./node-data.ts";

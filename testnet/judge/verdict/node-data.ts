@@ -1,6 +1,6 @@
 /** Asks one daemon what data it has. With only public state, that takes one request. */
 import type { Client, Status } from "../../../src/client/client.ts";
-import type { DataCopies } from "../../../src/features/sync/schema.ts";
+import type { DataCopies } from "../../../src/features/safety/sync/schema.ts";
 import type { LiveNode } from "../../lab/processes/nodes.ts";
 
 export type AskOptions = { readonly timeoutMs: number; readonly signal?: AbortSignal };

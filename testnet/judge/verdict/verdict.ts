@@ -1,6 +1,6 @@
 /** Whether nodes agree on all kinds of data, according to their daemons. The checkers in `testnet/judge/model` do not rely on this. */
 import { toCoterieError } from "../../../src/core/errors.ts";
-import { dataTitle, namesText } from "../../../src/features/sync/text.ts";
+import { dataTitle, namesText } from "../../../src/features/safety/sync/text.ts";
 import { type WaitOptions, waitUntil } from "../../../src/host/wait.ts";
 import { digestPollMs } from "../checkers/convergence.ts";
 import { testnetLimits } from "../../lab/limits.ts";

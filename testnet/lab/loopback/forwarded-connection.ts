@@ -4,10 +4,7 @@
  */
 import { connect, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
-import {
-  type Shapeable,
-  ShapedConnection,
-} from "../../../src/host/net/faults/shaped-connection.ts";
+import { type Shapeable, ShapedConnection } from "../../../src/net/faults/shaped-connection.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { sharedAddress } from "../processes/launch.ts";
 import type { LinkShape } from "../record/schema.ts";

@@ -1,5 +1,5 @@
 /** Transfers of blocks between members. Shares, folders and keepers have their rate limits and the thread that hashes in common. */
-import type { Feature } from "../../feature.ts";
+import type { Feature } from "../../framework/feature.ts";
 import { createRateLimiters, type RateLimiters } from "./transfer.ts";
 import { HashThread } from "./verify.ts";
 

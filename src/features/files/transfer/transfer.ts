@@ -5,7 +5,7 @@ import { BinaryReader } from "../../../core/codec.ts";
 import type { Audience, Clock, Hasher, PeerId, Random, RateLimiter } from "../../../core/ports.ts";
 import { ByteRateLimiter, type ByteRateLimits } from "../../../core/token-bucket.ts";
 import { parseRateLimit } from "../../../core/units.ts";
-import type { FeatureContext } from "../../feature.ts";
+import type { FeatureContext } from "../../framework/feature.ts";
 import { type Blocks, discardingBlocks, orderedLinks } from "./cid.ts";
 import { transferLimits } from "./limits.ts";
 import { downloadHasher } from "./download-hasher.ts";

@@ -5,10 +5,10 @@ import {
   type FileNode,
   type ReadBlock,
   readFile,
-} from "../../../../src/features/files/dag/unixfs.ts";
-import { leaf, MiB } from "../fixture.ts";
-import { signal } from "../dag/unixfs-fixture.ts";
-import { blocksOfTest } from "../blocks/block-store-of-test.ts";
+} from "../../../../src/features/files/shares/dag/unixfs.ts";
+import { leaf, MiB } from "../shares/fixture.ts";
+import { signal } from "../shares/dag/unixfs-fixture.ts";
+import { blocksOfTest } from "../shares/blocks/block-store-of-test.ts";
 
 test("an arriving block is not copied, and its buffer is reused only after its last reader", async () => {
   const { blocks } = await blocksOfTest();

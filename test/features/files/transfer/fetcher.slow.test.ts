@@ -19,11 +19,11 @@ import {
   wantsLength,
 } from "../../../../src/features/files/transfer/frames.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { type TestNode, until } from "../../../host/net/fixture.ts";
+import { type TestNode, until } from "../../../net/fixture.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { node } from "../fixture.ts";
-import { hasher } from "../hasher-of-test.ts";
+import { blocksOfTest } from "../shares/blocks/block-store-of-test.ts";
+import { node } from "../shares/fixture.ts";
+import { hasher } from "../shares/hasher-of-test.ts";
 import { block, group, honest, hurried, impatient, serve, serveByHand, stored } from "./fixture.ts";
 import { cidOf, MemoryBlocks } from "./memory-blocks.ts";
 import { slowTest } from "../../../support/suite.ts";

@@ -25,8 +25,8 @@ import {
 } from "../../../../src/features/files/transfer/frames.ts";
 import { BlockServer } from "../../../../src/features/files/transfer/server.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { node, testNetwork, type TestNode } from "../../../host/net/fixture.ts";
-import { hasher } from "../hasher-of-test.ts";
+import { node, testNetwork, type TestNode } from "../../../net/fixture.ts";
+import { hasher } from "../shares/hasher-of-test.ts";
 import { MemoryBlocks } from "./memory-blocks.ts";
 import { pluggedIn } from "../../../support/machine.ts";
 import { silentLog } from "../../../support/silent-log.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { DataCopies, Lack } from "../../../../src/features/sync/schema.ts";
+import type { DataCopies, Lack } from "../../../../src/features/safety/sync/schema.ts";
 import { compare, versionOf } from "../../../../testnet/judge/verdict/compare.ts";
 import type { NodeData } from "../../../../testnet/judge/verdict/node-data.ts";
 import { remarkLines } from "../../../../testnet/judge/verdict/verdict.ts";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Peer } from "../../../../src/features/members/routes.ts";
+import type { Peer } from "../../../../src/features/network/members/routes.ts";
 import { until } from "../../../support/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";

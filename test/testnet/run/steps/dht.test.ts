@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { sharedBits } from "../../../../src/host/net/kademlia/routing-table.ts";
+import { sharedBits } from "../../../../src/net/kademlia/routing-table.ts";
 import { coterie, coterieJson } from "../../../support/coterie-command.ts";
 import { slowTest } from "../../../support/suite.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";

@@ -1,0 +1,83 @@
+/**
+ * Decisions that need a majority: registers that are linearizable, and leases. A council of one to seven members decides; see
+ * docs/internals/coordination.md, "Councils".
+ */
+import { toHex } from "../../../core/hex.ts";
+import { ranks } from "../../../trust/statement.ts";
+import type { Feature } from "../../framework/feature.ts";
+import { messagesOf } from "../../framework/problem.ts";
+import { CouncilNode } from "./council-node.ts";
+import type { Councils } from "./councils.ts";
+import { directoryInState, directoryNamespace } from "./directory.ts";
+import type { Leases } from "./leases/leases.ts";
+import { Links } from "./links.ts";
+import { LocalVoters } from "./voting/local-voters.ts";
+import { MarkFolder } from "./voting/mark-folder.ts";
+import { councilPurpose } from "./protocol.ts";
+import { councilRoutes } from "./routes.ts";
+import { VoteWitness } from "./voting/vote-witness.ts";
+import { councilWipeRisks } from "./wipe-risks.ts";
+
+export type CouncilApi = { readonly councils: Councils; readonly leases: Leases };
+
+export const feature: Feature<CouncilApi> = {
+  name: "council",
+  start: (context) => {
+    const { admission, clock, identity, members, net, random, state, store } = context;
+    const localVoters = new LocalVoters({
+      clock,
+      random,
+      store,
+      marks: new MarkFolder(context.paths.votes, context.log),
+      log: context.log,
+      self: identity.peer,
+      writer: () => toHex(state.writer),
+      isAdmin: (peer) => admission.roster.hasRank(peer, ranks.admin),
+    });
+    const links = new Links({
+      ...context,
+      voters: localVoters,
+      isUntrusted: (peer) => admission.roster.isUntrusted(peer),
+    });
+    const node = new CouncilNode({
+      ...context,
+      links,
+      localVoters,
+      directory: directoryInState(context),
+      witness: new VoteWitness(context),
+      nameOf: (peer) => members.name(peer) ?? peer,
+      hasRank: (rank) => admission.roster.hasRank(identity.peer, ranks[rank]),
+      isRemoved: (peer) => (admission.roster.standingOf(peer)?.kind ?? "member") !== "member",
+    });
+    const { councils, health, leases } = node;
+    const stopAnswering = net.bulk.on(councilPurpose, links);
+    const stopFollowing = context.node.onChange(
+      () => node.onDirectoryChanged(),
+      directoryNamespace,
+    );
+    const stopWatching = members.onChange((peers) => {
+      for (const peer of peers) node.onMember(peer, members.isConnected(peer));
+    });
+    return {
+      api: { councils, leases },
+      routes: councilRoutes(context, councils, leases),
+      status: () => ({ count: councils.all().length, problems: messagesOf(health.problems()) }),
+      problems: () => health.problems(),
+      checks: () => health.checks(),
+      holdings: () =>
+        councils.all().map(({ name, voters }) => ({
+          kind: "council",
+          name,
+          holders: voters.voters.map(({ peer }) => peer),
+          needsMajority: true,
+        })),
+      wipeRisks: () => councilWipeRisks(context, councils),
+      stop() {
+        stopWatching();
+        stopFollowing();
+        stopAnswering();
+        node.stop();
+      },
+    };
+  },
+};

@@ -1,0 +1,46 @@
+import { CoterieError } from "../../../core/errors.ts";
+import { editsOfCopy } from "../../../crdt/copy-edits.ts";
+import { growthOf } from "../../../crdt/diff/hunks.ts";
+import { mergeTexts } from "../../../crdt/merge-text.ts";
+import { findReturns, withLineFeeds } from "../../../crdt/line-breaks.ts";
+import type { YjsText } from "./yjs-text.ts";
+
+/**
+ * Merges `text`, an edited copy of `base`, into a document. It yields each update once the document has it, so that the update is stored
+ * even if the rest of the edit is too large. Throws `CONFLICT` before it changes anything.
+ */
+export function* mergeCopy(
+  document: YjsText,
+  client: number,
+  copy: { readonly base: string; readonly text: string },
+): Generator<Uint8Array> {
+  const [base, text] = [withLineFeeds(copy.base), withLineFeeds(copy.text)];
+  if (document.isNew && text !== "") {
+    yield* document.create(text);
+    return;
+  }
+  const current = document.toString();
+  const plain = withLineFeeds(current);
+  const merged = mergeTexts(base, text, plain);
+  if (merged === undefined) {
+    const message =
+      "the copy cannot be merged exactly: one side changed text that the other moved, sorted, rewrote or mixed with similar lines";
+    throw new CoterieError("CONFLICT", message, {
+      hint: "nothing was changed; get the current text, and repeat the edit in it",
+    });
+  }
+  // Carriage returns can come from editors.
+  const returns = findReturns(current).map(({ at, length }) => ({
+    at,
+    remove: length,
+    insert: "",
+  }));
+  yield* document.edit(client, returns.toReversed());
+  let shift = 0;
+  const splices = editsOfCopy(plain, merged).map((hunk) => {
+    const splice = { at: hunk.from + shift, remove: hunk.to - hunk.from, insert: hunk.insert };
+    shift += growthOf(hunk);
+    return splice;
+  });
+  yield* document.edit(client, splices);
+}

@@ -1,0 +1,111 @@
+/** Tells the user of work that another member or an import has erased, perhaps without having seen it. */
+import { plural } from "../../../cli/format.ts";
+import { defaultNamespace } from "../../../core/ids.ts";
+import { setKeyParts } from "../../../crdt/set.ts";
+import { quote } from "../../../host/platform/shell.ts";
+import { nameWithId } from "../../../private-namespaces/genesis.ts";
+import { typedKeyOf } from "../../../state/history/erasure-rows.ts";
+import type { Hold } from "../../../state/history/unseen-work.ts";
+import { timestampText } from "../../../state/hybrid-clock.ts";
+import type { State } from "../../../state/state.ts";
+import type { ResolverContext } from "../../framework/namespace-resolver.ts";
+import type { ReportedNotice } from "../../safety/notices/notices.ts";
+import { type Problem, warning } from "../../framework/problem.ts";
+import { commandOf } from "./restore.ts";
+
+/** With the line for the rest, these fit in the overview of `status`. */
+const shownMax = 4;
+/** `status` is polled, so it reads no more holds of a store. */
+const readMax = 1_000;
+
+const nouns: Readonly<Record<string, string>> = { register: "key", multi: "key", doc: "document" };
+
+/** `shownAs` is set for a private namespace. */
+type Place = { readonly state: State; readonly shownAs?: string };
+type Unseen = { readonly key: string; readonly message: string };
+
+function* placesOf(context: ResolverContext): Generator<Place> {
+  const { scopes } = context.node;
+  yield { state: context.state };
+  for (const { id, current, access } of scopes.held()) {
+    const policy = scopes.policies.get(id);
+    // A copy that this node can no longer write to has a warning of its own.
+    if (policy === undefined || policy.removal !== undefined || access !== "write") continue;
+    const { name } = policy.genesis;
+    const hasNamesake = scopes.policies
+      .all()
+      .some((other) => other.id !== id && other.genesis.name === name);
+    yield { state: current.state, shownAs: hasNamesake ? nameWithId(name, id) : `@${name}` };
+  }
+}
+
+function describe({ shownAs }: Place, { name, stamp, eraser }: Hold): Unseen {
+  const { type, key: stored, namespace } = typedKeyOf(name);
+  const key = type === "set" ? (setKeyParts(stored)?.name ?? stored) : stored;
+  const ns = shownAs ?? namespace;
+  const what = `the ${nouns[type] ?? type} ${JSON.stringify(key)} in ${ns}`;
+  const options = `${ns === defaultNamespace ? "" : `-n ${quote(ns)} `}--to ${timestampText(stamp)}`;
+  const command = `coterie ${commandOf(type, "undo")} ${options} ${operand(key)}`;
+  const event =
+    eraser === "import"
+      ? `an import reverted changes to ${what} that were newer than its file`
+      : `a member erased this node's changes to ${what}, perhaps without having seen them`;
+  // Piped output has no fixes, so the command is part of the message.
+  return { key, message: `${event}; restore them with: ${command}` };
+}
+
+/** Each undo then leads to the state that its erasure ended. */
+const latestFirst = (a: Hold, b: Hold): number => Number(b.stamp - a.stamp);
+
+const operand = (key: string): string => `${key.startsWith("-") ? "-- " : ""}${quote(key)}`;
+
+const overflowText = (refused: number): string =>
+  `${plural(refused, "erasure")} of unseen work found no room, so ${refused === 1 ? "it is" : "they are"} at most in the ordinary history`;
+
+export function unseenProblems(context: ResolverContext): Problem[] {
+  const nowMs = context.clock.wallMs();
+  const places = [...placesOf(context)];
+  const due = places.flatMap((place) =>
+    place.state.history.unseen
+      .list()
+      .take(readMax)
+      .filter(({ noticeMs }) => noticeMs <= nowMs)
+      .toArray()
+      .toSorted(latestFirst)
+      .map((hold) => ({ place, hold })),
+  );
+  const problems = due.slice(0, shownMax).map(({ place, hold }) => {
+    const { key, message } = describe(place, hold);
+    const fix = `to give them up instead, run: coterie dismiss ${operand(key)}`;
+    return warning("WORK_ERASED", message, fix);
+  });
+  if (due.length > shownMax) {
+    const message = "more changes were erased; list all with: coterie dismiss --dry-run";
+    problems.push(warning("WORK_ERASED", message, "to give all up, run: coterie dismiss"));
+  }
+  const refused = places.reduce((sum, { state }) => sum + state.history.unseen.totals().refused, 0);
+  if (refused > 0) {
+    const fix =
+      "raise state.historySize for the future; clear this warning with: coterie dismiss history";
+    problems.push(warning("WORK_ERASED", overflowText(refused), fix));
+  }
+  return problems;
+}
+
+export function unseenNotices(context: ResolverContext): ReportedNotice[] {
+  return [...placesOf(context)].flatMap((place) => {
+    const { history } = place.state;
+    const notices = [...history.unseen.list()].toSorted(latestFirst).map((hold): ReportedNotice => {
+      const { key, message } = describe(place, hold);
+      return {
+        name: key,
+        message,
+        dismiss: async () => history.release(hold),
+      };
+    });
+    const { refused } = history.unseen.totals();
+    if (refused === 0) return notices;
+    const dismiss = async (): Promise<void> => history.unseen.forgetRefused();
+    return [...notices, { name: "history", message: overflowText(refused), dismiss }];
+  });
+}

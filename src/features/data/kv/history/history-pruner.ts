@@ -1,0 +1,23 @@
+import { toCoterieError } from "../../../../core/errors.ts";
+import type { FeatureContext } from "../../../framework/feature.ts";
+
+const intervalMs = 600_000;
+const pauseMs = 10;
+
+/** Removes old versions from the history of each store, now and then. Returns a function that stops it. */
+export function pruneHistories({ clock, log, node, state }: FeatureContext): () => void {
+  const prune = (): void => {
+    const states = [state, ...Array.from(node.scopes.held(), (held) => held.current.state)];
+    const unfinished = states.filter(({ history }) => {
+      try {
+        return history.prune(clock.wallMs());
+      } catch (error) {
+        log.warn("could not prune the history of keys", { reason: toCoterieError(error).message });
+        return false;
+      }
+    });
+    cancel = clock.after(unfinished.length > 0 ? pauseMs : intervalMs, prune);
+  };
+  let cancel = clock.after(pauseMs, prune);
+  return () => cancel();
+}

@@ -1,0 +1,162 @@
+/** The versions of registers, and the writes that bring earlier ones back. */
+import { compareBytes } from "../../../../core/codec.ts";
+import { CoterieError } from "../../../../core/errors.ts";
+import { peerIdOf } from "../../../../core/ids.ts";
+import type { PeerId } from "../../../../core/ports.ts";
+import { registerKeyRef, registerType } from "../../../../crdt/register.ts";
+import { collectedRevision, readHorizon } from "../../../../state/storage/deletions.ts";
+import { entryBytesUpperBound, mergeClasses } from "../../../../state/format/entry.ts";
+import type { Span } from "../../../../state/history/history.ts";
+import { isExpiry, type PastEntry, versionOf } from "../../../../state/history/history-rows.ts";
+import { timestampAt, timestampMs, timestampText } from "../../../../state/hybrid-clock.ts";
+import { deadlineAfter, withLifetime } from "../../../../state/lifetimes.ts";
+import { entriesAfter } from "../../../../state/storage/list-keys.ts";
+import type { LiveEntry } from "../../../../state/storage/live-entries.ts";
+import type { DeferredWrite } from "../../../../state/write.ts";
+import type { OpenNamespace } from "../../../framework/namespace-resolver.ts";
+import { entryLifetime, type LifetimePlace } from "../../put-lifetime.ts";
+
+type Place = Pick<OpenNamespace, "state" | "namespace">;
+
+/** Which version to bring back: the one with this timestamp, the one that held at a time, or else the previous one. */
+export type Target = { readonly to?: string | undefined; readonly since?: number | undefined };
+
+/** `unknown`: the history may lack the version. */
+export type Undo = {
+  readonly key: string;
+  readonly action: "restore" | "delete" | "none" | "unknown";
+  readonly current: PastEntry | undefined;
+  readonly version: PastEntry | undefined;
+  /** The plan is wrong if the key had a version in this span. */
+  readonly span?: Span;
+  /** For `unknown`: a member that has had what is missing. */
+  readonly witness?: PeerId;
+};
+
+/** Returns a version as it was at a time: its expiry, if its lifetime had ended by then. */
+function asOf(version: PastEntry, atMs: number): PastEntry {
+  const { stamp, body, lifetimeMs } = version;
+  if (body === undefined || lifetimeMs === undefined) return version;
+  if (deadlineAfter(stamp, lifetimeMs) > atMs) return version;
+  return { ...version, body: undefined, predecessor: stamp };
+}
+
+/** Yields the live version, after its expiry if that is due but not written yet. */
+function* liveVersions({ state, namespace }: Place, key: string): Generator<PastEntry> {
+  for (const live of state.live(registerKeyRef(namespace, key)).map(versionOf)) {
+    const current = asOf(live, state.nowMs());
+    if (current !== live) yield current;
+    yield live;
+  }
+}
+
+/** The latest first. */
+export function* versionsOf(place: Place, key: string): Generator<PastEntry> {
+  const live = [...liveVersions(place, key)];
+  yield* live;
+  yield* place.state.history.versionsOf({ namespace: place.namespace, key }, live[0]?.stamp);
+}
+
+/**
+ * Returns the deletions among a key's versions that were signed again after their collection. Each has the timestamp of the value that
+ * it deletes, so its own time is unknown.
+ */
+export function undatedDeletions(
+  { state, namespace }: Place,
+  key: string,
+  versions: readonly PastEntry[],
+): PastEntry[] {
+  const valueStamps = new Set(versions.filter(({ body }) => body).map(({ stamp }) => stamp));
+  for (const live of state.live(registerKeyRef(namespace, key))) {
+    const { stamp } = versionOf(live);
+    if (stamp !== live.stamp) valueStamps.add(stamp);
+  }
+  return versions.filter((each) => !each.body && !isExpiry(each) && valueStamps.has(each.stamp));
+}
+
+function isSame(a: PastEntry | undefined, b: PastEntry | undefined): boolean {
+  if (a?.body === undefined || b?.body === undefined) return a?.body === b?.body;
+  return a.lifetimeMs === b.lifetimeMs && compareBytes(a.body, b.body) === 0;
+}
+
+/** Throws `NOT_FOUND` if no version has the timestamp `to`. */
+export function planUndo(place: Place, key: string, { to, since }: Target): Undo {
+  const [current] = liveVersions(place, key);
+  const isWanted = (each: PastEntry): boolean => {
+    if (to !== undefined) return timestampText(each.stamp) === to && !isExpiry(each);
+    // a write that was repeated counts once
+    return since === undefined ? !isSame(each, current) : timestampMs(each.stamp) < since;
+  };
+  let version: PastEntry | undefined;
+  let next: PastEntry | undefined;
+  for (const stored of versionsOf(place, key)) {
+    const each = next && to === undefined ? asOf(stored, since ?? timestampMs(next.stamp)) : stored;
+    if (isWanted(each)) {
+      version = each;
+      break;
+    }
+    // the previous value could be in any gap, but the one at a time only in the last
+    if (next && (to ?? since) === undefined && !follows(place, each, next)) {
+      return leftAlone({ key, current }, peerIdOf(next.author));
+    }
+    next = stored;
+  }
+  if (version === undefined && to !== undefined) {
+    throw new CoterieError("NOT_FOUND", `this node has no version ${to} of the key`, {
+      hint: "list them with: coterie kv history KEY",
+    });
+  }
+  const change = version?.body === undefined ? "delete" : "restore";
+  const action = isSame(version, current) ? "none" : change;
+  const plan = { key, action, current, version } as const;
+  if (to !== undefined) return plan;
+  // a deletion that was collected no longer says when and what it deleted
+  if (current === undefined) return leftAlone(plan);
+  if (next === undefined) return plan;
+  if (!follows(place, version, next, since)) return leftAlone(plan, peerIdOf(next.author));
+  const before = since === undefined ? next.stamp : timestampAt(since);
+  return { ...plan, span: { after: version?.stamp ?? 0n, before } };
+}
+
+export function leftAlone({ key, current }: Pick<Undo, "key" | "current">, witness?: PeerId): Undo {
+  return { key, action: "unknown", current, version: undefined, ...(witness && { witness }) };
+}
+
+/** True if nothing is missing between two versions. Without `earlier`, if `later` created the key. */
+function follows(
+  { state, namespace }: Place,
+  earlier: PastEntry | undefined,
+  later: PastEntry,
+  since = Infinity,
+): boolean {
+  const { history, signed } = state;
+  if (history.precededAt(namespace, later) > (earlier?.stamp ?? 0n)) return false;
+  // a key also looks new once its deletion is collected
+  const horizon = readHorizon(signed);
+  if (earlier !== undefined) return later.predecessor !== 0n || earlier.stamp >= horizon;
+  if (since < timestampMs(horizon) && collectedRevision(signed, namespace) > 0n) return false;
+  return timestampMs(later.stamp) >= history.completeSinceMs;
+}
+
+/** The registers after a key that have the prefix, deleted ones too, in order. */
+export function registersAfter(
+  { state, namespace }: Place,
+  prefix: string,
+  after: string | undefined,
+): Generator<LiveEntry> {
+  return entriesAfter(state.reader(namespace), registerKeyRef(namespace, ""), { prefix, after });
+}
+
+/** Writes nothing if the key has changed since the plan. A lifetime starts anew. */
+export function undoWrite(
+  place: LifetimePlace,
+  { key, current, version }: Undo,
+  onAccepted: () => void,
+): DeferredWrite {
+  const name = { class: mergeClasses.lastWriterWins, type: registerType, key };
+  const lifetimeMs = entryLifetime(place, version?.body && version.lifetimeMs);
+  const entry = withLifetime({ ...name, body: version?.body }, lifetimeMs);
+  const make: DeferredWrite["make"] = ([live]) =>
+    (live && versionOf(live).stamp) === current?.stamp ? entry : undefined;
+  return { ...name, bytes: entryBytesUpperBound(entry), make, onAccepted };
+}

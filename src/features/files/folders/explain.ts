@@ -1,0 +1,137 @@
+/** Who changed a path, why a version won, and which conflicts there are. */
+import { createYielder } from "../../../core/concurrency.ts";
+import { CoterieError, quotePath } from "../../../core/errors.ts";
+import type { FeatureContext } from "../../framework/feature.ts";
+import { memberName } from "../../framework/namespace-errors.ts";
+import type { Folder } from "./folder.ts";
+import { folderLimits } from "./limits.ts";
+import { bytesId, type Content, hasSameBytes, isSameContent } from "./model/content.ts";
+import { conflictCopyOf, isConflictCopy, pathProblem } from "./model/paths.ts";
+import { contendersOf, type Version } from "./model/planner.ts";
+import type { Conflicts, Explanation } from "./schema.ts";
+import { findWinner } from "./store/live-children.ts";
+import { liveVersions } from "./store/versions.ts";
+
+/** Throws `BAD_REQUEST`. The empty path is the folder itself. */
+export function checkPath(given: string): string {
+  const path = given.normalize();
+  const problem = path === "" ? undefined : pathProblem(path, false);
+  if (problem === undefined) return path;
+  throw new CoterieError(
+    "BAD_REQUEST",
+    `${quotePath(given)} is not a path in a folder: ${problem}`,
+  );
+}
+
+export const shortId = (content: Content): string | null =>
+  content.kind === "file" || content.kind === "link" ? bytesId(content).slice(0, 8) : null;
+
+export function versionView(context: FeatureContext, { content, author, atMs }: Version) {
+  const size = content.kind === "file" ? content.size : null;
+  return {
+    kind: content.kind,
+    size,
+    id: shortId(content),
+    author: memberName(context, author),
+    authorId: author,
+    at: atMs,
+  };
+}
+
+export async function explain(
+  context: FeatureContext,
+  folder: Folder,
+  path: string,
+): Promise<Explanation> {
+  if (path === "") return { path, versions: [], here: "this is the folder itself" };
+  const { state } = folder.open();
+  const winner = await findWinner(state, path, createYielder(context.clock));
+  const live = liveVersions(state, path);
+  // a loser that was moved aside leaves a deletion here, and its copy beside
+  const copyOf = ({ content }: Version): string | undefined => {
+    if (content.kind !== "deleted" || content.removed === undefined) return undefined;
+    const copy = conflictCopyOf(path, content.removed, 0);
+    return liveVersions(state, copy).length > 0 ? copy : undefined;
+  };
+  const hadConflict = live.some((version) => copyOf(version) !== undefined);
+  const versions = live.map((version) => {
+    const wins = hasSameBytes(version.content, winner);
+    const copy = copyOf(version);
+    const view = versionView(context, version);
+    if (copy !== undefined && !wins) {
+      return { ...view, kind: "moved aside", wins, why: `the concurrent version became ${copy}` };
+    }
+    const why = wins
+      ? whyItWins(path, version, live, hadConflict)
+      : whyItLoses(version, winner, live);
+    return { ...view, wins, why };
+  });
+  return { path, versions, here: stateHere(folder, path, winner, live.length > 0) };
+}
+
+function whyItWins(
+  path: string,
+  { content, isMerge }: Version,
+  live: readonly Version[],
+  hadConflict: boolean,
+): string {
+  const others = live.filter((other) => !hasSameBytes(other.content, content));
+  if (isMerge && others.length === 0) return "it merges concurrent edits to different lines";
+  if (isConflictCopy(path) && content.kind !== "deleted")
+    return "it is the copy of a version that lost a conflict";
+  if (others.length === 0) return "it replaces all earlier versions";
+  const contenders = contendersOf(live);
+  if (
+    others.every(
+      (other) => other.isMerge && other.content.kind === "file" && !contenders.includes(other),
+    )
+  )
+    return "it replaces a merge that another member made too";
+  if (content.kind === "deleted") return "another member made the same conflict copy concurrently";
+  if (!hadConflict && others.every((other) => other.content.kind === "deleted"))
+    return "content beats a concurrent deletion";
+  return content.kind === "directory"
+    ? "a directory beats a file"
+    : "it is the latest of concurrent versions";
+}
+
+function whyItLoses(version: Version, winner: Content, live: readonly Version[]): string {
+  if (version.content.kind === "deleted") {
+    return winner.kind === "directory"
+      ? "the directory is still in use"
+      : "a deletion loses to concurrent content";
+  }
+  if (!contendersOf(live).includes(version))
+    return version.isMerge
+      ? "the same merge was edited or deleted concurrently"
+      : "the same conflict copy was deleted concurrently";
+  return "it was concurrent; a member that has it will merge it or keep it as a conflict copy";
+}
+
+function stateHere(folder: Folder, path: string, winner: Content, isKnown: boolean): string {
+  const { engine } = folder;
+  const base = folder.open().index.base(path);
+  if (engine === undefined || engine.failure !== undefined)
+    return "the folder is not being synchronized";
+  if (engine.isIgnored(path)) return "it is ignored";
+  const problem = engine.problemOf(path);
+  if (problem !== undefined) return problem.reason;
+  if (engine.missing.has(path))
+    return "it was deleted or replaced here, and that is not published yet";
+  if (base === undefined && winner.kind === "deleted")
+    return isKnown ? "it is deleted" : "no member has published it";
+  return base !== undefined && isSameContent(base.content, winner) ? "up to date" : "being updated";
+}
+
+export function conflictsOf(context: FeatureContext, folder: Folder, isWhole = false): Conflicts {
+  const { state } = folder.open();
+  const all = folder.conflicts().flatMap(([path, kind]) => {
+    const versions = contendersOf(liveVersions(state, path));
+    const at = versions[0]?.atMs ?? 0;
+    const isOld = kind === "merge" && context.clock.wallMs() - at > folderLimits.historyMs;
+    const authorIds = [...new Set(versions.map(({ author }) => author))];
+    const authors = [...new Set(authorIds.map((author) => memberName(context, author)))];
+    return isOld || versions.length === 0 ? [] : [{ path, kind, authors, authorIds, at }];
+  });
+  return { conflicts: [...all.take(isWhole ? Infinity : folderLimits.listedMax)] };
+}

@@ -1,0 +1,220 @@
+/** Lists the versions that this node or its keepers have had or that lose a conflict, and puts them back. */
+import { createYielder } from "../../../core/concurrency.ts";
+import { CoterieError, quotePath } from "../../../core/errors.ts";
+import type { HeldScope } from "../../../private-namespaces/held-scope.ts";
+import type { FeatureContext } from "../../framework/feature.ts";
+import { historyDirectory } from "./disk/folder-disk.ts";
+import { shortId, versionView } from "./explain.ts";
+import type { Folder } from "./folder.ts";
+import { folderLimits } from "./limits.ts";
+import { type FolderStores, losersAt, losersBelow } from "./losing-versions.ts";
+import { absent, bytesId, type Content, isSameContent } from "./model/content.ts";
+import { pastBelow, planRestore, type RestorePlan } from "./restore-plan.ts";
+import type { FileHistory, RestoreProgress, RestoreRequest } from "./schema.ts";
+import { type KeepersPast, keepersPast } from "./sealed-past.ts";
+import type { FolderIndex } from "./store/folder-index.ts";
+
+type Context = Pick<FeatureContext, "clock">;
+type Target = Pick<Folder, "name" | "requireEngine"> & {
+  readonly held?: Pick<HeldScope, "access"> | undefined;
+  open(): FolderStores;
+};
+type Events = AsyncGenerator<RestoreProgress, void>;
+
+const progressMs = 100;
+const problemMs = 10_000;
+/** A scan that takes longer continues after the reply has begun, so that the client does not time out. */
+const silentScanMs = 5_000;
+
+export async function historyOf(
+  context: FeatureContext,
+  folder: Folder,
+  top: string,
+): Promise<FileHistory> {
+  const stores = folder.open();
+  const { index } = stores;
+  const breathe = createYielder(context.clock);
+  const base = top === "" ? undefined : index.base(top);
+  const hasBlocks = (content: Content): boolean =>
+    content.kind !== "file" || index.blocks.find(content.hash).length > 0;
+  const losing = (await losersBelow(stores, top, breathe))
+    .toSorted((a, b) => b.lostAtMs - a.lostAtMs)
+    .slice(0, folderLimits.listedMax)
+    .map((version) => {
+      const { path, atMs: from, lostAtMs: until, content } = version;
+      const view = versionView(context, version);
+      return { ...view, path, from, until, isStored: hasBlocks(content), isLosing: true };
+    });
+  const { versions: sealed, ...gap } = await keepersPast(folder, top, breathe);
+  const own = [...(await pastBelow(index, top, breathe))].flatMap(([path, list]) =>
+    list.map((version) => ({ ...version, path })),
+  );
+  const nameOf = ({ atMs, content, path }: (typeof own)[number]): string =>
+    `${atMs} ${bytesId(content)} ${path}`;
+  const onKeeper = new Map(sealed.map((version) => [nameOf(version), version]));
+  const ownNames = new Set(own.map(nameOf));
+  const past = [...own, ...onKeeper.values().filter((version) => !ownNames.has(nameOf(version)))]
+    .filter(({ content }) => content.kind !== "directory")
+    .toSorted((a, b) => b.untilMs - a.untilMs)
+    .slice(0, folderLimits.listedMax - losing.length)
+    .map((version) => {
+      const { content, file, id: from, path, untilMs: until } = version;
+      const isStored = file !== undefined || hasBlocks(content);
+      const place = onKeeper.has(nameOf(version)) && { isOnKeeper: true };
+      return { ...versionView(context, version), path, from, until, isStored, ...place };
+    });
+  const others = [...losing, ...past];
+  if (base === undefined || base.content.kind === "directory") return { versions: others, ...gap };
+  const current = {
+    ...versionView(context, base),
+    path: top,
+    from: base.id,
+    until: null,
+    isStored: true,
+  };
+  return { versions: [current, ...others], ...gap };
+}
+
+/** The events end when each version is on the disk or has a problem. Fails with `NOT_FOUND` if there is nothing to restore, and `REFUSED` for a reader. */
+export async function restore(
+  context: Context,
+  folder: Target,
+  request: RestoreRequest,
+  signal: AbortSignal,
+  readSealed: () => Promise<KeepersPast> = async () => ({ versions: [] }),
+): Promise<Events> {
+  const begin = async (): Promise<Events> => {
+    const sealed = await readSealed();
+    const plan = await planOf(context, folder, request, sealed);
+    return carryOut(context, folder, request, { ...plan, unlisted: sealed.unlisted }, signal);
+  };
+  const engine = folder.requireEngine();
+  if (!mayBeDirectory(folder.open().index, request.path)) return begin();
+  // A restore that follows `rm -r` at once would otherwise cover only the deletions noticed so far.
+  engine.rescan();
+  if (await catchesUp(context, folder, signal)) return begin();
+  return (async function* () {
+    do yield { restored: 0, total: 0 };
+    while (!(await catchesUp(context, folder, signal)));
+    yield* await begin();
+  })();
+}
+
+function mayBeDirectory(index: FolderIndex, path: string): boolean {
+  const last = index.base(path) ?? index.history(path).at(-1);
+  return path === "" || last?.content.kind === "directory";
+}
+
+/** Resolves with false if the engine still has paths to examine after `silentScanMs`. */
+async function catchesUp(
+  { clock }: Context,
+  folder: Target,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const deadlineMs = clock.monotonicMs() + silentScanMs;
+  while (clock.monotonicMs() < deadlineMs) {
+    const engine = folder.requireEngine();
+    await engine.afterPass();
+    if (engine.failure !== undefined || !engine.hasUnexamined) return true;
+    await clock.sleep(progressMs, signal);
+  }
+  return false;
+}
+
+async function planOf(
+  { clock }: Context,
+  folder: Target,
+  request: RestoreRequest,
+  sealed: KeepersPast,
+): Promise<RestorePlan> {
+  const { missing } = folder.requireEngine();
+  const { path: top, id } = request;
+  const breathe = createYielder(clock);
+  const plan = await planRestore(folder.open().index, missing, request, breathe, sealed.versions);
+  if (plan.versions.size === 0 && id !== undefined) {
+    const losers = await losersAt(folder.open(), top, breathe);
+    const loser = losers.find(({ content }) => shortId(content)?.startsWith(id));
+    if (loser !== undefined) plan.versions.set(top, loser.content);
+  }
+  if (plan.versions.size > 0)
+    return folder.held?.access === "read" ? forReader(folder, plan) : plan;
+  if (plan.leftOut.size === 0) {
+    const message = `nothing to restore: this node knows no such earlier version of ${quotePath(request.path || folder.name)}`;
+    throw new CoterieError("NOT_FOUND", message, {
+      hint: sealed.unlisted ?? "list them with: coterie folder history PATH",
+    });
+  }
+  const named = [...plan.leftOut]
+    .slice(0, folderLimits.leftOutShownMax)
+    .map(([path, reason]) => `${quotePath(path)} (${reason})`);
+  if (named.length < plan.leftOut.size) named.push(`and ${plan.leftOut.size - named.length} more`);
+  throw new CoterieError("NOT_FOUND", `nothing to restore; left out: ${named.join(", ")}`, {
+    hint: "to restore such a file anyway, give its own path, or a time with --at",
+  });
+}
+
+/** A reader may only undo its own changes. An earlier version would wait on its disk, and replace everyone's file once it may write. */
+function forReader(folder: Target, { versions, leftOut }: RestorePlan): RestorePlan {
+  const { index } = folder.open();
+  const reason = `this node may only read ${folder.name}, so it cannot restore an earlier version`;
+  for (const [path, content] of versions) {
+    if (isSameContent(index.base(path)?.content ?? absent, content)) continue;
+    versions.delete(path);
+    if (content.kind !== "directory") leftOut.set(path, reason);
+  }
+  if (versions.size > 0) return { versions, leftOut };
+  throw new CoterieError("REFUSED", reason, {
+    hint: `restore it on a member that may write, or copy it from the folder's ${historyDirectory}`,
+  });
+}
+
+async function* carryOut(
+  { clock }: Context,
+  folder: Target,
+  request: RestoreRequest,
+  { versions, leftOut, unlisted }: RestorePlan & { readonly unlisted: string | undefined },
+  signal: AbortSignal,
+): Events {
+  const engine = folder.requireEngine();
+  const paths = [...versions.keys()].toSorted();
+  const isFile = (path: string): boolean => versions.get(path)!.kind !== "directory";
+  const total = paths.filter(isFile).length;
+  const chosen = versions.get(request.path);
+  const id = chosen && shortId(chosen);
+  const giveUp = engine.restores.add(versions);
+  try {
+    for (let waitedMs = 0; ; waitedMs += progressMs) {
+      await clock.sleep(progressMs, signal);
+      const failure = folder.requireEngine().failure;
+      if (failure !== undefined) throw failure;
+      const open = paths.filter((path) => engine.restores.has(path));
+      const progress = { restored: total - open.filter(isFile).length, total, ...(id && { id }) };
+      const problemOf = (path: string): string | undefined =>
+        engine.isIgnored(path) ? "it is ignored" : engine.problemOf(path)?.reason;
+      // a growing log keeps the engine from ever being idle
+      const isStuck = waitedMs > problemMs && open.every(problemOf);
+      if (open.length === 0 || isStuck || engine.progress.phase === "idle") {
+        const failed = open.map((path) => {
+          return { path, reason: problemOf(path) ?? "a directory with files is in its way" };
+        });
+        return yield {
+          ...progress,
+          failed,
+          ...leftOutView(leftOut),
+          ...(unlisted && { unlisted }),
+        };
+      }
+      yield progress;
+    }
+  } finally {
+    giveUp();
+  }
+}
+
+function leftOutView(reasons: RestorePlan["leftOut"]): Partial<RestoreProgress> {
+  if (reasons.size === 0) return {};
+  return {
+    leftOut: Array.from(reasons, ([path, reason]) => ({ path, reason })),
+    leftOutTotal: reasons.size,
+  };
+}

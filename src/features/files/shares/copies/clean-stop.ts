@@ -1,0 +1,61 @@
+/**
+ * A *pack seal* spares a start the search for lost blocks (copy-repair.ts). A clean stop writes it if no copy is damaged. Any change to
+ * the packs or their rows voids it, as does a repair of the store. Audits and proofs never rely on it.
+ */
+import { createHash } from "node:crypto";
+import { join } from "node:path";
+import { BinaryReader, BinaryWriter } from "../../../../core/codec.ts";
+import { toCoterieError } from "../../../../core/errors.ts";
+import { toHex } from "../../../../core/hex.ts";
+import { unlessFailing } from "../../../../host/files.ts";
+import { fileStamp, isRecent } from "../../../../host/store/clean-stop.ts";
+import { sizeOf } from "../../../../host/store/store-folder.ts";
+import { unlessReadOnly } from "../../../../state/storage/metadata.ts";
+import { metaKey } from "../../../../state/storage/tables.ts";
+import type { FeatureContext } from "../../../framework/feature.ts";
+import { decodePackRow, keySuffix, rowKinds, rowRange } from "../blocks/index-rows.ts";
+import { fileLimits } from "../limits.ts";
+
+type PackSealDeps = Pick<FeatureContext, "store" | "state" | "paths" | "log">;
+
+const sealKey = metaKey("pack-seal/1");
+
+/**
+ * Returns when all copies were found whole, unless the seal is void or too old. Call it before the block store opens. It removes the seal,
+ * which would otherwise fit again if a later pack were lost and collected.
+ */
+export function takePackSeal(deps: PackSealDeps): number | undefined {
+  const row = deps.store.get(sealKey);
+  if (row === undefined) return undefined;
+  const seal = new BinaryReader(new Uint8Array(row));
+  unlessReadOnly(() => deps.store.transaction((tx) => tx.remove(sealKey)));
+  const wholeAt = seal.u48();
+  const isUnchanged = digestOf(deps)?.equals(seal.bytes(seal.remaining));
+  return isUnchanged && isRecent(wholeAt, fileLimits.packSealValidMs) ? wholeAt : undefined;
+}
+
+/** Call it after the block store has closed. A failure only costs a search. */
+export function writePackSeal(deps: PackSealDeps, wholeAt: number): void {
+  try {
+    const digest = digestOf(deps);
+    if (digest === undefined) return;
+    const row = new BinaryWriter().u48(Math.floor(wholeAt)).bytes(digest).finish();
+    deps.store.transaction((tx) => tx.put(sealKey, row));
+  } catch (error) {
+    const { code, message: reason } = toCoterieError(error);
+    deps.log.info("the next start will look for damaged shares", { code, reason });
+  }
+}
+
+/** Undefined if there are no packs, or one with needed blocks is missing or too short. */
+function digestOf({ store, state, paths }: PackSealDeps): Buffer | undefined {
+  const packs: unknown[] = [];
+  for (const { key, value } of store.range(rowRange(rowKinds.packs))) {
+    const file = join(paths.blocks, `${toHex(keySuffix(key))}.pack`);
+    const { indexedTo, live } = decodePackRow(value);
+    if (live > 0 && (unlessFailing(() => sizeOf(file)) ?? 0) < indexedTo) return undefined;
+    packs.push([indexedTo, live, fileStamp(file)]);
+  }
+  if (packs.length === 0) return undefined;
+  return createHash("sha256").update(state.storeId).update(JSON.stringify(packs)).digest();
+}

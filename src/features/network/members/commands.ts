@@ -1,0 +1,443 @@
+import { Argument } from "commander";
+import type { Command } from "../../../cli/command.ts";
+import type { CommandContext } from "../../../cli/context.ts";
+import {
+  clockTime,
+  escapeText,
+  humanAgo,
+  humanDuration,
+  isoTime,
+  shortPeerId,
+  withoutPeerIds,
+} from "../../../cli/format.ts";
+import { choiceOption, collectOption } from "../../../cli/options.ts";
+import type { Output } from "../../../cli/output.ts";
+import type { Column, Style } from "../../../cli/table.ts";
+import { CoterieError } from "../../../core/errors.ts";
+import { formatTags, type Tags } from "../../../core/tags.ts";
+import { withoutUntrustedTag } from "../../../trust/untrusted.ts";
+import { statusText } from "../../../core/status-text.ts";
+import { askRootKey } from "./root-key-prompt.ts";
+import { revoke, yesHelp } from "../../safety/losses/farewell.ts";
+import { findMember, showRoutingTable } from "./dht-commands.ts";
+import { tagFilter } from "./filter.ts";
+import type { Member, MembersQuery, Peer } from "./routes.ts";
+
+export function idCommand(command: Command): void {
+  command.examples("coterie id", "coterie id --json").run(id);
+}
+
+export function membersCommand(command: Command): void {
+  command
+    .description(
+      [
+        "Lists the members. `members ls NAME` lists only one, or those that match a pattern such as 'web-*'. A condition is NAME, NAME=VALUE or NAME~PATTERN.",
+        "MEMBER is a name or peer id. Admins and owners manage ranks below their own:",
+        "  remove MEMBER         revoke its membership, even while it is offline",
+        "  readmit MEMBER        restore its former rank, or reissue a voided grant",
+        "  promote MEMBER        make it an admin (owners only)",
+        "  tag MEMBER [NAME=VALUE...]  replace its tags, on which access rules rely",
+        "`forget MEMBER` only hides a member that failed or is offline, on this node, until it is alive again.",
+      ].join("\n"),
+    )
+    .addArgument(
+      new Argument("[action]", "what to do with a member").choices(["ls", ...Object.keys(actions)]),
+    )
+    .argument("[member]", "its name or peer id")
+    .argument("[tags...]", "for tag: NAME=VALUE")
+    .option(
+      "-w, --watch",
+      "keep printing members that change, and those that are gone from the list",
+    )
+    .addOption(choiceOption("--status <status>", "only members with this status", statuses))
+    .option("--tag <condition>", "only members with such a tag (repeatable)", collectOption)
+    .option("--label <condition>", "only members with such a label (repeatable)", collectOption)
+    .option("--addresses", "also list where each member says that it can be reached")
+    .option(
+      "--root-key",
+      "with remove and readmit: sign with the root key, which is required for owners",
+    )
+    .option("--void", "with remove: also void the grants of an admin whose key may be stolen")
+    .option("--wait", "after a change: wait until all members have received it")
+    .option("-y, --yes", yesHelp)
+    .examples(
+      "coterie members",
+      "coterie members --watch",
+      "coterie members --status failed --json",
+      "coterie members --tag role=worker --status alive",
+      "coterie members ls 'web-*' --label 'zone~eu-*' --addresses",
+      "coterie members remove lost-laptop",
+      "coterie members tag falcon role=worker",
+    )
+    .run(members);
+}
+
+export function peersCommand(command: Command): void {
+  command
+    .option("--dht", "list the DHT's routing table instead")
+    .option("--find <member>", "look a member up in the DHT, and show who was asked")
+    .examples("coterie peers", "coterie peers --dht", "coterie peers --find laptop")
+    .run(peers);
+}
+
+async function id({ client, out }: CommandContext): Promise<void> {
+  const identity = await client.request("GET /v1/id");
+  if (out.json) return out.printJson(identity);
+  const rows: readonly (readonly [string, string])[] = [
+    ["peer", identity.peerId],
+    ["name", identity.name],
+    ["network", `${identity.network.name} ${identity.network.id}`],
+    ["writer", identity.writer],
+    ...identity.addresses.map((address) => ["address", address] as const),
+  ];
+  for (const [title, value] of rows) {
+    await out.printLine(`${out.tty ? title.padEnd(9) : `${title}\t`}${escapeText(value)}`);
+  }
+}
+
+const statuses = ["alive", "suspect", "failed", "offline"] as const;
+
+const statusStyles: Readonly<Record<Member["status"], Style | undefined>> = {
+  alive: "green",
+  suspect: "yellow",
+  failed: "red",
+  offline: "dim",
+};
+
+const forkStyles = { forked: "yellow", equivocator: "red" } as const;
+
+const lastHeardText = ({ lastHeardAt }: Member) =>
+  lastHeardAt === null ? "-" : isoTime(lastHeardAt);
+
+function pairsColumn(title: "TAGS" | "LABELS", pairsOf: (member: Member) => Tags): Column<Member> {
+  return {
+    title,
+    plain: (member) => formatTags(pairsOf(member)).join(" ") || "-",
+    human: (member) => formatTags(pairsOf(member)).join(" "),
+  };
+}
+
+type ShownColumns = Readonly<
+  Record<"versions" | "protocols" | "forks" | "tags" | "labels", boolean>
+>;
+
+/** On a terminal, versions are shown only if members have different ones, and tags and labels only if any has some. */
+function shownColumns(all: readonly Member[], { tty }: Output): ShownColumns {
+  const isAny = (pairs: (member: Member) => Tags): boolean =>
+    !tty || all.some((member) => Object.keys(pairs(member)).length > 0);
+  const differ = (known: readonly (string | null)[]): boolean =>
+    new Set(known.filter(Boolean)).size > 1;
+  return {
+    versions: !tty || differ(all.map(({ version }) => version)),
+    protocols: tty && differ(all.map(({ protocol }) => protocol)),
+    forks: !tty || all.some(({ fork }) => fork !== null),
+    tags: isAny(({ tags }) => withoutUntrustedTag(tags)),
+    labels: isAny(({ labels }) => labels),
+  };
+}
+
+const versionColumn: Column<Member> = {
+  title: "VERSION",
+  plain: ({ version }) => (version === "" ? "-" : version),
+  widthMax: 16,
+};
+const protocolColumn: Column<Member> = {
+  title: "PROTOCOL",
+  plain: ({ protocol }) => protocol ?? "-",
+};
+
+const forkColumn: Column<Member> = {
+  title: "FORK",
+  plain: ({ fork }) => fork ?? "-",
+  style: ({ fork }) => (fork === null ? undefined : forkStyles[fork]),
+};
+
+const addressColumn: Column<Member> = {
+  title: "ADDRESSES",
+  plain: ({ addresses = [] }) => addresses.join(" ") || "-",
+};
+
+function memberColumns(now: number, shown: ShownColumns): readonly Column<Member>[] {
+  return [
+    { title: "NAME", plain: ({ name }) => (name === "" ? "-" : name), widthMax: 24 },
+    {
+      title: "STATUS",
+      plain: (member) => member.status,
+      human: (member) => statusText(member, now),
+      style: (member) => statusStyles[member.status],
+    },
+    {
+      title: "HEARD",
+      plain: lastHeardText,
+      human: (member) => (member.self ? "this node" : humanAgo(member.lastHeardAt, now)),
+    },
+    { title: "CONNECTED", plain: (member) => (member.connected || member.self ? "yes" : "no") },
+    {
+      title: "RANK",
+      plain: ({ rank, untrusted }) =>
+        rank === "member" && untrusted ? "untrusted" : (rank ?? "waiting"),
+      style: ({ rank }) => (rank === null ? "yellow" : undefined),
+    },
+    ...(shown.versions ? [versionColumn] : []),
+    ...(shown.protocols ? [protocolColumn] : []),
+    {
+      title: "PEER",
+      plain: (member) => member.peerId,
+      human: (member) => shortPeerId(member.peerId),
+    },
+    ...(shown.forks ? [forkColumn] : []),
+    { title: "RTT", plain: ({ rttMs }) => (rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`) },
+    ...(shown.tags ? [pairsColumn("TAGS", ({ tags }) => withoutUntrustedTag(tags))] : []),
+    ...(shown.labels ? [pairsColumn("LABELS", ({ labels }) => labels)] : []),
+  ];
+}
+
+/** One line of `--watch`. */
+function memberLine(member: Member, { tty, paint }: Output): string {
+  const { peerId, name, connected } = member;
+  const status = member.gone ? "gone" : member.status;
+  const who = escapeText(name === "" ? "-" : name);
+  const link = connected ? "connected" : "-";
+  if (!tty) return [isoTime(Date.now()), status, who, link, peerId].join("\t");
+  const style = statusStyles[member.status];
+  const padded = status.padEnd(7);
+  const shown = style === undefined ? padded : paint(style, padded);
+  return `${clockTime(Date.now())}  ${shown}  ${who}  ${shortPeerId(peerId)}`;
+}
+
+type MembersOptions = {
+  readonly watch?: boolean;
+  readonly status?: Member["status"];
+  readonly tag?: readonly string[];
+  readonly label?: readonly string[];
+  readonly addresses?: boolean;
+  readonly rootKey?: boolean;
+  readonly void?: boolean;
+  readonly wait?: boolean;
+  readonly yes?: boolean;
+};
+
+async function members(
+  call: CommandContext,
+  action: keyof typeof actions | "ls" = "ls",
+  member: string | undefined,
+  given: readonly string[],
+  options: MembersOptions,
+): Promise<void> {
+  if (action === "ls") return listMembers(call, member, options);
+  const { wait, yes, rootKey, void: isVoid = false } = options;
+  if (rootKey && action !== "remove" && action !== "readmit") {
+    throw new CoterieError("USAGE", `the root key cannot be used with: members ${action}`);
+  }
+  const signer = rootKey ? { rootKey: await askRootKey(call) } : {};
+  await changeMember(call, action, { member, tags: given, isVoid, signer, yes });
+  if (wait) await membersOnline(call);
+}
+
+async function listMembers(
+  call: CommandContext,
+  name: string | undefined,
+  { watch, status, tag = [], label = [], addresses }: MembersOptions,
+): Promise<void> {
+  const { client, out } = call;
+  tagFilter([...tag, ...label], "USAGE");
+  const query = {
+    tag: [...tag],
+    label: [...label],
+    ...(status && { status }),
+    ...(name && { name }),
+  };
+  if (watch) return watchMembers(call, query);
+  const answer = await client.request("GET /v1/members", { query });
+  if (out.json) return out.printJson(answer);
+  const usual = memberColumns(Date.now(), shownColumns(answer.members, out));
+  return out.printTable(addresses ? [...usual, addressColumn] : usual, answer.members, [
+    "RTT",
+    "CONNECTED",
+  ]);
+}
+
+async function watchMembers({ client, out }: CommandContext, query: MembersQuery): Promise<void> {
+  for await (const member of client.stream("GET /v1/members/watch", { query })) {
+    await (out.json ? out.printJsonLine(member) : out.printLine(memberLine(member, out)));
+  }
+}
+
+/** Resolves once each member that is offline now has been online. */
+async function membersOnline({ client }: CommandContext): Promise<void> {
+  const isOffline = ({ rank, status }: Member): boolean => rank !== null && status !== "alive";
+  const { members: all } = await client.request("GET /v1/members");
+  const offline = new Set(all.filter(isOffline).map(({ peerId }) => peerId));
+  if (offline.size === 0) return;
+  for await (const member of client.stream("GET /v1/members/watch")) {
+    if (!isOffline(member)) offline.delete(member.peerId);
+    if (offline.size === 0) return;
+  }
+}
+
+type MemberChange = {
+  readonly member: string;
+  readonly tags: readonly string[];
+  readonly isVoid: boolean;
+  readonly yes: boolean | undefined;
+  /** Empty for this node. */
+  readonly signer: { readonly rootKey?: string };
+};
+
+const listedMax = 5;
+
+function listText(words: readonly string[]): string {
+  const more = words.length - listedMax;
+  return words.slice(0, listedMax).join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+/** Each returns what to print as JSON and as text. */
+const actions = {
+  forget: async ({ client }: CommandContext, { member }: MemberChange) => {
+    const json = await client.request("POST /v1/members/forget", { json: { member } });
+    return { json, text: `${nameOf(json)} is hidden on this node until it is alive again` };
+  },
+  remove: async (call: CommandContext, { member, isVoid, signer, yes }: MemberChange) => {
+    const { client } = call;
+    const input = { json: { member, void: isVoid, ...signer } };
+    const json = await revoke(call, {
+      doing: `removing ${member}`,
+      advice:
+        "If it is lost or stolen, remove it now. Otherwise, first move its data to other members, and run `sync` on it.",
+      question: `Remove ${member}?`,
+      yes,
+      preview: (timeoutMs) => client.request("POST /v1/members/losses", { ...input, timeoutMs }),
+      apply: () => client.request("POST /v1/members/remove", input),
+    });
+    const { admitted, offline, removed, waiting, written } = json;
+    const { council } = await client.request("GET /v1/status");
+    const { invitations } = await client.request("GET /v1/invitations");
+    const open = invitations.map((invitation) => invitation.id.slice(0, 8));
+    const lines = [
+      `${nameOf(json)} was removed`,
+      ...(offline.length > 0
+        ? [`Offline, to be notified when they connect: ${offline.join(", ")}`]
+        : []),
+      ...(written.length > 0
+        ? [`Its recent writes, which you may want to check: ${listText(written)}`]
+        : []),
+      ...(admitted.length > 0
+        ? [`It admitted these members, which remain: ${admitted.join(", ")}`]
+        : []),
+      ...(json.wasAdmin && !isVoid
+        ? ["If its key may be compromised, run this again with --void."]
+        : []),
+      ...(waiting.length > 0 ? [`These need to be readmitted: ${waiting.join(", ")}`] : []),
+      ...(isVoid && removed.length > 0
+        ? [
+            `These stay removed, as it removed them: ${removed.join(", ")}`,
+            "If a thief did that, readmit each of them: coterie members readmit NAME",
+          ]
+        : []),
+      ...(open.length > 0
+        ? [
+            `A newcomer trusts the machines that its ticket names. These open tickets may name this one: ${listText(open)}`,
+            "Replace them, and tell their holders not to use them: coterie invite revoke ID; coterie invite",
+          ]
+        : []),
+      ...(json.wasAdmin ? ["Tell anyone who has a ticket from it not to use that ticket."] : []),
+      ...council.problems,
+    ];
+    return { json, text: lines.join("\n") };
+  },
+  readmit: async ({ client }: CommandContext, { member, signer }: MemberChange) => {
+    const json = await client.request("POST /v1/members/readmit", { json: { member, ...signer } });
+    const standing = json.untrusted ? "and stays untrusted" : `with rank ${json.rank}`;
+    return { json, text: `${nameOf(json)} is back, ${standing}` };
+  },
+  promote: async ({ client }: CommandContext, { member }: MemberChange) => {
+    const json = await client.request("POST /v1/members/promote", { json: { member } });
+    const rank = json.rank === "owner" ? "stays an owner" : "is an admin now";
+    return { json, text: `${nameOf(json)} ${rank}` };
+  },
+  tag: async (call: CommandContext, { member, tags, yes }: MemberChange) => {
+    const { client } = call;
+    const input = { json: { member, tags: [...tags] } };
+    const json = await revoke(call, {
+      doing: `changing the tags of ${member}`,
+      question: "Change them anyway?",
+      yes,
+      preview: (timeoutMs) => client.request("POST /v1/members/losses", { ...input, timeoutMs }),
+      apply: () => client.request("POST /v1/members/tag", input),
+    });
+    return { json, text: `tags of ${nameOf(json)}: ${formatTags(json.tags).join(" ") || "none"}` };
+  },
+};
+
+function nameOf({ name, peerId }: { readonly name: string; readonly peerId: string }): string {
+  return name === "" ? peerId : name;
+}
+
+async function changeMember(
+  call: CommandContext,
+  action: keyof typeof actions,
+  { member, ...change }: Omit<MemberChange, "member"> & { readonly member: string | undefined },
+): Promise<void> {
+  if (member === undefined) {
+    throw new CoterieError("USAGE", "which member?", {
+      hint: `usage: coterie members ${action} MEMBER`,
+    });
+  }
+  const { out } = call;
+  const { json, text } = await actions[action](call, { member, ...change });
+  if (out.json) return out.printJson(json);
+  // the first line begins with the member's name, which may be "coterie"
+  for (const [at, line] of text.split("\n").entries())
+    await out.printWrapped(escapeText(at === 0 ? line : call.runnable(line)));
+}
+
+export function pathText(peer: Pick<Peer, "path" | "relay" | "transport">): string {
+  const { path, relay, transport } = peer;
+  return relay === null ? (transport ?? path) : `via ${relay.name ?? shortPeerId(relay.peerId)}`;
+}
+
+const peerColumns: readonly Column<Peer>[] = [
+  { title: "NAME", plain: (peer) => peer.name ?? "-", widthMax: 24 },
+  { title: "PEER", plain: (peer) => peer.peerId, human: (peer) => shortPeerId(peer.peerId) },
+  { title: "WAY", plain: (peer) => peer.direction, human: (peer) => peer.direction.slice(0, -5) },
+  {
+    title: "PATH",
+    plain: ({ path, relay, transport }) =>
+      relay === null ? (transport ?? path) : `via ${relay.name ?? relay.peerId}`,
+    human: pathText,
+    widthMax: 24,
+  },
+  {
+    title: "SINCE",
+    plain: (peer) => String(peer.connectedMs),
+    human: (peer) => humanDuration(peer.connectedMs),
+    right: true,
+  },
+  {
+    title: "RTT",
+    plain: (peer) => (peer.rttMs === null ? "-" : String(peer.rttMs)),
+    human: (peer) => (peer.rttMs === null ? "-" : `${peer.rttMs.toFixed(1)} ms`),
+    right: true,
+  },
+  {
+    title: "ADDRESS",
+    plain: (peer) => peer.address,
+    human: (peer) => withoutPeerIds(peer.address),
+  },
+];
+const proxyColumn: Column<Peer> = { title: "PROXY", plain: ({ proxy }) => proxy ?? "-" };
+
+async function peers(
+  call: CommandContext,
+  { dht, find }: { readonly dht?: boolean; readonly find?: string },
+): Promise<void> {
+  if (find !== undefined) return findMember(call, find);
+  if (dht) return showRoutingTable(call);
+  const { client, out } = call;
+  const answer = await client.request("GET /v1/peers");
+  if (out.json) return out.printJson(answer);
+  const hasProxy = answer.peers.some(({ proxy }) => proxy !== undefined);
+  await out.printTable(hasProxy ? [...peerColumns, proxyColumn] : peerColumns, answer.peers);
+  if (answer.peers.length === 0)
+    out.noteOnTerminal(`no peers yet; see ${call.commandLine("doctor")}`);
+}

@@ -1,0 +1,17 @@
+/** What untrusted members still hold from members on 0.8.0, and the rules that name them in vain. Design: docs/internals/untrusted-members.md. */
+import type { Feature } from "../../framework/feature.ts";
+import { Handovers } from "./handovers.ts";
+import { untrustedProblems } from "./problems.ts";
+import { leftoverRoutes } from "./routes.ts";
+
+export const feature: Feature = {
+  name: "untrusted",
+  start(context) {
+    const handovers = new Handovers(context);
+    return {
+      routes: leftoverRoutes(context, handovers),
+      problems: () => untrustedProblems(context, handovers),
+      stop: () => handovers.stop(),
+    };
+  },
+};

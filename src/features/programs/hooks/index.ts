@@ -1,0 +1,39 @@
+/** Hooks: commands that this node runs when a key, a member, a folder, its health or a topic has an event. */
+import { plural } from "../../../cli/format.ts";
+import { feature as events } from "../../network/events/index.ts";
+import { apiOf, type Feature, type Gauge } from "../../framework/feature.ts";
+import { feature as folders } from "../../files/folders/index.ts";
+import { feature as notices } from "../../safety/notices/index.ts";
+import { messagesOf } from "../../framework/problem.ts";
+import { checksOf } from "../../framework/reporting.ts";
+import { Hooks } from "./hooks.ts";
+import { hookRoutes } from "./routes.ts";
+
+export const feature: Feature = {
+  name: "hooks",
+  needs: [events, folders, notices],
+  async start(context) {
+    const hooks = new Hooks(context);
+    await hooks.start();
+    context.node.scopes.needs.add((policy) => hooks.needsOf(policy));
+    apiOf(context, notices).include(() => hooks.notices());
+    return {
+      routes: hookRoutes(hooks),
+      status: () => ({ count: hooks.list().length, problems: messagesOf(hooks.problems) }),
+      problems: () => hooks.problems,
+      gauges: () => [failingGauge(hooks)],
+      checks: async () => checksOf("hooks", hooks.problems, plural(hooks.list().length, "hook")),
+      backupFiles: ["hooks.json"],
+      stop: () => hooks.stop(),
+    };
+  },
+};
+
+function failingGauge(hooks: Hooks): Gauge {
+  const failing = hooks.list().filter(({ problem }) => problem !== null);
+  return {
+    name: "coterie_hooks_failing",
+    help: "Hooks of this node whose last run failed.",
+    value: failing.length,
+  };
+}

@@ -1,0 +1,171 @@
+/**
+ * A protection is something that this node's user relies on and that another member can end, such as a folder. Its end usually erases
+ * every trace of it, and may arrive before the features have started. So `notices.json` lists the protections while they last. One that
+ * another member has ended stays there as a notice, until it resumes or is dismissed.
+ */
+import { type Static, Type } from "typebox";
+import { Alarm } from "../../../core/alarm.ts";
+import { toCoterieError } from "../../../core/errors.ts";
+import { normalizeName } from "../../../core/names.ts";
+import { Semaphore } from "../../../core/semaphore.ts";
+import type { FeatureContext } from "../../framework/feature.ts";
+import { readJsonFile, writeJsonFile } from "../../framework/json-file.ts";
+
+const Protection = Type.Object({
+  /** Identifies it within its kind. */
+  key: Type.String(),
+  name: Type.String(),
+  /** Of its namespace or content. */
+  id: Type.String(),
+});
+export type Protection = Static<typeof Protection>;
+
+const Row = Type.Object({
+  kind: Type.String(),
+  ...Protection.properties,
+  notice: Type.Optional(Type.String()),
+});
+type Row = Static<typeof Row>;
+
+const NoticesFile = Type.Object({ version: Type.Literal(1), protections: Type.Array(Row) });
+
+export type Notice = { readonly name: string; readonly message: string };
+
+/** A notice that another feature stores and reports. */
+export type ReportedNotice = Notice & { dismiss(): Promise<void> };
+
+export type ProtectionSource = {
+  readonly kind: string;
+  /** `before` has the keys that were active until now. */
+  active(before: ReadonlySet<string>): Protection[];
+  /** Returns the notice for one that is no longer active, unless this node has ended it. */
+  explainEnd(protection: Protection): string | undefined;
+  /** Returns a function that unsubscribes. */
+  subscribe?(onChange: (delayMs?: number) => void): () => void;
+};
+
+/** Changes come in bursts. */
+const saveDelayMs = 500;
+const retryMs = 30_000;
+
+export class Notices {
+  readonly #context: FeatureContext;
+  readonly #alarm: Alarm;
+  readonly #writes = new Semaphore(1);
+  readonly #sources: ProtectionSource[] = [];
+  readonly #stops: (() => void)[] = [];
+  readonly #reporters: (() => ReportedNotice[])[] = [];
+  #rows: Row[] = [];
+  #savedRows = "[]";
+  #isOutdated = false;
+
+  constructor(context: FeatureContext) {
+    this.#context = context;
+    this.#alarm = new Alarm(context.clock, () => void this.#saveOrRetry());
+  }
+
+  /** Never rejects. */
+  async start(): Promise<void> {
+    try {
+      const file = await readJsonFile(this.#context.paths.notices, NoticesFile, { secret: false });
+      this.#rows = file?.protections ?? [];
+      this.#savedRows = JSON.stringify(this.#rows);
+    } catch (error) {
+      const name = "notices.json";
+      const notice = `${name} was unreadable, so earlier notices may be missing: ${toCoterieError(error).message}`;
+      this.#rows = [{ kind: "file", key: name, name, id: "", notice }];
+    }
+  }
+
+  stop(): Promise<void> {
+    for (const stop of this.#stops) stop();
+    this.#alarm.stop();
+    return this.#saveOrRetry();
+  }
+
+  watch(source: ProtectionSource): void {
+    this.#sources.push(source);
+    if (source.subscribe) this.#stops.push(source.subscribe((delayMs) => this.onChange(delayMs)));
+    this.#compare(source);
+    this.onChange();
+  }
+
+  /** @internal Lets `dismiss` clear these too. */
+  include(list: () => ReportedNotice[]): void {
+    this.#reporters.push(list);
+  }
+
+  /** Call this when a protection may have begun or ended. */
+  onChange(delayMs = saveDelayMs): void {
+    this.#isOutdated = true;
+    this.#alarm.after(delayMs);
+  }
+
+  list(): Notice[] {
+    return noticesIn(this.#currentRows());
+  }
+
+  /** Without a name, it dismisses all. Resolves with those that it has dismissed. */
+  async dismiss(name: string | undefined, dryRun = false): Promise<Notice[]> {
+    const isNamed = (each: { readonly name: string }): boolean =>
+      name === undefined || plainName(each.name) === plainName(name);
+    const isDismissed = (row: Row): boolean => row.notice !== undefined && isNamed(row);
+    const rows = this.#currentRows();
+    const reported = this.#reporters.flatMap((list) => list()).filter(isNamed);
+    if (!dryRun) {
+      this.#rows = rows.filter((row) => !isDismissed(row));
+      await Promise.all([this.save(), ...reported.map((notice) => notice.dismiss())]);
+    }
+    const others = reported.map((notice) => ({ name: notice.name, message: notice.message }));
+    return [...noticesIn(rows.filter(isDismissed)), ...others];
+  }
+
+  /** Resolves when the protections and notices are on disk. */
+  save(): Promise<void> {
+    return this.#writes.run(async () => {
+      const protections = this.#currentRows();
+      const text = JSON.stringify(protections);
+      if (text === this.#savedRows) return;
+      await writeJsonFile(this.#context.paths.notices, { version: 1, protections });
+      this.#savedRows = text;
+    });
+  }
+
+  #saveOrRetry(): Promise<void> {
+    return this.save().catch((error: unknown) => {
+      this.#context.log.warn("could not save the notices", {
+        reason: toCoterieError(error).message,
+      });
+      this.#alarm.after(retryMs);
+    });
+  }
+
+  #currentRows(): Row[] {
+    if (this.#isOutdated) for (const source of this.#sources) this.#compare(source);
+    this.#isOutdated = false;
+    return this.#rows;
+  }
+
+  #compare(source: ProtectionSource): void {
+    const { kind } = source;
+    const known = this.#rows.filter((row) => row.kind === kind);
+    const before = new Set(known.flatMap(({ key, notice }) => (notice === undefined ? key : [])));
+    const rows = new Map<string, Row>(
+      source.active(before).map((each) => [each.key, { kind, ...each }]),
+    );
+    for (const row of known) {
+      if (rows.has(row.key)) continue;
+      const notice = row.notice ?? source.explainEnd(row);
+      if (notice !== undefined) rows.set(row.key, { ...row, notice });
+    }
+    this.#rows = [...this.#rows.filter((row) => row.kind !== kind), ...rows.values()];
+  }
+}
+
+const plainName = (name: string): string => normalizeName(name).replace(/^@/, "");
+
+function noticesIn(rows: readonly Row[]): Notice[] {
+  return rows.flatMap(({ name, notice }) =>
+    notice === undefined ? [] : { name, message: notice },
+  );
+}

@@ -1,0 +1,41 @@
+/**
+ * `coterie status --check`: a health check for scripts and containers. Exit code 0 means healthy, and 1 everything else, a
+ * daemon that does not answer included: Docker reserves the other codes.
+ */
+import type { CommandContext } from "../../../cli/context.ts";
+import { escapeText, sentence } from "../../../cli/format.ts";
+import { exitCodes, toCoterieError } from "../../../core/errors.ts";
+import { runnableFix } from "../../safety/sync/text.ts";
+import { copyLines } from "./copies-text.ts";
+import { withoutFaultMode } from "./fault-mode.ts";
+import type { Health } from "./schema.ts";
+
+export async function checkHealth(call: CommandContext): Promise<number> {
+  const { out } = call;
+  const health = await requestHealth(call);
+  if (out.json) await out.printJson(health);
+  else {
+    await out.printWrapped(escapeText(health.summary));
+    for (const { message, hint } of withoutFaultMode(health.problems)) {
+      const lead = sentence(message) === health.summary ? "" : `${message}; `;
+      await out.printWrapped(
+        `- ${escapeText(lead + runnableFix(hint, (text) => call.runnable(text)))}`,
+      );
+    }
+    for (const line of copyLines(health.copies)) await out.printWrapped(escapeText(line));
+  }
+  return health.healthy ? exitCodes.ok : exitCodes.error;
+}
+
+async function requestHealth(call: CommandContext): Promise<Health> {
+  try {
+    return await call.client.request("GET /v1/health");
+  } catch (thrown) {
+    const { code, message, hint = "for details, run: coterie doctor" } = toCoterieError(thrown);
+    return {
+      healthy: false,
+      summary: "The daemon does not answer.",
+      problems: [{ code, severity: "error", message, fix: hint, hint }],
+    };
+  }
+}

@@ -1,0 +1,397 @@
+/**
+ * The checks of `coterie doctor`, each with a verdict and what to do about it. What lies on disk is looked at here;
+ * what only the running daemon knows it passes in, and without a daemon those checks are skipped.
+ */
+import { readFile, rm, stat, statfs } from "node:fs/promises";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { toCoterieError } from "../../../core/errors.ts";
+import { clockProblem } from "./clock-problem.ts";
+import { humanDuration, isoTime, plural } from "../../../cli/format.ts";
+import { limits } from "../../../core/limits.ts";
+import { damagedStores } from "../../../host/data-dir/damaged-stores.ts";
+import { controlSocketPath, dataDirPaths } from "../../../host/data-dir/data-dir.ts";
+import { errnoOf, fileError, reportedFreeBytesOn, writeFileAtomic } from "../../../host/files.ts";
+import { isWeb } from "../../../net/addresses.ts";
+import { poolFullPrefix } from "../../../net/channels/fair-pool.ts";
+import { localNetworkAdvice } from "../../../host/platform/network/local-network.ts";
+import { faultModeText } from "./fault-mode.ts";
+import { healthLimits } from "./limits.ts";
+import type { HealthProblem, Status } from "./schema.ts";
+import type { DoctorCheckResult } from "../../framework/feature.ts";
+import { endpointOf } from "../../../host/platform/network/control-pipe.ts";
+import { hasModes, othersMayRead } from "../../../host/platform/files/private-files.ts";
+import {
+  isNetworkMount,
+  networkMountWarning,
+} from "../../../host/platform/files/network-mounts.ts";
+import { missingSecurityRelease, neededNodeFor } from "../../../host/platform/runtime.ts";
+import { quote } from "../../../host/platform/shell.ts";
+import { quotaFix } from "./quota.ts";
+
+/** What only the running daemon knows. */
+export type DaemonDiagnostics = {
+  /** Addresses at which others can dial this node. */
+  readonly addresses: readonly string[];
+  readonly connections: number;
+  /** Whether others can connect to this node, and otherwise through which members. */
+  readonly reachability: Status["reachability"];
+  /** The setting `network.announce`. */
+  readonly announced?: readonly string[];
+  /** True if this node has dialled a member over a WebSocket, as it does where TCP fails. */
+  readonly dialsWeb?: boolean;
+  /** Why no member admits this node; undefined if one does. */
+  readonly refusal: Pick<HealthProblem, "message" | "hint"> | undefined;
+  /** Peers besides this node that it has heard of: members, or addresses from a ticket. */
+  readonly othersKnown: number;
+  readonly routingTableSize: number;
+  /** See `ClockCorrection.offsetMs`; null if no neighbour's clock is known. */
+  readonly clockOffsetMs: number | null;
+  /** Neighbours whose clocks are known. */
+  readonly clocksCompared: number;
+  /** How far the state's stamps lead the wall clock. */
+  readonly clockLeadMs: number;
+  /** False when the last write to the store failed (disk full, read-only). */
+  readonly writable: boolean;
+  readonly quotaProblems: readonly string[];
+  /** Says which members have versions that cannot work with this node's; empty if none has. */
+  readonly incompatible: readonly HealthProblem[];
+  /** True if another process has written with this node's identity since the daemon started. */
+  readonly hasCopy: boolean;
+  /** True if the daemon accepts injected faults, as in a testnet. */
+  readonly faultsEnabled?: boolean;
+  /** Changed settings that need a restart. */
+  readonly pendingSettings?: readonly string[] | undefined;
+  /** Counters by name. */
+  readonly counters: Readonly<Record<string, number>>;
+};
+
+export type DoctorInput = {
+  readonly dataDir: string;
+  /** Absent when no daemon runs. */
+  readonly daemon?: DaemonDiagnostics;
+  /** The runtime's version; this process's own if absent. */
+  readonly nodeVersion?: string;
+  /** Bytes free for us on the disk of a path; asked of the file system if absent. */
+  readonly freeBytes?: (path: string) => Promise<number>;
+};
+
+export type CheckResult = Omit<DoctorCheckResult, "name">;
+
+const MiB = 1024 * 1024;
+const socketTimeoutMs = 2_000;
+
+export function ok(detail: string, remedy: string | null = null): CheckResult {
+  return { verdict: "ok", detail, remedy };
+}
+
+export function warn(detail: string, remedy: string): CheckResult {
+  return { verdict: "warn", detail, remedy };
+}
+
+function fail(detail: string, remedy: string | null): CheckResult {
+  return { verdict: "fail", detail, remedy };
+}
+
+/** The codes of the node's problems that have a check of their own. */
+export const checkedCodes: ReadonlySet<string> = new Set([
+  "NOT_ADMITTED",
+  "STORE_READ_ONLY",
+  "NODE_ALONE",
+  "CLOCK_WRONG",
+  "STATE_QUOTA",
+  "MEMBER_INCOMPATIBLE",
+  "TIMESTAMPS_AHEAD",
+  "FAULTS_ENABLED",
+]);
+
+/** Never rejects: a check that cannot be made has failed. */
+export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
+  const { dataDir, daemon } = facts;
+  const live = (check: (daemon: DaemonDiagnostics) => CheckResult): CheckResult =>
+    daemon === undefined
+      ? { verdict: "skip", detail: "needs the daemon", remedy: null }
+      : check(daemon);
+  return Promise.all([
+    runCheck("runtime", () => checkRuntime(dataDir, facts.nodeVersion ?? process.versions.node)),
+    runCheck("data-dir", () => checkWritable(dataDir)),
+    runCheck("lock", async () => {
+      const holder = daemon && (await lockHolder(dataDir));
+      return live(() => checkLock(holder));
+    }),
+    runCheck("key-files", () => checkKeyFiles(dataDir)),
+    runCheck("socket", () => checkSocket(dataDir)),
+    runCheck("addresses", () => live(checkAddresses)),
+    runCheck("reachability", () => live(checkReachability)),
+    runCheck("clock", () => live(checkClock)),
+    runCheck("identity", () => live(checkIdentity)),
+    runCheck("peers", () => live(checkPeers)),
+    runCheck("versions", () => live(checkVersions)),
+    runCheck("handshake", () => live(checkHandshake)),
+    runCheck("dht", () => live(checkDht)),
+    runCheck("capacity", () => live(checkCapacity)),
+    runCheck("state", () => live(checkState)),
+    runCheck("damage", () => checkDamage(dataDir)),
+    runCheck("disk", async () => checkFreeSpace(await (facts.freeBytes ?? freeBytesOf)(dataDir))),
+    ...(daemon?.pendingSettings ?? []).map((key) =>
+      runCheck("settings", () =>
+        warn(`${key} has changed since the daemon started`, "coterie restart"),
+      ),
+    ),
+    ...(daemon?.faultsEnabled ? [runCheck("testing", () => ok(faultModeText))] : []),
+  ]);
+}
+
+export async function runCheck(
+  name: string,
+  check: () => CheckResult | Promise<CheckResult>,
+): Promise<DoctorCheckResult> {
+  try {
+    return { name, ...(await check()) };
+  } catch (error) {
+    const { message, hint } = toCoterieError(error);
+    return { name, ...fail(message, hint ?? null) };
+  }
+}
+
+function checkRuntime(dataDir: string, version: string): CheckResult {
+  const needed = neededNodeFor(dataDir, version);
+  if (needed !== undefined)
+    return fail(`Node ${version} is too old`, `install Node ${needed} or later`);
+  const release = missingSecurityRelease(version);
+  if (release === undefined) return ok(`Node ${version}`);
+  return warn(
+    `Node ${version} lacks security fixes`,
+    `install Node ${release} or later, which Coterie prefers to its own (in a checkout, after npm ci); then stop the daemon and start it again`,
+  );
+}
+
+async function checkWritable(dataDir: string): Promise<CheckResult> {
+  const mode = await modeOf(dataDir);
+  if (mode === undefined) return fail(`${dataDir} does not exist`, "create it with: coterie up");
+  if (othersMayRead(mode))
+    return fail(`${dataDir} is open to others`, `chmod 700 ${quote(dataDir)}`);
+  const probe = join(dataDir, "doctor.probe");
+  await writeFileAtomic(probe, "");
+  await rm(probe, { force: true }); // another doctor may have been there
+  if (!isNetworkMount(dataDir)) return ok(`${dataDir} is writable`);
+  return warn(
+    networkMountWarning,
+    "stop the daemon, move the directory to a local disk, and set COTERIE_DATA_DIR",
+  );
+}
+
+/** A repaired store keeps the damaged file (`repairState`). */
+async function checkDamage(dataDir: string): Promise<CheckResult> {
+  const [path] = damagedStores(dataDirPaths(dataDir));
+  if (path === undefined) return ok("the store needed no repair");
+  const since = isoTime((await stat(path)).ctimeMs);
+  return warn(
+    `the store was damaged, and repaired at ${since}`,
+    `check the disk, and whether anything is missing; then: rm ${quote(path)}`,
+  );
+}
+
+async function lockHolder(dataDir: string): Promise<number> {
+  return Number.parseInt(await readFile(dataDirPaths(dataDir).lockPid, "utf8"), 10);
+}
+
+function checkLock(holder: number | undefined): CheckResult {
+  return holder === process.pid
+    ? ok(`locked by this daemon, process ${holder}`)
+    : fail(`locked by process ${holder}, not by this daemon`, "stop both, then: coterie up");
+}
+
+async function checkKeyFiles(dataDir: string): Promise<CheckResult> {
+  const paths = dataDirPaths(dataDir);
+  const missing: Readonly<Record<string, string>> = {
+    [paths.network]: "coterie init, or with a ticket: coterie join",
+    [paths.identity]: "restore it from a backup, or join again with another --data-dir",
+  };
+  for (const path of [paths.network, paths.identity, paths.rootKey]) {
+    const mode = await modeOf(path);
+    if (mode === undefined && path in missing)
+      return fail(`${path} is missing`, missing[path] ?? null);
+    if (mode !== undefined && othersMayRead(mode)) {
+      return fail(`${path} may be read by others`, `chmod 600 ${quote(path)}`);
+    }
+  }
+  return ok(hasModes ? "only this user can read the keys" : "the keys are present");
+}
+
+export async function modeOf(path: string): Promise<number | undefined> {
+  try {
+    return (await stat(path)).mode;
+  } catch (error) {
+    if (errnoOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+}
+
+async function checkSocket(dataDir: string): Promise<CheckResult> {
+  const path = controlSocketPath(dataDir);
+  const problem = await socketProblem(path);
+  return problem === undefined ? ok(path) : fail(`no daemon answers (${problem})`, "coterie up");
+}
+
+function socketProblem(path: string): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const socket = connect(endpointOf(path));
+    const done = (problem: string | undefined): void => {
+      socket.destroy();
+      resolve(problem);
+    };
+    socket.once("connect", () => done(undefined));
+    socket.once("error", (error) => done(errnoOf(error) ?? error.message));
+    socket.setTimeout(socketTimeoutMs, () => done("no answer in time"));
+  });
+}
+
+function checkAddresses({ addresses, faultsEnabled }: DaemonDiagnostics): CheckResult {
+  if (addresses.length === 0) {
+    return fail(
+      "nobody can dial this node",
+      "coterie config set network.listen /ip4/0.0.0.0/tcp/0",
+    );
+  }
+  const shown = addresses.slice(0, 3).join(", ");
+  const loopback = addresses.every((address) => /^\/ip4\/127\.|^\/ip6\/::1\//.test(address));
+  // The nodes of a testnet listen on loopback on purpose.
+  return loopback && !faultsEnabled
+    ? warn(
+        `only this machine can dial it: ${shown}`,
+        "connect the machine, or check network.listen",
+      )
+    : ok(shown);
+}
+
+function checkReachability(daemon: DaemonDiagnostics): CheckResult {
+  const { reachability, announced = [], dialsWeb } = daemon;
+  const { reachable, relays, mapped } = reachability;
+  if (mapped !== null) return ok(`the router lets others connect to this node, at ${mapped}`);
+  if (!reachable && announced.length > 0 && announced.every(isWeb)) {
+    const detail = "this node announces only WebSocket addresses; see the websocket checks";
+    return { verdict: "skip", detail, remedy: null };
+  }
+  if (reachable === null) {
+    return { verdict: "skip", detail: "no member has tried to connect yet", remedy: null };
+  }
+  if (reachable) return ok("its direct neighbours can connect to this node");
+  const overTcp = announced.filter((address) => !isWeb(address));
+  if (overTcp.length > 0) {
+    return warn(
+      `some members could not connect to this node, which announces ${overTcp.join(", ")}`,
+      "check that the router or tunnel forwards that address to the port in network.listen",
+    );
+  }
+  if (dialsWeb && relays.length === 0) return ok("this node connects to members by WebSocket");
+  const cause = "a router or firewall keeps others from connecting to this node";
+  return relays.length > 0
+    ? ok(`${cause}; they reach it through ${relays.join(", ")}, which is slower for files`)
+    : warn(
+        `${cause}: it is connected only to members that it can reach itself`,
+        "run one member where others can reach it, such as on a rented server, or forward a port of the router to this one and set network.announce",
+      );
+}
+
+function checkClock({ clockOffsetMs, clocksCompared }: DaemonDiagnostics): CheckResult {
+  if (clockOffsetMs === null) {
+    return { verdict: "skip", detail: "no peer's clock is known yet", remedy: null };
+  }
+  const problem = clockProblem(clockOffsetMs, clocksCompared);
+  if (problem === undefined) return ok("within seconds of the other members' clocks");
+  const { difference, remedy } = problem;
+  return Math.abs(clockOffsetMs) > limits.futureToleranceMs
+    ? fail(difference, remedy)
+    : warn(difference, remedy);
+}
+
+function checkIdentity({ hasCopy }: DaemonDiagnostics): CheckResult {
+  if (!hasCopy) return ok("no other process uses this node's identity");
+  return fail(
+    "another process has used this node's identity since this daemon started",
+    "stop the copy and restart this daemon; a second node needs an identity of its own: coterie restore FILE --new-identity",
+  );
+}
+
+const webAdvice = "where only HTTPS is allowed, a member needs a working wss:// address";
+const unreachableRemedy =
+  "check the network and firewalls, or join with a new ticket; if a member has moved, run: coterie ping MEMBER --address HOST";
+
+function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): CheckResult {
+  if (connections > 0) return ok(`${connections} connected`);
+  const alone = (detail: string, remedy: string): CheckResult =>
+    warn(detail, localNetworkAdvice === undefined ? remedy : `${localNetworkAdvice}; ${remedy}`);
+  if (refusal !== undefined) return alone(`none connected: ${refusal.message}`, refusal.hint);
+  return othersKnown > 0
+    ? alone(`none connected, of ${othersKnown} known`, `${webAdvice}; ${unreachableRemedy}`)
+    : ok("none yet: this node is alone in its network", "let others in: coterie invite");
+}
+
+function checkVersions({ incompatible: [problem] }: DaemonDiagnostics): CheckResult {
+  return problem === undefined
+    ? ok("all members seen since the start can work with this node")
+    : fail(problem.message, problem.hint);
+}
+
+function checkHandshake({ counters }: DaemonDiagnostics): CheckResult {
+  const downgrades = counters["net.handshakes_downgraded"];
+  if (downgrades !== undefined) {
+    return warn(
+      `refused ${plural(downgrades, "attempt")} to force the legacy handshake since the daemon started`,
+      "look for a proxy or firewall that alters the traffic between members",
+    );
+  }
+  return ok("no downgrade has been detected");
+}
+
+function checkDht(daemon: DaemonDiagnostics): CheckResult {
+  const { routingTableSize, connections, othersKnown, refusal } = daemon;
+  if (routingTableSize > 0) return ok(`${plural(routingTableSize, "peer")} in the routing table`);
+  return connections > 0 || othersKnown > 0
+    ? warn("the routing table is empty", refusal?.hint ?? unreachableRemedy)
+    : ok("empty: this node is alone in its network", "let others in: coterie invite");
+}
+
+/** Reports limits that connections, tunnels or transfers have reached. */
+function checkCapacity({ counters }: DaemonDiagnostics): CheckResult {
+  const full = Object.entries(counters).flatMap(([name, count]) =>
+    name.startsWith(poolFullPrefix)
+      ? [`${name.slice(poolFullPrefix.length).replaceAll("_", " ")} (${plural(count, "time")})`]
+      : [],
+  );
+  if (full.length === 0) return ok("no resource limit has been reached");
+  return warn(
+    `limits reached since the daemon started: ${full.join(", ")}`,
+    "close connections to services that are not needed; if strangers flood the ports, block them in the firewall",
+  );
+}
+
+function checkState({ writable, clockLeadMs, quotaProblems }: DaemonDiagnostics): CheckResult {
+  if (!writable)
+    return fail("the store is not accepting writes", "free space on the disk, or make it writable");
+  if (clockLeadMs > limits.futureToleranceMs) {
+    return warn(
+      `timestamps are ${humanDuration(clockLeadMs)} ahead of this machine's clock: members without these entries hold back new writes until that time`,
+      "set the clock if it is behind",
+    );
+  }
+  if (quotaProblems.length > 0) {
+    return warn(quotaProblems.join("; "), quotaFix);
+  }
+  return ok("accepts writes");
+}
+
+export async function freeBytesOf(path: string): Promise<number> {
+  const disk = await statfs(path).catch((error: unknown) => {
+    throw fileError("examine the disk of", path, error);
+  });
+  return reportedFreeBytesOn(disk);
+}
+
+function checkFreeSpace(freeBytes: number): CheckResult {
+  const detail = `${Math.floor(freeBytes / MiB)} MiB free`;
+  const remedy = "free space on the disk of the data directory";
+  if (freeBytes < healthLimits.freeBytesMin) return fail(detail, remedy);
+  return freeBytes < 1024 * MiB ? warn(detail, remedy) : ok(detail);
+}

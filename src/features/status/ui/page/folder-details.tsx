@@ -1,0 +1,202 @@
+/** What needs attention in a folder, its conflicts and recent changes, how much of it each member has, and earlier versions of its files. */
+import type { JSX } from "preact";
+import { humanAgo } from "../../../../cli/format.ts";
+import { useRequest } from "../../../../pages/shared/use-request.ts";
+import type { JoinedFolder } from "../../../files/folders/schema.ts";
+import { completionOf, isUnasked, memberText } from "../../../files/folders/summary-text.ts";
+import { replaceAddress, type ViewProps } from "./address.ts";
+import { client } from "./client.ts";
+import { compareConflict } from "./conflict-form.tsx";
+import { restoreVersion, versionText } from "./folder-forms.tsx";
+import { Keepers } from "./keeper-panels.tsx";
+import { byName, nameOf } from "./names.ts";
+import { Button, List, Loaded, Row, Section, ShortList } from "./parts.tsx";
+import { mayEdit } from "./rights.ts";
+
+type Props = Pick<ViewProps, "members"> & { readonly folder: JoinedFolder; readonly path: string };
+
+const versionsShownMax = 100;
+const everyMs = 2_000;
+
+export function FolderDetails(props: Props): JSX.Element {
+  const { folder } = props;
+  return (
+    <>
+      {folder.warnings.length > Math.sign(folder.conflicts) && <Problems {...props} />}
+      <Conflicts {...props} />
+      <RecentChanges {...props} />
+      <Completion {...props} />
+      <Keepers copies={folder.keepers ?? []} folder={folder} />
+      <Versions {...props} />
+    </>
+  );
+}
+
+function Problems({ folder: { name, warnings } }: Props): JSX.Element {
+  const result = useRequest(
+    (signal) => client.request("GET /v1/folders/{name}", { name, signal }),
+    [],
+    everyMs,
+  );
+  const paths = result.reply?.problemList ?? [];
+  return (
+    <Section title="Needs attention">
+      <List empty="">
+        {[
+          ...warnings.map(({ message, hint }) => (
+            <Row key={message} title={message} detail={hint} />
+          )),
+          ...paths.map(({ path, reason }) => <Row key={path} title={path} detail={reason} />),
+        ]}
+      </List>
+    </Section>
+  );
+}
+
+const conflictTexts = {
+  copy: "A conflict copy",
+  merge: "Edits were merged",
+  loser:
+    "Waits for the member that has the losing version; if that is gone for good, run coterie folder keep FILE",
+};
+
+function Conflicts({ folder }: Props): JSX.Element {
+  const { name, conflicts: count } = folder;
+  const result = useRequest(
+    (signal) => client.request("GET /v1/folders/{name}/conflicts", { name, signal }),
+    [count],
+    everyMs,
+  );
+  return (
+    <Section title="Conflicts">
+      <Loaded result={result}>
+        {({ conflicts }) => (
+          <List empty="There are no conflicts.">
+            {conflicts.map(({ path, kind, original, authors, at }) => (
+              <Row
+                key={path}
+                title={path}
+                detail={`${conflictTexts[kind]} · ${authors.join(", ")}, ${humanAgo(at)}`}
+              >
+                {kind !== "merge" && (
+                  <Button
+                    text="Compare"
+                    of={original ?? path}
+                    act={() => compareConflict(name, path, mayEdit(folder) ? original : undefined)}
+                  />
+                )}
+              </Row>
+            ))}
+          </List>
+        )}
+      </Loaded>
+    </Section>
+  );
+}
+
+function RecentChanges({ folder: { name }, members }: Props): JSX.Element {
+  const result = useRequest(
+    (signal) => client.request("GET /v1/folders/{name}/changes", { name, signal }),
+    [],
+    everyMs,
+  );
+  return (
+    <Section title="Recent changes">
+      <Loaded result={result}>
+        {({ changes }) => (
+          <ShortList empty="This node knows of no recent changes.">
+            {changes.map(({ path, action, author, authorId, at }) => (
+              <Row
+                key={path}
+                title={path}
+                detail={`${action} by ${members.get(authorId)?.name ?? author}, ${humanAgo(at)}`}
+              />
+            ))}
+          </ShortList>
+        )}
+      </Loaded>
+    </Section>
+  );
+}
+
+/** Those that have least come first. */
+function Completion({ folder, members }: Props): JSX.Element {
+  const rows = (folder.copies?.members ?? [])
+    .map((member) => ({
+      member,
+      name: nameOf(member.peerId, members),
+      percent: completionOf(folder, member),
+    }))
+    .toSorted(
+      (a, b) =>
+        Number(isUnasked(a.member)) - Number(isUnasked(b.member)) ||
+        (a.percent ?? -1) - (b.percent ?? -1) ||
+        byName(a, b),
+    );
+  return (
+    <Section title="On other members">
+      <ShortList
+        empty={`No other member is known to have ${folder.keepers ? "a readable copy of " : ""}this folder.`}
+      >
+        {rows.map(({ member, name, percent }) => (
+          <Row key={member.peerId} title={name} detail={memberText(folder, member)}>
+            {percent !== null && <progress aria-label={name} value={percent} max={100} />}
+          </Row>
+        ))}
+      </ShortList>
+    </Section>
+  );
+}
+
+function Versions({ folder, path }: Props): JSX.Element {
+  const { name, revision, state } = folder;
+  const query = { path: path.replace(/\/$/, "") };
+  // the whole history is too costly to read for each step of a large transfer
+  const result = useRequest(
+    (signal) => client.request("GET /v1/folders/{name}/history", { name, query, signal }),
+    [path, state === "idle" && revision],
+  );
+  return (
+    <Section title="Earlier versions">
+      <div class="filters">
+        <label>
+          Only for this file or directory
+          <input
+            type="search"
+            value={path}
+            onInput={(event) =>
+              replaceAddress("folders", { name, path: event.currentTarget.value })
+            }
+          />
+        </label>
+      </div>
+      <Loaded result={result}>
+        {({ versions }) => (
+          <>
+            <List empty="This node has no earlier versions.">
+              {versions.slice(0, versionsShownMax).map((version) => (
+                <Row
+                  key={`${version.from} ${version.path}`}
+                  title={version.path}
+                  detail={`${versionText(version)}${version.isLosing ? "; loses a conflict" : ""}`}
+                >
+                  {version.until === null && "current"}
+                  {version.until !== null && mayEdit(folder) && (
+                    <Button
+                      text="Restore"
+                      of={version.path}
+                      act={() => restoreVersion(name, version)}
+                    />
+                  )}
+                </Row>
+              ))}
+            </List>
+            {versions.length > versionsShownMax && (
+              <p>These are the latest. Enter a path to find others.</p>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Section>
+  );
+}

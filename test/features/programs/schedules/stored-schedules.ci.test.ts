@@ -1,0 +1,54 @@
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { expect, test } from "vitest";
+import { runPiped } from "../../../support/cli-terminal.ts";
+import { nodeCommand } from "../../../support/fake-programs.ts";
+import { nodeOfTest } from "../../../support/node-of-test.ts";
+
+test("schedules that cannot be read do not look like none", async () => {
+  const { node, at } = await nodeOfTest();
+  await node.stop();
+  writeFileSync(at("node", "schedules.json"), "{");
+  await node.start();
+  for (const line of ["schedule ls", "schedule run report"]) {
+    const { code, err } = await node.attempt(line);
+    expect([code, err]).toEqual([1, expect.stringContaining("schedules.json is invalid")]);
+  }
+});
+
+test("a restore with a new identity says that the schedules will run there too", async () => {
+  const { node, at } = await nodeOfTest();
+  await node.run("schedule add report --every 1d --", ...nodeCommand("0"));
+  await node.run("backup", at("backup"));
+  const { err } = await runPiped(["restore", at("backup"), "--new-identity"], at("second"));
+  expect(err).toMatch(/schedules will also run on this one; .* schedule ls$/m);
+  expect(err).not.toContain("hooks");
+});
+
+test("backup --every ends neither another schedule nor its encryption", async () => {
+  const { node, at } = await nodeOfTest();
+  await node.run("schedule add backup --every 1d --", ...nodeCommand("'mine'"));
+  for (const name of ["first", "second"]) mkdirSync(at(name));
+  const backUp = (to: string, ...more: string[]) =>
+    node.attempt("backup --every 1d --to", at(to), ...more);
+  const refused = { code: 1, err: expect.stringContaining("schedule rm backup") };
+  expect(await backUp("first")).toMatchObject(refused);
+  expect(readdirSync(at("first"))).toEqual([]);
+  await node.run("schedule rm backup");
+  const key = await identityToRecipient(await generateIdentity());
+  for (const more of [[], ["--keep", "3"], ["--recipient", key]])
+    expect(await backUp("first", ...more)).toMatchObject({ code: 0 });
+  expect(await backUp("first")).toMatchObject(refused);
+  expect(await backUp("second", "--recipient", key)).toMatchObject(refused);
+});
+
+test("a schedule for an unknown council is refused, and replaces nothing", async () => {
+  const { node } = await nodeOfTest();
+  await node.run("schedule add report --every 1d --", ...nodeCommand("'mine'"));
+  const { code, err } = await node.attempt(
+    "schedule add report --every 1d --council main --",
+    ...nodeCommand("0"),
+  );
+  expect([code, err]).toEqual([1, expect.stringContaining("council create main")]);
+  expect((await node.attempt("schedule ls")).out).toContain("mine");
+});
