@@ -23,6 +23,7 @@ const out = resolve(values.out, git("describe", "--always", "--dirty"));
 
 type Step = {
   readonly words: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
   readonly input?: string;
   readonly minutesMax?: number;
 };
@@ -33,6 +34,13 @@ const script =
 const bench = script("bench/main.ts");
 const sim = script("sim/main.ts");
 const coterie = script("bin/coterie.js");
+
+/** Runs the test files that match, with a longer search. */
+function tests(files: string, env: Readonly<Record<string, string>>, project = "slow:*"): Step {
+  const flags = `--project=${project} --maxWorkers 1 --testTimeout 0 --silent=false`;
+  const { words } = script("node_modules/vitest/vitest.mjs")(`run ${files} ${flags}`);
+  return { words: [...words, "--root", root], env };
+}
 
 /** Puts the path of the input in place of `INPUT`. */
 function reading(name: string, { words }: Step): Step {
@@ -98,19 +106,22 @@ const speed: Readonly<Record<string, Step>> = {
 
 /** These count what goes wrong. */
 const faults: Readonly<Record<string, Step>> = {
-  crash: bench("crash --rounds 200 --seed 1226"),
-  "files-crash": bench("files-crash --seed 1226"),
+  crash: tests("daemon/crash.ci blocks/crash.ci", { CRASH_KILLS: "200" }, "ci"),
+  "files-crash": tests("killed-daemon.slow", { CRASH_KILLS: "50" }),
   power: { ...bench("power"), minutesMax: 60 },
-  watch: bench("watch"),
+  watch: tests("watch-resumes", { CRASH_KILLS: "20" }),
   "editor-restarts": reading("friendsforever.json.gz", bench("replay INPUT --restarts 20")),
-  hostile: bench("hostile"),
-  attacks: bench("attacks"),
-  laws: { ...bench("laws"), minutesMax: 120 },
+  hostile: tests("hostile-majority", { SIEGE_SECONDS: "60" }),
+  attacks: tests("test/hostile", {
+    COTERIE_ATTACK_MS: "10000",
+    COTERIE_STORE_FAULTS: "1000",
+    COTERIE_ATTACK_REPORT: "1",
+  }),
+  laws: { ...tests("state/laws", { LAW_CASES: "100000" }), minutesMax: 120 },
   scale: bench("scale"),
-  council: bench("council"),
-  "council-lives": bench("council-lives"),
-  jobs: bench("jobs --seed 1226"),
-  schedules: bench("schedules"),
+  council: tests("council/histories.ci", { COUNCIL_SEEDS: "1000" }),
+  jobs: tests("jobs/faults", { FAULT_JOBS: "1000" }),
+  schedules: tests("schedules/ticks", { SCHEDULE_SEEDS: "100" }),
   mutation: bench("mutation"),
   "sim-sharded": sim("--sharded --from 40300001 --seeds 5000"),
   "sim-private": sim("--private --from 40300001 --seeds 2000"),
@@ -125,7 +136,7 @@ const groups: Readonly<Record<string, readonly string[]>> = {
   faults: Object.keys(faults),
 };
 
-function run(name: string, { words, input, minutesMax = 45 }: Step): string {
+function run(name: string, { words, env, input, minutesMax = 45 }: Step): string {
   const [file, unfinished] = [join(out, `${name}.txt`), join(out, `${name}.unfinished`)];
   const failed = join(out, `${name}.failed`);
   if (existsSync(file)) return "has run before";
@@ -142,6 +153,7 @@ function run(name: string, { words, input, minutesMax = 45 }: Step): string {
   const stealPercent = watchSteal();
   const { status, error } = spawnSync(process.execPath, words, {
     cwd: out,
+    env: { ...process.env, ...env },
     stdio: ["ignore", output, output],
     timeout: minutesMax * 60_000,
   });

@@ -12,26 +12,10 @@ import { seededRandom } from "../support/seeded-random.ts";
 import { WriteHistory } from "./write-history.ts";
 import { loadNamespace, readAll, WriteLoad } from "./write-load.ts";
 
-export type CrashRound = {
-  readonly round: number;
-  /** Writes acknowledged in this round. */
+export type CrashReport = {
   readonly acknowledged: number;
   /** Keys whose acknowledged write was gone, with what was there instead. */
   readonly lost: readonly string[];
-  /** From spawn to ready. */
-  readonly restartMs: number;
-  /** From ready until two new writes were on the other daemon. */
-  readonly spreadMs: number;
-  readonly killedWhileStarting: boolean;
-};
-
-export type CrashReport = {
-  readonly seed: number;
-  readonly rounds: readonly CrashRound[];
-  readonly acknowledged: number;
-  readonly lost: number;
-  readonly restartMsMedian: number;
-  readonly restartMsWorst: number;
   /** Of both daemons. */
   readonly forks: number;
   readonly equalDigests: boolean;
@@ -42,7 +26,6 @@ export type CrashOptions = {
   readonly folder: string;
   readonly rounds: number;
   readonly seed: number;
-  onRound?(round: CrashRound): void;
 };
 
 const acknowledgedMax = 400;
@@ -76,33 +59,24 @@ class CrashRun {
   }
 
   async report(): Promise<CrashReport> {
-    const rounds: CrashRound[] = [];
+    const lost: string[] = [];
+    let acknowledged = 0;
     let victim = await this.#start(await joining(this.#witness));
     for (let round = 1; round <= this.#options.rounds; round++) {
-      const acknowledged = await this.#killUnderLoad(victim);
-      const killedWhileStarting = this.#random.float() < 0.25;
-      if (killedWhileStarting) await this.#killWhileStarting();
+      acknowledged += await this.#killUnderLoad(victim);
+      if (this.#random.float() < 0.25) await this.#killWhileStarting();
       victim = await this.#start();
-      const lost = this.#history.judge(await readAll(victim.client));
-      const spreadMs = await this.#spread(victim, round);
-      const { readyMs: restartMs } = victim;
-      const done = { round, acknowledged, lost, restartMs, spreadMs, killedWhileStarting };
-      this.#options.onRound?.(done);
-      rounds.push(done);
+      lost.push(...this.#history.judge(await readAll(victim.client)));
+      await this.#spread(victim, round);
     }
     const equalDigests = await this.#agreed(victim);
     const states = [
       await victim.client.request("GET /v1/status"),
       await this.#witness.client.request("GET /v1/status"),
     ];
-    const restarts = rounds.map(({ restartMs }) => restartMs).toSorted((one, other) => one - other);
     return {
-      seed: this.#options.seed,
-      rounds,
-      acknowledged: rounds.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
-      lost: rounds.reduce((sum, { lost }) => sum + lost.length, 0),
-      restartMsMedian: restarts[restarts.length >> 1] ?? 0,
-      restartMsWorst: restarts.at(-1) ?? 0,
+      acknowledged,
+      lost,
       forks: states.reduce((sum, { state }) => sum + state.forks, 0),
       equalDigests,
     };
@@ -144,8 +118,7 @@ class CrashRun {
   }
 
   /** Two writes after one another, so that the second refers to the first in the writer's chain. */
-  async #spread(victim: DaemonProcess, round: number): Promise<number> {
-    const startMs = performance.now();
+  async #spread(victim: DaemonProcess, round: number): Promise<void> {
     for (const key of ["after-1", "after-2"]) {
       const write = this.#history.begin(key, `round ${round}`);
       const value = { kind: "text", bytes: Buffer.from(`round ${round}`) } as const;
@@ -161,7 +134,6 @@ class CrashRun {
         spreadMsMax,
       );
     }
-    return performance.now() - startMs;
   }
 
   async #isOnWitness(key: string, value: string): Promise<boolean> {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { countFrom } from "../support/counts.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { crashRounds } from "./crash-rounds.ts";
 import { WriteHistory } from "./write-history.ts";
@@ -6,9 +7,9 @@ import { WriteHistory } from "./write-history.ts";
 test("kill -9 under load loses nothing acknowledged, and the writer goes on as itself", async () => {
   const seed = Number(process.env["CRASH_SEED"] ?? Date.now() % 2 ** 31);
   console.log(`CRASH_SEED=${seed} draws these kills again`);
-  const report = await crashRounds({ folder: temporaryFolder(), rounds: 8, seed });
-  expect(report.rounds.flatMap(({ lost }) => lost)).toEqual([]);
-  expect(report).toMatchObject({ lost: 0, forks: 0, equalDigests: true });
+  const rounds = countFrom("CRASH_KILLS", 8);
+  const report = await crashRounds({ folder: temporaryFolder(), rounds, seed });
+  expect(report).toMatchObject({ lost: [], forks: 0, equalDigests: true });
   expect(report.acknowledged).toBeGreaterThan(100);
 });
 

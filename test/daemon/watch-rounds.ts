@@ -114,7 +114,6 @@ class Scene {
 }
 
 export type WatchReport = {
-  readonly kills: number;
   readonly events: number;
   /** Keys whose final state was never told, or not as it is. */
   readonly missed: readonly string[];
@@ -146,7 +145,7 @@ export async function watchRounds(folder: string, kills: number): Promise<WatchR
     const seen = watcher.state();
     const keys = new Set([...seen.keys(), ...expected.keys()]);
     const missed = [...keys].filter((key) => !isDeepStrictEqual(seen.get(key), expected.get(key)));
-    return { kills, events: watcher.events.length, missed, repeated: watcher.repeated() };
+    return { events: watcher.events.length, missed, repeated: watcher.repeated() };
   } finally {
     await Promise.all([writer.kill(), watched.kill()]);
   }

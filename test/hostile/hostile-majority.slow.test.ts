@@ -1,20 +1,30 @@
-/** Nine in ten neighbours are hostile; the others hold together, and know whom to keep out. */
+/** Nine in ten neighbours are hostile; the others hold together, and know whom to keep out. `SIEGE_SECONDS` makes it longer and larger. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { getRegister } from "../../src/crdt/register.ts";
 import { stateLimits } from "../../src/state/limits.ts";
+import { countFrom } from "../support/counts.ts";
 import { honestNodes, siege, type SiegeReport } from "./hostile-majority.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-siege-"));
 let report: SiegeReport;
 
-beforeAll(async () => {
-  const seed = Number(process.env["COTERIE_SEED"] ?? 1);
-  const forMs = 4_000;
-  report = await siege({ folder, seed, each: 1, forMs, tombstones: 4_096, authors: 1_300 });
-});
+const seconds = countFrom("SIEGE_SECONDS", 4);
+/** A siege of a minute has three attackers of each kind. */
+const size =
+  seconds < 60
+    ? { each: 1, tombstones: 4_096, authors: 1_300 }
+    : { each: 3, tombstones: 100_000, authors: 5_000 };
+
+beforeAll(
+  async () => {
+    const seed = Number(process.env["COTERIE_SEED"] ?? 1);
+    report = await siege({ folder, seed, forMs: seconds * 1_000, ...size });
+  },
+  (seconds + 240) * 1_000,
+);
 
 afterAll(async () => {
   await report.arena.end();

@@ -2,7 +2,6 @@
 import { register } from "../state/fixture.ts";
 import * as content from "./content-attacks.ts";
 import { Arena, type ArenaOptions, type Attack } from "./hostile-network.ts";
-import { MemoryCurve } from "./memory-curve.ts";
 import * as protocol from "./protocol-attacks.ts";
 
 export type SiegeOptions = Pick<ArenaOptions, "folder" | "seed" | "each"> & {
@@ -14,11 +13,6 @@ export type SiegeOptions = Pick<ArenaOptions, "folder" | "seed" | "each"> & {
 
 export type SiegeReport = {
   readonly arena: Arena;
-  readonly curve: MemoryCurve;
-  /** From the end of the writes until all honest digests were equal. */
-  readonly equalMs: number;
-  /** Longest work of one timer at an honest node. */
-  readonly longestMs: number;
   readonly written: readonly string[];
 };
 
@@ -52,18 +46,13 @@ export function attacksOf({ tombstones, authors }: SiegeOptions): Attack[] {
 export async function siege(options: SiegeOptions): Promise<SiegeReport> {
   const attacks = attacksOf(options);
   const arena = new Arena({ ...options, honest: honestNodes, attacks });
-  const curve = new MemoryCurve(Math.max(50, options.forMs / 200));
   await arena.connect();
   const stop = AbortSignal.timeout(options.forMs);
   const writing = writeHonestly(arena, stop);
   await arena.attack(options.forMs);
   const written = await writing;
-  const beganMs = performance.now();
   await arena.untilEqual(30_000);
-  curve.stop();
-  const equalMs = performance.now() - beganMs;
-  const longestMs = Math.max(...arena.honest.map(({ clock }) => clock.longestMs));
-  return { arena, curve, equalMs, longestMs, written };
+  return { arena, written };
 }
 
 async function writeHonestly(arena: Arena, stop: AbortSignal): Promise<string[]> {

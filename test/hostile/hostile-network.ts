@@ -6,7 +6,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
-import type { Clock, Metrics, PeerId, Store } from "../../src/core/ports.ts";
+import type { Metrics, PeerId, Store } from "../../src/core/ports.ts";
 import { gossipLimits } from "../../src/gossip/limits.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
@@ -25,26 +25,9 @@ import { memoryScopeStores } from "../support/memory-store.ts";
 
 export const network: Uint8Array = new Uint8Array(sha256(encodeUtf8("network under attack")));
 
-/** The machine's clock; remembers the longest time that a timer's work took. */
-export class WatchedClock implements Clock {
-  longestMs = 0;
-  wallMs = (): number => systemClock.wallMs();
-  monotonicMs = (): number => systemClock.monotonicMs();
-  sleep: Clock["sleep"] = (delayMs, signal) => systemClock.sleep(delayMs, signal);
-
-  after(delayMs: number, run: () => void): () => void {
-    return systemClock.after(delayMs, () => {
-      const beganMs = systemClock.monotonicMs();
-      run();
-      this.longestMs = Math.max(this.longestMs, systemClock.monotonicMs() - beganMs);
-    });
-  }
-}
-
 export type Honest = {
   readonly name: string;
   readonly identity: Identity;
-  readonly clock: WatchedClock;
   readonly metrics: Metrics;
   readonly net: TestNet;
   readonly store: Store;
@@ -160,7 +143,7 @@ function startHonest(name: string, folder: string, roster: Roster): Honest {
   mkdirSync(folder, { recursive: true });
   const { identity } = testWriter(name);
   roster.add([grantTo(identity.peer)]);
-  const clock = new WatchedClock();
+  const clock = systemClock;
   const metrics = createMetrics();
   const store = openStore(folder);
   const net = new TestNet(identity.peer);
@@ -175,5 +158,5 @@ function startHonest(name: string, folder: string, roster: Roster): Honest {
     syncIntervalMs: () => 1_000,
   });
   node.start();
-  return { name, identity, clock, metrics, net, store, state, node };
+  return { name, identity, metrics, net, store, state, node };
 }

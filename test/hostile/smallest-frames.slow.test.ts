@@ -13,7 +13,7 @@ import { startHostileMember } from "../support/hostile-member.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { ask, measure, startVictim } from "./victim.ts";
 
-/** `npm run hostile`, which also has speed targets. */
+/** A report also has speed targets. */
 const isReport = process.env["COTERIE_ATTACK_REPORT"] === "1";
 const floodMs = Number(process.env["COTERIE_ATTACK_MS"] ?? 300);
 

@@ -1,4 +1,4 @@
-/** The laws of the state as properties, for `npm test` (few cases) and bench/scenarios/laws.ts (many). See test/README.md. */
+/** The laws of the state as properties. See test/README.md. */
 import type { IRawProperty } from "fast-check";
 import type { MergeClass } from "../../../src/state/format/entry.ts";
 import { docLaws } from "./document-laws.ts";
@@ -33,12 +33,3 @@ export const lawsOfCrowds: readonly Law[] = ofEachClass(crowdLaws);
 export const lawsOfFormats: readonly Law[] = formatLaws;
 export const lawsOfValues: readonly Law[] = valueLaws;
 export const lawsOfDocuments: readonly Law[] = docLaws;
-
-export const allLaws: readonly Law[] = [
-  ...lawsOfOrder,
-  ...lawsOfMerge,
-  ...lawsOfCrowds,
-  ...lawsOfValues,
-  ...lawsOfDocuments,
-  ...lawsOfFormats,
-];

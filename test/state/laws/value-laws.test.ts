@@ -1,15 +1,18 @@
-/** A thousand cases of the law of values, shared by the types; bench/scenarios/laws.ts runs as many as one likes of each. */
+/** The laws of values and documents. `LAW_CASES` sets the number of cases of each. */
 import fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfDocuments, lawsOfValues } from "./laws.ts";
+import { countFrom } from "../../support/counts.ts";
 import { scaled } from "../../support/suite.ts";
 
 describe("of values", () => {
-  test.each(lawsOfValues)("$name", ({ property }) => fc.assert(property, { numRuns: scaled(250) }));
+  test.each(lawsOfValues)("$name", ({ property }) =>
+    fc.assert(property, { numRuns: countFrom("LAW_CASES", scaled(250)) }),
+  );
 });
 
 describe("of documents", () => {
   test.each(lawsOfDocuments)("$name", ({ property }) =>
-    fc.assert(property, { numRuns: scaled(100) }),
+    fc.assert(property, { numRuns: countFrom("LAW_CASES", scaled(100)) }),
   );
 });

@@ -3,6 +3,7 @@ import { runHistory } from "./histories.ts";
 import { runLeaseHistory } from "./leases/lease-histories.ts";
 import { runLife } from "./lives.ts";
 import { plantedBugs } from "./machines.ts";
+import { seedsFrom } from "../../../support/counts.ts";
 import { slowTest } from "../../../support/suite.ts";
 
 test("histories are linearizable while machines fail, voters are replaced and deleted registers forgotten", async () => {
@@ -43,6 +44,15 @@ test("through its whole life, a council decides exactly if a majority is intact,
   ];
   expect([...events]).toEqual(expect.arrayContaining(expected));
 });
+
+slowTest.each(seedsFrom("COUNCIL", 4, 9))(
+  "a further history of each kind is right (seed %i)",
+  async (seed) => {
+    expect((await runHistory({ seed })).problem, "register").toBeUndefined();
+    expect((await runLeaseHistory(seed)).problem, "lease").toBeUndefined();
+    expect((await runLife(seed)).problem, "life").toBeUndefined();
+  },
+);
 
 slowTest("a life shows a voter that votes after a restore", async () => {
   for (let seed = 1; seed <= 100; seed++) {

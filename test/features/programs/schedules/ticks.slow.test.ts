@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { When } from "../../../../src/features/programs/schedules/routes.ts";
 import { tickText } from "../../../../src/features/programs/schedules/run-records.ts";
 import { openTicks } from "../../../../src/features/programs/schedules/ticks.ts";
+import { seedsFrom } from "../../../support/counts.ts";
 import { runMachines } from "./machines-of-test.ts";
 
 const berlin = (cron: string): When => ({ cron, timeZone: "Europe/Berlin" });
@@ -63,6 +64,23 @@ test.each(changes)(
     }
   },
   60_000,
+);
+
+test.each(seedsFrom("SCHEDULE", 2))(
+  "with a council, no tick runs twice (seed %i)",
+  async (seed) => {
+    for (const { from, to } of changes) {
+      const runs = await runMachines({
+        seed,
+        when: berlin("30 2 * * *"),
+        from,
+        to,
+        hasCouncil: true,
+      });
+      expect(runs.size).toBeGreaterThan(0);
+      expect([...runs].filter(([, machines]) => machines.length > 1)).toEqual([]);
+    }
+  },
 );
 
 test.each<[When, string]>([
