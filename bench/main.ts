@@ -1,5 +1,6 @@
 /** `npm run bench -- NAME [OPTIONS]` runs one benchmark, by default `compare`. `npm run bench -- list` lists them. */
 import { spawn } from "node:child_process";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 const measurements: Readonly<Record<string, string>> = {
@@ -57,22 +58,11 @@ const given = process.argv.slice(2);
 const words = given[0] === "--help" || given[0] === "-h" ? ["list"] : given;
 const [name = "compare", ...options] = words[0]?.startsWith("-") ? ["speed", ...words] : words;
 if (Object.hasOwn(measurements, name)) {
-  const script = join(
-    import.meta.dirname,
-    [
-      "all",
-      "compare",
-      "speed",
-      "scale",
-      "power",
-      "detector",
-      "forming",
-      "keeper",
-      "width",
-    ].includes(name)
-      ? `${name}/run.ts`
-      : `scenarios/${name}.ts`,
-  );
+  const script = ["compare", "speed", "scale"]
+    .flatMap((group) => [`${group}/${name}.ts`, `${group}/${name}/run.ts`])
+    .concat(`${name}/run.ts`, `${name}.ts`)
+    .map((path) => join(import.meta.dirname, path))
+    .find((path) => existsSync(path))!;
   const line = [...(nodeOptions[name] ?? []), script, ...options];
   const child = spawn(process.execPath, line, { stdio: "inherit" });
   process.on("SIGINT", () => undefined); // the terminal sends Ctrl-C to the child too

@@ -7,11 +7,11 @@
  *
  * Parts that do not run keep their figures in scale.json. `--write` updates that file, the pages and the plot.
  */
-import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
-import { measureDaemons } from "./daemons.ts";
-import { measureFootprint } from "./footprint/footprint.ts";
-import { type Figures, readFigures, tablesOf, writeReport } from "./report.ts";
-import { runSize } from "./runs.ts";
+import { hasOwnLoopback, withOwnLoopback } from "../support/own-loopback.ts";
+import { measureDaemons } from "./parts/daemons.ts";
+import { measureFootprint } from "./parts/footprint/footprint.ts";
+import { type Figures, readFigures, tablesOf, writeReport } from "./parts/report.ts";
+import { runSize } from "./parts/runs.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 
 const { values } = parseFlags({

@@ -4,12 +4,12 @@
  * namespace of its own, so that bytes on the loopback interface are ours alone.
  */
 import { availableParallelism, loadavg } from "node:os";
-import { hasOwnLoopback, withOwnLoopback } from "../own-loopback.ts";
-import { differences } from "./differences.ts";
-import { largeInputs } from "./large-inputs.ts";
-import { type Benchmark, type Figure, lineOf } from "./report.ts";
+import { hasOwnLoopback, withOwnLoopback } from "../support/own-loopback.ts";
+import { differences } from "./parts/differences.ts";
+import { largeInputs } from "./parts/large-inputs.ts";
+import { type Benchmark, type Figure, lineOf } from "../support/report.ts";
 import { median } from "../../src/core/percentile.ts";
-import { transfer } from "./transfer.ts";
+import { transfer } from "./parts/transfer.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 
 const { values } = parseFlags({
