@@ -1,11 +1,14 @@
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { benchmarks, scriptOf } from "./benchmarks.ts";
 
-function namesIn(file: string, pattern: RegExp): Set<string> {
-  return new Set(readFileSync(new URL(file, import.meta.url), "utf8").match(pattern));
-}
+const names = Object.values(benchmarks).flatMap((group) => Object.keys(group));
 
 test("`all` runs every benchmark that `list` names", () => {
-  const listed = namesIn("./main.ts", /(?<=^ {2}"?)[\w-]+(?="?: ")/gm);
-  expect(namesIn("all.ts", /(?<=bench\(\s*")[\w-]+/g).add("all")).toEqual(listed);
+  const run = readFileSync(scriptOf("all")!, "utf8").match(/(?<=bench\(\s*")[\w-]+/g);
+  expect(new Set(run)).toEqual(new Set(names));
+});
+
+test("each benchmark is in the directory under which `list` names it", () => {
+  expect(names.filter((name) => !existsSync(scriptOf(name)!))).toEqual([]);
 });

@@ -29,6 +29,11 @@ export async function call(target: RequestOptions, route: string, body?: string)
   return text;
 }
 
+export const value = "v".repeat(64);
+
+export const putTo = (socketPath: string, key: string, ns = "default"): Promise<unknown> =>
+  call({ socketPath, headers: { "content-type": "text/plain" } }, `PUT /v1/kv/${ns}/${key}`, value);
+
 /** Resolves when a watch has reported so many keys in all. */
 export type Seen = (count: number) => Promise<void>;
 

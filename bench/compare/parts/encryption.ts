@@ -7,7 +7,8 @@ import { launchDaemon, programIn, root } from "../../../test/support/daemon-proc
 import { requireThat } from "../../support/measurement.ts";
 import { times } from "../../support/runs.ts";
 import { type Comparison, type Measure, startProgram } from "../../support/comparison.ts";
-import { randomKey, value } from "./writes.ts";
+import { value } from "../../support/http.ts";
+import { randomKey } from "./writes.ts";
 
 const printPeakRss =
   "--import=data:text/javascript,process.on('exit',()=>console.log(process.resourceUsage().maxRSS))";

@@ -19,8 +19,8 @@ import {
   startProgram,
   startTestnet,
 } from "../../support/comparison.ts";
-import { countKeys, type Seen } from "../../support/http.ts";
-import { putTo, randomKey, value, watchOn } from "./writes.ts";
+import { countKeys, type Seen, putTo, value } from "../../support/http.ts";
+import { randomKey, watchOn } from "./writes.ts";
 
 const firstPort = 25_000;
 

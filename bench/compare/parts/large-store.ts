@@ -10,8 +10,8 @@ import { requireThat } from "../../support/measurement.ts";
 import { rssMiBOf } from "../../support/process-usage.ts";
 import { coterieOf, timed, times } from "../../support/runs.ts";
 import type { Comparison } from "../../support/comparison.ts";
-import { call } from "../../support/http.ts";
-import { putTo, randomKey, value } from "./writes.ts";
+import { call, putTo, value } from "../../support/http.ts";
+import { randomKey } from "./writes.ts";
 
 const seconds = async (work: () => Promise<unknown>): Promise<number> =>
   (await timed(work)) / 1_000;

@@ -1,4 +1,4 @@
-/** The everyday costs of replication, beside 0.5.0. scenarios/idle-pairs.ts has the idle cost. */
+/** The everyday costs of replication, beside 0.5.0. compare/idle-pairs.ts has the idle cost. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../../src/core/percentile.ts";
@@ -9,7 +9,8 @@ import { launchDaemon, root } from "../../../test/support/daemon-process.ts";
 import { requireThat } from "../../support/measurement.ts";
 import { timed, times } from "../../support/runs.ts";
 import type { Comparison, Measure } from "../../support/comparison.ts";
-import { putTo, randomKey, value } from "./writes.ts";
+import { putTo, value } from "../../support/http.ts";
+import { randomKey } from "./writes.ts";
 
 const release = lastRelease;
 const settleMs = 15_000;

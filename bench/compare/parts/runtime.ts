@@ -6,7 +6,8 @@ import { type DaemonProcess, launchDaemon } from "../../../test/support/daemon-p
 import { rssMiBOf } from "../../support/process-usage.ts";
 import { timed, times } from "../../support/runs.ts";
 import type { Comparison, Measure } from "../../support/comparison.ts";
-import { putTo, randomKey } from "./writes.ts";
+import { putTo } from "../../support/http.ts";
+import { randomKey } from "./writes.ts";
 
 const starts = 5;
 const idleMs = 5_000;

@@ -14,7 +14,7 @@ import { rssMiBOf } from "../../support/process-usage.ts";
 import { timed, times } from "../../support/runs.ts";
 import { type Comparison, type Measure, startProgram } from "../../support/comparison.ts";
 import { base64, etcdAt, etcdLeader, etcdMembers, etcdWords } from "./etcd.ts";
-import { call, countKeys, open, type Seen } from "../../support/http.ts";
+import { call, countKeys, open, putTo, type Seen, value } from "../../support/http.ts";
 
 export type Cluster = {
   /** Of the node that is written to. */
@@ -26,11 +26,7 @@ export type Cluster = {
   get(key: string): Promise<unknown>;
 };
 
-export const value = "v".repeat(64);
 export const randomKey = (): string => randomUUID().slice(0, 16);
-
-export const putTo = (socketPath: string, key: string, ns = "default"): Promise<unknown> =>
-  call({ socketPath, headers: { "content-type": "text/plain" } }, `PUT /v1/kv/${ns}/${key}`, value);
 
 export const watchOn = async (socketPath: string): Promise<Seen> =>
   countKeys(await open({ socketPath }, "GET /v1/watch/default?cursor=0"));
