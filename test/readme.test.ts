@@ -201,7 +201,7 @@ test.each(bySuite(["README.md"], ["README.md", "docs/get-started.md"]))(
     const blocks = blocksOf(readFileSync(join(root, page), "utf8"));
     expect(blocks.flat().length).toBeGreaterThan(10);
     const reader = new Reader();
-    // `npm test` takes the same steps in testnet/partition.test.ts
+    // `npm test` takes the same steps in run/steps/partition.test.ts
     const quick = blocks.filter(([first]) => !first?.includes("./my-testnet"));
     for (const block of bySuite(quick, blocks)) await reader.readBlock(block);
   },

@@ -35,14 +35,10 @@ async function expectOnOther(line: string, wanted: string | RegExp): Promise<voi
   await expect.poll(() => other(line)).toMatch(wanted);
 }
 
-/** Features with a file of their own in this folder, which `npm test` runs too. */
-const testedElsewhere = {
-  events: "two-nodes",
-  keepers: "keepers",
-  "public-dht": "public-dht",
-  schedules: "schedules",
-  usage: "usage",
-};
+/** Features that `npm test` runs on real daemons in another file. */
+const testedElsewhere = ["events", "keepers", "public-dht", "schedules", "usage"];
+/** Those of shares and folders run it. */
+const usedByOthers = ["block transfer"];
 
 const uses: Record<string, () => Promise<void>> = {
   async erasures() {
@@ -63,6 +59,13 @@ const uses: Record<string, () => Promise<void>> = {
     await expectOnOther("kv get greeting", /^oops\n$/);
     await other("kv undo greeting");
     await expect.poll(() => one("kv get greeting")).toBe("hello\n");
+  },
+  async "document rooms"() {
+    const room = { ns: "default", key: "room" };
+    for await (const { seat } of pair.one.client.stream("GET /v1/room/{ns}/{key}", room)) {
+      expect(seat).toBeDefined();
+      break;
+    }
   },
   async trace() {
     await one("kv put traced yes");
@@ -217,7 +220,7 @@ const uses: Record<string, () => Promise<void>> = {
 test.each(Object.entries(uses))("%s", (_feature, use) => use());
 
 test("no feature is left out", () => {
-  expect(Object.keys({ ...uses, ...testedElsewhere }).toSorted()).toEqual(
+  expect([...Object.keys(uses), ...testedElsewhere, ...usedByOthers].toSorted()).toEqual(
     builtInFeatures.map(({ name }) => name).toSorted(),
   );
 });

@@ -31,6 +31,8 @@ const MiB = 2 ** 20;
 /** These keep nothing between requests, apart from what the store has. */
 const stateless = [
   "admin",
+  "block transfer",
+  "document rooms",
   "erasures",
   "events",
   "export",

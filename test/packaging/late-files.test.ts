@@ -62,9 +62,9 @@ test("the script of each thread and child process is in the archive, and imports
 test("only known code looks for the installation; new code must use matchingScript or lateFile", () => {
   expect(filesWith(/(?<!(?:entry: |matchingScript\()entryUrl\("[\w-]+", )import\.meta\./)).toEqual([
     "src/features/network/public-dht/install.ts", // in a command
-    "src/net/public-dht/dht-child.ts", // for a package in the data directory
     "src/host/platform/processes/windows-process-table.ts", // falls back on PowerShell
     "src/host/system.ts", // at the start
+    "src/net/public-dht/dht-child.ts", // for a package in the data directory
     "src/pages/page-files.ts", // after lateFile
   ]);
 });

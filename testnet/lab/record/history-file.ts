@@ -21,7 +21,7 @@ export function stopWritesPath(dir: string): string {
   return join(dir, stopWritesFileName);
 }
 
-/** The messages of Maelstrom programs; see `maelstrom/journal.ts`. */
+/** The messages of Maelstrom programs; see `maelstrom/message-journal.ts`. */
 export function journalPath(dir: string): string {
   return join(dir, journalFileName);
 }

@@ -17,6 +17,8 @@ import { keeperGroup } from "../../files/keepers/group.ts";
 
 /** These take no data from users, or have it only on the node itself. */
 const withoutData = ["admin", "member-health", "members", "metrics", "notices", "public-dht"];
+/** It carries the secrets of files, folders and jobs. */
+const carriers = ["block transfer"];
 const local = ["backup", "ui", "untrusted", "usage", "web"];
 
 const withoutPort = {
@@ -69,8 +71,8 @@ function usesOf({ folder, laptops, run, untilPrints }: Pair) {
     counters: (s: string) => passes(`counter add ${s} 1`, "counter ls", s),
     sets: (s: string) => passes(`set add fruits ${s}`, "set ls fruits", s),
     records: (s: string) => passes(`record set task title=${s}`, "record get task", s),
-    async logs(s: string) {
-      await passes(`log append diary ${s}`, "log tail diary", s);
+    logs: (s: string) => passes(`log append diary ${s}`, "log tail diary", s),
+    async "document rooms"(s: string) {
       const room = { ns: "default", key: s, signal: AbortSignal.timeout(30_000) };
       for await (const { seat } of laptops[0]!.client.stream("GET /v1/room/{ns}/{key}", room)) {
         const json = { seat: seat!, client: 1, clock: 1, state: { name: s } };
@@ -169,7 +171,7 @@ test("a secret of each feature reaches the other laptop, and nothing on the serv
   const pair = await relayedPair();
   const { folder, run, vps } = pair;
   const uses = usesOf(pair);
-  expect([...Object.keys(uses), ...withoutData, ...local].toSorted()).toEqual(
+  expect([...Object.keys(uses), ...withoutData, ...local, ...carriers].toSorted()).toEqual(
     builtInFeatures.map(({ name }) => name).toSorted(),
   );
   const planted: Record<string, string | Uint8Array> = {};

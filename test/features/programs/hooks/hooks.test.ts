@@ -18,6 +18,7 @@ import {
 } from "../../../support/feature-context.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { needsUnix } from "../../../support/skipping.ts";
+import { feature as admin } from "../../../../src/features/status/admin/index.ts";
 
 type Scene = {
   readonly context: TestContext;
@@ -267,6 +268,8 @@ test("a change of the node's health is reported once it has lasted", async () =>
   let healthy = true;
   const clock = { ...hurriedClock(200), monotonicMs: () => systemClock.monotonicMs() * 200 };
   const scene = await startScene({ clock });
+  const running = new Map([[admin.name, await admin.start(scene.context)]]);
+  vi.spyOn(scene.context.daemon, "features").mockReturnValue(running);
   vi.spyOn(scene.context.node, "writable", "get").mockImplementation(() => healthy);
   await scene.hooks.add(shell(scene, "health-changed", "cat >> seen"));
   for (const now of [false, true]) {
