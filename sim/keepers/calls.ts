@@ -2,7 +2,7 @@
 import { raceSignal, withDeadline } from "../../src/core/concurrency.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { MemberCalls, PeerId } from "../../src/core/ports.ts";
-import type { KeeperCalls } from "../../src/features/files/keepers/protocol.ts";
+import type { BulkCalls } from "../../src/features/framework/member-calls.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
 
 export type CallWorld = {
@@ -31,7 +31,7 @@ export class KeeperLinks {
     this.#world = world;
   }
 
-  of(self: PeerId, clock: ProcessClock): KeeperCalls {
+  of(self: PeerId, clock: ProcessClock): BulkCalls {
     const world = this.#world;
     return {
       call: (peer, request, signal) =>

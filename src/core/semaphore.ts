@@ -36,3 +36,24 @@ export class Semaphore {
     });
   }
 }
+
+/** A semaphore for each key, which exists only while it has work. */
+export class Semaphores<Key> {
+  readonly #max: number;
+  readonly #byKey = new Map<Key, { readonly turns: Semaphore; users: number }>();
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  async run<T>(key: Key, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+    const entry = this.#byKey.get(key) ?? { turns: new Semaphore(this.#max), users: 0 };
+    this.#byKey.set(key, entry);
+    entry.users++;
+    try {
+      return await entry.turns.run(work, signal);
+    } finally {
+      if (--entry.users === 0) this.#byKey.delete(key);
+    }
+  }
+}

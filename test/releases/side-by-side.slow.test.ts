@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
+import type { Trace } from "../../src/features/network/trace/schema.ts";
 import { coterie, coterieJson } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { type DaemonProcess, root } from "../support/daemon-process.ts";
@@ -78,6 +79,10 @@ test("nodes of the last release and this build are one network", async () => {
   await expectFetchById(daemons[1]!, daemons[0]!);
   await coterieJson(["sync", "-n", "default", "--timeout", "30s"], daemons[1]!.info);
   for (const { info } of daemons) await coterieJson("kv put copied v --copies 1".split(" "), info);
+  for (const { info } of daemons) {
+    const { members } = await coterieJson<Trace>(["trace", "copied"], info);
+    expect(members.map(({ reason }) => reason)).toEqual([null, null, null]);
+  }
   const lines = { ...daemons[0]!.info, input: "a\nb\n" };
   await coterieJson(["log", "append", "lines", "-", "--lines"], lines);
   expect((await coterie(["log", "tail", "lines"], daemons[0]!.info)).out).toMatch(/a\n.*b\n$/);

@@ -4,10 +4,10 @@ import type { Clock, Log, Machine, Metrics, Net, Random } from "../../../core/po
 import type { ScopeId } from "../../../private-namespaces/genesis.ts";
 import type { Roster } from "../../../trust/roster.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
+import type { BulkCalls } from "../../framework/member-calls.ts";
 import type { FolderContents } from "../folders/sealed-copies.ts";
 import type { Envelopes } from "./format/envelopes.ts";
 import type { KeeperSizes } from "./limits.ts";
-import type { KeeperCalls } from "./protocol.ts";
 import type { SealedFiles } from "./server/sealed-files.ts";
 
 export type KeepersDeps = {
@@ -20,7 +20,7 @@ export type KeepersDeps = {
   readonly roster: Roster;
   readonly net: Pick<Net, "keepConnected">;
   readonly node: Pick<FeatureContext["node"], "durability" | "members" | "onChange" | "scopes">;
-  readonly calls: KeeperCalls;
+  readonly calls: BulkCalls;
   readonly envelopes: Envelopes;
   readonly files: SealedFiles;
   readonly sizes: KeeperSizes;

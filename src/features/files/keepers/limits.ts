@@ -40,10 +40,8 @@ export const keeperLimits = {
   /** Objects that one upload or download moves at a time, and the calls to one member that all of them make. */
   transfersAtOnce: 4,
   callsPerPeerMax: 8,
-  channelsMax: 128,
   /** A call fails if no byte has moved for this long. */
   stalledMs: 120_000,
-  idleChannelMs: 5_000,
   /** A commit takes no more blocks after this time, so that little is lost when a laptop closes. */
   commitMs: 5_000,
   /** Changes within this time share a round. */

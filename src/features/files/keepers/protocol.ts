@@ -2,20 +2,9 @@
 import { badFormat, BinaryReader, BinaryWriter, concatBytes } from "../../../core/codec.ts";
 import { fromHex } from "../../../core/hex.ts";
 import { hashBytes } from "../../../core/ids.ts";
-import type { MemberCalls, PeerId } from "../../../core/ports.ts";
 import type { ScopeId } from "../../../private-namespaces/genesis.ts";
 import { readId, readIds, writeIds } from "./format/commit.ts";
 import { keeperLimits } from "./limits.ts";
-
-/** With `isBulk`, the messages are large enough to be worth a socket of their own. */
-export type KeeperCalls = Pick<MemberCalls, "serve"> & {
-  call(
-    peer: PeerId,
-    request: Uint8Array,
-    signal: AbortSignal,
-    isBulk?: boolean,
-  ): Promise<Uint8Array>;
-};
 
 export type Range = { readonly offset: number; readonly length: number };
 

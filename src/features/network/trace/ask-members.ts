@@ -41,7 +41,10 @@ export async function askMembers(
   return replies;
 }
 
-/** Asks several times. Resolves with the fastest exchange, or with why there is none. */
+/**
+ * Asks several times. Resolves with the fastest exchange, or with why there is none. It opens its own channel, since the time of a
+ * call through `memberCalls` may include a dial.
+ */
 async function ask(
   { clock, net }: AskContext,
   peer: PeerId,

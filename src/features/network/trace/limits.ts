@@ -10,8 +10,4 @@ export const traceLimits = {
   /** Questions of one member: burst, then per second. */
   questionsBurst: 256,
   questionsPerSecond: 64,
-  /** Channels from all members and from one, and the time after which one is closed. */
-  channelsMax: 64,
-  channelsPerPeerMax: 8,
-  channelMs: 10_000,
 } as const;

@@ -16,7 +16,7 @@ export const enforcedSince = "0.9.0";
 
 const protocol = {
   purpose: "/coterie/handover/1.0.0",
-  messageBytesMax: handoverBytesMax,
+  framing: { bytesMax: handoverBytesMax },
 };
 const retryMs = 2_000;
 const refusedRetryMs = 30_000;

@@ -1,7 +1,7 @@
 /** `coterie sync`. It also starts the node's audits (durability/) over the data sets of all features, and answers for the public state. */
 import type { Feature } from "../../framework/feature.ts";
 import { memberCalls } from "../../framework/member-calls.ts";
-import { ConfirmCalls } from "./confirm-calls.ts";
+import { confirmCalls } from "./confirm-calls.ts";
 import { ReceiptsFile } from "./receipts-file.ts";
 import { syncRoutes } from "./routes.ts";
 import { answerVersions } from "./version-questions.ts";
@@ -14,7 +14,7 @@ export const feature: Feature = {
     const questions = memberCalls(context, { purpose: "/coterie/audit/1.0.0" });
     node.durability.start({
       questions,
-      confirmations: new ConfirmCalls(context, questions),
+      confirmations: confirmCalls(context, questions),
       roundTripMs: (peer) => context.net.roundTripMs(peer),
       reverseAudits: memberCalls(context, { purpose: "/coterie/reverse-audit/1.0.0" }),
       dataSets: () => {

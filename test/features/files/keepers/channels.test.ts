@@ -4,7 +4,7 @@ import { Prng } from "../../../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../../../sim/engine/virtual-clock.ts";
 import { badFormat, BinaryWriter } from "../../../../src/core/codec.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import type { BulkChannel, BulkHandler, Clock, MemberCalls } from "../../../../src/core/ports.ts";
+import type { BulkChannel, BulkHandler, MemberCalls } from "../../../../src/core/ports.ts";
 import { ByteRateLimiter } from "../../../../src/core/token-bucket.ts";
 import {
   type ChannelsDeps,
@@ -12,7 +12,8 @@ import {
 } from "../../../../src/features/files/keepers/channels.ts";
 import { keeperLimits } from "../../../../src/features/files/keepers/limits.ts";
 import { encodeRequest } from "../../../../src/features/files/keepers/protocol.ts";
-import { ByteQueue } from "../../../../src/net/channels/byte-queue.ts";
+import { callLimits } from "../../../../src/features/framework/member-calls.ts";
+import { Wire } from "../../../support/channel-wire.ts";
 import { codedError } from "../../../support/coded-error.ts";
 
 const KiB = 1024;
@@ -30,66 +31,6 @@ const get = (length: number): Uint8Array =>
 type Rates = Partial<
   Record<"link" | "annUpload" | "annDownload" | "vpsUpload" | "vpsDownload", number>
 >;
-
-/** As with a socket's buffers, a write returns before its bytes have arrived. */
-class Wire {
-  readonly open = new Set<BulkChannel>();
-  opened = 0;
-  isCut = false;
-  readonly #clock: Clock;
-  readonly #speed: ByteRateLimiter;
-
-  constructor(clock: Clock, rate: number | undefined) {
-    this.#clock = clock;
-    this.#speed = new ByteRateLimiter(clock, () => ({ all: undefined, perPeer: rate }));
-  }
-
-  /** Returns ann's end and the keeper's. */
-  connect(): BulkChannel[] {
-    const queues = [0, 1].map(() => new ByteQueue(() => undefined));
-    const closed = new AbortController();
-    const ends = ["vps", "ann"].map((peer, side): BulkChannel => {
-      let [sent, arrived] = [0, Promise.resolve()];
-      return {
-        peer,
-        purpose: "",
-        transport: "libp2p",
-        chunks: queues[side]!,
-        get bytesIn() {
-          return queues[side]!.received;
-        },
-        get bytesOut() {
-          return sent;
-        },
-        write: async (bytes) => {
-          closed.signal.throwIfAborted();
-          sent += bytes.length;
-          arrived = arrived.then(() => this.#carry(peer, bytes, queues[1 - side]!));
-        },
-        end: () => arrived.then(() => queues[1 - side]!.end()),
-        abort: (reason) => {
-          queues[side]!.fail(reason as CoterieError);
-          queues[1 - side]!.fail(new CoterieError("UNREACHABLE", "reset"));
-          this.open.delete(ends[0]!);
-          closed.abort(queues[side]!.failure);
-        },
-        onClose: (handler) => closed.signal.addEventListener("abort", handler),
-      };
-    });
-    this.open.add(ends[0]!);
-    this.opened++;
-    return ends;
-  }
-
-  async #carry(peer: string, bytes: Uint8Array, to: ByteQueue): Promise<void> {
-    await this.#clock.sleep(1);
-    for (let at = 0; at < bytes.length; at += 8 * KiB) {
-      const packet = bytes.subarray(at, at + 8 * KiB);
-      await this.#speed.spend(peer, packet.length, never);
-      if (!this.isCut) to.push(packet);
-    }
-  }
-}
 
 function pair(handler: MemberCalls["call"], rates: Rates = {}, isWriter = true) {
   const time = new VirtualTime(new Prng(1));
@@ -185,7 +126,7 @@ test("a channel serves the next call, and closes when none comes", async () => {
   const { call, clock, finish, pass, wire } = pair(async () => ok);
   for (let count = 0; count < 100; count++) {
     await finish(call(state));
-    await pass(keeperLimits.idleChannelMs - 1);
+    await pass(callLimits.idleMs - 1);
   }
   expect([wire.opened, wire.open.size]).toEqual([1, 1]);
   await pass(2);

@@ -1,7 +1,7 @@
-import { beforeAll, expect, test, vi } from "vitest";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import { encodeFrame, readFrames } from "../../../../src/core/framing.ts";
-import type { BulkChannel } from "../../../../src/core/ports.ts";
+import type { BulkChannel, BulkHandler } from "../../../../src/core/ports.ts";
 import { channelPair } from "../../../../src/features/programs/services/tunnel.ts";
 import { askMembers } from "../../../../src/features/network/trace/ask-members.ts";
 import { traceLimits } from "../../../../src/features/network/trace/limits.ts";
@@ -11,7 +11,7 @@ import {
   questionFraming,
   type TraceAnswer,
 } from "../../../../src/features/network/trace/protocol.ts";
-import { TraceResponder } from "../../../../src/features/network/trace/responder.ts";
+import { answerTraces } from "../../../../src/features/network/trace/responder.ts";
 import { headerBytesMax } from "../../../../src/state/format/header.ts";
 import { lastBatchNumber, readBatchRecord } from "../../../../src/state/storage/batch-log.ts";
 import { encodedHeaderOf } from "../../../../src/state/format/bundle.ts";
@@ -25,9 +25,15 @@ beforeAll(async () => {
   return () => context.stop();
 });
 
-async function ask(responder: TraceResponder, question: Uint8Array): Promise<TraceAnswer> {
+function startResponder(): BulkHandler {
+  const on = vi.spyOn(context.net.bulk, "on");
+  onTestFinished(answerTraces(context));
+  return on.mock.lastCall![1];
+}
+
+async function ask(responder: BulkHandler, question: Uint8Array): Promise<TraceAnswer> {
   const [near, far] = channelPair(somePeer);
-  responder.handle(far as BulkChannel);
+  responder.handle({ ...far, onClose: () => undefined } as unknown as BulkChannel);
   await near.write(encodeFrame(question, questionFraming));
   const { value } = await readFrames(near, answerFraming).next();
   await near.end();
@@ -35,7 +41,7 @@ async function ask(responder: TraceResponder, question: Uint8Array): Promise<Tra
 }
 
 test("a member learns of a batch only by its header, which it must have itself", async () => {
-  const responder = new TraceResponder(context);
+  const responder = startResponder();
   const { node, state } = context;
   await node.write("default", [register("k", "v")]);
   const { bundle } = readBatchRecord(state.signed, lastBatchNumber(state.signed))!;
@@ -50,7 +56,7 @@ test("a member learns of a batch only by its header, which it must have itself",
 
 test("a member that sends something else is penalized, and one that asks too often must wait", async () => {
   const penalize = vi.spyOn(context.node, "penalize");
-  const responder = new TraceResponder(context);
+  const responder = startResponder();
   for (const bytes of [1, headerBytesMax + 1]) {
     await expect(ask(responder, new Uint8Array(bytes))).rejects.toMatchObject({
       code: "BAD_FORMAT",

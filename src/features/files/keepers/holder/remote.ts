@@ -3,12 +3,12 @@ import type { PeerId } from "../../../../core/ports.ts";
 import { Obstacle } from "../../../../durability/data-set.ts";
 import { because } from "../../../../durability/reasons.ts";
 import type { ScopeId } from "../../../../private-namespaces/genesis.ts";
+import type { BulkCalls } from "../../../framework/member-calls.ts";
 import {
   decodeCommits,
   decodeResponse,
   decodeState,
   encodeRequest,
-  type KeeperCalls,
   type KeeperState,
   type Range,
   type Request,
@@ -26,12 +26,12 @@ export class Remote {
   openReads = 0;
   /** What each `state` call tells the keeper. */
   wantedBytes = 0;
-  readonly #calls: KeeperCalls;
+  readonly #calls: BulkCalls;
   readonly #keeper: PeerId;
   readonly #scope: ScopeId;
   readonly #signal: AbortSignal;
 
-  constructor(calls: KeeperCalls, keeper: PeerId, scope: ScopeId, signal: AbortSignal) {
+  constructor(calls: BulkCalls, keeper: PeerId, scope: ScopeId, signal: AbortSignal) {
     this.#calls = calls;
     this.#keeper = keeper;
     this.#scope = scope;
