@@ -50,7 +50,9 @@ export function addFailure(report: ImportReport, line: number, thrown: unknown):
     report.errors.push({ line, lines: 1, ...error.toBody() });
 }
 
-/** Completes the last report. */
-export function nameFailedLines(report: ImportReport): void {
-  if (report.failed > report.errors.length) report.failedLines = String(failedLinesOf.get(report));
+/** The report as a line of the response. Only the last one names the failed lines. */
+export function reportLine(report: ImportReport, done: boolean): string {
+  const namesLines = done && report.failed > report.errors.length;
+  const failedLines = namesLines ? String(failedLinesOf.get(report)) : undefined;
+  return `${JSON.stringify({ ...report, done, failedLines })}\n`;
 }

@@ -3,11 +3,11 @@ import QuickLRU from "quick-lru";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { parsePrivateName } from "../../../core/ids.ts";
-import { limits } from "../../../core/limits.ts";
 import { type BulkWrite, logAppendAll } from "../../../crdt/log-bulk.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { timestampMs } from "../../../state/hybrid-clock.ts";
 import type { DeferredWrite, Write } from "../../../state/write.ts";
+import { retryWhileOverloaded } from "../import-steps.ts";
 import type { LogCompactor } from "../logs/compactor.ts";
 import {
   hasName,
@@ -142,24 +142,17 @@ export class ItemWriter {
     return tasks.filter(({ outcome }) => outcome === undefined);
   }
 
-  /** Retries while the daemon is `OVERLOADED`, for as long as a request may take. */
   async #commit(
     { node, namespace, clock }: OpenNamespace,
     pending: Map<Write, () => void>,
   ): Promise<void> {
     const { signal } = this.#deps;
-    const untilMs = clock.monotonicMs() + limits.requestMsMax;
     const onWritten = (write: Write): void => {
       pending.get(write)?.();
       pending.delete(write);
     };
-    while (pending.size > 0) {
-      await node.write(namespace, [...pending.keys()], signal, { onWritten }).catch((error) => {
-        const isBusy = toCoterieError(error).code === "OVERLOADED";
-        if (!isBusy || clock.monotonicMs() >= untilMs) throw error;
-        return clock.sleep(exportLimits.retryMs, signal);
-      });
-    }
+    const writeRest = () => node.write(namespace, [...pending.keys()], signal, { onWritten });
+    if (pending.size > 0) await retryWhileOverloaded(clock, writeRest, signal);
   }
 
   #writeDocument(task: Task): Promise<unknown> | undefined {

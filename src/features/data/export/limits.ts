@@ -17,8 +17,6 @@ export const exportLimits = {
   logsRemembered: 256,
   /** For an interrupted import to finish its last writes. */
   turnMs: 20_000,
-  retryMs: 50,
-  progressMs: 250,
   errorsReported: 20,
   /** Dropped values go to a new file beyond the first size, and no more are dropped beyond the second. */
   dropped: { fileBytes: 16 * MiB, folderBytes: 256 * MiB },

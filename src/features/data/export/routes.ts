@@ -1,13 +1,14 @@
 import { Type } from "typebox";
 import { defineRoute } from "../../../api/route.ts";
-import { abortable, settledWithin } from "../../../core/concurrency.ts";
+import { abortable } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
 import type { Semaphore } from "../../../core/semaphore.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
+import { reportLines } from "../import-steps.ts";
 import { DocumentTexts } from "./document-texts.ts";
 import { exportLines } from "./exporter.ts";
-import { emptyReport, ImportReport, nameFailedLines } from "./import-report.ts";
+import { emptyReport, ImportReport, reportLine } from "./import-report.ts";
 import { Importer } from "./importer.ts";
 import type { ItemWriterDeps } from "./item-writer.ts";
 import { exportLimits } from "./limits.ts";
@@ -70,7 +71,8 @@ export function exportRoutes(
             report.fileError = toCoterieError(error).toBody();
           });
         const { finished } = await startInTurn(imports, clock, run);
-        return { kind: "stream", type: ndjson, chunks: reportLines(report, finished, clock) };
+        const chunks = reportLines(clock, finished, (done) => reportLine(report, done));
+        return { kind: "stream", type: ndjson, chunks };
       },
     }),
   ];
@@ -96,16 +98,4 @@ function startInTurn(
     };
     turns.run(begin, late.signal).catch(reject);
   });
-}
-
-async function* reportLines(
-  report: ImportReport,
-  finished: Promise<void>,
-  clock: Clock,
-): AsyncGenerator<string, void> {
-  while (!report.done) {
-    report.done = await settledWithin(clock, exportLimits.progressMs, finished);
-    if (report.done) nameFailedLines(report);
-    yield `${JSON.stringify(report)}\n`;
-  }
 }

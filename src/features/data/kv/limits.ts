@@ -24,7 +24,6 @@ export const kvLimits = {
   importGroupOps: 256,
   importGroupBytes: 256 * KiB,
   importGroupsInFlight: 8,
-  importProgressMs: 250,
   importErrorsReported: 20,
   importSkipsReported: 20,
 } as const;

@@ -1,9 +1,8 @@
-import { backoffDelayMs } from "../../../../core/backoff.ts";
 import { type CoterieError, type ErrorCode, toCoterieError } from "../../../../core/errors.ts";
-import { limits } from "../../../../core/limits.ts";
 import type { Clock } from "../../../../core/ports.ts";
 import type { Entry } from "../../../../state/format/entry.ts";
 import type { WriteOptions } from "../../../../state/writes/local-writes.ts";
+import { retryWhileOverloaded } from "../../import-steps.ts";
 import type { ImportStats } from "./import-progress.ts";
 import { kvLimits } from "../limits.ts";
 
@@ -88,8 +87,9 @@ export class ImportBatcher {
   /** Never rejects. */
   async #writeGroup(writes: readonly ImportedWrite[]): Promise<void> {
     const left = new Set(writes.map(({ entry }) => entry));
+    const writeRest = () => this.#write([...left], (entry) => left.delete(entry));
     try {
-      await this.#writeUnlessOverloaded(left);
+      await retryWhileOverloaded(this.#clock, writeRest);
       this.#stats.addWritten(writes.length);
     } catch (thrown) {
       const error: CoterieError = toCoterieError(thrown);
@@ -100,21 +100,6 @@ export class ImportBatcher {
       } else {
         for (const { line } of failed) this.#stats.addFailed(line, error);
       }
-    }
-  }
-
-  /** Retries while the daemon is `OVERLOADED`, for as long as a request may take. Removes what is written from `left`. */
-  async #writeUnlessOverloaded(left: Set<Entry>): Promise<void> {
-    const untilMs = this.#clock.monotonicMs() + limits.requestMsMax;
-    for (let retry = 0; ; retry++) {
-      try {
-        await this.#write([...left], (entry) => left.delete(entry));
-        return;
-      } catch (error) {
-        const canRetry = toCoterieError(error).code === "OVERLOADED";
-        if (!canRetry || this.#clock.monotonicMs() >= untilMs) throw error;
-      }
-      await this.#clock.sleep(backoffDelayMs(retry, 10, 500));
     }
   }
 }

@@ -1,12 +1,9 @@
 /**
- * Import and export of registers as JSON lines. An import is a pipeline: chunks, the lines of each chunk, their writes,
- * groups of writes. Its steps pass arrays, because one asynchronous step for each line would take longer than the
- * parsing. Progress is reported while the upload continues.
+ * Import and export of registers as JSON lines. An import reads its lines in arrays, because one asynchronous step for each
+ * line would take longer than the parsing. Progress is reported while the upload continues.
  */
-import { pipe } from "it-pipe";
 import { Type } from "typebox";
 import { defineRoute } from "../../../../api/route.ts";
-import { settledWithin } from "../../../../core/concurrency.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import { type ImportLine, ImportLines } from "../../../../core/import-lines.ts";
 import { limits } from "../../../../core/limits.ts";
@@ -19,7 +16,7 @@ import {
 } from "../../../../crdt/register.ts";
 import { ImportBatcher, type ImportedWrite, type WriteEntries } from "./group-writer.ts";
 import { ImportProgress, ImportStats } from "./import-progress.ts";
-import { kvLimits } from "../limits.ts";
+import { reportLines } from "../../import-steps.ts";
 import type { LifetimePlace } from "../../put-lifetime.ts";
 import { KvOp, parseImportLine } from "../write-operations.ts";
 import { openNamespace, type ResolverContext } from "../../../framework/namespace-resolver.ts";
@@ -104,35 +101,29 @@ async function* importLines(
   const stats = new ImportStats();
   const writer = new ImportBatcher(write, clock, stats);
   const input = new ImportLines(limits.importLineBytesMax, clock);
-  const finished = pipe(input.read(chunks), parseLines(input, stats, place), writeGroups(writer));
-  while (!(await settledWithin(clock, kvLimits.importProgressMs, finished)))
-    yield stats.progressLine(false);
-  await finished;
-  yield stats.resultLine(input.stopped);
-}
-
-function parseLines(input: ImportLines, stats: ImportStats, place: LifetimePlace) {
-  return async function* (
-    source: AsyncIterable<readonly ImportLine[]>,
-  ): AsyncGenerator<readonly ImportedWrite[], void> {
-    const parseLine = lineParser(place);
-    for await (const lines of source) {
-      const writes: ImportedWrite[] = [];
-      for (const line of lines) {
-        stats.addLine();
-        try {
-          const bytes = line.bytes?.length ?? 0;
-          const entry = parseLine(line);
-          if (entry === undefined) stats.addExpired();
-          else writes.push({ line: line.number, bytes, entry });
-          input.markValid();
-        } catch (error) {
-          stats.addFailed(line.number, error);
-        }
-      }
-      yield writes;
+  const parseLine = lineParser(place);
+  const writeOf = (line: ImportLine): ImportedWrite | undefined => {
+    stats.addLine();
+    try {
+      const entry = parseLine(line);
+      input.markValid();
+      if (entry !== undefined) return { line: line.number, bytes: line.bytes!.length, entry };
+      stats.addExpired();
+    } catch (error) {
+      stats.addFailed(line.number, error);
     }
+    return undefined;
   };
+  const writeAll = async (): Promise<void> => {
+    for await (const lines of input.read(chunks)) {
+      for (const each of lines.map(writeOf)) if (each && writer.add(each)) await writer.flush();
+      writer.flushIfIdle();
+    }
+    await writer.finish();
+  };
+  yield* reportLines(clock, writeAll(), (done) =>
+    done ? stats.resultLine(input.stopped) : stats.progressLine(false),
+  );
 }
 
 /** If the first line shows that the file is JSON but not JSON lines, all lines fail with the same error. */
@@ -160,16 +151,6 @@ function otherFormatError(firstLine: Uint8Array): CoterieError | undefined {
   return new CoterieError("BAD_FORMAT", message);
 }
 
-function writeGroups(writer: ImportBatcher) {
-  return async (source: AsyncIterable<readonly ImportedWrite[]>): Promise<void> => {
-    for await (const writes of source) {
-      for (const write of writes) if (writer.add(write)) await writer.flush();
-      writer.flushIfIdle();
-    }
-    await writer.finish();
-  };
-}
-
 /** Writes all lines in one batch, or none. Throws if the upload is interrupted. */
 async function* importAtomically(
   chunks: AsyncIterable<Uint8Array>,
@@ -179,7 +160,7 @@ async function* importAtomically(
   const { clock } = place;
   const stats = new ImportStats();
   const input = new ImportLines(limits.importLineBytesMax, clock);
-  const entries = await pipe(input.read(chunks), parseBatch(stats, place));
+  const entries = await parseBatch(input.read(chunks), stats, place);
   if (entries.length > 0 && input.stopped === undefined) {
     try {
       await write(entries);
@@ -192,32 +173,34 @@ async function* importAtomically(
 }
 
 /** Resolves with no entries if a line is invalid. Reads the rest even then, so that the client receives the response. */
-function parseBatch(stats: ImportStats, place: LifetimePlace) {
-  return async (source: AsyncIterable<readonly ImportLine[]>): Promise<readonly Entry[]> => {
-    const parseLine = lineParser(place);
-    const entries: Entry[] = [];
-    let isInvalid = false;
-    let last = 0;
-    for await (const lines of source) {
-      for (const line of lines) {
-        stats.addLine();
-        last = line.number;
-        if (isInvalid) continue;
-        try {
-          if (entries.length === limits.batchEntriesMax) throw tooManyLines();
-          const entry = parseLine(line);
-          if (entry === undefined) stats.addExpired();
-          else entries.push(entry);
-        } catch (error) {
-          isInvalid = true;
-          stats.addFailed(line.number, error);
-        }
+async function parseBatch(
+  source: AsyncIterable<readonly ImportLine[]>,
+  stats: ImportStats,
+  place: LifetimePlace,
+): Promise<readonly Entry[]> {
+  const parseLine = lineParser(place);
+  const entries: Entry[] = [];
+  let isInvalid = false;
+  let last = 0;
+  for await (const lines of source) {
+    for (const line of lines) {
+      stats.addLine();
+      last = line.number;
+      if (isInvalid) continue;
+      try {
+        if (entries.length === limits.batchEntriesMax) throw tooManyLines();
+        const entry = parseLine(line);
+        if (entry === undefined) stats.addExpired();
+        else entries.push(entry);
+      } catch (error) {
+        isInvalid = true;
+        stats.addFailed(line.number, error);
       }
     }
-    if (!isInvalid) return entries;
-    if (stats.lines > 1) stats.addFailed(last, otherLineInvalid(), stats.lines - 1);
-    return [];
-  };
+  }
+  if (!isInvalid) return entries;
+  if (stats.lines > 1) stats.addFailed(last, otherLineInvalid(), stats.lines - 1);
+  return [];
 }
 
 function tooManyLines(): CoterieError {
