@@ -47,6 +47,10 @@ export function writeWithCopies(
     return isDeliverable;
   };
   const failed = new AbortController();
+  // This listener is cheaper than `AbortSignal.any`, which every write would pay for.
+  const onAbort = (): void => failed.abort(request.signal.reason);
+  const stopListening = (): void => request.signal.removeEventListener("abort", onAbort);
+  request.signal.addEventListener("abort", onAbort);
   const written = node
     .write(namespace, writes, request.signal, { atomic, onSigned })
     .catch((error: unknown) => {
@@ -61,10 +65,10 @@ export function writeWithCopies(
       keys: writes.map((write) => keyRefOf(namespace, write)),
       bundles: [...bundles],
       timeoutMs: deadlineMs - clock.monotonicMs(),
-      signal: AbortSignal.any([request.signal, failed.signal]),
+      signal: failed.signal,
     }),
   );
-  copied.catch(() => undefined); // The caller awaits it only after `written`.
+  copied.then(stopListening, stopListening); // The caller awaits it only after `written`.
   return { written, copied };
 }
 

@@ -55,7 +55,7 @@ class Trio extends Machines {
     return super.pass(forMs);
   }
 
-  put(write: Write, copies = 1): ReturnType<typeof writeWithCopies> {
+  put(write: Write, copies = 1, given = signal): ReturnType<typeof writeWithCopies> {
     const { clock, node } = this.ann.process!;
     return writeWithCopies(
       { clock, node, durability: node.durability },
@@ -65,7 +65,7 @@ class Trio extends Machines {
         writes: [write],
         copies,
         timeoutMs: 900,
-        signal,
+        signal: given,
       },
     );
   }
@@ -105,6 +105,16 @@ test("the second put of a run leaves before its flush, and still waits for that"
   await trio.pass(200);
   expect(await copied).toMatchObject({ outcome: "copied" });
   expect(onWritten).not.toHaveBeenCalled();
+});
+
+test("a put that is cancelled stops waiting for its copies", async () => {
+  const trio = await Trio.start();
+  const [cancel, reason] = [new AbortController(), new Error("cancelled")];
+  const { copied } = trio.put(register("k", "v"), 3, cancel.signal);
+  await trio.pass(200);
+  cancel.abort(reason);
+  await trio.pass(1_000);
+  await expect(copied).rejects.toBe(reason);
 });
 
 test("the first put of a run is committed, but does not leave before its flush", async () => {
