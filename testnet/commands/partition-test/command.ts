@@ -18,7 +18,7 @@ import { randomSeed, seededRandom, seedMax } from "../../lab/faults/random-fault
 import { type TemporaryTestnet, withTemporaryTestnet } from "../../run/steps/temporary-testnet.ts";
 import { checkRounds, interruptedText, passedText, stoppedError } from "./conclusion.ts";
 import { evidenceOf } from "./evidence.ts";
-import { checkGossip, requireGossip } from "./gossip.ts";
+import { checkGossip, requireGossip } from "../../judge/traffic/gossip-check.ts";
 import {
   parsePartitionPlan,
   type PartitionKind,

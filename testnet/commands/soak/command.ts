@@ -41,7 +41,7 @@ import { randomSeed, seededRandom, seedMax } from "../../lab/faults/random-fault
 import { type TemporaryTestnet, withTemporaryTestnet } from "../../run/steps/temporary-testnet.ts";
 import { failures, reportText, type SoakResult, writeReport } from "./report.ts";
 import { injectFaults } from "./inject.ts";
-import { growthOf, Sampler } from "./samples.ts";
+import { growthOf, Sampler } from "../../judge/usage/samples.ts";
 
 const sampleMs = 5_000;
 const convergeTimeoutMs = 120_000;

@@ -11,7 +11,7 @@ import {
 } from "../../lab/faults/random-faults.ts";
 import { crashesOf } from "../../judge/model/evidence.ts";
 import type { InjectedFault } from "./report.ts";
-import type { Sampler } from "./samples.ts";
+import type { Sampler } from "../../judge/usage/samples.ts";
 
 /** One node in so many is paused instead of killed: only there can growth be seen. */
 const steadyNodesShare = 4;

@@ -9,9 +9,9 @@ import {
 import type { Finding } from "../../judge/model/check-history.ts";
 import { findingText } from "../../judge/model/check-history.ts";
 import { type CountsByKind, countsText } from "../../judge/model/load.ts";
-import { type Growth, hasGrown } from "./samples.ts";
+import { type Growth, hasGrown } from "../../judge/usage/samples.ts";
 import { plotPage, type PlotPanel, type PlotPoint } from "./plot.ts";
-import type { Sample } from "./samples.ts";
+import type { Sample } from "../../judge/usage/samples.ts";
 
 export type InjectedFault = {
   readonly atMs: number;

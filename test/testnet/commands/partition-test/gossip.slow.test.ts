@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkGossip, requireGossip } from "../../../../testnet/commands/partition-test/gossip.ts";
+import { checkGossip, requireGossip } from "../../../../testnet/judge/traffic/gossip-check.ts";
 import { coterieJson } from "../../../support/coterie-command.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient, startTestnet, Testnet } from "../../../support/testnet.ts";

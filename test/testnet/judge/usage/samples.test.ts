@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { growthOf, hasGrown } from "../../../../testnet/commands/soak/samples.ts";
-import type { Sample } from "../../../../testnet/commands/soak/samples.ts";
+import { growthOf, hasGrown } from "../../../../testnet/judge/usage/samples.ts";
+import type { Sample } from "../../../../testnet/judge/usage/samples.ts";
 
 const mib = 2 ** 20;
 const forMs = 600_000;

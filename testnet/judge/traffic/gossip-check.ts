@@ -1,7 +1,7 @@
 /** Checks that gossip works after the last heal. Nodes converge without it, by reconciliation. */
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { LiveNode } from "../../lab/processes/nodes.ts";
-import { checkTraffic, gossipProbes, trafficFailures } from "../../judge/traffic/traffic-check.ts";
+import { checkTraffic, gossipProbes, trafficFailures } from "./traffic-check.ts";
 
 /** Each probe of a put asks all members for a trace, so a large group cannot afford all pairs. */
 const directionsMax = 132;
