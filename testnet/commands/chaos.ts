@@ -1,58 +1,49 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { escapeText, plural } from "../../src/cli/format.ts";
+/** `coterie testnet chaos`: generates a scenario of random faults under load, and runs it in a testnet that is up. */
 import type { Command } from "../../src/cli/command.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
+import { escapeText, plural } from "../../src/cli/format.ts";
 import { countTo, parseDurationOption } from "../../src/cli/options.ts";
-import { raceSignal } from "../../src/core/concurrency.ts";
-import { CoterieError, exitCodes, toCoterieError } from "../../src/core/errors.ts";
+import { exitCodes } from "../../src/core/errors.ts";
+import { countsText as operationsText } from "../judge/checkers/inconclusive.ts";
+import { countsText, type DataKind } from "../judge/model/load.ts";
+import { dataOption } from "../judge/model/spaces.ts";
+import { daemonFaultsOption, leftOutText, refuseClock } from "../lab/faults/fault-kinds.ts";
 import {
-  disagreementsText,
-  type MemberStatusResult,
-  waitForMemberStatus,
-} from "../judge/checkers/convergence.ts";
-import { waitUntil } from "../../src/host/wait.ts";
-import { runInterruptibly } from "../lab/processes/interruptible.ts";
-import { type Finding, findingText } from "../judge/model/check-history.ts";
-import { countByType } from "../judge/model/key-load.ts";
-import { countByKind, countsText, type DataKind, tally } from "../judge/model/load.ts";
-import { dataOption, openSpaces, waitForAgreement } from "../judge/model/spaces.ts";
-import { checkAll, underLoad, Workload } from "../judge/model/workload.ts";
-import { checkHasDaemons } from "../lab/processes/program.ts";
-import {
-  faultCommandText,
-  faultCommandWords,
   type RandomFaultKind,
   randomFaults,
   randomSeed,
-  seededRandom,
   type ScheduledFault,
   seedMax,
 } from "../lab/faults/random-faults.ts";
+import type { Schedule } from "../lab/faults/reduce-faults.ts";
+import { runInterruptibly } from "../lab/processes/interruptible.ts";
+import { checkHasDaemons } from "../lab/processes/program.ts";
+import { commandFor, openTestnet } from "../lab/record/testnet.ts";
+import { observedIn } from "../run/scenario/check-result.ts";
 import {
   allowInconclusiveOption,
-  countWrites,
-  crashesOf,
-  inconclusiveError,
-  whyNoProgress,
-} from "../judge/model/evidence.ts";
-import { countsText as operationsText } from "../judge/checkers/inconclusive.ts";
-import {
-  daemonFaultsOption,
-  leftOutText,
-  refuseClock,
-  untriedKinds,
-} from "../lab/faults/fault-kinds.ts";
-import { findLeaks, readResourceUsage, type ResourceUsage } from "../run/steps/status-report.ts";
-import { runStep } from "../run/steps/steps.ts";
-import { commandFor, openTestnet, readRecord } from "../lab/record/testnet.ts";
-import { liveNodes, LiveTestnet } from "../lab/processes/nodes.ts";
+  conclude,
+  daemonScenario,
+  failureText,
+  injectedIn,
+  reportDir,
+  type ReportFlags,
+  reportOption,
+  shrinkOption,
+  stepsUnderLoad,
+  testDaemons,
+  type TestedDaemons,
+  writesOf,
+} from "../run/scenario/daemon-test.ts";
+import { parseScenario } from "../run/scenario/parse.ts";
+import { isCheck, type StepResult } from "../run/scenario/recorder.ts";
+import { runScenario } from "../run/scenario/run-scenario.ts";
+import { untriedIn } from "../run/scenario/summary.ts";
 
-/** Connections that ended are closed, and their descriptors given back, within this. */
-const settleMs = 10_000;
-/** On each node, to each kind of data. */
-const writesPerSecond = 20;
+const usualReportDir = "./coterie-report";
 
-export function chaosCommand(testnet: Command): void {
+/** As a step of a scenario, which has a report of its own, it writes one only with `--report`. */
+export function chaosCommand(testnet: Command, { isStep = false } = {}): void {
   testnet
     .command("chaos")
     .summary("inject random faults under load; then heal, and check that nothing was lost")
@@ -62,11 +53,13 @@ export function chaosCommand(testnet: Command): void {
     .addOption(daemonFaultsOption())
     .addOption(dataOption())
     .addOption(allowInconclusiveOption())
+    .addOption(reportOption(usualReportDir))
+    .addOption(shrinkOption())
     .examples("coterie testnet chaos --seed 7 --for 60s", "coterie testnet chaos --faults all")
-    .run(chaos);
+    .run((call, options: ChaosOptions) => chaos(call, options, isStep));
 }
 
-type ChaosOptions = {
+type ChaosOptions = ReportFlags & {
   readonly dir: string;
   readonly seed?: number;
   readonly for?: number;
@@ -77,253 +70,131 @@ type ChaosOptions = {
   readonly timeout?: number;
 };
 
-type ChaosRun = {
-  readonly call: CommandContext;
-  readonly dir: string;
-  readonly signal: AbortSignal;
-};
-type InjectedFault = {
-  readonly atMs: number;
-  readonly line: string;
-  readonly error: string | null;
-};
-type NodeLosses = { readonly node: number; readonly losses: readonly Finding[] };
-
 /** Prints a script that can be run again, with a summary in comments. */
-async function chaos(call: CommandContext, options: ChaosOptions): Promise<number> {
+async function chaos(
+  call: CommandContext,
+  options: ChaosOptions,
+  isStep: boolean,
+): Promise<number> {
   const { for: forMs = 60_000, rate: perMinute = 30, timeout: timeoutMs = 60_000 } = options;
   const { seed = randomSeed(), faults: kinds, data } = options;
   const { dir, record } = openTestnet(options.dir);
   const nodes = record.nodes.length;
   checkHasDaemons(record, "chaos", "to test a program, see: coterie testnet test --help");
   if (record.program?.clockLibrary === undefined) refuseClock(kinds);
-  const drawn = randomFaults({ seed, nodes, forMs, perMinute, kinds, dir });
+  const faults = randomFaults({ seed, nodes, forMs, perMinute, kinds, dir });
   const leftOut = leftOutText(kinds, { nodes, dir });
   if (leftOut !== undefined) call.out.noteUnlessJson(leftOut);
   const only = Object.entries({ faults: kinds, data })
     .map(([name, list]) => (list === undefined ? "" : ` --${name} ${list.join(",")}`))
     .join("");
+  const more = {
+    ...(record.netns !== undefined && { net: "netns" }),
+    ...(kinds?.includes("clock") && { program: record.program?.command, daemon: true }),
+  };
+  const scenarioOf = (schedule: Schedule): string => {
+    const within = `${timeoutMs / 1_000}s`;
+    const steps = [
+      ...stepsUnderLoad(schedule, timeoutMs),
+      { expect: "members", who: "all", are: "alive", within, "on-failure": "continue" },
+      { expect: "no leaks", within: "10s" },
+    ];
+    return daemonScenario("Chaos", { ...options, nodes, seed }, steps, more);
+  };
+  const hasReport = !isStep || options.report !== undefined;
+  const folder = hasReport ? reportDir(options.report, usualReportDir) : undefined;
   return runInterruptibly(async (signal) => {
-    const run = { call, dir, signal };
     await printLine(
-      run,
+      call,
       `# chaos --seed ${seed} --for ${forMs}ms --rate ${perMinute}${only}, ${nodes} nodes`,
     );
-    await healAll(run);
-    const testnet = new LiveTestnet(dir);
-    const spaces = await raceSignal(openSpaces(testnet, "workload", data), signal);
-    const before = await footprints(dir);
-    const loads = spaces.map(
-      (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond }),
-    );
-    const wait = { timeoutMs, signal };
-    const unready = await whyNoProgress(testnet, loads, "before", wait);
-    if (unready !== null && !options.allowInconclusive) throw inconclusiveError(unready);
-    const injected = await underLoad(loads, () => inject(run, drawn, forMs)).catch(
-      (error: unknown) => {
-        call.out.noteUnlessJson(
-          call.runnable(`the faults remain; see them with: ${commandFor(dir, "status")}`),
-        );
-        throw error;
-      },
-    );
-    await healAll(run);
-    const inconclusive = unready ?? (await whyNoProgress(testnet, loads, "after", wait));
-    const live = liveNodes(readRecord(dir).record.nodes);
-    const [{ agreedMs, difference }, members] = await Promise.all([
-      waitForAgreement(spaces, live, wait),
-      waitForMemberStatus(
-        live,
-        live.map(({ node }) => node),
-        "alive",
-        wait,
-      ),
-    ]);
-    const lost = await lossesOf(dir, loads);
-    const { after, leaked } = await waitForRelease(dir, before, signal);
-    const convergedMs = agreedMs && Math.round(agreedMs);
-    const checked = { convergedMs, members, lost, leaked };
-    await report(run, { seed, ...injected, ...checked, loads, before, after, inconclusive });
-    checkResult({ dir, ...checked, difference, timeoutMs });
-    if (injected.crashes.length > 0) throw new CoterieError("PARTIAL", injected.crashes.join("; "));
-    if (inconclusive !== null && !options.allowInconclusive) throw inconclusiveError(inconclusive);
+    const first = { dir, isUp: true };
+    const onStep = (step: StepResult): Promise<void> => printStep(call, dir, step);
+    const test = { faults, forMs, scenarioOf, first, signal, onStep, shrink: options.shrink };
+    const tested =
+      folder === undefined
+        ? {
+            report: await runScenario(call, parseScenario("chaos", scenarioOf(test)), {
+              ...first,
+              signal,
+            }),
+          }
+        : await testDaemons(call, { ...test, dir: folder, name: `chaos-${seed}` });
+    if (observedIn(tested.report.steps).healing === undefined && !tested.report.ok)
+      call.out.noteUnlessJson(
+        call.runnable(`faults may remain; see them with: ${commandFor(dir, "status")}`),
+      );
+    signal.throwIfAborted();
+    await printResult(call, tested, { dir, seed, faults });
+    await conclude(call, tested, (failure) => {
+      return { code: failure.code ?? "PARTIAL", message: failureText(failure) };
+    });
     return exitCodes.ok;
   });
 }
 
-/** Each at its time, or at once when those before it took longer. One that fails is noted, and chaos goes on. */
-async function inject(
-  run: ChaosRun,
-  faults: readonly ScheduledFault[],
-  forMs: number,
-): Promise<Pick<ChaosResult, "faults" | "untried" | "crashes">> {
-  const testnet = new LiveTestnet(run.dir);
-  const startedAt = performance.now();
-  const until = (atMs: number): Promise<void> =>
-    sleep(Math.max(0, startedAt + atMs - performance.now()), undefined, { signal: run.signal });
-  const injected: InjectedFault[] = [];
-  const tried: string[][] = [];
-  const crashes: string[] = [];
-  for (const { atMs, command } of faults) {
-    await until(atMs);
-    crashes.push(...crashesOf(testnet));
-    const line = commandFor(run.dir, faultCommandText(command));
-    await printLine(run, `${line}  # ${(atMs / 1_000).toFixed(1)} s`);
-    const error = await runStep(run.call, run.dir, faultCommandWords(command)).then(
-      () => null,
-      messageOf,
-    );
-    run.signal.throwIfAborted();
-    if (error === null) tried.push(faultCommandWords(command));
-    else run.call.out.noteUnlessJson(`this failed: ${error}`);
-    injected.push({ atMs, line, error });
+async function printStep(call: CommandContext, dir: string, step: StepResult): Promise<void> {
+  const { kind, text, fromMs, seen, ok, inconclusive, code } = step;
+  if (kind === "testnet") {
+    await printLine(call, `${commandFor(dir, text)}  # ${(fromMs / 1_000).toFixed(1)} s`);
+    if (code !== undefined) call.out.noteUnlessJson(`this failed: ${escapeText(seen)}`);
+  } else if (isCheck(step)) {
+    const verdict = inconclusive ? "inconclusive" : ok ? "ok" : "FAILED";
+    await printLine(call, `# ${verdict}: ${text}${seen && `: ${escapeText(seen)}`}`);
   }
-  await until(forMs);
-  const untried = untriedKinds(tried, testnet.record().nodes.length);
-  return { faults: injected, untried, crashes: [...new Set([...crashes, ...crashesOf(testnet)])] };
 }
 
-function messageOf(error: unknown): string {
-  return toCoterieError(error).message;
-}
-
-async function healAll(run: ChaosRun): Promise<void> {
-  await printLine(run, commandFor(run.dir, "heal --all"));
-  await runStep(run.call, run.dir, ["heal", "--all"]);
-}
-
-function footprints(dir: string): Promise<ResourceUsage[]> {
-  return Promise.all(liveNodes(readRecord(dir).record.nodes).map(readResourceUsage));
-}
-
-async function lossesOf(dir: string, loads: readonly Workload[]): Promise<NodeLosses[]> {
-  const nodes = liveNodes(readRecord(dir).record.nodes);
-  const all = await Promise.all(
-    nodes.map(async (live) => ({ node: live.node.index, losses: await checkAll(loads, live) })),
-  );
-  return all.filter(({ losses }) => losses.length > 0);
-}
-
-async function waitForRelease(
-  dir: string,
-  before: readonly ResourceUsage[],
-  signal: AbortSignal,
-): Promise<{ after: ResourceUsage[]; leaked: string[] }> {
-  let after: ResourceUsage[] = [];
-  let leaked: string[] = [];
-  const check = async (): Promise<boolean> => {
-    after = await footprints(dir);
-    leaked = findLeaks(before, after);
-    return leaked.length === 0;
-  };
-  await waitUntil(check, { timeoutMs: settleMs, everyMs: 500, signal });
-  return { after, leaked };
-}
-
-type ChaosResult = {
-  readonly seed: number;
-  readonly faults: readonly InjectedFault[];
-  readonly untried: readonly string[];
-  readonly crashes: readonly string[];
-  readonly inconclusive: string | null;
-  readonly loads: readonly Workload[];
-  readonly convergedMs: number | null;
-  readonly members: MemberStatusResult;
-  readonly lost: readonly NodeLosses[];
-  readonly before: readonly ResourceUsage[];
-  readonly after: readonly ResourceUsage[];
-  readonly leaked: readonly string[];
-};
-
-async function report(run: ChaosRun, { loads, ...result }: ChaosResult): Promise<void> {
-  const { acknowledged, unanswered } = tally(loads);
-  const counts = countByType(loads.flatMap(({ segments }) => segments));
-  const data = countByKind(loads);
-  const writes = { acknowledged, unanswered, ...counts, data };
-  const { out } = run.call;
-  if (out.json)
-    return out.printJson({
-      ...result,
-      writes,
-      counts: countWrites(loads),
-    });
-  const failed = result.faults.filter(({ error }) => error !== null).length;
-  const { convergedMs, members, before, after, lost } = result;
-  const agreed = convergedMs === null ? "no agreement" : `agreement after ${convergedMs} ms`;
-  await printLine(
-    run,
-    `# ${plural(result.faults.length, "fault")}, ${failed} of them failed; ${agreed}`,
-  );
-  await printLine(run, `# faults not tried: ${result.untried.join(", ") || "none"}`);
-  await printLine(run, `# ${operationsText(countWrites(loads))}`);
-  if (result.inconclusive !== null)
-    await printLine(run, `# inconclusive: ${escapeText(result.inconclusive)}`);
-  await printLine(run, `# ${membersText(members)}`);
-  await printLine(
-    run,
-    `# ${acknowledged} acknowledged writes, ${plural(countOfLost(lost), "key")} lost or wrong`,
-  );
-  await printLine(run, `# of these ${countsText(counts)}`);
-  await printLine(run, `# by kind of data ${countsText(data)}`);
-  await printLine(
-    run,
-    `# memory ${range(before, rssMiB)} MiB before, ${range(after, rssMiB)} MiB after`,
-  );
-  await printLine(
-    run,
-    `# open files ${range(before, descriptorCount)} before, ${range(after, descriptorCount)} after`,
-  );
-}
-
-function membersText({ disagreements, tookMs }: MemberStatusResult): string {
-  if (disagreements.length > 0) return disagreementsText(disagreements);
-  return `every node says that all others are alive after ${Math.round(tookMs)} ms`;
-}
-
-function countOfLost(lost: readonly NodeLosses[]): number {
-  return new Set(lost.flatMap(({ losses }) => losses.map(({ subject }) => subject))).size;
-}
-
-const rssMiB = ({ rssBytes }: ResourceUsage): number | null => Math.round(rssBytes / 2 ** 20);
-const descriptorCount = ({ descriptors }: ResourceUsage): number | null => descriptors;
-
-function range(all: readonly ResourceUsage[], of: (one: ResourceUsage) => number | null): string {
-  const values = all.flatMap((one) => of(one) ?? []);
-  return values.length === 0 ? "unknown" : `${Math.min(...values)} to ${Math.max(...values)}`;
-}
-
-/** Throws `PARTIAL` (exit code 5) for what was lost or leaked, `TIMEOUT` (4) when the nodes do not agree. */
-export function checkResult(
-  result: Pick<ChaosResult, "convergedMs" | "members" | "lost" | "leaked"> & {
+async function printResult(
+  call: CommandContext,
+  { report, page }: Pick<TestedDaemons, "report"> & { readonly page?: string },
+  drawn: {
     readonly dir: string;
-    readonly timeoutMs: number;
-    readonly difference?: string | undefined;
+    readonly seed: number;
+    readonly faults: readonly ScheduledFault[];
   },
-): void {
-  const { dir, convergedMs, members, lost, leaked, timeoutMs, difference } = result;
-  if (convergedMs === null) {
-    throw new CoterieError(
-      "TIMEOUT",
-      `no agreement within ${timeoutMs / 1_000} s after the last fault${difference === undefined ? "" : ` (${difference})`}`,
-      { hint: `see how they differ with: ${commandFor(dir, "converge")}` },
+): Promise<void> {
+  const faults = injectedIn(report).map(({ line, error }, at) => {
+    return { atMs: drawn.faults[at]!.atMs, line: commandFor(drawn.dir, line), error };
+  });
+  const untried = untriedIn({ ...report, faults: [] }); // The recording has earlier faults too.
+  const { counts, data, ...totals } = writesOf(report);
+  if (call.out.json) {
+    const {
+      healing,
+      members = { tookMs: 0, disagreements: [] },
+      ...found
+    } = observedIn(report.steps);
+    const { lost = [], leaked = [], before = [], after = [] } = found;
+    const crashes = report.steps.flatMap(({ kind, ok, seen }) =>
+      kind === "program" && !ok ? seen : [],
     );
+    const convergedMs = healing && !healing.difference ? Math.round(healing.allEqualMs) : null;
+    const checked = { crashes, convergedMs, members, lost, leaked, before, after };
+    const inconclusive = report.inconclusive ?? null;
+    const writes = { ...totals, ...report.writes, data };
+    return call.out.printJson({
+      seed: drawn.seed,
+      faults,
+      untried,
+      ...checked,
+      inconclusive,
+      writes,
+      counts,
+      page,
+    });
   }
-  const [first] = lost;
-  if (first !== undefined) {
-    const examples = first.losses.slice(0, 1).map(findingText);
-    const example = `node ${first.node}: ${examples.join()}`;
-    throw new CoterieError(
-      "PARTIAL",
-      `acknowledged writes are lost or wrong in ${plural(countOfLost(lost), "key")} (${example})`,
-    );
-  }
-  if (members.disagreements.length > 0) {
-    const message = `${timeoutMs / 1_000} s after the last fault ${disagreementsText(members.disagreements)}`;
-    throw new CoterieError("TIMEOUT", message);
-  }
-  if (leaked.length > 0) throw new CoterieError("PARTIAL", leaked.join("; "));
+  const failed = faults.filter(({ error }) => error !== null).length;
+  for (const line of [
+    `${plural(faults.length, "fault")}, ${failed} of them failed`,
+    `faults not tried: ${untried.join(", ") || "none"}`,
+    operationsText(counts),
+    `acknowledged writes by type ${countsText(report.writes)}`,
+    `by kind of data ${countsText(data)}`,
+    ...(page === undefined ? [] : [`report: ${page}`]),
+  ])
+    await printLine(call, `# ${line}`);
 }
 
-async function printLine({ call }: ChaosRun, line: string): Promise<void> {
+async function printLine(call: CommandContext, line: string): Promise<void> {
   if (!call.out.json) await call.out.printLine(call.runnable(line));
 }

@@ -45,7 +45,7 @@ type RunOptions = {
 /** The commands of `coterie testnet` that the steps of a scenario file may use. */
 function scenarioCommands(testnet: Command): void {
   stepCommands(testnet);
-  chaosCommand(testnet);
+  chaosCommand(testnet, { isStep: true });
 }
 
 /** Starts a testnet, runs the steps, and stops the testnet whatever their result. */

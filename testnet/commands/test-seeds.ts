@@ -17,7 +17,7 @@ import {
   type ProgramTestOptions,
   testProgram,
 } from "../run/scenario/program-test.ts";
-import type { ProgramTest } from "../run/scenario/random-scenario.ts";
+import { type ProgramTest, randomScenario } from "../run/scenario/random-scenario.ts";
 import type { RunFiles, StepResult } from "../run/scenario/recorder.ts";
 import {
   headline,
@@ -117,10 +117,11 @@ async function testSeed(
   const { nodes, maelstrom } = program;
   const faults = faultsOf(seed);
   const text = `seed ${seed}: ${plural(faults.length, "fault")} in ${forMs / 1_000} s on ${plural(nodes, "node")}`;
+  const test = { ...program, maelstrom: maelstrom && { ...maelstrom, seed } };
   const isAlone = runs === 1;
   if (isAlone) await printText(call, text);
   const { report, failed } = await testProgram(call, {
-    test: { ...program, maelstrom: maelstrom && { ...maelstrom, seed } },
+    scenarioOf: (schedule) => randomScenario(test, schedule.faults, schedule.forMs),
     faults,
     forMs,
     repeat,

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { type CountsByKind, dataKinds } from "../../../testnet/judge/model/load.ts";
 import type { DataType } from "../../../testnet/judge/model/snapshot.ts";
 import { randomFaults } from "../../../testnet/lab/faults/random-faults.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { patient, startTestnet } from "../../support/testnet.ts";
 
 type Report = {
@@ -20,7 +21,7 @@ test(
   patient,
   async () => {
     const testnet = await startTestnet(3);
-    const words = ["--seed", "10", "--for", "2s", "--rate", "120"];
+    const words = ["--seed", "10", "--for", "2s", "--rate", "120", "--report", temporaryFolder()];
     const report = await testnet.json<Report>("chaos", ...words);
     const drawn = randomFaults({ seed: 10, nodes: 3, forMs: 2_000, perMinute: 120 });
     expect(report.faults).toHaveLength(drawn.length);
@@ -46,6 +47,8 @@ test(
       "1",
       "--data",
       "folder,sharded",
+      "--report",
+      temporaryFolder(),
     );
     expect(Object.keys(again.writes.data)).toEqual(["sharded", "folder"]);
   },

@@ -4,34 +4,49 @@
  */
 import { InvalidArgumentError } from "commander";
 import type { Command } from "../../../src/cli/command.ts";
-import type { CommandContext } from "../../../src/cli/context.ts";
+import { type CommandContext, silent } from "../../../src/cli/context.ts";
 import { humanCount, plural } from "../../../src/cli/format.ts";
 import { countTo, parseDurationOption } from "../../../src/cli/options.ts";
 import { CoterieError, exitCodes } from "../../../src/core/errors.ts";
-import { checkDaemons } from "../../lab/processes/crashes.ts";
+import { type DataKind, dataKinds, tally } from "../../judge/model/load.ts";
+import { dataOption } from "../../judge/model/spaces.ts";
+import { randomSeed, seedMax } from "../../lab/faults/random-faults.ts";
 import { runInterruptibly } from "../../lab/processes/interruptible.ts";
 import { nodesMax } from "../../lab/processes/launch.ts";
-import { type Finding, findingText } from "../../judge/model/check-history.ts";
-import type { DataKind } from "../../judge/model/load.ts";
-import { dataOption, openSpaces } from "../../judge/model/spaces.ts";
-import { randomSeed, seededRandom, seedMax } from "../../lab/faults/random-faults.ts";
-import { type TemporaryTestnet, withTemporaryTestnet } from "../../run/steps/temporary-testnet.ts";
-import { checkRounds, interruptedText, passedText, stoppedError } from "./conclusion.ts";
-import { evidenceOf } from "./evidence.ts";
-import { checkGossip, requireGossip } from "../../judge/traffic/gossip-check.ts";
+import { isRecorded } from "../../lab/record/testnet.ts";
+import { observedIn } from "../../run/scenario/check-result.ts";
 import {
-  parsePartitionPlan,
-  type PartitionKind,
-  partitionKinds,
-  type PartitionPlan,
-  randomPartition,
-} from "./partitions.ts";
-import { roundText, summarize, tableText } from "./report.ts";
-import { outageKinds, type Round, runRound } from "./rounds.ts";
+  conclude,
+  daemonScenario,
+  failureText,
+  reportDir,
+  type ReportFlags,
+  reportOption,
+  shrinkOption,
+  testDaemons,
+  type TestedDaemons,
+} from "../../run/scenario/daemon-test.ts";
+import type { StepResult } from "../../run/scenario/recorder.ts";
+import { printText, printUntried, untriedIn } from "../../run/scenario/summary.ts";
+import { down } from "../../run/steps/start-stop.ts";
+import { noteKept, temporaryTestnetDir } from "../../run/steps/temporary-testnet.ts";
+import { type PartitionKind, partitionKinds } from "./partitions.ts";
+import {
+  distinctFindings,
+  passedText,
+  type Round,
+  roundOf,
+  roundText,
+  stoppedText,
+  summarize,
+  tableText,
+} from "./report.ts";
+import { drawRounds, roundSteps } from "./rounds.ts";
 
 const nodesMin = 4;
-/** Share of the rounds in which nodes are also killed or paused during the partition. */
-const outageShare = 0.5;
+const usualReportDir = "./coterie-report";
+/** Programs know a one-way partition by this name, which `--kinds` and the JSON therefore keep. */
+const oldOneWay = "asymmetric";
 
 export function partitionTestCommand(testnet: Command): void {
   testnet
@@ -55,6 +70,8 @@ export function partitionTestCommand(testnet: Command): void {
     .option("--seed <n>", "the same seed gives the same partitions (random)", countTo(seedMax))
     .option("--allow-inconclusive", "pass even if no write was acknowledged during a partition")
     .option("--keep", "leave the testnet running, to inspect its nodes and their logs")
+    .addOption(reportOption(usualReportDir))
+    .addOption(shrinkOption())
     .examples(
       "coterie testnet partition-test --rounds 7 --nodes 6",
       "coterie testnet partition-test --kinds ring,bridge --seed 11",
@@ -63,7 +80,7 @@ export function partitionTestCommand(testnet: Command): void {
     .run(partitionTest);
 }
 
-type PartitionTestOptions = {
+type PartitionTestOptions = ReportFlags & {
   readonly rounds?: number;
   readonly nodes?: number;
   readonly kinds?: readonly PartitionKind[];
@@ -80,135 +97,117 @@ type PartitionTestOptions = {
 
 async function partitionTest(call: CommandContext, options: PartitionTestOptions): Promise<number> {
   const { out } = call;
-  const { split, seed = randomSeed(), keep = false } = options;
+  const { split, seed = randomSeed(), keep = false, plain = false } = options;
   const nodes = split?.reduce((sum, size) => sum + size) ?? options.nodes ?? 5;
   if (split === undefined && nodes < nodesMin) {
     throw new CoterieError("USAGE", `--nodes must be at least ${nodesMin}`);
   }
+  const { rounds: count = 20, kinds = partitionKinds, for: forMs = 4_000, writes = 150 } = options;
+  const drawn = { ...options, seed, nodes, rounds: count, kinds, forMs, writes };
+  const plans = drawRounds(drawn);
+  const faultsOf = (some: typeof plans) =>
+    some.flatMap(({ faults }, at) => faults.map(({ command }) => ({ atMs: at * forMs, command })));
+  const settings = {
+    ...options,
+    nodes,
+    seed,
+    data: options.data ?? (plain ? (["public"] as const) : dataKinds),
+  };
+  const folder = reportDir(options.report, usualReportDir);
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
+    const dir = temporaryTestnetDir();
     const rounds: Round[] = [];
-    const { dir, later, gossipFailures } = await withTemporaryTestnet(
-      call,
-      nodes,
-      signal,
-      async (testnet) => {
-        try {
-          for await (const round of runRounds(testnet, { ...options, seed })) {
-            signal.throwIfAborted(); // Stopping the nodes may have spoiled this round.
-            rounds.push(round);
-            if (!out.json) await out.printWrapped(roundText(rounds.length - 1, round));
-          }
-          return {
-            dir: testnet.dir,
-            later: await checkAgain(rounds),
-            gossipFailures: await checkGossip(testnet.live()),
-          };
-        } finally {
-          checkDaemons(testnet.record().nodes); // a crash also explains other errors
-        }
+    let steps: StepResult[] = [];
+    const running = testDaemons(call, {
+      dir: folder,
+      name: `partition-test-${seed}`,
+      faults: faultsOf(plans),
+      forMs: count * forMs,
+      scenarioOf: ({ faults }) => {
+        const more = plain ? { workload: "plain" } : {};
+        return daemonScenario("Partition test", settings, roundSteps(plans, faults, drawn), more);
       },
-      { keep },
-    ).catch((error: unknown) => {
-      if (!signal.aborted) throw stoppedError(rounds, error);
-      out.noteUnlessJson(interruptedText(rounds));
-      throw error;
+      countBegun: (report) => {
+        const begun = report.steps.filter(({ text }) => text === "load prepare").length;
+        return faultsOf(plans.slice(0, begun)).length;
+      },
+      first: { dir, keep },
+      shrink: options.shrink,
+      signal,
+      onStep: async (step) => {
+        steps.push(step);
+        const round = rounds.length < count && roundOf(plans[rounds.length]!, steps);
+        if (!round) return;
+        steps = [];
+        await printText(call, roundText(rounds.push(round) - 1, round));
+      },
     });
-    const evidence = evidenceOf(rounds, nodes);
-    if (out.json) {
-      const results = rounds.map(({ plan, check: _check, ...round }) => ({
-        kind: plan.kind,
-        words: plan.words,
-        ...round,
-      }));
-      await out.printJson({
-        seed,
-        nodes,
-        ...(keep && { dir }),
-        acknowledged: evidence.counts.ok,
-        ...evidence,
-        rows: summarize(rounds, "equalMs"),
-        rounds: results,
-        later,
-        gossipFailures,
-      });
-    } else {
-      const rows = summarize(rounds, "allEqualMs");
-      const { ok, unknown } = evidence.counts;
-      await out.printWrapped(`\n${tableText(rows, out.tty ? out.columns : Infinity)}`);
-      await out.printLine(
-        `${plural(rounds.length, "round")}, ${plural(ok, "write")} acknowledged, ${humanCount(unknown)} unanswered`,
-      );
-      await out.printWrapped(`faults not tried: ${evidence.untried.join(", ")}`);
-      for (const finding of later)
-        await out.printWrapped(`after all rounds: ${findingText(finding)}`);
-      for (const failure of gossipFailures) await out.printWrapped(`after all rounds: ${failure}`);
-    }
-    checkRounds(rounds, later, seed);
-    requireGossip(gossipFailures);
-    const verdict =
-      evidence.inconclusive === null
-        ? passedText(rounds, nodes)
-        : `inconclusive: ${evidence.inconclusive}`;
-    if (evidence.inconclusive !== null && !options.allowInconclusive) {
-      throw new CoterieError("INCONCLUSIVE", verdict, {
-        hint: "raise --writes or --for; to accept such a run, add --allow-inconclusive",
-      });
-    }
-    out.noteUnlessJson(verdict);
+    await Promise.allSettled([running]);
+    if (keep && isRecorded(dir)) await leaveRunning(call, dir, signal);
+    if (signal.aborted) out.noteUnlessJson(`interrupted: ${stoppedText(rounds.length)}`);
+    const tested = await running;
+    signal.throwIfAborted();
+    await printResult(call, tested, rounds, { seed, nodes, ...(keep && { dir }) });
+    await conclude(call, tested, (failure) => ({
+      code: failure.observed?.lost?.length ? "PARTIAL" : (failure.code ?? "SCENARIO_FAILED"),
+      message: `failed: ${stoppedText(rounds.length)}: ${failureText(failure)}`,
+    }));
+    const { inconclusive } = tested.report;
+    out.noteUnlessJson(inconclusive ? `inconclusive: ${inconclusive}` : passedText(rounds, nodes));
     return exitCodes.ok;
   });
 }
 
-async function* runRounds(
-  testnet: TemporaryTestnet,
-  options: PartitionTestOptions & { readonly seed: number },
-): AsyncGenerator<Round> {
-  const { rounds = 20, kinds = partitionKinds, split, plain = false, seed } = options;
-  const { for: forMs = 4_000, writes = 150 } = options;
-  const count = testnet.record().nodes.length;
-  // how many numbers the writes draw depends on timing, so the partitions have their own
-  const [random, writesRandom] = [seededRandom(seed), seededRandom(seed + 1)];
-  const { data = plain ? (["public"] as const) : undefined } = options;
-  const spaces = await openSpaces(testnet, "partition", data);
-  for (let at = 0; at < rounds; at++) {
-    const plan =
-      split === undefined
-        ? randomPartition(kinds[at % kinds.length] ?? "full", count, random)
-        : splitBySizes(split, count);
-    const hasOutage = split === undefined && random() < outageShare;
-    yield await runRound({
-      testnet,
-      spaces,
-      prefix: `r${at}/`,
-      plan: options.silent ? { ...plan, words: [...plan.words, "--silent"] } : plan,
-      outage: hasOutage ? outageKinds[Math.floor(random() * outageKinds.length)] : undefined,
-      forMs,
-      writes,
-      random: writesRandom,
-      plain,
-      // with --split the time of the whole command is measured, as a person would run it
-      heal: () => (split === undefined ? testnet.run("heal") : testnet.runProcess("heal")),
-    });
+/** Only an interruption stops a testnet that is to be kept. */
+async function leaveRunning(call: CommandContext, dir: string, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) await down(silent(call), { dir });
+  // After an error, no JSON result names the directory.
+  else if (call.out.json) call.out.note(`the testnet keeps running in ${dir}`);
+  else noteKept(call, dir);
+}
+
+async function printResult(
+  call: CommandContext,
+  { report, page }: TestedDaemons,
+  rounds: readonly Round[],
+  head: object,
+): Promise<void> {
+  const { out } = call;
+  const { acknowledged, unanswered } = tally(rounds);
+  const untried = untriedIn(report);
+  if (!out.json) {
+    const rows = summarize(rounds, "allEqualMs");
+    await out.printWrapped(`\n${tableText(rows, out.tty ? out.columns : Infinity)}`);
+    await out.printLine(
+      `${plural(rounds.length, "round")}, ${plural(acknowledged, "write")} acknowledged, ${humanCount(unanswered)} unanswered`,
+    );
+    await printUntried(call, untried);
+    return out.printLine(`report: ${page}`);
   }
-}
-
-function splitBySizes(sizes: readonly number[], count: number): PartitionPlan {
-  let first = 0;
-  const words = sizes.map((size) => `${first}-${(first += size) - 1}`);
-  return parsePartitionPlan(words, count);
-}
-
-/** Later rounds must not have changed what was right after each round. */
-async function checkAgain(rounds: readonly Round[]): Promise<Finding[]> {
-  const findings: Finding[] = [];
-  for (const round of rounds) findings.push(...(await round.check()));
-  return findings;
+  const withOldName = ({ kind, ...rest }: { readonly kind: PartitionKind }): object => {
+    return { kind: kind === "one-way" ? oldOneWay : kind, ...rest };
+  };
+  const afterRounds = report.steps.filter(({ observed }) => observed?.healing === undefined);
+  const { lost = [], gossipFailures = [] } = observedIn(afterRounds);
+  await out.printJson({
+    ...head,
+    acknowledged,
+    // No write counts as failed: after any error, the model allows that it took effect.
+    counts: { ok: acknowledged, failed: 0, unknown: unanswered },
+    untried,
+    inconclusive: report.inconclusive ?? null,
+    rows: summarize(rounds, "equalMs").map(withOldName),
+    rounds: rounds.map(withOldName),
+    later: distinctFindings(lost),
+    gossipFailures,
+    page,
+  });
 }
 
 function parseKinds(text: string): PartitionKind[] {
   return text.split(",").map((name) => {
-    const kind = partitionKinds.find((one) => one === name);
+    const kind = partitionKinds.find((one) => one === (name === oldOneWay ? "one-way" : name));
     if (kind !== undefined) return kind;
     throw new InvalidArgumentError(`Kinds are ${partitionKinds.join(", ")}.`);
   });

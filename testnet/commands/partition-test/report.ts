@@ -1,10 +1,56 @@
 /** What the partition test prints: one line for each round, and a table of all kinds at the end. */
+import { plural } from "../../../src/cli/format.ts";
 import { type Column, fitColumns, noPaint, tableLines } from "../../../src/cli/table.ts";
 import { percentile } from "../../../src/core/percentile.ts";
 import { type Finding, findingText } from "../../judge/model/check-history.ts";
 import { countsText } from "../../judge/model/load.ts";
+import { observedIn } from "../../run/scenario/check-result.ts";
+import type { NodeLosses, RoundWrites } from "../../run/scenario/load.ts";
+import type { StepResult } from "../../run/scenario/recorder.ts";
 import type { PartitionKind } from "./partitions.ts";
-import type { Round } from "./rounds.ts";
+import type { RoundPlan } from "./rounds.ts";
+
+export type Round = Omit<RoundPlan, "faults"> &
+  RoundWrites & {
+    /** From the start of `heal` until all nodes were seen to show the same in the first kind of data; null if they never did in one. */
+    readonly equalMs: number | null;
+    /** Of it: the command, and then until digests were equal. */
+    readonly healMs: number;
+    readonly digestsMs: number;
+    /** As `equalMs`, for all kinds. Folders wait for files to rest, and copies of sharded namespaces move back. */
+    readonly allEqualMs: number | null;
+    readonly difference: string | undefined;
+    readonly findings: readonly Finding[];
+  };
+
+/** Reads a round from its steps so far; undefined until they have a verdict. */
+export function roundOf(
+  { kind, words, outage }: RoundPlan,
+  steps: readonly StepResult[],
+): Round | undefined {
+  const last = steps.at(-1)!;
+  const { writes, healing, lost = [] } = observedIn(steps);
+  if (writes === undefined || healing === undefined || last.inconclusive) return undefined;
+  if (last.ok && last.observed?.healing !== undefined) return undefined; // `converged` follows
+  const at = steps.findIndex(({ observed }) => observed?.healing !== undefined);
+  const heal = steps[at - 1]!;
+  const sinceMs = steps[at]!.fromMs - heal.fromMs;
+  const difference = healing.difference ?? (last.ok || last === steps[at] ? undefined : last.seen);
+  const ifEqual = (ms: number): number | null => (difference === undefined ? sinceMs + ms : null);
+  const times = {
+    equalMs: ifEqual(healing.equalMs),
+    allEqualMs: ifEqual(healing.allEqualMs),
+    healMs: heal.toMs - heal.fromMs,
+    digestsMs: sinceMs + healing.digestsMs,
+  };
+  return { kind, words, outage, ...times, difference, ...writes, findings: distinctFindings(lost) };
+}
+
+/** Nodes that agree have the same findings. */
+export function distinctFindings(lost: readonly NodeLosses[]): Finding[] {
+  const all = lost.flatMap(({ losses }) => losses);
+  return [...new Map(all.map((finding) => [findingText(finding), finding])).values()];
+}
 
 export type SummaryRow = {
   readonly kind: PartitionKind;
@@ -26,7 +72,7 @@ function countOf(findings: readonly Finding[], kind: Finding["kind"]): number {
 
 /** The table shows `allEqualMs`, whereas the `rows` of the JSON output have always had `equalMs`. */
 export function summarize(rounds: readonly Round[], time: "equalMs" | "allEqualMs"): SummaryRow[] {
-  return [...Map.groupBy(rounds, ({ plan }) => plan.kind)].map(([kind, some]) => {
+  return [...Map.groupBy(rounds, ({ kind }) => kind)].map(([kind, some]) => {
     const times = some.flatMap((round) => round[time] ?? []);
     const all = times.length === some.length;
     const findings = some.flatMap((round) => round.findings);
@@ -71,16 +117,28 @@ export function tableText(rows: readonly SummaryRow[], columns: number): string 
 }
 
 export function roundText(at: number, round: Round): string {
-  const { plan, outage, allEqualMs, acknowledged, unanswered, subjects } = round;
+  const { kind, words, outage, allEqualMs, acknowledged, unanswered, subjects } = round;
   const inside = outage === undefined ? "" : ` with ${outage}`;
   const took =
     allEqualMs === null
       ? `never equal (${round.difference})`
       : `all data equal after ${Math.round(allEqualMs)} ms`;
-  const sides = plan.words.filter((word) => word !== "--silent").join(" | ");
-  const silent = plan.words.includes("--silent") ? ", silent" : "";
-  const head = `${at}  ${plan.kind} partition (nodes ${sides})${silent}${inside}: ${took}; `;
+  const sides = words.filter((word) => word !== "--silent").join(" | ");
+  const silent = words.includes("--silent") ? ", silent" : "";
+  const head = `${at}  ${kind} partition (nodes ${sides})${silent}${inside}: ${took}; `;
   const counts = `${acknowledged} writes acknowledged (${countsText(round.data)}), ${unanswered} unanswered, ${subjects} items checked`;
   const findings = round.findings.slice(0, 10).map((finding) => `\n   ${findingText(finding)}`);
   return `${head}${counts}${findings.join("")}`;
+}
+
+export function passedText(rounds: readonly Pick<Round, "allEqualMs">[], nodes: number): string {
+  const worstMs = rounds.reduce((worst, { allEqualMs }) => Math.max(worst, allEqualMs!), 0);
+  const seconds = (Math.ceil(worstMs / 100) / 10).toFixed(1);
+  const healed = rounds.length === 1 ? "the partition" : "each partition";
+  return `passed: no acknowledged write was lost, and the ${nodes} nodes agreed on all data within ${seconds} s after ${healed} healed`;
+}
+
+export function stoppedText(rounds: number): string {
+  const when = rounds === 0 ? "before any round had finished" : `after ${plural(rounds, "round")}`;
+  return `the test stopped ${when}`;
 }

@@ -7,26 +7,11 @@ import { resolve } from "node:path";
 import type { Command } from "../../../src/cli/command.ts";
 import type { CommandContext } from "../../../src/cli/context.ts";
 import { countTo, parseDurationOption } from "../../../src/cli/options.ts";
-import { CoterieError, exitCodes, toCoterieError } from "../../../src/core/errors.ts";
-import { refuseDataDir } from "../../../src/host/data-dir/guard.ts";
+import { CoterieError, exitCodes } from "../../../src/core/errors.ts";
 import { soakRefusal, usageRefusal } from "../../../src/host/platform/refusals.ts";
 import { isRunning } from "../../../src/host/process/process-tree.ts";
-import type { ProcessIdentity } from "../../lab/record/schema.ts";
-import { runInterruptibly } from "../../lab/processes/interruptible.ts";
-import { logEnd } from "../../lab/processes/log-end.ts";
-import { nodesMax } from "../../lab/processes/launch.ts";
-import type { Finding } from "../../judge/model/check-history.ts";
-import { withFixedData } from "../../judge/model/fixed-load.ts";
-import { countByKind, type DataKind, tally } from "../../judge/model/load.ts";
-import { dataOption, openSpaces, waitForAgreement } from "../../judge/model/spaces.ts";
-import { checkAll, underLoad, Workload } from "../../judge/model/workload.ts";
-import {
-  allowInconclusiveOption,
-  countWrites,
-  crashesOf,
-  inconclusiveError,
-  whyNoProgress,
-} from "../../judge/model/evidence.ts";
+import type { DataKind } from "../../judge/model/load.ts";
+import { dataOption } from "../../judge/model/spaces.ts";
 import {
   daemonFaultsOption,
   isOutage,
@@ -35,18 +20,30 @@ import {
   type RandomFaultKind,
   refuseClock,
   resolveFaultKinds,
-  type SingleFaultKind,
 } from "../../lab/faults/fault-kinds.ts";
-import { randomSeed, seededRandom, seedMax } from "../../lab/faults/random-faults.ts";
-import { type TemporaryTestnet, withTemporaryTestnet } from "../../run/steps/temporary-testnet.ts";
-import { failures, reportText, type SoakResult, writeReport } from "./report.ts";
-import { injectFaults } from "./inject.ts";
-import { growthOf, Sampler } from "../../judge/usage/samples.ts";
+import { randomSeed, seedMax } from "../../lab/faults/random-faults.ts";
+import type { Schedule } from "../../lab/faults/reduce-faults.ts";
+import { runInterruptibly } from "../../lab/processes/interruptible.ts";
+import { nodesMax } from "../../lab/processes/launch.ts";
+import type { ProcessIdentity } from "../../lab/record/schema.ts";
+import { readRecord } from "../../lab/record/testnet.ts";
+import {
+  allowInconclusiveOption,
+  conclude,
+  daemonScenario,
+  reportDir,
+  type ReportFlags,
+  reportOption,
+  shrinkOption,
+  stepsUnderLoad,
+  testDaemons,
+} from "../../run/scenario/daemon-test.ts";
+import { temporaryTestnetDir } from "../../run/steps/temporary-testnet.ts";
+import { soakFaults } from "./faults.ts";
+import { failures, reportText, resultOf, writeReport } from "./report.ts";
 
-const sampleMs = 5_000;
 const convergeTimeoutMs = 120_000;
-/** They fill within minutes. */
-const smallHistories = '[state]\nhistorySize = "256KiB"\n[folders]\nhistory = "16KiB"\n';
+const usualReportDir = "./soak-report";
 
 export function soakCommand(testnet: Command): void {
   testnet
@@ -68,12 +65,13 @@ export function soakCommand(testnet: Command): void {
     .addOption(allowInconclusiveOption())
     .option("--fixed-data", "overwrite the same keys and files, so that any growth is a leak")
     .option("--seed <n>", "the same seed gives the same faults (random)", countTo(seedMax))
-    .option("--report <dir>", "directory of the report, JSON, text and SVG", "./soak-report")
+    .addOption(reportOption(usualReportDir))
+    .addOption(shrinkOption())
     .examples("coterie testnet soak --for 10m --nodes 5", "coterie testnet soak --seed 4")
     .run(soak);
 }
 
-type SoakOptions = {
+type SoakOptions = ReportFlags & {
   readonly for?: number;
   readonly nodes?: number;
   readonly faultsPerHour?: number;
@@ -83,112 +81,73 @@ type SoakOptions = {
   readonly allowInconclusive?: boolean;
   readonly fixedData?: boolean;
   readonly seed?: number;
-  readonly report: string;
 };
 
 async function soak(call: CommandContext, options: SoakOptions): Promise<number> {
   const { out } = call;
-  const { nodes = 8, seed = randomSeed() } = options;
+  const { nodes = 8, seed = randomSeed(), for: forMs = 3_600_000 } = options;
+  const { faultsPerHour: perHourWanted = 1_000, writesPerSecond = 2 } = options;
   if (nodes < 2) throw new CoterieError("USAGE", "--nodes must be at least 2");
-  refuseDataDir("write", options.report);
   if (soakRefusal !== undefined) throw new CoterieError("REFUSED", soakRefusal);
   if (usageRefusal !== undefined) out.noteUnlessJson(usageRefusal);
   refuseClock(options.faults);
   const kinds = resolveFaultKinds(options.faults ?? possibleFaultKinds, { nodes });
   const leftOut = leftOutText(options.faults, { nodes });
   if (leftOut !== undefined) out.noteUnlessJson(leftOut);
+  const folder = reportDir(options.report, usualReportDir);
+  const faults = soakFaults({ seed, nodes, forMs, perHour: perHourWanted, kinds });
+  const scenarioOf = (schedule: Schedule): string => {
+    const steps = stepsUnderLoad(schedule, convergeTimeoutMs);
+    // A run that was shrunk is too short to show growth.
+    const isWhole = schedule.forMs === forMs && schedule.faults.length === faults.length;
+    if (isWhole) steps.push({ expect: "no growth" });
+    return daemonScenario("Soak", { ...options, nodes, seed }, steps, {
+      ...(options.fixedData && { workload: "fixed" }),
+      "writes-per-second": writesPerSecond,
+      "time-limit": `${schedule.forMs / 1_000}s`,
+    });
+  };
   return runInterruptibly(async (signal) => {
     out.noteUnlessJson(`seed ${seed}, ${nodes} nodes`);
-    const { dir, daemons, logs, ...measured } = await withTemporaryTestnet(
-      call,
-      nodes,
+    const dir = temporaryTestnetDir({ power: kinds.includes("power") });
+    let daemons: ProcessIdentity[] = [];
+    const onStep = async (): Promise<void> => {
+      daemons = readRecord(dir).record.nodes.flatMap(({ process }) => process ?? []);
+    };
+    const test = {
+      faults,
+      forMs,
+      scenarioOf,
+      first: { dir },
       signal,
-      (testnet) => measure(testnet, { ...options, nodes, seed, kinds, signal }),
-      { config: options.fixedData ? smallHistories : "", power: kinds.includes("power") },
-    );
-    const result: SoakResult = { ...measured, leftProcesses: leftProcesses(dir, daemons) };
-    writeReport(options.report, result, logs);
-    const failed = failures(result);
+      onStep,
+      shrink: options.shrink,
+    };
+    const tested = await testDaemons(call, { ...test, dir: folder, name: `soak-${seed}` });
+    signal.throwIfAborted();
+    const { report, page } = tested;
+    const plan = { seed, forMs, perHourWanted, hasOutages: kinds.some(isOutage) };
+    const result = {
+      ...plan,
+      ...resultOf(report, forMs),
+      leftProcesses: leftProcesses(dir, daemons),
+    };
+    const failed = failures(result, report.steps);
+    const text = reportText(result, failed);
+    writeReport(folder, result, text, report.logs);
     if (out.json) {
       const { samples: _samples, ...summary } = result;
-      await out.printJson({ ...summary, failures: failed, report: resolve(options.report) });
+      await out.printJson({ ...summary, failures: failed, report: resolve(folder), page });
     } else {
-      await out.printWrapped(reportText(result));
-      await out.printLine(`plots: ${resolve(options.report, "soak.svg")}`);
+      await out.printWrapped(text);
+      await out.printLine(`plots: ${resolve(folder, "soak.svg")}\nreport: ${page}`);
     }
-    if (failed.length > 0) throw new CoterieError("PARTIAL", failed.join("; "));
-    if (result.inconclusive !== null && !options.allowInconclusive)
-      throw inconclusiveError(result.inconclusive);
+    const message = failed.join("; ");
+    if (failed.length > 0 && tested.failed === undefined)
+      throw new CoterieError("PARTIAL", message);
+    await conclude(call, tested, () => ({ code: "PARTIAL", message }));
     return exitCodes.ok;
   });
-}
-
-async function measure(
-  testnet: TemporaryTestnet,
-  options: SoakOptions & {
-    readonly nodes: number;
-    readonly seed: number;
-    readonly kinds: readonly SingleFaultKind[];
-    readonly signal: AbortSignal;
-  },
-): Promise<
-  Omit<SoakResult, "leftProcesses"> & {
-    readonly dir: string;
-    readonly daemons: ProcessIdentity[];
-    readonly logs: string[];
-  }
-> {
-  const { nodes, seed, kinds, signal, for: forMs = 3_600_000 } = options;
-  const { faultsPerHour: perHourWanted = 1_000, writesPerSecond = 2 } = options;
-  const spaces = await openSpaces(testnet, "workload", options.data);
-  const loads = (options.fixedData ? spaces.map(withFixedData) : spaces).map(
-    (space) => new Workload(testnet, space, { random: seededRandom(seed), writesPerSecond }),
-  );
-  const wait = { timeoutMs: convergeTimeoutMs, signal };
-  const unready = await whyNoProgress(testnet, loads, "before", wait);
-  if (unready !== null && !options.allowInconclusive) throw inconclusiveError(unready);
-  const sampler = new Sampler(testnet, sampleMs);
-  const over = new AbortController();
-  const sampling = sampler.run(over.signal);
-  const { faults, untried, crashes } = await underLoad(loads, () =>
-    injectFaults(testnet, sampler, { seed, forMs, perHour: perHourWanted, kinds }),
-  ).finally(() => over.abort());
-  await sampling;
-  const errors = [...new Set([...crashes, ...crashesOf(testnet)])];
-  // an error at the end must not cost the report of hours
-  const noted = (step: string) => (error: unknown) => {
-    errors.push(`${step}: ${toCoterieError(error).message}`);
-    return [];
-  };
-  await testnet.run("heal", "--all").catch(noted("could not heal"));
-  const unrecovered = await whyNoProgress(testnet, loads, "after", wait);
-  const agreement = await waitForAgreement(spaces, testnet.live(), wait);
-  const findings: Finding[] = [];
-  for (const live of testnet.live()) {
-    const unread = noted(`could not read node ${live.node.index}`);
-    findings.push(...(await checkAll(loads, live).catch(unread)));
-  }
-  return {
-    dir: testnet.dir,
-    logs: testnet.record().nodes.map(logEnd),
-    daemons: testnet.record().nodes.flatMap(({ process }) => process ?? []),
-    seed,
-    nodes,
-    forMs,
-    perHourWanted,
-    faults,
-    untried,
-    hasOutages: kinds.some(isOutage),
-    inconclusive: unready ?? unrecovered,
-    counts: countWrites(loads),
-    ...tally(loads),
-    data: countByKind(loads),
-    ...agreement,
-    findings,
-    errors,
-    growth: growthOf(sampler.samples, forMs, spaces.length, options.fixedData),
-    samples: sampler.samples,
-  };
 }
 
 /** Command lines of daemons that still run. Each names its data directory, unless it hides a ticket. */

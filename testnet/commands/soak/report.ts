@@ -1,5 +1,5 @@
 /** The report of a soak test: text, JSON, and plots of what the nodes used over time. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { plural } from "../../../src/cli/format.ts";
 import {
@@ -9,17 +9,17 @@ import {
 import type { Finding } from "../../judge/model/check-history.ts";
 import { findingText } from "../../judge/model/check-history.ts";
 import { type CountsByKind, countsText } from "../../judge/model/load.ts";
-import { type Growth, hasGrown } from "../../judge/usage/samples.ts";
+import type { Growth, Sample } from "../../judge/usage/samples.ts";
+import { observedIn } from "../../run/scenario/check-result.ts";
+import {
+  failureText,
+  type InjectedFault,
+  injectedIn,
+  writesOf,
+} from "../../run/scenario/daemon-test.ts";
+import type { ScenarioReport, StepResult } from "../../run/scenario/recorder.ts";
+import { untriedIn } from "../../run/scenario/summary.ts";
 import { plotPage, type PlotPanel, type PlotPoint } from "./plot.ts";
-import type { Sample } from "../../judge/usage/samples.ts";
-
-export type InjectedFault = {
-  readonly atMs: number;
-  /** The command, without `coterie testnet`. */
-  readonly line: string;
-  /** Null unless the command failed. */
-  readonly error: string | null;
-};
 
 export type SoakResult = {
   readonly seed: number;
@@ -37,7 +37,7 @@ export type SoakResult = {
   readonly acknowledged: number;
   readonly unanswered: number;
   readonly data: CountsByKind;
-  /** From the mending of the last fault until digests were equal; null if they never were. */
+  /** From the mending of the last fault until the nodes showed the same; null if they never were. */
   readonly agreedMs: number | null;
   readonly difference: string | undefined;
   readonly findings: readonly Finding[];
@@ -54,27 +54,42 @@ export function perHour({ faults, forMs }: SoakResult): number {
   return Math.round((made * 3_600_000) / forMs);
 }
 
-/** Why the soak failed; empty when it did not. */
-export function failures(result: SoakResult): string[] {
-  const { agreedMs, findings, growth, leftProcesses, perHourWanted } = result;
+type Measured = Omit<
+  SoakResult,
+  "seed" | "forMs" | "perHourWanted" | "hasOutages" | "leftProcesses"
+>;
+
+const isWrong = ({ ok, inconclusive }: StepResult): boolean => !ok && !inconclusive;
+
+export function resultOf(report: ScenarioReport, forMs: number): Measured {
+  const { healing, lost = [], growth = [] } = observedIn(report.steps);
+  return {
+    nodes: report.nodes,
+    faults: injectedIn(report).filter(({ atMs }) => atMs <= forMs),
+    untried: untriedIn(report),
+    inconclusive: report.inconclusive ?? null,
+    ...writesOf(report),
+    agreedMs: healing && !healing.difference ? healing.allEqualMs : null,
+    difference: healing?.difference,
+    findings: lost.flatMap(({ losses }) => losses),
+    errors: report.steps.filter((step) => isWrong(step) && !step.observed).map(failureText),
+    growth,
+    samples: report.samples ?? [],
+  };
+}
+
+/** Why the soak failed; empty when it did not. A run that ended early is not blamed for its few faults. */
+export function failures(result: SoakResult, steps: readonly StepResult[]): string[] {
+  const hasEnded = steps.some(({ text }) => text === "load stop");
+  const hasTooFew = hasEnded && perHour(result) < result.perHourWanted;
   return [
-    ...result.errors,
-    ...(agreedMs === null ? [`the nodes did not agree at the end (${result.difference})`] : []),
-    ...(findings.length > 0
-      ? [`${plural(findings.length, "finding")} about acknowledged writes`]
-      : []),
-    ...(growth.length === 0 && !result.hasOutages
-      ? ["too short to tell whether anything grew"]
-      : []),
-    ...growth
-      .filter(hasGrown)
-      .map(({ node, what, after, most }) => `node ${node}: ${what} ${after}, over ${most}`),
-    ...leftProcesses.map((line) => `left running: ${line}`),
-    ...(perHour(result) < perHourWanted ? [`only ${perHour(result)} faults an hour`] : []),
+    ...steps.filter(isWrong).map(failureText),
+    ...result.leftProcesses.map((line) => `left running: ${line}`),
+    ...(hasTooFew ? [`only ${perHour(result)} faults an hour`] : []),
   ];
 }
 
-export function reportText(result: SoakResult): string {
+export function reportText(result: SoakResult, wrong: readonly string[]): string {
   const { seed, nodes, forMs, faults, acknowledged, unanswered, agreedMs, growth } = result;
   const failed = faults.filter(({ error }) => error !== null).length;
   const byVerb = Object.entries(Object.groupBy(faults, ({ line }) => line.split(" ", 1)[0] ?? ""));
@@ -85,7 +100,6 @@ export function reportText(result: SoakResult): string {
   });
   const otherwise =
     result.inconclusive === null ? "passed" : `inconclusive: ${result.inconclusive}`;
-  const wrong = failures(result);
   return [
     `soak of ${nodes} nodes for ${Math.round(forMs / 1_000)} s, seed ${seed}`,
     `${faults.length} faults (${verbs}), ${failed} of them failed: ${perHour(result)} an hour`,
@@ -102,11 +116,15 @@ export function reportText(result: SoakResult): string {
   ].join("\n");
 }
 
-export function writeReport(dir: string, result: SoakResult, logs: readonly string[]): void {
-  mkdirSync(dir, { recursive: true });
+export function writeReport(
+  dir: string,
+  result: SoakResult,
+  text: string,
+  logs: readonly string[],
+): void {
   for (const [node, log] of logs.entries()) writeFileSync(join(dir, `node-${node}.log`), log);
   writeFileSync(join(dir, "soak.json"), `${JSON.stringify(result)}\n`);
-  writeFileSync(join(dir, "soak.txt"), `${reportText(result)}\n`);
+  writeFileSync(join(dir, "soak.txt"), `${text}\n`);
   writeFileSync(join(dir, "soak.svg"), soakPlots(result));
 }
 

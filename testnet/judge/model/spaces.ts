@@ -43,6 +43,7 @@ export async function openSpaces(
   testnet: LiveTestnet,
   name: string,
   kinds: readonly DataKind[] = dataKinds,
+  signal?: AbortSignal,
 ): Promise<Space[]> {
   const open: Record<DataKind, () => Promise<Space>> = {
     public: () => Promise.resolve(publicSpace(name)),
@@ -55,6 +56,7 @@ export async function openSpaces(
   await requireAgreement(
     spaces.filter(({ kind }) => kind !== "public"),
     testnet.live(),
+    signal,
   );
   return spaces;
 }
@@ -90,10 +92,12 @@ export async function waitForAgreement(
 export async function requireAgreement(
   spaces: readonly Space[],
   nodes: readonly LiveNode[],
+  signal?: AbortSignal,
 ): Promise<void> {
   const { difference } = await waitForAgreement(spaces, nodes, {
     timeoutMs: settleTimeoutMs,
     everyMs: 100,
+    signal,
   });
   if (difference === undefined) return;
   throw new CoterieError(

@@ -2,36 +2,55 @@
  * Writes to one space on all nodes while faults happen, and checks that no acknowledged write was lost. Every 30 s it
  * begins a segment with new keys and a new history, so that histories stay small however long it runs.
  */
+import { createHash } from "node:crypto";
 import { waitUntil } from "../../../src/host/wait.ts";
 import type { LiveNode, LiveTestnet } from "../../lab/processes/nodes.ts";
+import type { OperationCounts } from "../checkers/inconclusive.ts";
 import type { Finding } from "./check-history.ts";
-import { type DataKind, type Load, type Space, tally } from "./load.ts";
+import { type DataKind, type Load, type Space, tally, type View } from "./load.ts";
+import type { Sides } from "./sides.ts";
+import { waitForAgreement } from "./spaces.ts";
 
 const segmentMs = 30_000;
+/** The writes of a burst wait this long for a node that is down, beyond four times their planned time. */
+const burstMarginMs = 60_000;
+const sideAgreementMs = 5_000;
+
+/** `count` writes on each side of a partition, evenly over `forMs`. */
+export type Burst = Sides & {
+  readonly count: number;
+  readonly forMs: number;
+  /** True once the partition has changed during the burst. Any write may then have seen any other. */
+  readonly hasChanged: () => boolean;
+};
 
 export type WorkloadOptions = {
   readonly random: () => number;
   /** On each node. */
   readonly writesPerSecond: number;
+  /** See Writers. */
+  readonly plain?: boolean;
 };
 
 export class Workload<Segment extends Load = Load> {
   readonly segments: Segment[] = [];
+  readonly space: Space<Segment>;
   readonly #testnet: LiveTestnet;
-  readonly #space: Space<Segment>;
   readonly #options: WorkloadOptions;
   /** No other workload in the same testnet has it. */
   readonly #prefix = `${Date.now()}/`;
+  /** The index of the segment with which the latest round began. */
+  #roundAt = 0;
   #running: { readonly stop: AbortController; readonly done: Promise<void> } | undefined;
 
   constructor(testnet: LiveTestnet, space: Space<Segment>, options: WorkloadOptions) {
     this.#testnet = testnet;
-    this.#space = space;
+    this.space = space;
     this.#options = options;
   }
 
   get kind(): DataKind {
-    return this.#space.kind;
+    return this.space.kind;
   }
 
   get isRunning(): boolean {
@@ -51,11 +70,31 @@ export class Workload<Segment extends Load = Load> {
     return this.segments.at(-1) ?? this.#beginSegment();
   }
 
+  /** Begins a segment, and makes `viewRound` ignore the earlier ones. */
+  beginRound(): Segment {
+    const segment = this.#beginSegment();
+    this.#roundAt = this.segments.length - 1;
+    return segment;
+  }
+
   /** Writes on all nodes until `stop`. */
   start(): void {
+    this.#start((stopped) => this.#run(stopped));
+  }
+
+  /** Writes to the current segment until it is `done`, or until `stop`. */
+  startBurst(burst: Burst): void {
+    this.#start((stopped) => this.#burst(burst, stopped));
+  }
+
+  get done(): Promise<void> {
+    return this.#running?.done ?? Promise.resolve();
+  }
+
+  #start(write: (stopped: AbortSignal) => Promise<void>): void {
     if (this.#running !== undefined) return;
     const stop = new AbortController();
-    const done = this.#run(stop.signal);
+    const done = write(stop.signal);
     done.catch(() => undefined); // `stop` rejects with it
     this.#running = { stop, done };
   }
@@ -87,6 +126,42 @@ export class Workload<Segment extends Load = Load> {
     return findings;
   }
 
+  /** The text is a digest, since all nodes' texts of a long run would not fit in memory. */
+  async viewRound(live: LiveNode): Promise<View> {
+    const digest = createHash("sha256");
+    const findings: Finding[] = [];
+    for (const segment of this.segments.slice(this.#roundAt)) {
+      const view = await segment.view(live);
+      digest.update(view.text);
+      findings.push(...view.findings);
+    }
+    return { text: digest.digest("hex"), findings };
+  }
+
+  /** Writes in two halves. Between them each side agrees, if it can, so that what it had seen by then is certain. */
+  async #burst(burst: Burst, stopped: AbortSignal): Promise<void> {
+    const { sides, hears, hasChanged, count, forMs } = burst;
+    const segment = this.current;
+    const signal = AbortSignal.any([stopped, AbortSignal.timeout(4 * forMs + burstMarginMs)]);
+    const writeHalf = (side: readonly number[]): Promise<void>[] => {
+      const pace = { count: count / side.length / 2, forMs: forMs / 2, signal };
+      return side.map((node) => segment.writeMany(this.#testnet, node, pace));
+    };
+    const agree = async (side: readonly number[]): Promise<void> => {
+      const nodes = this.#testnet.live().filter(({ node }) => side.includes(node.index));
+      if (nodes.length === 0) return;
+      const wait = { timeoutMs: sideAgreementMs, everyMs: 100 };
+      const { agreedMs } = await waitForAgreement([this.space], nodes, wait);
+      if (agreedMs !== null) segment.agreed(nodes.map(({ node }) => node.index));
+    };
+    segment.cut((to, from) => hasChanged() || hears(to, from));
+    await Promise.all(sides.flatMap(writeHalf));
+    const hasCopyOnEachNode = this.kind === "public" || this.kind === "private";
+    if (hasCopyOnEachNode && !hasChanged() && !signal.aborted) await Promise.all(sides.map(agree));
+    await Promise.all(sides.flatMap(writeHalf));
+    segment.cut(() => true);
+  }
+
   async #run(stopped: AbortSignal): Promise<void> {
     const count = Math.ceil((segmentMs / 1_000) * this.#options.writesPerSecond);
     while (!stopped.aborted) {
@@ -103,7 +178,8 @@ export class Workload<Segment extends Load = Load> {
 
   #beginSegment(): Segment {
     const prefix = `${this.#prefix}${this.segments.length}/`;
-    const segment = this.#space.begin({ prefix, random: this.#options.random });
+    const { random, plain = false } = this.#options;
+    const segment = this.space.begin({ prefix, random, plain });
     if (segment !== this.segments.at(-1)) this.segments.push(segment);
     return segment;
   }
@@ -124,4 +200,11 @@ export async function underLoad<T>(
 
 export async function checkAll(workloads: readonly Workload[], live: LiveNode): Promise<Finding[]> {
   return (await Promise.all(workloads.map((workload) => workload.check(live)))).flat();
+}
+
+/** Only a refused change of a file has surely failed. A daemon may apply what it did not acknowledge. */
+export function countWrites(loads: readonly Workload[]): OperationCounts {
+  const { acknowledged, unanswered } = tally(loads);
+  const failed = tally(loads.filter(({ kind }) => kind === "folder")).unanswered;
+  return { ok: acknowledged, failed, unknown: unanswered - failed };
 }

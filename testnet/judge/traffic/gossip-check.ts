@@ -1,5 +1,4 @@
 /** Checks that gossip works after the last heal. Nodes converge without it, by reconciliation. */
-import { CoterieError } from "../../../src/core/errors.ts";
 import type { LiveNode } from "../../lab/processes/nodes.ts";
 import { checkTraffic, gossipProbes, trafficFailures } from "./traffic-check.ts";
 
@@ -19,13 +18,4 @@ export async function checkGossip(
     if (failures.length > 0) return failures;
   }
   return [];
-}
-
-/** Throws `TIMEOUT` (exit code 4) if there is a failure. */
-export function requireGossip([failure]: readonly string[]): void {
-  if (failure === undefined) return;
-  throw new CoterieError(
-    "TIMEOUT",
-    `failed: gossip does not work after the last heal (${failure})`,
-  );
 }

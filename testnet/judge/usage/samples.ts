@@ -46,10 +46,17 @@ export type Sample = {
 export class Sampler {
   readonly samples: Sample[] = [];
   readonly #testnet: LiveTestnet;
-  readonly #startedAt = performance.now();
   readonly #everyMs: number;
   /** Nodes that were paused since they were last looked at. */
   readonly #paused = new Set<number>();
+  /** By node, the longest delay that it has reported to others since its last sample. */
+  readonly #delaysMs = new Map<number, number>();
+  #startedAt = 0;
+  #running: { readonly stop: AbortController; readonly done: Promise<void> } | undefined;
+  /** From `start` to `stop`. */
+  lastedMs = 0;
+  /** Whether a node had the same process from `start` to `stop`. */
+  hasSteadyNode = true;
 
   constructor(testnet: LiveTestnet, everyMs: number) {
     this.#testnet = testnet;
@@ -64,13 +71,36 @@ export class Sampler {
     this.#paused.add(node);
   }
 
-  async run(signal: AbortSignal): Promise<void> {
+  /** A daemon reports each delay of its event loop only once, so whoever else asks for its status must pass it on. */
+  noteDelay(node: number, ms: number): void {
+    this.#delaysMs.set(node, Math.max(ms, this.#delaysMs.get(node) ?? 0));
+  }
+
+  /** Discards the samples of an earlier run. */
+  start(): void {
+    this.samples.length = 0;
+    this.#startedAt = performance.now();
+    const stop = new AbortController();
+    this.#running = { stop, done: this.#run(stop.signal) };
+  }
+
+  async stop(): Promise<void> {
+    this.#running?.stop.abort();
+    await this.#running?.done;
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const pids = (): number[] =>
+      this.#testnet.record().nodes.flatMap(({ process }) => process?.pid ?? []);
+    const first = pids();
     for (let times = 1; !signal.aborted; times++) {
       await Promise.all(this.#testnet.live().map((live) => this.#look(live)));
       await sleep(Math.max(0, times * this.#everyMs - this.atMs), undefined, { signal }).catch(
         () => undefined, // aborted: this was the last
       );
     }
+    this.lastedMs = this.atMs;
+    this.hasSteadyNode = pids().some((pid) => first.includes(pid));
   }
 
   async #look(live: LiveNode): Promise<void> {
@@ -89,6 +119,8 @@ export class Sampler {
       connections,
       state,
     } = await client.request("GET /v1/status", { timeoutMs: sampleTimeoutMs });
+    const delayMs = Math.max(used.loopDelayMaxMs, this.#delaysMs.get(node.index) ?? 0);
+    this.#delaysMs.delete(node.index);
     return {
       node: node.index,
       atMs: this.atMs,
@@ -100,7 +132,7 @@ export class Sampler {
       cpuMs: used.cpuMs,
       descriptors: descriptorsOf(used.pid),
       connections,
-      loopDelayMs: wasPaused ? null : used.loopDelayMaxMs,
+      loopDelayMs: wasPaused ? null : delayMs,
       storeBytes: sizeOf(join(node.dataDir, "store")) + sizeOf(join(node.dataDir, "scopes")),
       entries: state.entries,
     };

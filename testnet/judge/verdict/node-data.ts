@@ -42,8 +42,10 @@ export type NodeData = {
 export async function readNodeData(
   { node, client }: LiveNode,
   options: AskOptions,
+  onStatus?: (status: Status) => void,
 ): Promise<NodeData> {
   const status = await client.request("GET /v1/status", options);
+  onStatus?.(status);
   const folders = status.folders?.list ?? [];
   const hasContents = folders.length > 0 || (status.files?.liveBytes ?? 0) > 0;
   return {

@@ -14,9 +14,9 @@ export function findCrashes(nodes: readonly NodeRecord[]): Crash[] {
   return nodes.flatMap((node) => [...daemonCrash(node), ...programCrash(node)]);
 }
 
-/** Describes the daemons of these nodes that have crashed, or returns undefined. */
-export function daemonCrashText(nodes: readonly NodeRecord[]): string | undefined {
-  const texts = nodes.flatMap(daemonCrash).map(({ text }) => text);
+/** Describes the daemons of these nodes that have crashed, or returns undefined. Unless they `mayStop`, any exit counts. */
+export function daemonCrashText(nodes: readonly NodeRecord[], mayStop = true): string | undefined {
+  const texts = nodes.flatMap((node) => daemonCrash(node, mayStop)).map(({ text }) => text);
   return texts.length === 0 ? undefined : texts.join("; ");
 }
 
@@ -27,14 +27,16 @@ export function checkDaemons(nodes: readonly NodeRecord[], options?: { hint: str
 }
 
 /** A daemon that stops in an orderly way, as on `coterie down`, removes its `lock.pid`. */
-function daemonCrash(node: NodeRecord): Crash[] {
+function daemonCrash(node: NodeRecord, mayStop = true): Crash[] {
   if (node.process === null || isBeingKilled(node) || processState(node.process) !== "ended")
     return [];
   const { pid } = node.process;
   const lock = join(node.dataDir, "lock.pid");
   const wasAbrupt = existsSync(lock) && Number(readFileSync(lock, "utf8")) === pid;
-  if (!wasAbrupt && !logEnd(node).includes("the store has failed")) return [];
-  return [{ pid, text: withLog(`the daemon on node ${node.index} crashed`, node) }];
+  const hasCrashed = wasAbrupt || logEnd(node).includes("the store has failed");
+  if (!hasCrashed && mayStop) return [];
+  const what = hasCrashed ? "crashed" : "exited by itself";
+  return [{ pid, text: withLog(`the daemon on node ${node.index} ${what}`, node) }];
 }
 
 /** A program that exits with 0 may have done its work. */

@@ -45,6 +45,18 @@ export function groupByDigest(lanes: readonly Lane[]): Lane[] {
   }));
 }
 
+/** Divides the time into `count` parts, and keeps the longest of the stretches that begin in each. */
+export function coarsen({ node, stretches }: Lane, count: number): Lane {
+  const partMs = (stretches.at(-1)?.toMs ?? 0) / count;
+  const lengthOf = ({ fromMs, toMs }: StateSpan): number => toMs - fromMs;
+  const parts = Map.groupBy(stretches, ({ fromMs }) => Math.floor(fromMs / partMs));
+  const kept = Array.from(parts.values(), (part) => {
+    const longest = part.reduce((a, b) => (lengthOf(b) > lengthOf(a) ? b : a));
+    return { ...longest, fromMs: part[0]!.fromMs, toMs: part.at(-1)!.toMs };
+  });
+  return { node, stretches: kept };
+}
+
 function groupText(nodes: Iterable<number>): string {
   return formatNodeSet([...new Set(nodes)].toSorted((a, b) => a - b));
 }

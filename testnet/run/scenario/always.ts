@@ -7,7 +7,7 @@ import { lastLogLine } from "../../lab/processes/log-end.ts";
 import { programExit } from "../../lab/processes/program.ts";
 import { readRecord } from "../../lab/record/testnet.ts";
 import { nodeState } from "../../lab/processes/nodes.ts";
-import type { CheckResult } from "./expect.ts";
+import type { CheckResult } from "./check-result.ts";
 import type { Evidence } from "./evidence.ts";
 import type { ModelAction } from "./parse.ts";
 

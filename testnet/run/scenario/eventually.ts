@@ -1,7 +1,7 @@
 /** Repeats a check until it holds: programs need a moment until they are ready, and until they have recovered. */
 import { toCoterieError } from "../../../src/core/errors.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
-import type { CheckResult } from "./expect.ts";
+import type { CheckResult } from "./check-result.ts";
 
 /** Between two runs. */
 const pauseMs = 100;

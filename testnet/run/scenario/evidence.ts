@@ -17,7 +17,7 @@ import {
 } from "../../lab/record/history-file.ts";
 import { CheckThread } from "./check-thread.ts";
 import type { EventualOptions } from "./eventually.ts";
-import { type CheckResult, inconclusive } from "./expect.ts";
+import { type CheckResult, inconclusive } from "./check-result.ts";
 import { type Stage, untilSettled } from "./judge.ts";
 import { LastReads } from "./last-reads.ts";
 import type { ModelAction, Scenario } from "./parse.ts";

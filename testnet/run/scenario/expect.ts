@@ -1,62 +1,59 @@
 /** Waits until an expectation holds, or its time is up. */
-import { plural } from "../../../src/cli/format.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import { disagreementsText, waitForMemberStatus } from "../../judge/checkers/convergence.ts";
 import { type WaitOptions, waitUntil } from "../../../src/host/wait.ts";
 import { formatNodeSet } from "../../lab/record/node-set.ts";
-import { findingText } from "../../judge/model/check-history.ts";
-import type { Workload } from "../../judge/model/workload.ts";
-import type { LiveNode } from "../../lab/processes/nodes.ts";
-import type { NodeRecord } from "../../lab/record/schema.ts";
+import { checkGossip } from "../../judge/traffic/gossip-check.ts";
 import { verdictLines, waitForVerdict } from "../../judge/verdict/verdict.ts";
-import type { Expectation, ValueType } from "./parse.ts";
+import type { CheckResult } from "./check-result.ts";
+import {
+  checkHealed,
+  checkNoGrowth,
+  checkNoLeaks,
+  checkNoLosses,
+  type CheckTarget,
+  checkWritable,
+  type Wait,
+} from "./load-checks.ts";
+import type { Expectation, PlainExpectation, ValueType } from "./parse.ts";
 
 const namespace = "default";
 const options = { timeoutMs: 5_000 };
 const valuePollMs = 200;
-/** Looking for losses reads everything. */
-const lossesPollMs = 500;
-const examplesMax = 3;
 
-export type CheckResult = {
-  readonly ok: boolean;
-  readonly seen: string;
-  /** The check found nothing wrong, but saw too little to hold. */
-  readonly inconclusive?: true;
-  /** What is permitted, but hardly intended: each is a headline, then one operation per line. */
-  readonly warnings?: readonly string[] | undefined;
-  /** The command of the check does not exist, so waiting will hardly help. */
-  readonly cannotRun?: true;
-};
-
-export function inconclusive(seen: string): CheckResult {
-  return { ok: false, seen, inconclusive: true };
-}
-
-export type CheckTarget = {
-  /** Nodes that are looked at. */
-  readonly on: readonly LiveNode[];
-  /** Of the whole testnet. */
-  readonly nodes: readonly NodeRecord[];
-  readonly workload: Workload;
-};
-
-export function checkExpectation(
+export async function checkExpectation(
   expectation: Expectation,
   target: CheckTarget,
-  wait: WaitOptions,
+  wait: Wait,
 ): Promise<CheckResult> {
-  if (expectation.that === "converged") return checkConvergence(target, wait);
   if (expectation.that === "value") return checkValue(expectation, target, wait);
   if (expectation.that === "members") return checkMembers(expectation, target, wait);
-  return checkNoLosses(target, wait);
+  return plainChecks[expectation.that](target, wait);
 }
+
+const plainChecks: Readonly<
+  Record<PlainExpectation, (target: CheckTarget, wait: Wait) => Promise<CheckResult> | CheckResult>
+> = {
+  converged: checkConvergence,
+  "nothing lost": checkNoLosses,
+  writable: checkWritable,
+  healed: checkHealed,
+  "no leaks": checkNoLeaks,
+  "no growth": checkNoGrowth,
+  gossip: async ({ on }, { timeoutMs }) => {
+    const gossipFailures = await checkGossip(on, timeoutMs);
+    if (gossipFailures.length === 0) return { ok: true, seen: "" };
+    const seen = gossipFailures.join("; ");
+    return { ok: false, code: "TIMEOUT", seen, observed: { gossipFailures } };
+  },
+};
 
 async function checkConvergence({ on }: CheckTarget, wait: WaitOptions): Promise<CheckResult> {
   const verdict = await waitForVerdict(on, wait);
   const [first, ...rest] = verdictLines(verdict);
-  return { ok: verdict.agree, seen: [`${first}${afterText(verdict.tookMs)}`, ...rest].join("; ") };
+  const seen = [`${first}${afterText(verdict.tookMs)}`, ...rest].join("; ");
+  return verdict.agree ? { ok: true, seen } : { ok: false, code: "TIMEOUT", seen };
 }
 
 async function checkMembers(
@@ -66,8 +63,10 @@ async function checkMembers(
 ): Promise<CheckResult> {
   const about = nodes.filter(({ index }) => who.includes(index));
   const { tookMs, disagreements } = await waitForMemberStatus(on, about, are, wait);
-  if (disagreements.length > 0) return { ok: false, seen: disagreementsText(disagreements) };
-  return { ok: true, seen: `all agree${afterText(tookMs)}` };
+  const observed = { members: { tookMs, disagreements } };
+  if (disagreements.length === 0)
+    return { ok: true, seen: `all agree${afterText(tookMs)}`, observed };
+  return { ok: false, code: "TIMEOUT", seen: disagreementsText(disagreements), observed };
 }
 
 function afterText(ms: number): string {
@@ -134,29 +133,4 @@ async function checkValue(
     return `${formatNodeSet(nodes)} ${nodes.length === 1 ? "shows" : "show"} ${value}`;
   });
   return { ok, seen: `${texts.join("; ")}${ok ? afterText(performance.now() - startedAt) : ""}` };
-}
-
-async function checkNoLosses(
-  { on, workload }: CheckTarget,
-  wait: WaitOptions,
-): Promise<CheckResult> {
-  let lost: string[] = [];
-  const ok = await waitUntil(
-    async () => {
-      const found = await Promise.all(
-        on.map(async (live) => {
-          const findings = await workload.check(live);
-          return findings.map((finding) => `node ${live.node.index}: ${findingText(finding)}`);
-        }),
-      );
-      lost = found.flat();
-      return lost.length === 0;
-    },
-    { everyMs: lossesPollMs, ...wait },
-  );
-  const all = `${plural(workload.acknowledged, "acknowledged write")} on ${plural(on.length, "node")}`;
-  if (ok && workload.acknowledged === 0) return inconclusive("no write was acknowledged");
-  if (ok) return { ok, seen: `all ${all}` };
-  const examples = lost.slice(0, examplesMax).join("; ");
-  return { ok, seen: `of ${all}, ${lost.length} lost or wrong: ${examples}` };
 }

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "../../judge/checkers/history.ts";
 import { pauseAfter } from "./always.ts";
 import type { EventualOptions } from "./eventually.ts";
-import type { CheckResult } from "./expect.ts";
+import type { CheckResult } from "./check-result.ts";
 
 /** What a judge knows of the run. The counts are of the operations that had begun by then. */
 export type Stage = {

@@ -21,7 +21,7 @@ import {
 import { clientsOf } from "../../judge/checkers/clients.ts";
 import { exchangesIn } from "../../judge/checkers/exchanges.ts";
 import { isAnswer, type Operation } from "../../judge/checkers/history.ts";
-import { type CheckResult, inconclusive } from "./expect.ts";
+import { type CheckResult, inconclusive } from "./check-result.ts";
 import type { Judge, Judgement, Stage } from "./judge.ts";
 import { whyUnproven } from "./unproven.ts";
 

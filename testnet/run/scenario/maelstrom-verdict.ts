@@ -7,7 +7,7 @@ import { outcomesText } from "../../judge/checkers/inconclusive.ts";
 import { checkRecovery } from "../../judge/checkers/recovery.ts";
 import { altersSteps } from "../../judge/checkers/transactions/accesses.ts";
 import { strongestOf } from "../../judge/checkers/transactions/consistency-models.ts";
-import { type CheckResult, inconclusive } from "./expect.ts";
+import { type CheckResult, inconclusive } from "./check-result.ts";
 import { availabilityOf } from "../maelstrom/figures.ts";
 import type { MaelstromSettings } from "../maelstrom/settings.ts";
 import { workloads } from "../maelstrom/workloads/workloads.ts";

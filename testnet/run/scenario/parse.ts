@@ -14,6 +14,8 @@ import { type MaelstromSettings, parseFlags } from "../maelstrom/settings.ts";
 import { workloadNames } from "../maelstrom/workloads/workloads.ts";
 import { formatNodeSet, parseNodeSet } from "../../lab/record/node-set.ts";
 import { nodesMax } from "../../lab/processes/launch.ts";
+import { seedMax } from "../../lab/faults/random-faults.ts";
+import { type DataKind, dataKinds } from "../../judge/model/load.ts";
 import { type DataType, dataTypes } from "../../judge/model/snapshot.ts";
 import { type NetKind, netKinds } from "../../lab/netns/namespaces.ts";
 import { parseStep as parseTestnetWords, stepCommands } from "../steps/steps.ts";
@@ -31,11 +33,24 @@ export const memberStatuses = ["alive", "suspect", "failed", "offline"] as const
 export const valueTypes = ["register", "counter", "set", "doc"] as const;
 export type ValueType = (typeof valueTypes)[number];
 
+/** The expectations that take no further keys. */
+const plainExpectations = [
+  "converged",
+  "nothing lost",
+  "writable",
+  "healed",
+  "gossip",
+  "no leaks",
+  "no growth",
+] as const;
+export type PlainExpectation = (typeof plainExpectations)[number];
+
+const workloadKinds = ["mixed", "plain", "fixed"] as const;
+
 /** The condition that an `expect` step waits for. */
 export type Expectation =
-  /** The nodes agree on all kinds of data. */
-  | { readonly that: "converged" }
-  /** They show this value of the key, or of a set this element; when it is to be `missing`, they do not. */
+  | { readonly that: PlainExpectation }
+  /** The nodes show this value of the key, or of a set this element; when it is to be `missing`, they do not. */
   | {
       readonly that: "value";
       readonly type: ValueType;
@@ -48,9 +63,7 @@ export type Expectation =
       readonly that: "members";
       readonly who: readonly number[];
       readonly are: (typeof memberStatuses)[number];
-    }
-  /** They show every write of `write` and `load` that was acknowledged. */
-  | { readonly that: "nothing lost" };
+    };
 
 /** How often a check runs: once, until it holds, during all later steps, or both one after the other. */
 export type Repetition = {
@@ -70,8 +83,14 @@ export type StepAction =
       readonly output: string | null;
     }
   | { readonly kind: "write"; readonly type: DataType | "all"; readonly count: number }
-  | { readonly kind: "load"; readonly load: "start" | "stop" }
-  | { readonly kind: "wait"; readonly ms: number }
+  | {
+      readonly kind: "load";
+      readonly load: "prepare" | "start" | "stop";
+      /** Without it, the nodes write until the load is stopped. */
+      readonly pace?: { readonly count: number; readonly forMs: number };
+    }
+  /** With `sinceLoad`, the time counts from the start of the load. */
+  | { readonly kind: "wait"; readonly ms: number; readonly sinceLoad?: true }
   | { readonly kind: "expect"; readonly expectation: Expectation }
   /** The command is for `sh`, and holds if its exit code is 0. */
   | ({ readonly kind: "run"; readonly command: string } & Repetition)
@@ -105,6 +124,8 @@ export type Step = {
   readonly on: readonly number[] | null;
   /** Its deadline. */
   readonly withinMs: number;
+  /** Without it, a failure ends the scenario. With `warn`, it does not even fail it. */
+  readonly onFailure?: "continue" | "warn" | undefined;
 };
 
 export type Scenario = {
@@ -128,7 +149,15 @@ export type Scenario = {
   readonly allowInconclusive: boolean;
   /** Whether a warning fails the run. */
   readonly strict: boolean;
-  /** How long the clients of a Maelstrom program send requests, from the step `ready` on. */
+  /** What `write` and `load` write. */
+  readonly writes: {
+    readonly data: readonly DataKind[];
+    readonly workload: (typeof workloadKinds)[number];
+    /** On each node, to each kind of data. */
+    readonly writesPerSecond: number;
+    readonly seed: number;
+  };
+  /** Faults are skipped this long after the step `ready` or the start of the load. A Maelstrom program's clients stop then. */
   readonly timeLimitMs?: number | undefined;
   /** For all steps together. */
   readonly timeoutMs: number;
@@ -189,15 +218,14 @@ function parseMembers(table: TomlTable, nodes: number): ParsedExpectation {
   return { expectation: { that: "members", who, are }, text };
 }
 
-export const expectationParsers = {
-  converged: () => ({ expectation: { that: "converged" }, text: "converged" }),
-  "nothing lost": () => ({ expectation: { that: "nothing lost" }, text: "nothing lost" }),
-  value: parseValue,
-  members: parseMembers,
-} as const satisfies Record<
-  Expectation["that"],
-  (table: TomlTable, nodes: number) => ParsedExpectation
->;
+function parseExpectation(
+  that: Expectation["that"],
+  table: TomlTable,
+  nodes: number,
+): ParsedExpectation {
+  if (that === "value") return parseValue(table);
+  return that === "members" ? parseMembers(table, nodes) : { expectation: { that }, text: that };
+}
 
 /** The words of a line, as a shell splits it: quotes of both kinds keep words together. Throws `USAGE`. */
 export function shellWords(line: string): string[] {
@@ -218,7 +246,7 @@ export function shellWords(line: string): string[] {
 const timeoutDefaultMs = 600_000;
 const withinDefaultMs = 30_000;
 const writesMax = 100_000;
-const stepsMax = 1_000;
+const burstWritesMax = 1_000_000;
 
 const fileKeys = [
   "title",
@@ -234,6 +262,10 @@ const fileKeys = [
   "recovery",
   "allow-inconclusive",
   "strict",
+  "data",
+  "workload",
+  "writes-per-second",
+  "seed",
   "step",
 ];
 const commonKeys = ["on", "within"];
@@ -242,8 +274,9 @@ const stepKeys: Readonly<Record<string, readonly string[]>> = {
   testnet: [],
   exec: ["exit", "output", ...commonKeys],
   write: ["count", ...commonKeys],
-  load: [],
+  load: ["count", "for"],
   wait: [],
+  at: [],
   ready: [],
   finish: [],
   availability: [],
@@ -254,7 +287,7 @@ const stepKeys: Readonly<Record<string, readonly string[]>> = {
 };
 const stepKinds = Object.keys(stepKeys);
 const daemonKinds = ["exec", "write", "load", "expect"];
-const allStepKeys = new Set([...stepKinds, ...Object.values(stepKeys).flat()]);
+const allStepKeys = new Set(["on-failure", ...stepKinds, ...Object.values(stepKeys).flat()]);
 
 type ParseContext = {
   readonly nodes: number;
@@ -263,6 +296,8 @@ type ParseContext = {
   readonly hasLeader: boolean;
   readonly maelstrom: MaelstromSettings | undefined;
   readonly commands: Scenario["commands"];
+  /** The commands that were found valid. A long scenario repeats most of them. */
+  readonly checked: Set<string>;
 };
 
 /** Throws `BAD_CONFIG` with file and line. */
@@ -284,12 +319,14 @@ export function parseScenario(file: string, text: string, commands = stepCommand
     hasLeader: leader !== undefined,
     maelstrom,
     commands,
+    checked: new Set<string>(),
   };
   const steps = table.tables("step").map((step) => parseStep(step, context, true));
   const timeLimitMs = readDuration(table, "time-limit");
-  const isTimed = steps.some(finishes) && steps.some(({ action }) => action.kind === "ready");
+  const has = (kind: string): boolean => steps.some(({ action }) => action.kind === kind);
+  const isTimed = (has("finish") && has("ready")) || has("load");
   if (timeLimitMs !== undefined && !isTimed)
-    table.fail("time-limit needs the steps ready and finish", "time-limit");
+    table.fail("time-limit needs the steps ready and finish, or a load", "time-limit");
   const recoveryMs = readDuration(table, "recovery");
   const recovers = recoveryMs !== undefined || (context.hasProgram && steps.some(injectsFault));
   const all =
@@ -309,6 +346,7 @@ export function parseScenario(file: string, text: string, commands = stepCommand
     daemon,
     timeoutMs: readDuration(table, "timeout") ?? timeoutDefaultMs,
     timeLimitMs,
+    writes: parseWrites(table),
     clocks: steps.some(({ action }) => changesClock(action)),
     allowInconclusive: table.flag("allow-inconclusive"),
     strict: table.flag("strict"),
@@ -317,8 +355,22 @@ export function parseScenario(file: string, text: string, commands = stepCommand
   };
   table.end(fileKeys);
   if (steps.length === 0) return table.fail("there is no [[step]]");
-  if (steps.length > stepsMax) return table.fail(`more than ${stepsMax} steps`);
   return scenario;
+}
+
+function parseWrites(table: TomlTable): Scenario["writes"] {
+  const data = table.take("data", (value = ["public"]) => {
+    const names: unknown[] = [value].flat();
+    const kinds = dataKinds.filter((kind) => names.includes(kind));
+    if (kinds.length > 0 && kinds.length === new Set(names).size) return kinds;
+    return table.fail(`data must be a list of ${dataKinds.join(", ")}`, "data");
+  });
+  return {
+    data,
+    workload: table.choice("workload", workloadKinds) ?? "mixed",
+    writesPerSecond: table.count("writes-per-second", 1, 1_000) ?? 20,
+    seed: table.count("seed", 0, seedMax) ?? 1,
+  };
 }
 
 function parseMaelstrom(table: TomlTable): MaelstromSettings | undefined {
@@ -364,13 +416,16 @@ function parseStep(table: TomlTable, context: ParseContext, mayBranch: boolean):
     readDuration(table, "within") ??
     withinDefaultMs;
   const { action, text } = actionParsers[kind]!(table, { ...context, mayBranch });
-  const known = [kind, ...(stepKeys[kind] ?? [])];
+  const onFailure = table.choice("on-failure", ["continue", "warn"]);
+  if (onFailure !== undefined && (kind === "parallel" || ("always" in action && action.always)))
+    table.fail("on-failure does not apply to parallel or always", "on-failure");
+  const known = [kind, "on-failure", ...(stepKeys[kind] ?? [])];
   const misplaced = commonKeys.find((key) => table.keys.includes(key) && !known.includes(key));
   if (misplaced !== undefined) table.fail(`"${misplaced}" does not apply to ${kind}`, misplaced);
   table.end(known);
   const where = on === null ? "" : ` on ${formatNodeSet(on)}`;
   const within = kind === "expect" ? ` within ${withinMs / 1_000} s` : "";
-  return { line: table.line, text: `${text}${where}${within}`, action, on, withinMs };
+  return { line: table.line, text: `${text}${where}${within}`, action, on, withinMs, onFailure };
 }
 
 type ParsedAction = { readonly action: StepAction; readonly text: string };
@@ -380,10 +435,12 @@ type ActionParser = (
 ) => ParsedAction;
 
 const actionParsers: Readonly<Record<string, ActionParser>> = {
-  testnet: (table, { nodes, hasProgram, hasLeader, commands }) => {
+  testnet: (table, { nodes, hasProgram, hasLeader, commands, checked }) => {
     const text = table.text("testnet") ?? "";
     return table.take("testnet", () => {
       const words = shellWords(text);
+      const parsed = { action: { kind: "testnet", words }, text } as const;
+      if (checked.has(text)) return parsed;
       if (words.some((word) => word.startsWith("--dir"))) {
         table.fail("a scenario creates its own testnet: omit --dir", "testnet");
       }
@@ -395,7 +452,8 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
       if (command.name() === "clock" && !hasProgram) {
         table.fail("only a program's clock can be skewed: set program", "testnet");
       }
-      return { action: { kind: "testnet", words }, text };
+      checked.add(text);
+      return parsed;
     });
   },
   exec: (table) => {
@@ -412,8 +470,18 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     return { action: { kind: "write", type, count }, text: `write ${count} ${type}` };
   },
   load: (table) => {
-    const load = table.choice("load", ["start", "stop"]) ?? "start";
-    return { action: { kind: "load", load }, text: `load ${load}` };
+    const load = table.choice("load", ["prepare", "start", "stop"]) ?? "start";
+    const count = table.count("count", 1, burstWritesMax);
+    const forMs = readDuration(table, "for");
+    const text = `load ${load}`;
+    if (count === undefined && forMs === undefined) return { action: { kind: "load", load }, text };
+    if (count === undefined || forMs === undefined || load !== "start")
+      return table.fail('count and for go together, and only with load = "start"', "load");
+    return { action: { kind: "load", load, pace: { count, forMs } }, text };
+  },
+  at: (table) => {
+    const ms = readDuration(table, "at") ?? 0;
+    return { action: { kind: "wait", ms, sinceLoad: true }, text: `wait until ${ms / 1_000} s` };
   },
   wait: (table) => {
     const ms = readDuration(table, "wait") ?? 0;
@@ -437,8 +505,8 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     };
   },
   expect: (table, { nodes }) => {
-    const that = table.choice("expect", ["converged", "value", "members", "nothing lost"]);
-    const { expectation, text } = expectationParsers[that ?? "converged"](table, nodes);
+    const that = table.choice("expect", [...plainExpectations, "value", "members"]) ?? "converged";
+    const { expectation, text } = parseExpectation(that, table, nodes);
     return { action: { kind: "expect", expectation }, text: `expect ${text}` };
   },
   run: (table, { mayBranch }) => {

@@ -1,19 +1,18 @@
-/** Tests a program under random faults, and reduces a failure to the fewest faults that still cause it. */
+/** Tests a program or the daemons under random faults, and reduces a failure to the fewest faults that still cause it. */
 import { existsSync, readdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { CommandContext } from "../../../src/cli/context.ts";
 import { humanDuration } from "../../../src/cli/format.ts";
-import { toCoterieError } from "../../../src/core/errors.ts";
+import { CoterieError, toCoterieError } from "../../../src/core/errors.ts";
 import { temporaryTestnetDir } from "../steps/temporary-testnet.ts";
 import { findInBatches } from "../../lab/faults/batches.ts";
-import { faultCommandText, type ScheduledFault } from "../../lab/faults/random-faults.ts";
+import { faultCommandText } from "../../lab/faults/random-faults.ts";
 import {
   type ReductionPhase,
   reduceFaults,
   type Schedule,
 } from "../../lab/faults/reduce-faults.ts";
 import { parseScenario } from "./parse.ts";
-import { type ProgramTest, randomScenario } from "./random-scenario.ts";
 import { findFailure, type RunFiles, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { runScenario, type ScenarioOptions } from "./run-scenario.ts";
 import type { KeepOptions } from "./runs/keep-run.ts";
@@ -24,7 +23,14 @@ import { keepFailure, writeReport } from "./write-report.ts";
 const laterMs = 2_000;
 
 export type ProgramTestOptions = Schedule & {
-  readonly test: ProgramTest;
+  /** Writes the scenario for these or fewer faults. */
+  readonly scenarioOf: (schedule: Schedule) => string;
+  /** How many of the faults had begun when a run ended. By default, a wait precedes each. */
+  readonly countBegun?: (report: ScenarioReport) => number;
+  /** The testnet of the first run, if it is not a temporary one. */
+  readonly first?: Pick<ScenarioOptions, "dir" | "keep" | "isUp"> | undefined;
+  /** Of the whole reduction, and of its run without faults. */
+  readonly limits?: { readonly shrinkMsMax: number; readonly controlMsMax: number };
   /** Runs of the reduced test. With 0, a failure is not reduced. */
   readonly repeat: number;
   /** How many testnets of the reduction run at the same time. */
@@ -72,6 +78,7 @@ export async function testProgram(
     onNotYet,
     keepFiles,
     settles: true,
+    ...options.first,
   });
   const kept = keepFailure(dirname(options.file), options.file);
   if (kept !== undefined) {
@@ -79,7 +86,7 @@ export async function testProgram(
   }
   save(options, options, report);
   const failure = findFailure(report.steps);
-  const injected = injectedFaults(options.faults, report);
+  const injected = options.faults.slice(0, (options.countBegun ?? countWaits)(report));
   if (failure === undefined || failure.inconclusive) return { report };
 
   const begunMs = report.steps.find(({ kind }) => kind === "wait")?.fromMs ?? 0;
@@ -99,12 +106,8 @@ export async function testProgram(
   return { report, failed };
 }
 
-/** Those that had begun when the test ended: a wait precedes each. */
-function injectedFaults(
-  faults: readonly ScheduledFault[],
-  { steps }: ScenarioReport,
-): readonly ScheduledFault[] {
-  return faults.slice(0, steps.filter(({ kind, ok }) => kind === "wait" && ok).length);
+function countWaits({ steps }: ScenarioReport): number {
+  return steps.filter(({ kind, ok }) => kind === "wait" && ok).length;
 }
 
 type FirstRun = {
@@ -130,15 +133,20 @@ export class FailedTest {
   /** Of the repetitions. */
   #runs = 0;
   #failed = 0;
+  #searchEndsAt = Infinity;
 
   constructor(call: CommandContext, options: ProgramTestOptions, first: FirstRun) {
     this.#call = call;
     this.#options = options;
     this.failure = first.failure;
     this.#otherMs = first.otherMs;
-    this.#controlMs = first.controlMs;
+    this.#controlMs = Math.min(first.controlMs, options.limits?.controlMsMax ?? Infinity);
     this.#fewest = first.schedule;
     this.#seen = first.failure.seen;
+  }
+
+  get isInterrupted(): boolean {
+    return this.#options.signal.aborted;
   }
 
   /** Looks for the fewest faults. The last failure remains as scenario and report. */
@@ -152,7 +160,7 @@ export class FailedTest {
     }
     const [runs, failed] = [this.#runs, this.#failed];
     const repeated = runs === 0 ? "" : `\n# ${failed} of ${runs} runs failed\n`;
-    writeFileSync(file, scenarioText(this.#options, this.#fewest) + repeated);
+    writeFileSync(file, this.#options.scenarioOf(this.#fewest) + repeated);
     const faults = this.#fewest.faults.map(({ command }) => faultCommandText(command));
     return {
       check: this.failure.text,
@@ -165,7 +173,8 @@ export class FailedTest {
   }
 
   async #search(): Promise<void> {
-    const { jobs, onProgress } = this.#options;
+    const { jobs, onProgress, limits } = this.#options;
+    this.#searchEndsAt = performance.now() + (limits?.shrinkMsMax ?? Infinity);
     await onProgress("looking for the fewest faults that cause it; Ctrl-C keeps the best result");
     await reduceFaults(this.#fewest, {
       fails: (schedule) => this.#fails(schedule),
@@ -205,6 +214,8 @@ export class FailedTest {
   /** Runs the test with this schedule, and keeps it if the same check fails. */
   async #fails(schedule: Schedule, settles = false): Promise<boolean> {
     const startedAt = performance.now();
+    if (startedAt + schedule.forMs > this.#searchEndsAt)
+      throw new CoterieError("TIMEOUT", "another run would exceed its time limit");
     const keepFiles = (ended: ScenarioReport): KeepOptions | undefined =>
       this.#sameFailure(ended) && { ...keepOptions(this.#options, schedule), isReduced: true };
     const report = await runSchedule(this.#call, this.#options, schedule, { keepFiles, settles });
@@ -245,26 +256,24 @@ function faultsText({ faults }: Schedule): string {
   return faults.map(({ command }) => faultCommandText(command)).join(", ");
 }
 
-function scenarioText({ test }: ProgramTestOptions, { faults, forMs }: Schedule): string {
-  return randomScenario(test, faults, forMs);
-}
-
 function keepOptions(options: ProgramTestOptions, schedule: Schedule): KeepOptions {
-  return { folder: dirname(options.file), scenario: scenarioText(options, schedule) };
+  return { folder: dirname(options.file), scenario: options.scenarioOf(schedule) };
 }
 
 async function runSchedule(
   call: CommandContext,
   options: ProgramTestOptions,
   schedule: Schedule,
-  listeners: Pick<ScenarioOptions, "onDone" | "onNotYet" | "keepFiles" | "settles">,
+  listeners: Pick<ScenarioOptions, "onDone" | "onNotYet" | "keepFiles" | "settles"> & {
+    readonly dir?: string;
+  },
 ): Promise<ScenarioReport> {
   const { file, signal } = options;
   signal.throwIfAborted();
-  const scenario = parseScenario(file, scenarioText(options, schedule));
+  const scenario = parseScenario(file, options.scenarioOf(schedule));
   // the runs of a reduction use the same file system as the first one
   const power = options.faults.some(({ command }) => command.options["power"] === true);
-  const dir = temporaryTestnetDir({ power });
+  const dir = listeners.dir ?? temporaryTestnetDir({ power });
   try {
     return await runScenario(call, scenario, { dir, signal, ...listeners });
   } finally {
@@ -275,5 +284,5 @@ async function runSchedule(
 
 function save(options: ProgramTestOptions, schedule: Schedule, report: ScenarioReport): void {
   writeReport(dirname(options.file), report);
-  writeFileSync(options.file, scenarioText(options, schedule));
+  writeFileSync(options.file, options.scenarioOf(schedule));
 }

@@ -16,6 +16,9 @@ import { formatNodeSet } from "../../lab/record/node-set.ts";
 import { historyPath } from "../../lab/record/history-file.ts";
 import type { GossipFigures } from "../maelstrom/figures.ts";
 import type { JournalEntry } from "../maelstrom/message-journal.ts";
+import type { OperationCounts } from "../../judge/checkers/inconclusive.ts";
+import type { CountsByKind } from "../../judge/model/load.ts";
+import type { Sample, Sampler } from "../../judge/usage/samples.ts";
 import type { DataType } from "../../judge/model/snapshot.ts";
 import type { NetKind } from "../../lab/netns/namespaces.ts";
 import { readRecord } from "../../lab/record/testnet.ts";
@@ -23,7 +26,8 @@ import { connect, type LiveNode, type NodeState, nodeState } from "../../lab/pro
 import type { NodeRecord, TestnetRecord } from "../../lab/record/schema.ts";
 import { versionOf } from "../../judge/verdict/compare.ts";
 import { type NodeData, readNodeData } from "../../judge/verdict/node-data.ts";
-import { groupByDigest } from "./agreement.ts";
+import { coarsen, groupByDigest } from "./agreement.ts";
+import type { CheckResult } from "./check-result.ts";
 import { markLogs } from "./log-marks.ts";
 import type { HistorySize, OperationSpan } from "./operations.ts";
 import type { WriteFates } from "./write-fates.ts";
@@ -62,7 +66,7 @@ export type Recording = {
   readonly historySizes: readonly HistorySize[];
 };
 
-export type StepResult = {
+export type StepResult = Pick<CheckResult, "code" | "observed"> & {
   readonly line: number;
   readonly kind: string;
   readonly text: string;
@@ -133,11 +137,19 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly logs: readonly string[];
   /** Acknowledged writes of `write` and `load`. */
   readonly writes: Readonly<Record<DataType, number>>;
+  /** All of these writes by outcome, and the acknowledged ones by kind of data. Absent if there were none. */
+  readonly load?: { readonly counts: OperationCounts; readonly data: CountsByKind };
+  /** What the nodes used during the load, if the scenario expects no growth. */
+  readonly samples?: readonly Sample[];
 };
 
 /** Of one node. Asking is work for it, so that large testnets are asked less often. */
 const recordMsMin = 250;
 const recordMsPerNode = 20;
+/** While growth is measured, the nodes are disturbed less often. */
+const recordMsWhileSampling = 1_000;
+/** Under writes, each answer is a new state. This many are kept for a node, and then folded into as many spans of its past. */
+export const stretchesMax = 1_000;
 /** A node that takes longer is silent. */
 const recordTimeoutMs = 1_500;
 /** How often the size of the history is sampled, which is the resolution of latencies. */
@@ -152,7 +164,10 @@ export class Recorder {
   readonly #dir: string;
   readonly #startedAt: number;
   readonly #everyMs: number;
-  readonly #stretches: StateSpan[][];
+  readonly #sampler: Sampler | undefined;
+  /** By node, since the last fold. They have no groups yet. */
+  #stretches: StateSpan[][];
+  #past: readonly Lane[] = [];
   readonly #clients = new Map<string, LiveNode>();
   /** The last answer of each node, by index. */
   readonly #answers: (NodeData | undefined)[] = [];
@@ -166,13 +181,17 @@ export class Recorder {
   readonly #stopping = new AbortController();
 
   /** Begins at once; `startedAt` is on the clock of `performance.now`. */
-  constructor(dir: string, startedAt: number) {
+  constructor(dir: string, startedAt: number, sampler?: Sampler) {
     this.#dir = dir;
+    this.#sampler = sampler;
     this.#startedAt = startedAt;
     this.epochMs = Date.now() - this.#now();
     this.#record = readRecord(dir).record;
     const { nodes } = this.#record;
-    this.#everyMs = Math.max(recordMsMin, recordMsPerNode * nodes.length);
+    this.#everyMs = Math.max(
+      sampler ? recordMsWhileSampling : recordMsMin,
+      recordMsPerNode * nodes.length,
+    );
     this.#stretches = nodes.map(() => []);
     this.recordFaults();
     this.#loops = [
@@ -223,15 +242,30 @@ export class Recorder {
       ...this.#ended,
       ...[...this.#holding.values()].map((begun) => ({ ...begun, toMs: endMs })),
     ];
-    const lanes = this.#stretches.map((stretches, node): Lane => ({
-      node,
-      stretches: closeSpans(stretches, endMs),
-    }));
     return {
-      lanes: groupByDigest(lanes),
+      lanes: this.#lanesUntil(endMs),
       faults: mergeFaultSpans(faults),
       historySizes: this.#historySizes,
     };
+  }
+
+  #lanesUntil(endMs: number): Lane[] {
+    const recent = this.#stretches.map((all, node) => ({
+      node,
+      stretches: closeSpans(all, endMs),
+    }));
+    return groupByDigest(recent).map(({ node, stretches }) => {
+      return { node, stretches: [...(this.#past[node]?.stretches ?? []), ...stretches] };
+    });
+  }
+
+  /** Keeps the memory level, however long the scenario runs. */
+  #fold(): void {
+    const now = this.#now();
+    this.#past = this.#lanesUntil(now).map((lane) => coarsen(lane, stretchesMax));
+    this.#stretches = this.#stretches.map((all) =>
+      all.slice(-1).map((last) => ({ ...last, fromMs: now, toMs: now })),
+    );
   }
 
   #now(): number {
@@ -250,7 +284,10 @@ export class Recorder {
 
   #sampleHistory(atMs = this.#now()): void {
     const bytes = statSync(historyPath(this.#dir), { throwIfNoEntry: false })?.size ?? 0;
-    this.#historySizes.push({ atMs, bytes });
+    const sizes = this.#historySizes;
+    // Only the first and the last sample of each size date any line.
+    if (sizes.at(-1)?.bytes === bytes && sizes.at(-2)?.bytes === bytes) sizes.pop();
+    sizes.push({ atMs, bytes });
   }
 
   /** All nodes are asked at the same times, so that those that agree are seen to. */
@@ -267,16 +304,18 @@ export class Recorder {
   }
 
   async #ask(index: number): Promise<void> {
-    const fromMs = this.#now();
+    const askedMs = this.#now();
     const shown = await this.#shownBy(index);
     if (shown.state !== "answers") this.#answers[index] = undefined;
     const stretches = this.#stretches[index] ?? [];
     const last = stretches.at(-1);
+    const fromMs = Math.max(askedMs, last?.fromMs ?? 0); // A fold may have come between.
     if (last !== undefined && hasSameState(last, shown)) {
       stretches[stretches.length - 1] = { ...last, ...shown, toMs: fromMs };
     } else {
       stretches.push({ fromMs, toMs: fromMs, ...shown });
     }
+    if (stretches.length > stretchesMax) this.#fold();
   }
 
   async #shownBy(index: number): Promise<ShownState> {
@@ -297,7 +336,11 @@ export class Recorder {
     }
     if (node.socketPath === null) return { state: "silent", ...nothing };
     try {
-      const data = await readNodeData(this.#connect(node), { timeoutMs: recordTimeoutMs });
+      const data = await readNodeData(
+        this.#connect(node),
+        { timeoutMs: recordTimeoutMs },
+        (status) => this.#sampler?.noteDelay(index, status.process.loopDelayMaxMs),
+      );
       this.#answers[index] = data;
       const version = versionOf(
         data,

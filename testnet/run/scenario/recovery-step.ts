@@ -1,5 +1,5 @@
 /** Adds the step to a scenario that watches the program recover from its faults. */
-import type { ModelAction, Step, StepAction } from "./parse.ts";
+import type { ModelAction, PlainExpectation, Step, StepAction } from "./parse.ts";
 
 /** A program that cannot restart may need a few seconds to find that out. */
 const watchAfterKillMs = 5_000;
@@ -41,6 +41,17 @@ export function needsNamespaces(step: Step): boolean {
 /** True for the step that ends a Maelstrom test, which checks the recovery itself. */
 export function finishes({ action }: Step): boolean {
   return action.kind === "finish";
+}
+
+export function expects(steps: readonly Step[], that: PlainExpectation): boolean {
+  return steps
+    .flatMap(actionsOf)
+    .some((each) => each.kind === "expect" && each.expectation.that === that);
+}
+
+/** True if the scenario runs something that could stop a daemon on purpose. */
+export function runsCommands(steps: readonly Step[]): boolean {
+  return steps.flatMap(actionsOf).some(({ kind }) => ["exec", "run", "program"].includes(kind));
 }
 
 function changesFaults(step: Step): boolean {

@@ -13,6 +13,9 @@ export type RecoveryTime = FaultSpan & {
   readonly during: readonly string[];
 };
 
+/** Under a long load, the nodes may not agree until all faults have ended. */
+const othersMax = 20;
+
 type Run = Pick<ScenarioReport, "faults" | "lanes" | "operations">;
 
 type Criterion = {
@@ -48,7 +51,7 @@ export function recoveryTimes(run: Run): RecoveryTime[] {
     if (fault.toMs >= endMs) return { ...fault, state: "ongoing", recoveryMs: null, during: [] };
     const atMs = Math.max(fault.toMs, criterion.metAt(fault));
     const others = run.faults.filter(({ fromMs, toMs }) => toMs > fault.toMs && fromMs < atMs);
-    const during = [...new Set(others.map(({ label }) => label))];
+    const during = [...new Set(others.slice(0, othersMax).map(({ label }) => label))];
     if (atMs === Infinity) return { ...fault, state: "not-seen", recoveryMs: null, during };
     return { ...fault, state: "recovered", recoveryMs: atMs - fault.toMs, during };
   });

@@ -11,7 +11,7 @@ import { clientsOf, isOpen, nodeOf } from "../../judge/checkers/clients.ts";
 import { unseenWriters } from "../../judge/checkers/exchanges.ts";
 import type { Operation } from "../../judge/checkers/history.ts";
 import { hasSucceeded, isObservation, outcomesText } from "../../judge/checkers/inconclusive.ts";
-import { type CheckResult, inconclusive } from "./expect.ts";
+import { type CheckResult, inconclusive } from "./check-result.ts";
 import type { Judge, Judgement, Stage } from "./judge.ts";
 
 /** A client has finished when it begins nothing for a third of the deadline, and at least this. */

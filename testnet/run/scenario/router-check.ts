@@ -1,7 +1,7 @@
 /** The check that runs throughout a Maelstrom test. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RepeatedCheck } from "./always.ts";
-import { type CheckResult, inconclusive } from "./expect.ts";
+import { type CheckResult, inconclusive } from "./check-result.ts";
 import { routerStatus } from "../../lab/processes/router-control.ts";
 
 const askEveryMs = 400;

@@ -9,6 +9,8 @@ import { hasHistory, readHistory } from "../../lab/record/history-file.ts";
 import { printLogs } from "../maelstrom/print-logs.ts";
 import { exactSizes, maelstromReport } from "./maelstrom-report.ts";
 import { countByType } from "../../judge/model/key-load.ts";
+import { countByKind } from "../../judge/model/load.ts";
+import { countWrites } from "../../judge/model/workload.ts";
 import { logEnd } from "../../lab/processes/log-end.ts";
 import type { NetKind } from "../../lab/netns/namespaces.ts";
 import { readRecord } from "../../lab/record/testnet.ts";
@@ -30,12 +32,17 @@ import { proofOfLastReads, writeFates } from "./write-fates.ts";
 /** After Ctrl-C, a longer history is saved, but not drawn. */
 const hurriedHistoryCharsMax = 200_000;
 
+/** For the fixed workload: these histories fill within minutes. */
+const smallHistories = '[state]\nhistorySize = "256KiB"\n[folders]\nhistory = "16KiB"\n';
+
 export type ScenarioOptions = {
   /** Folder of the testnet. */
   readonly dir: string;
   readonly signal: AbortSignal;
   /** Leaves the testnet running. */
   readonly keep?: boolean;
+  /** The testnet is running already, and stays so. */
+  readonly isUp?: boolean;
   /** After a set or log has failed its check, ends the faults and waits to count what is lost; see `settle.ts`. */
   readonly settles?: boolean;
   /** Says where the files of the run are kept, if at all. */
@@ -52,13 +59,14 @@ export async function runScenario(
   scenario: Scenario,
   options: ScenarioOptions,
 ): Promise<ScenarioReport> {
-  const { dir, signal, keep = false } = options;
+  const { dir, signal, isUp = false, keep = isUp } = options;
   const { nodes: n, net, daemon, clocks, program, timeLimitMs } = scenario;
   const maelstrom = scenario.maelstrom && { ...scenario.maelstrom, timeLimitMs };
   const startedAt = performance.now();
   const parts = { ...(net !== undefined && { net }), ...(program !== undefined && { program }) };
   const wanted = { dir, n, daemon, clocks, maelstrom, wait: false, isTemporary: !keep, ...parts };
-  const code = await up(silent(call), wanted);
+  const config = scenario.writes.workload === "fixed" ? smallHistories : "";
+  const code = isUp ? exitCodes.ok : await up(silent(call), { ...wanted, config });
   if (code !== exitCodes.ok) {
     signal.throwIfAborted();
     throw new CoterieError("INTERNAL", `testnet up ended with ${code}`);
@@ -72,7 +80,7 @@ export async function runScenario(
   };
   try {
     signal.throwIfAborted();
-    if (daemon) await waitForAll(dir, signal);
+    if (daemon && !isUp) await waitForAll(dir, signal);
     const upMs = Math.round(performance.now() - startedAt);
     await options.onUp?.(upMs);
     report = await runInTestnet(call, scenario, { ...options, upMs });
@@ -118,7 +126,7 @@ export async function runInTestnet(
   else if (steps.some(({ action }) => action.kind === "model"))
     await context.evidence.checks.prepare();
   const startedAt = performance.now();
-  const recorder = new Recorder(dir, startedAt);
+  const recorder = new Recorder(dir, startedAt, context.load.sampler);
   const done = new AbortController();
   const printing = maelstrom && printLogs(call, dir, maelstrom, done.signal);
   const results = await runSteps(steps, {
@@ -138,7 +146,8 @@ export async function runInTestnet(
   done.abort();
   await context.evidence.checks.stop();
   await printing;
-  await context.workload.stop();
+  await context.load.stop();
+  await context.starts;
   const failure = findFailure(results);
   const checked = lastModel(steps);
   const model = checked?.model ?? (maelstrom && workloads[maelstrom.workload].model);
@@ -197,7 +206,8 @@ export async function runInTestnet(
   const logs = readRecord(dir).record.nodes.map(logEnd);
   const ok = results.every((each) => each.ok);
   const tookMs = Math.round(performance.now() - startedAt);
-  const writes = countByType(context.workload.segments);
+  const { workloads: loads, sampler } = context.load;
+  const writes = countByType(loads.flatMap(({ segments }) => segments));
   const net: NetKind = record.netns === undefined ? "loopback" : "netns";
   const run = {
     title,
@@ -210,6 +220,8 @@ export async function runInTestnet(
     upMs,
     steps: results,
     writes,
+    ...(loads.length > 0 && { load: { counts: countWrites(loads), data: countByKind(loads) } }),
+    ...(sampler && { samples: sampler.samples }),
   };
   const decisive = failure ?? results.find((each) => each.inconclusive);
   const verdict = decisive?.inconclusive && { inconclusive: decisive.seen };

@@ -11,31 +11,27 @@ import { nodeEnvironment } from "../../lab/processes/launch.ts";
 import { callRouter } from "../../lab/processes/router-control.ts";
 import { checkRouter, routerCheck } from "./router-check.ts";
 import { checkAvailability } from "./maelstrom-verdict.ts";
-import type { KeyLoad } from "../../judge/model/key-load.ts";
-import { publicSpace } from "../../judge/model/spaces.ts";
-import { Workload } from "../../judge/model/workload.ts";
+import { KeyLoad } from "../../judge/model/key-load.ts";
+import { tally } from "../../judge/model/load.ts";
 import { isPowerFailure } from "../../lab/faults/fault-kinds.ts";
 import { lossLines, type PowerLoss } from "../../lab/faults/power.ts";
-import { seededRandom } from "../../lab/faults/random-faults.ts";
 import { runStep as runTestnetWords } from "../steps/steps.ts";
 import { type LiveNode, LiveTestnet } from "../../lab/processes/nodes.ts";
 import { growingHistoryCheck, programCheck, type RepeatedCheck, runAlways } from "./always.ts";
 import { runEventually } from "./eventually.ts";
 import { Evidence } from "./evidence.ts";
-import { checkExpectation, type CheckResult, inconclusive } from "./expect.ts";
+import { type CheckResult, inconclusive } from "./check-result.ts";
+import { checkExpectation } from "./expect.ts";
+import { ScenarioLoad } from "./load.ts";
 import { findLeader, namesLeader, withLeader } from "./leader.ts";
 import type { Scenario, Step, StepAction } from "./parse.ts";
 import type { StepResult } from "./recorder.ts";
-import { effectOf, finishes } from "./recovery-step.ts";
+import { effectOf, finishes, runsCommands } from "./recovery-step.ts";
 import { skippedText, Timetable } from "./timetable.ts";
 import { runUserCheck } from "./user-check.ts";
 import { failOnWarnings } from "./warnings.ts";
 import { watchRecovery } from "./watch-recovery.ts";
 
-/** The same writes in every run. */
-const seed = 1;
-/** Of `load`, on each node. */
-const writesPerSecond = 20;
 const outputBytesMax = 1024 * 1024;
 
 const runFile = promisify(execFile);
@@ -46,7 +42,10 @@ export class ScenarioContext {
   readonly dir: string;
   readonly scenario: Scenario;
   readonly testnet: LiveTestnet;
-  readonly workload: Workload<KeyLoad>;
+  readonly load: ScenarioLoad;
+  readonly mayStopDaemons: boolean;
+  /** Settles when no step is starting a daemon, which would otherwise outlive the testnet. */
+  starts: Promise<unknown> = Promise.resolve();
   /** It begins with the clients, in a scenario with a time limit. */
   timetable: Timetable | undefined;
   readonly evidence: Evidence;
@@ -57,10 +56,8 @@ export class ScenarioContext {
     this.scenario = scenario;
     this.evidence = new Evidence(dir, scenario, (text) => call.out.noteUnlessJson(text));
     this.testnet = new LiveTestnet(dir);
-    this.workload = new Workload(this.testnet, publicSpace("workload"), {
-      random: seededRandom(seed),
-      writesPerSecond,
-    });
+    this.load = new ScenarioLoad(this.testnet, scenario);
+    this.mayStopDaemons = runsCommands(scenario.steps);
   }
 
   get surroundings() {
@@ -100,9 +97,10 @@ const actionRunners: {
     (namesLeader(action.words) ? runAtLeader : runTestnetCommand)(action, doing),
   exec: runExec,
   write: runWrites,
-  load: startOrStopLoad,
-  wait: async ({ ms }, { context, signal }) => {
-    await sleep(context.timetable?.advance(ms) ?? ms, undefined, { signal });
+  load: changeLoad,
+  wait: async ({ ms, sinceLoad }, { context: { load, timetable }, signal }) => {
+    const leftMs = sinceLoad ? load.startedAt + ms - performance.now() : timetable?.advance(ms);
+    await sleep(Math.max(0, leftMs ?? ms), undefined, { signal });
     return { ok: true, seen: "" };
   },
   expect: runExpectation,
@@ -194,15 +192,19 @@ async function runTestnetCommand(
   const isLate = context.timetable?.isOver && context.evidence.firstFault !== undefined;
   if (isLate && effectOf(words) === "fault") return { ok: true, seen: skippedText };
   let printed = "";
-  const code = await runTestnetWords(
+  context.load.noteCommand(words);
+  const running = runTestnetWords(
     context.call,
     context.dir,
     words,
     context.scenario.commands,
     (text) => (printed += text),
   );
+  if (words[0] === "start" || words[0] === "heal")
+    context.starts = Promise.allSettled([context.starts, running]).then(() => undefined);
+  const code = await running;
   context.evidence.noteCommand(words);
-  if (code !== 0) return { ok: false, seen: `exit code ${code}` };
+  if (code !== 0) return { ok: false, code: "PARTIAL", seen: `exit code ${code}` };
   if (!isPowerFailure(words)) return { ok: true, seen: "" };
   const { lost } = JSON.parse(printed) as { readonly lost: readonly PowerLoss[] };
   return { ok: true, seen: lossLines(context.dir, lost)[0]! };
@@ -248,6 +250,9 @@ async function runWrites(
   { type, count }: ActionOf<"write">,
   { on, withinMs, context, signal }: StepContext,
 ): Promise<CheckResult> {
+  const load = (await context.load.open(signal))[0]?.current;
+  if (!(load instanceof KeyLoad))
+    return { ok: false, seen: "write needs data other than a folder, and no fixed workload" };
   const nodes = context.nodes(on);
   const deadline = performance.now() + withinMs;
   const only = type === "all" ? undefined : type;
@@ -258,7 +263,7 @@ async function runWrites(
         const timeoutMs = deadline - performance.now();
         if (timeoutMs <= 0) return [`node ${live.node.index} did not finish writing in time`];
         try {
-          await context.workload.current.write(live, { timeoutMs, signal }, only);
+          await load.write(live, { timeoutMs, signal }, only);
         } catch (error) {
           signal.throwIfAborted();
           return [`node ${live.node.index}: ${toCoterieError(error).message}`];
@@ -273,34 +278,42 @@ async function runWrites(
   return { ok: reasons.length === 0 && nodes.length > 0, seen };
 }
 
-async function startOrStopLoad(
-  { load }: ActionOf<"load">,
-  { context }: StepContext,
+async function changeLoad(
+  action: ActionOf<"load">,
+  { context, signal }: StepContext,
 ): Promise<CheckResult> {
-  const { workload } = context;
-  if (load === "start") {
-    if (workload.isRunning) return { ok: false, seen: "it is already running" };
-    workload.start();
-    return { ok: true, seen: "" };
-  }
-  if (!workload.isRunning) return { ok: false, seen: "none is running" };
-  await workload.stop();
-  const { acknowledged, unanswered } = workload;
-  return { ok: true, seen: `${acknowledged} writes acknowledged, ${unanswered} not` };
+  const { load, scenario } = context;
+  if (action.load === "stop") return stopLoad(load);
+  if (load.isRunning) return { ok: false, seen: "it is already running" };
+  await (action.load === "prepare" ? load.prepare(signal) : load.start(action.pace, signal));
+  if (action.load === "start" && scenario.timeLimitMs !== undefined)
+    context.timetable ??= new Timetable(scenario.timeLimitMs);
+  return { ok: true, seen: "" };
+}
+
+async function stopLoad(load: ScenarioLoad): Promise<CheckResult> {
+  if (!load.isRunning) return { ok: false, seen: "none is running" };
+  const writes = await load.finish();
+  const { acknowledged, unanswered } = writes ?? tally(load.workloads);
+  const result = { ok: true, seen: `${acknowledged} writes acknowledged, ${unanswered} not` };
+  if (writes === undefined) return result;
+  const isIdle = Object.values(writes.whileCut).every((count) => count === 0);
+  const doubt = inconclusive("no write was acknowledged during the partition");
+  return { ...(isIdle ? doubt : result), observed: { writes } };
 }
 
 async function runExpectation(
   { expectation: wanted }: ActionOf<"expect">,
   { on, withinMs, context, signal }: StepContext,
 ): Promise<CheckResult> {
-  if (wanted.that === "nothing lost" && context.workload.isRunning) {
+  const { load } = context;
+  if (["nothing lost", "healed", "writable", "no growth"].includes(wanted.that) && load.isRunning) {
     return { ok: false, seen: "the load is still running: stop it first" };
   }
   const looking = context.nodes(on);
   if (looking.length === 0) return { ok: false, seen: "no node is running" };
   const { nodes } = context.testnet.record();
-  const target = { on: looking, nodes, workload: context.workload };
-  return checkExpectation(wanted, target, { timeoutMs: withinMs, signal });
+  return checkExpectation(wanted, { on: looking, nodes, load }, { timeoutMs: withinMs, signal });
 }
 
 export type RunStepsOptions = {
@@ -340,12 +353,11 @@ export async function runSteps(
       if (broken.signal.aborted) break; // which is no result of these steps
       const isOk = ended.every(({ ok }) => ok);
       if (check === undefined || !isOk) results.push(...ended);
-      if (!isOk) break;
-      const crash = await reportDaemonCrash(step, options);
-      if (crash !== undefined) {
-        results.push(crash);
-        break;
-      }
+      if (options.signal.aborted && !isOk) break;
+      const crash = await reportDaemonCrash(step, options); // which also explains a failed step
+      if (crash !== undefined) results.push(crash);
+      const stops = ended.some(({ ok }, at) => !ok && group[at]!.onFailure === undefined);
+      if (stops || crash !== undefined) break;
     }
     if (check === undefined) continue;
     const work = runAlways(check, options.context.dir, done.signal);
@@ -366,9 +378,11 @@ async function reportDaemonCrash(
   after: Step,
   options: RunStepsOptions,
 ): Promise<StepResult | undefined> {
-  const seen = daemonCrashText(options.context.testnet.record().nodes);
+  const { testnet, mayStopDaemons } = options.context;
+  const seen = daemonCrashText(testnet.record().nodes, mayStopDaemons);
   if (seen === undefined) return undefined;
-  const step: Step = { ...after, text: "the daemons keep running", action: { kind: "program" } };
+  const text = "the daemons keep running";
+  const step: Step = { ...after, text, action: { kind: "program" }, onFailure: undefined };
   return reportStep(step, Promise.resolve({ ok: false, seen }), options);
 }
 
@@ -402,7 +416,7 @@ async function runStep(
 }
 
 async function reportStep(
-  { line, text, action }: Step,
+  { line, text, action, onFailure }: Step,
   work: Promise<CheckResult>,
   { context, startedAt, signal, onDone }: RunStepsOptions,
 ): Promise<StepResult> {
@@ -416,10 +430,14 @@ async function reportStep(
     const isUndecided = context.scenario.maelstrom && ["INCONCLUSIVE", "TOO_LARGE"].includes(code);
     return isUndecided || isHistoryError(message)
       ? inconclusive(message)
-      : { ok: false, seen: message };
+      : { ok: false, code, seen: message };
   });
-  const checked = context.scenario.strict ? failOnWarnings(found) : found;
-  const { warnings = [] } = checked;
+  const isWarning = onFailure === "warn" && !found.ok && !signal.aborted;
+  const noted = isWarning
+    ? { ...found, ok: true, warnings: [`${text} failed: ${found.seen}`] }
+    : found;
+  const checked = context.scenario.strict ? failOnWarnings(noted) : noted;
+  const { warnings = [], code, observed } = checked;
   const isExcused =
     checked.inconclusive === true &&
     context.evidence.isOptional &&
@@ -433,6 +451,8 @@ async function reportStep(
     toMs: now(),
     ok: checked.ok || isExcused,
     seen: checked.seen,
+    ...(code && { code }),
+    ...(observed && { observed }),
     ...(warnings.length > 0 && { warnings }),
     ...(checked.inconclusive && { inconclusive: true }),
   };

@@ -70,8 +70,8 @@ export async function printDamage(call: CommandContext, report: ScenarioReport):
   await printText(call, [`${which}, as marked in the nodes' logs:`, ...lines].join("\n  "));
 }
 
-function wasCommandRun({ kind, ok, inconclusive, seen }: StepResult): boolean {
-  return kind === "testnet" && ok && !inconclusive && seen !== skippedText;
+function wasCommandRun({ kind, ok, inconclusive, seen, code }: StepResult): boolean {
+  return kind === "testnet" && ok && !inconclusive && code === undefined && seen !== skippedText;
 }
 
 export function untriedIn({ steps, faults, nodes }: ScenarioReport): SingleFaultKind[] {
@@ -166,11 +166,11 @@ export function headline(seen: string): string {
   return seen.replace(/:?\r?\n.*/s, "");
 }
 
-export function inconclusiveError(what: string, reason: string, page: string): CoterieError {
+export function inconclusiveError(what: string, reason: string, page?: string): CoterieError {
   const advice = isHistoryError(reason)
     ? "correct what the clients record"
     : "--allow-inconclusive accepts such a run";
   return new CoterieError("INCONCLUSIVE", `${what} is inconclusive: ${headline(reason)}`, {
-    hint: `${advice}; see ${page}`,
+    hint: page === undefined ? advice : `${advice}; see ${page}`,
   });
 }

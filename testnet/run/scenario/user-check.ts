@@ -1,7 +1,7 @@
 /** Runs the user's own checks: commands that hold if their exit code is 0. */
 import type { Env } from "../../lab/netns/namespaces.ts";
 import { runCommand } from "../../lab/processes/run-command.ts";
-import type { CheckResult } from "./expect.ts";
+import type { CheckResult } from "./check-result.ts";
 
 const outputCharsMax = 4_000;
 /** The exit codes of a shell for a command that is not executable, or not found. */

@@ -1,5 +1,5 @@
 /** A warning names behaviour that is hardly intended, but that a correct program may show. It fails only a strict run. */
-import type { CheckResult } from "./expect.ts";
+import type { CheckResult } from "./check-result.ts";
 
 export const strictHelp = "fail if there is a warning";
 

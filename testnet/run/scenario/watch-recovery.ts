@@ -5,7 +5,7 @@ import { isOpen } from "../../judge/checkers/clients.ts";
 import { injectedFaultTexts } from "./always.ts";
 import type { Evidence } from "./evidence.ts";
 import type { EventualOptions } from "./eventually.ts";
-import { type CheckResult, inconclusive } from "./expect.ts";
+import { type CheckResult, inconclusive } from "./check-result.ts";
 import { untilSettled } from "./judge.ts";
 import type { RecoveryAction } from "./recovery-step.ts";
 import { Recovery } from "./recovery.ts";

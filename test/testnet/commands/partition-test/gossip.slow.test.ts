@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkGossip, requireGossip } from "../../../../testnet/judge/traffic/gossip-check.ts";
+import { checkGossip } from "../../../../testnet/judge/traffic/gossip-check.ts";
 import { coterieJson } from "../../../support/coterie-command.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient, startTestnet, Testnet } from "../../../support/testnet.ts";
@@ -12,13 +12,13 @@ test("the check after the last heal fails until gossip reaches every node", pati
     expect.stringMatching(/^event 0>1/),
     expect.stringMatching(/^put 0>1/),
   ]);
-  expect(() => requireGossip(failures)).toThrow("gossip does not work after the last heal");
   await testnet.json("heal");
   expect(await checkGossip(testnet.live())).toEqual([]);
 });
 
 test("with --keep, the nodes outlive the command and still gossip", patient, async () => {
   const words = "testnet partition-test --split 1-1 --rounds 1 --for 1s --plain --keep".split(" ");
+  words.push("--report", temporaryFolder());
   const { dir } = await coterieJson<{ dir: string }>(words, { dataDir: temporaryFolder() });
   const testnet = new Testnet(dir);
   expect(await checkGossip(testnet.live())).toEqual([]);

@@ -1,3 +1,5 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { needsUnix } from "../../../support/skipping.ts";
 import { patient } from "../../../support/testnet.ts";
@@ -15,11 +17,52 @@ test("the round, the table and the last sentence give the same time", patient, a
   expect(code).toBe(0);
 });
 
-test("after Ctrl-C, the last sentence says how far the test got", patient, async () => {
-  needsUnix("signals");
-  const { child, said, ended } = start(words);
-  await expect.poll(said, { timeout: 120_000 }).toContain("items checked");
-  child.kill("SIGINT");
-  const last = expect.stringMatching(/^interrupted: the test stopped after \d+ rounds?$/);
-  expect(await ended).toMatchObject({ code: 130, last });
-});
+test(
+  "after Ctrl-C, the last sentence says how far the test got, and the report remains",
+  patient,
+  async () => {
+    needsUnix("signals");
+    const { child, cwd, said, ended } = start([...words, "--seed", "1"]);
+    await expect.poll(said, { timeout: 120_000 }).toContain("items checked");
+    child.kill("SIGINT");
+    const last = expect.stringMatching(/^interrupted: the test stopped after \d+ rounds?$/);
+    expect(await ended).toMatchObject({ code: 130, last });
+    const page = readFileSync(join(cwd, "coterie-report", "partition-test-1.html"), "utf8");
+    expect(page).toContain("cut 0 | 1");
+  },
+);
+
+test(
+  "all kinds of data survive several kinds of partition, and the JSON keeps its names",
+  patient,
+  async () => {
+    const flags =
+      "--nodes 4 --rounds 3 --kinds full,asymmetric,bridge --for 1s --writes 60 --seed 11";
+    const { code, said } = await start(["partition-test", "--json", ...flags.split(" ")]).ended;
+    expect(code, said).toBe(0);
+    const number = expect.any(Number);
+    const data = { public: number, private: number, sharded: number, folder: number };
+    const times = { equalMs: number, allEqualMs: number, healMs: number, digestsMs: number };
+    const round = {
+      ...times,
+      findings: [],
+      data,
+      whileCut: data,
+      subjects: number,
+      unanswered: number,
+    };
+    const kinds = ["full", "asymmetric", "bridge"];
+    expect(JSON.parse(said)).toMatchObject({
+      seed: 11,
+      nodes: 4,
+      acknowledged: number,
+      counts: { ok: number, failed: 0, unknown: number },
+      untried: expect.arrayContaining(["link"]),
+      inconclusive: null,
+      rows: kinds.map((kind) => ({ kind, lost: 0, resurrected: 0, wrong: 0 })),
+      rounds: kinds.map((kind) => ({ kind, ...round })),
+      later: [],
+      gossipFailures: [],
+    });
+  },
+);

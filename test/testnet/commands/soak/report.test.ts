@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { plotPage } from "../../../../testnet/commands/soak/plot.ts";
 import { failures, type SoakResult } from "../../../../testnet/commands/soak/report.ts";
+import type { StepResult } from "../../../../testnet/run/scenario/recorder.ts";
 
 test("a page has a panel for each quantity, a line for each node, and a gap where there is no value", () => {
   const points = [
@@ -26,20 +27,16 @@ test("a soak of some days has a page, too", () => {
   expect(plotPage("a soak", [panel], 1_500_000_000)).toContain("memory, MiB");
 });
 
-test("a soak fails if a node could not be checked, even without findings", () => {
-  const passed = {
+test("a soak fails if a node could not be checked, or if it had too few faults", () => {
+  const result = {
     forMs: 3_600_000,
     perHourWanted: 0,
     faults: [],
-    agreedMs: 1,
-    findings: [],
-    errors: [],
-    growth: [{ before: 1, after: 1, most: 2 }],
     leftProcesses: [],
   } as unknown as SoakResult;
-  const errors = ["could not read node 5: no answer"];
-  expect(failures(passed)).toEqual([]);
-  expect(failures({ ...passed, errors })).toEqual(errors);
-  expect(failures({ ...passed, growth: [] })).toHaveLength(1);
-  expect(failures({ ...passed, growth: [], hasOutages: true })).toEqual([]);
+  const stop = { kind: "load", text: "load stop", ok: true } as StepResult;
+  const unread = { ...stop, kind: "expect", text: "expect healed", ok: false, seen: "no answer" };
+  expect(failures(result, [stop])).toEqual([]);
+  expect(failures(result, [stop, unread])).toEqual(["expect healed: no answer"]);
+  expect(failures({ ...result, perHourWanted: 1 }, [stop])).toEqual(["only 0 faults an hour"]);
 });

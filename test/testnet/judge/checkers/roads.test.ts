@@ -9,7 +9,7 @@ import { checkWorkload } from "../../../../testnet/run/scenario/maelstrom-verdic
 import { historyPath } from "../../../../testnet/lab/record/history-file.ts";
 import { growingHistoryCheck } from "../../../../testnet/run/scenario/always.ts";
 import { Evidence } from "../../../../testnet/run/scenario/evidence.ts";
-import type { CheckResult } from "../../../../testnet/run/scenario/expect.ts";
+import type { CheckResult } from "../../../../testnet/run/scenario/check-result.ts";
 import { LastReads } from "../../../../testnet/run/scenario/last-reads.ts";
 import { operationSpans } from "../../../../testnet/run/scenario/operations.ts";
 import { parseScenario } from "../../../../testnet/run/scenario/parse.ts";

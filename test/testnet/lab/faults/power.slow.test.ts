@@ -109,7 +109,7 @@ slowTest("a test names a power failure that dropped nothing", patient, async () 
 slowTest("daemons keep all kinds of acknowledged data", { timeout: 300_000 }, async () => {
   const testnet = new Testnet(ownDir());
   await testnet.json("up", "-n", "2");
-  const words = ["--faults", "power", "--seed", "1", "--for", "3s"];
+  const words = ["--faults", "power", "--seed", "1", "--for", "3s", "--report", ownDir()];
   const report = await testnet.json<{ untried: string[] }>("chaos", ...words);
   expect(report).toMatchObject({ lost: [], crashes: [], inconclusive: null });
   expect(report.untried).not.toContain("power");

@@ -5,7 +5,7 @@
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { problemsIn, whyInconclusiveAs } from "../../../../testnet/judge/checkers/check.ts";
 import type { Operation } from "../../../../testnet/judge/checkers/history.ts";
-import type { CheckResult } from "../../../../testnet/run/scenario/expect.ts";
+import type { CheckResult } from "../../../../testnet/run/scenario/check-result.ts";
 import type { Judge } from "../../../../testnet/run/scenario/judge.ts";
 import { LastReads } from "../../../../testnet/run/scenario/last-reads.ts";
 import { Recovery } from "../../../../testnet/run/scenario/recovery.ts";

@@ -6,6 +6,10 @@ import { CommandContext } from "../../../../src/cli/context.ts";
 import { processIo } from "../../../../src/cli/output.ts";
 import { testnet } from "../../../../testnet/index.ts";
 import { testProgram } from "../../../../testnet/run/scenario/program-test.ts";
+import {
+  type ProgramTest,
+  randomScenario,
+} from "../../../../testnet/run/scenario/random-scenario.ts";
 import { toCoterieError } from "../../../../src/core/errors.ts";
 import { until } from "../../../support/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
@@ -99,18 +103,19 @@ test("a reduction that is interrupted keeps the fewest faults found", patient, a
   onTestFinished(() => void vi.unstubAllEnvs());
   const bridge = { verb: "partition", args: ["0-1", "1-2"], options: {} } as const;
   const later = { verb: "kill", args: ["2"], options: {} } as const;
+  const election: ProgramTest = {
+    nodes: 3,
+    program,
+    daemon: false,
+    always: [],
+    eventually: [hasLeader],
+    eventuallyMs: 30_000,
+    model: "leader",
+  };
   const { failed } = await testProgram(
     new CommandContext({ ...processIo(), script: launcher }, {}),
     {
-      test: {
-        nodes: 3,
-        program,
-        daemon: false,
-        always: [],
-        eventually: [hasLeader],
-        eventuallyMs: 30_000,
-        model: "leader",
-      },
+      scenarioOf: ({ faults, forMs }) => randomScenario(election, faults, forMs),
       faults: [
         { atMs: 1, command: bridge },
         { atMs: 60_000, command: later },
