@@ -50,6 +50,7 @@ function commandsOf(group: Group, holder: Holder) {
     purge: async () => acts.push("purge"),
     unjoin: async () => acts.push("unjoin"),
     isDeleting: () => false,
+    checkReadable: () => undefined,
     remover: { obstacleOf: () => facts.obstacle, reconsider: () => acts.push("reconsider") },
     needs: { of: () => [] },
     policies: {

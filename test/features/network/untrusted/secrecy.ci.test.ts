@@ -17,8 +17,8 @@ import { keeperGroup } from "../../files/keepers/group.ts";
 
 /** These take no data from users, or have it only on the node itself. */
 const withoutData = ["admin", "member-health", "members", "metrics", "notices", "public-dht"];
-/** It carries the secrets of files, folders and jobs. */
-const carriers = ["block transfer"];
+/** These store nothing. They carry the secrets of files and of logs. */
+const carriers = ["block transfer", "document rooms"];
 const local = ["backup", "ui", "untrusted", "usage", "web"];
 
 const withoutPort = {
@@ -71,8 +71,8 @@ function usesOf({ folder, laptops, run, untilPrints }: Pair) {
     counters: (s: string) => passes(`counter add ${s} 1`, "counter ls", s),
     sets: (s: string) => passes(`set add fruits ${s}`, "set ls fruits", s),
     records: (s: string) => passes(`record set task title=${s}`, "record get task", s),
-    logs: (s: string) => passes(`log append diary ${s}`, "log tail diary", s),
-    async "document rooms"(s: string) {
+    async logs(s: string) {
+      await passes(`log append diary ${s}`, "log tail diary", s);
       const room = { ns: "default", key: s, signal: AbortSignal.timeout(30_000) };
       for await (const { seat } of laptops[0]!.client.stream("GET /v1/room/{ns}/{key}", room)) {
         const json = { seat: seat!, client: 1, clock: 1, state: { name: s } };
