@@ -135,8 +135,16 @@ export type DhtEntry = {
   readonly addresses: readonly string[];
 };
 
+/** How a search came to ask a peer. */
+export type Referral = {
+  /** 1 for a peer that this node chose itself, and otherwise one more than the hop of `namedBy`. */
+  readonly hop: number;
+  /** The first peer whose answer named it. */
+  readonly namedBy: PeerId | null;
+};
+
 /** One request of a search for a member's addresses. */
-export type SearchStep = {
+export type SearchStep = Referral & {
   readonly asked: PeerId;
   /** Of the member that is sought; null if no answer came. */
   readonly addresses: readonly string[] | null;

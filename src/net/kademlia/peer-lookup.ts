@@ -11,7 +11,7 @@ import { netLimits } from "../limits.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
 import type { Swarm } from "../swarm.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
-import type { SearchObserver } from "../types.ts";
+import type { Referral, SearchObserver } from "../types.ts";
 
 type PeerLookupDeps = {
   readonly swarm: Swarm;
@@ -66,14 +66,22 @@ export class PeerLookup {
     const closestFirst = (names: readonly PeerId[]): PeerId[] =>
       names.toSorted((a, b) => members.distance(a, peer) - members.distance(b, peer));
     const named = new Map<PeerId, string[]>();
+    const referrals = new Map<PeerId, Referral>(
+      neighbours.map((name) => [name, { hop: 1, namedBy: null }]),
+    );
     const asked = new Set([self, peer]);
     const ask = async (name: PeerId): Promise<string[]> => {
       asked.add(name);
       const askedAtMs = clock.monotonicMs();
       const answer = await this.#request(name, peer, signal);
-      for (const [other, addresses] of answer ?? []) named.set(other, addresses);
+      const referral = referrals.get(name)!;
+      for (const [other, addresses] of answer ?? []) {
+        named.set(other, addresses);
+        if (!referrals.has(other)) referrals.set(other, { hop: referral.hop + 1, namedBy: name });
+      }
       const addresses = answer?.get(peer) ?? [];
       observer?.onStep({
+        ...referral,
         asked: name,
         addresses: answer === undefined ? null : addresses,
         otherPeers: [...(answer?.keys() ?? [])].filter((other) => other !== peer).length,

@@ -15,6 +15,11 @@ export async function dhtEntries(node: Libp2pNode, swarm: Swarm): Promise<DhtEnt
   return (await Promise.all(entries)).toSorted((a, b) => a.bucket - b.bucket);
 }
 
+/** The length in bits of the XOR of two keys' SHA-256 hashes, which is Kademlia's distance: 0 to 256. */
+export function distanceBits(a: Uint8Array, b: Uint8Array): number {
+  return 256 - sharedBits(sha256(a), sha256(b));
+}
+
 export function sharedBits(a: Uint8Array, b: Uint8Array): number {
   const at = a.findIndex((byte, index) => byte !== b[index]);
   return at === -1 ? 8 * a.length : 8 * at + Math.clz32(a[at]! ^ b[at]!) - 24;

@@ -4,6 +4,8 @@ import { jsonReply } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
+import { dhtKeyOf } from "../../../net/kademlia/peer-lookup.ts";
+import { distanceBits } from "../../../net/kademlia/routing-table.ts";
 import type { SearchStep } from "../../../net/types.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { findPeer } from "./ranks.ts";
@@ -11,10 +13,15 @@ import { MemberRequest } from "./routes.ts";
 
 const named = { peerId: Type.String(), name: Type.Union([Type.String(), Type.Null()]) };
 
+// Release 0.8.0 sends none of the optional fields below.
+const distance = (between: string) =>
+  Type.Optional(Type.Integer({ description: `length in bits of the XOR distance ${between}` }));
+
 const DhtPeer = Type.Object(
   {
     ...named,
     bucket: Type.Integer({ description: "leading bits that its key shares with this node's" }),
+    distanceBits: distance("from this node"),
     connected: Type.Boolean(),
     addresses: Type.Array(Type.String()),
   },
@@ -29,6 +36,13 @@ const LookupStep = Type.Object(
     addresses: Type.Union([Type.Array(Type.String()), Type.Null()], {
       description: "of the member that is sought; null if this peer did not answer",
     }),
+    hop: Type.Optional(Type.Integer({ description: "1, or one more than the hop of `namedBy`" })),
+    namedBy: Type.Optional(
+      Type.Union([Type.Object(named), Type.Null()], {
+        description: "the first peer whose answer named it; null at hop 1",
+      }),
+    ),
+    distanceBits: distance("to what is sought"),
     otherPeers: Type.Integer({ description: "how many other peers its answer named" }),
     tookMs: Type.Number(),
   },
@@ -39,6 +53,7 @@ export type LookupStep = Static<typeof LookupStep>;
 const Lookup = Type.Object(
   {
     ...named,
+    distanceBits: distance("from this node"),
     steps: Type.Array(LookupStep, { description: "the peers that were asked" }),
     rateLimited: Type.Boolean({ description: "true if a rate limit ended the search" }),
     addresses: Type.Array(Type.String(), { description: "from the answers, or known before" }),
@@ -56,6 +71,7 @@ export function dhtRoutes(context: FeatureContext) {
     peerId,
     name: members.name(peerId) ?? null,
   });
+  const between = (a: PeerId, b: PeerId): number => distanceBits(dhtKeyOf(a), dhtKeyOf(b));
   const isConnected = (peer: PeerId): boolean => net.connected().includes(peer);
   const isRemoved = (peer: PeerId): boolean =>
     admission.roster.standingOf(peer)?.kind === "removed";
@@ -68,7 +84,7 @@ export function dhtRoutes(context: FeatureContext) {
         const entries = (await net.dhtEntries()).filter(({ peer }) => !isRemoved(peer));
         const peers = entries.map(({ peer, bucket, addresses }) => {
           const entry = { bucket, connected: isConnected(peer), addresses: [...addresses] };
-          return { ...withName(peer), ...entry };
+          return { ...withName(peer), ...entry, distanceBits: between(net.self, peer) };
         });
         return jsonReply({ peers });
       },
@@ -90,8 +106,14 @@ export function dhtRoutes(context: FeatureContext) {
         const steps: LookupStep[] = [];
         let rateLimited = false;
         const addresses = await net.lookUp(peer, {
-          onStep: ({ asked, addresses: found, ...step }: SearchStep) =>
-            void steps.push({ ...withName(asked), addresses: found && [...found], ...step }),
+          onStep: ({ asked, addresses: found, namedBy, ...step }: SearchStep) =>
+            void steps.push({
+              ...withName(asked),
+              addresses: found && [...found],
+              ...step,
+              namedBy: namedBy === null ? null : withName(namedBy),
+              distanceBits: between(asked, peer),
+            }),
           onLimit: () => void (rateLimited = true),
         });
         const tookMs = clock.monotonicMs() - startedMs;
@@ -102,7 +124,13 @@ export function dhtRoutes(context: FeatureContext) {
             () => true,
             () => false,
           ));
-        const search = { steps, rateLimited, addresses, tookMs };
+        const search = {
+          steps,
+          rateLimited,
+          addresses,
+          tookMs,
+          distanceBits: between(net.self, peer),
+        };
         return jsonReply({ ...withName(peer), ...search, connected, wasConnected });
       },
     }),

@@ -3,6 +3,7 @@ import { ranks } from "../../../trust/statement.ts";
 import type { DoctorCheckResult, Feature, FeatureContext } from "../../framework/feature.ts";
 import { dhtRoutes } from "./dht-routes.ts";
 import { faultRoutes } from "./faults.ts";
+import { gossipRoutes } from "./gossip-routes.ts";
 import { invitationRoutes } from "./invitations.ts";
 import { rankRoutes } from "./ranks.ts";
 import { isRootKeyHere, recoveryRoutes, refusesRootKey } from "./recovery.ts";
@@ -14,6 +15,7 @@ export const feature: Feature = {
     routes: [
       ...memberRoutes(context),
       ...dhtRoutes(context),
+      ...gossipRoutes(context),
       ...invitationRoutes(context),
       ...rankRoutes(context),
       ...recoveryRoutes(context),
