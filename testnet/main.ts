@@ -51,6 +51,10 @@ export function testnetCommands(testnet: Command): void {
       "how many connections each node wants (automatic by default)",
       countTo(100),
     )
+    .option(
+      "--sparse",
+      "keep few connections and small routing tables, so lookups take several hops",
+    )
     .option("--base-address <network>", "loopback network of the nodes, such as 127.0.9")
     .addOption(
       choiceOption(
@@ -73,6 +77,7 @@ export function testnetCommands(testnet: Command): void {
     .option("--no-wait", "return as soon as the daemons are ready")
     .examples(
       "coterie testnet up -n 5",
+      "coterie testnet up -n 16 --sparse",
       "coterie testnet up -n 3 --no-daemon --program 'node server.js {port} {peers}'",
     )
     .run(up);

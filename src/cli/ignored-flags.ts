@@ -76,7 +76,7 @@ export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, C
     ],
     ["--label --keep-order", withFlag("--detach")],
   ],
-  "testnet up": [["--connections", withFlag("--no-daemon")]],
+  "testnet up": [["--connections --sparse", withFlag("--no-daemon")]],
   "testnet link": [["--latency --jitter --loss --rate --stall --reset", withFlag("--clear")]],
   "testnet partition-test": [["--nodes --kinds", withFlag("--split")]],
   "maelstrom test": [

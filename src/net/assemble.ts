@@ -54,9 +54,10 @@ export async function createNetComponents(options: NetDeps) {
 }
 
 function createContext(options: NetDeps) {
-  const { clock, random, log, metrics, connectionsWanted, connectionsMax } = options;
+  const { clock, random, log, metrics, connectionsMax, sparse: isSparse = false } = options;
+  const connectionsWanted = options.connectionsWanted || (isSparse ? netLimits.sparseLinks : 0);
   const self = options.identity.peer;
-  const base = { clock, random, log, metrics, self, connectionsWanted, connectionsMax };
+  const base = { clock, random, log, metrics, self, connectionsWanted, connectionsMax, isSparse };
   const links = new BlindLinks(options);
   return { options, base, links, events: new EventEmitter<NetEvents>() };
 }

@@ -19,6 +19,8 @@ export const netLimits = {
   meshMembersMax: 11,
   randomLinksMin: 2,
   randomLinksMax: 3,
+  /** The links that a node wants with `network.sparse`: its two neighbours in the ring. */
+  sparseLinks: 2,
   randomDialsAtOnceMax: 8,
   /** With more surplus links, or above this share of `connectionsMax`, a node refers peers to others. */
   surplusLinksMax: 3,

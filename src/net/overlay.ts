@@ -34,6 +34,8 @@ export type OverlayDeps<Connection extends PeerConnection> = Pick<
   "clock" | "random" | "log" | "metrics" | "bootstrap" | "connectionsWanted" | "connectionsMax"
 > & {
   readonly self: PeerId;
+  /** As in `Group`. */
+  readonly isSparse?: boolean;
   readonly swarm: Swarm<Connection>;
   /** The swarm reports its handshakes there. */
   readonly handshakes: Handshakes;

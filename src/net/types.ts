@@ -61,6 +61,8 @@ export type NetDeps = {
   /** 0 is automatic. */
   readonly connectionsWanted: number;
   readonly connectionsMax: number;
+  /** @internal The setting `network.sparse`. */
+  readonly sparse?: boolean;
   readonly addressBookFile: string;
   /** Keeps the addresses that peers advertise; by default beside the address book. */
   readonly advertisedFile?: string;

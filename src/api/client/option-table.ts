@@ -101,6 +101,7 @@ export const functionOptions = {
       "nodes",
       "program",
       "daemon",
+      "sparse",
       "clocks",
       "net",
       "power",

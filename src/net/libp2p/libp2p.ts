@@ -38,6 +38,7 @@ import type { HandshakeMode } from "../types.ts";
 import { networkEncrypters } from "./encryption.ts";
 import { keepPeersAsObjects } from "./patches/peer-records.ts";
 import { skipPeerTagger } from "./patches/peer-tagger.ts";
+import { keepTableSparse } from "./patches/sparse-table.ts";
 import { skipTableRefresh } from "./patches/table-refresh.ts";
 import { withLinkLocal } from "./patches/tcp.ts";
 import { patchedYamux } from "./patches/yamux.ts";
@@ -60,6 +61,7 @@ type Libp2pNodeDeps = WebSettings & {
   /** Bare or named addresses, besides those on which it listens. */
   readonly announce: readonly string[];
   readonly connectionsMax: number;
+  readonly isSparse: boolean;
   readonly gater: ConnectionGater;
   readonly handshakes: Handshakes;
   readonly clock: Clock;
@@ -216,6 +218,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
   keepPeersAsObjects(node, deps.metrics);
   skipPeerTagger(node.services.dht);
   skipTableRefresh(node.services.dht);
+  if (deps.isSparse) keepTableSparse(node, node.services.dht);
   // the interfaces declare fewer members than the classes have
   return node as unknown as Libp2pNode;
 }

@@ -9,6 +9,7 @@
  * 4. A few *random links*, which nothing else requires, keep paths short and hold the network together when many members vanish.
  * 5. Surplus links close, the newest first, if both ends can spare them. A crowded node *refers* the peer instead: the peer finds
  *    another neighbour, and then closes the link.
+ * 6. A sparse node keeps the ring whatever the group's size, and counts all random links as surplus.
  */
 import type { PeerId, Random } from "../../core/ports.ts";
 import { randomSample } from "../../core/random-sample.ts";
@@ -35,14 +36,17 @@ export type Group = {
   /** The setting; 0 is automatic. */
   readonly connectionsWanted: number;
   readonly connectionsMax: number;
+  /** The setting `network.sparse`, with which `connectionsWanted` is not 0. */
+  readonly isSparse?: boolean;
 };
 
 export type PartRequest = { readonly peer: PeerId; readonly isReferral: boolean };
 
 /** The members to stay connected to, or to keep dialling. */
 export function keptMembers(group: Group): PeerId[] {
-  const { self, members, connectionsWanted } = group;
-  if (connectionsWanted > 0 && isSmall(members.live.length + members.absent.length)) return [];
+  const { self, members, connectionsWanted, isSparse } = group;
+  const size = members.live.length + members.absent.length;
+  if (connectionsWanted > 0 && !isSparse && isSmall(size)) return [];
   const live = isMeshed(group) ? members.live : members.around(self);
   const absent = members.absentAfter(self, netLimits.absentSuccessorsMax);
   return [...live, ...absent].filter((peer) => peer !== self);
@@ -81,15 +85,17 @@ export function membersToExplore({ members }: Group, random: Random): PeerId[] {
 /** The peers to ask to close their links. `links` has the oldest first. */
 export function partRequests(group: Group, links: readonly Link[]): PartRequest[] {
   const overflow = links.length - roomyLinksMax(group);
-  if (overflow <= 0 && isSmall(group.members.live.length)) return [];
+  if (overflow <= 0 && !group.isSparse && isSmall(group.members.live.length)) return [];
   const idle = links.filter(
     (link) => !link.isKept && !link.isBusy && (overflow > 0 || !link.isRecent),
   );
   const random = idle.filter((link) => !link.isReferred);
-  const surplus = Math.min(
-    random.length - netLimits.randomLinksMax,
-    links.length - 2 * group.connectionsWanted,
-  );
+  const surplus = group.isSparse
+    ? Math.min(random.length, links.length - group.connectionsWanted)
+    : Math.min(
+        random.length - netLimits.randomLinksMax,
+        links.length - 2 * group.connectionsWanted,
+      );
   const isReferral = overflow > 0 || surplus > netLimits.surplusLinksMax;
   const newest = random.filter((link) => link.mayAsk).toReversed();
   const replaced = idle.filter((link) => link.isReferred && link.mayAsk);

@@ -62,11 +62,12 @@ export class Operations {
 
   /** Resolves with the folder of the testnet. */
   async up(options: TestnetOptions): Promise<string> {
-    const { nodes = 3, program, clocks = false, power = false, net } = options;
+    const { nodes = 3, program, clocks = false, power = false, sparse = false, net } = options;
     this.#started = new TemporaryTestnet(this.#call, temporaryTestnetDir({ power }));
     await this.#started.up(nodes, {
       daemon: options.daemon ?? program === undefined,
       clocks,
+      sparse,
       ...(program !== undefined && { program }),
       ...(net !== undefined && { net }),
     });

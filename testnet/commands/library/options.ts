@@ -11,6 +11,8 @@ export type TestnetOptions = {
   readonly program?: string;
   /** Whether each node also runs a daemon of Coterie; by default only if there is no program. */
   readonly daemon?: boolean;
+  /** Keeps few connections and small routing tables, so that lookups and gossip take several hops. */
+  readonly sparse?: boolean;
   /** Whether `clock` works; needs libfaketime. */
   readonly clocks?: boolean;
   /** By default, `netns` if there is a program and the system allows it. */

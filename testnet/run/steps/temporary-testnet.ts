@@ -36,7 +36,10 @@ export class TemporaryTestnet extends LiveTestnet {
 
   async up(
     nodes: number,
-    parts: Pick<UpOptions, "program" | "daemon" | "clocks" | "net" | "nat" | "config"> = {},
+    parts: Pick<
+      UpOptions,
+      "program" | "daemon" | "clocks" | "net" | "nat" | "config" | "sparse"
+    > = {},
   ): Promise<void> {
     const options = { dir: this.dir, n: nodes, wait: true, isTemporary: true, ...parts };
     const code = await up(silent(this.#call), options);

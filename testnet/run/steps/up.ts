@@ -4,6 +4,7 @@ import { plural } from "../../../src/cli/format.ts";
 import type { CommandContext } from "../../../src/cli/context.ts";
 import { ProgressLine } from "../../../src/cli/output.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../src/core/errors.ts";
+import { netLimits } from "../../../src/net/limits.ts";
 import { findClockLibrary } from "../../lab/processes/clock.ts";
 import {
   type FullMembership,
@@ -52,6 +53,8 @@ export type UpOptions = {
   readonly dir: string;
   readonly n?: number;
   readonly connections?: number;
+  /** Sets `network.sparse`. */
+  readonly sparse?: boolean;
   /** Tables for each node's `config.toml`. */
   readonly config?: string;
   readonly baseAddress?: string;
@@ -76,7 +79,8 @@ function readyMs(count: number): number {
 }
 
 export async function up(call: CommandContext, options: UpOptions): Promise<number> {
-  const { n: count = 5, connections } = options;
+  const { n: count = 5, connections = options.sparse ? netLimits.sparseLinks : undefined } =
+    options;
   const { wait, timeout: timeoutMs = fullMembershipMs(count) } = options;
   const startedAt = performance.now();
   removeFailedTestnet(options.dir);
@@ -121,9 +125,10 @@ export async function up(call: CommandContext, options: UpOptions): Promise<numb
 }
 
 /** In files, where the settings outlive restarts and can be looked at. */
-function configureNodes(dir: string, { config = "", connections }: UpOptions): void {
-  const network =
-    connections === undefined ? "" : `[network]\nconnectionsWanted = ${connections}\n`;
+function configureNodes(dir: string, { config = "", connections, sparse }: UpOptions): void {
+  const wanted = connections === undefined ? "" : `connectionsWanted = ${connections}\n`;
+  const settings = wanted + (sparse ? "sparse = true\n" : "");
+  const network = settings === "" ? "" : `[network]\n${settings}`;
   if (config + network === "") return;
   for (const { dataDir } of readRecord(dir).record.nodes) {
     mkdirSync(dataDir, { recursive: true, mode: 0o700 });

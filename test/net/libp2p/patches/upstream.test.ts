@@ -20,6 +20,7 @@ const reviewed = [
   ["peer-records.ts", "libp2p", "libp2p.js", "69055e2220da"],
   ["peer-records.ts", "@libp2p/peer-store", "index.js", "740aa83df1fd"],
   ["peer-tagger.ts", "@libp2p/kad-dht", "routing-table/index.js", "bd230f4ca252"],
+  ["sparse-table.ts", "@libp2p/kad-dht", "peer-routing/index.js", "d10762245b4a"],
   ["table-refresh.ts", "@libp2p/kad-dht", "routing-table/refresh.js", "81ed5f461b83"],
   ["intercept-reads.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
   ["intercept-reads.ts", "@libp2p/utils", "abstract-multiaddr-connection.js", "f379b445c7ef"],
