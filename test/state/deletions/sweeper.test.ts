@@ -174,6 +174,15 @@ test.for([
   },
 );
 
+test("a history that cannot keep the whole log keeps none of what the eraser has seen", () => {
+  const [node, bob] = [ann({ entries: 3, historyBytes: 3_000 }), new Node("bob")];
+  bob.write(...appends(20, 100));
+  node.take(...bob.bundles);
+  node.write(...appends(10), logDelete("k"));
+  node.settle();
+  expect(erased(node).flatMap(({ items }) => items)).toEqual([]);
+});
+
 test("unseen items that find no room among the holds expire like others", () => {
   const node = ann({ entries: 3, historyBytes: 10_000 });
   const name = { namespace: ns, key: "other" };

@@ -1,5 +1,5 @@
 /** Which batches may leave before their flush, and for which gossip may wait. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { mergeClasses } from "../../../src/state/format/entry.ts";
 import type { LocalBatch } from "../../../src/state/state.ts";
@@ -47,4 +47,53 @@ test.for<[string, Offer, Departure | undefined, boolean]>([
   };
   const result = early.offer(written, [{ write, onSigned }], node.nowMs);
   expect([told, result.isDelivered]).toEqual([departure, isDelivered]);
+});
+
+function sender() {
+  const [node, clock] = [new EarlySender(), steppedClock()];
+  const early = new EarlySends({ clock, state: node.state, isReady: () => true });
+  /** Commits a batch with a put that waits for copies, and flushes it. */
+  const departureOf = (...others: Write[]) => {
+    const [batch] = node.state.write(
+      [{ namespace: "default", entries: [put, ...others] }],
+      node.nowMs,
+    );
+    let told: Departure | undefined;
+    const onSigned = (_: Uint8Array, given: Departure): boolean => ((told = given), true);
+    const writes = [{ write: put, onSigned }, ...others.map((write) => ({ write }))];
+    const { onFlushed } = early.offer(batch!, writes, node.nowMs);
+    node.flush();
+    onFlushed?.();
+    return told;
+  };
+  return { node, clock, early, departureOf };
+}
+
+test("a put leaves early only while a reservation is on disk", () => {
+  const { clock, early, departureOf } = sender();
+  early.release();
+  expect([departureOf(), departureOf()]).toEqual(["after the flush", "now"]);
+  clock.step();
+  expect([departureOf(), departureOf()]).toEqual(["after the flush", "now"]);
+});
+
+test("a batch with a put that waits for no copy never leaves early", () => {
+  const { departureOf } = sender();
+  departureOf();
+  expect(departureOf(register("other", "v"))).toBe("after the flush");
+});
+
+test("a reservation that the disk refuses only costs the early send, and a bug is not hidden", () => {
+  const { node, departureOf } = sender();
+  const extend = vi.spyOn(node.state.reservation, "extend");
+  const failWith = (error: Error) =>
+    extend.mockImplementation(() => {
+      throw error;
+    });
+  failWith(new CoterieError("STORE_FULL", "full"));
+  expect([departureOf(), departureOf()]).toEqual(["after the flush", "after the flush"]);
+  for (const bug of [new CoterieError("INTERNAL", "bug"), new TypeError("bug")]) {
+    failWith(bug);
+    expect(departureOf).toThrow(bug);
+  }
 });
