@@ -5,7 +5,7 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
@@ -61,8 +61,7 @@ class Reader {
 
   async readBlock(commands: readonly string[]): Promise<void> {
     if (commands.some((command) => command.startsWith("ln -s"))) return this.#link(commands);
-    // "There:" is another machine
-    this.#machine = commands.some((command) => command.includes("--join")) ? 2 : 1;
+    this.#machine = commands.some((command) => /--join|folder join/.test(command)) ? 2 : 1;
     for (const command of commands) await this.#read(command.replace(/^coterie /, "npx coterie "));
   }
 
@@ -80,6 +79,9 @@ class Reader {
     } else if (command === "npm ci && npm start") {
       expect(scripts["start"]).toBe("node bin/coterie.js up");
       await this.#up("npx coterie up");
+      await this.#stopDaemons();
+    } else if (command.startsWith("npx coterie up --detach")) {
+      await this.#upDetached(command);
     } else if (command.startsWith("npx coterie up")) {
       await this.#up(command);
     } else if (systemCommands.includes(command)) {
@@ -100,7 +102,7 @@ class Reader {
     const npx = `npx() { shift; exec '${process.execPath}' '${program}' "$@"; }`;
     const env = {
       ...plainEnvironment(),
-      HOME: this.#folder,
+      HOME: this.#machine === 1 ? this.#folder : join(this.#folder, "second-home"),
       PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter),
       COTERIE_DATA_DIR: join(this.#folder, `machine-${this.#machine}`),
       COTERIE_NETWORK_LISTEN: "/ip4/127.0.0.1/tcp/0",
@@ -114,7 +116,6 @@ class Reader {
   async #up(command: string): Promise<void> {
     const daemon = this.#start(`${command} --lifeline`);
     this.#daemons.push(daemon);
-    if (command.includes("--join")) daemon.stdin.write(`${this.#ticket}\n`);
     let err = "";
     daemon.stderr.on("data", (chunk: Buffer) => void (err += chunk.toString()));
     const said: string[] = [];
@@ -126,8 +127,18 @@ class Reader {
     expect(said).toContain("Next:");
   }
 
+  async #upDetached(command: string): Promise<void> {
+    const machine = this.#machine;
+    onTestFinished(async () => {
+      this.#machine = machine;
+      await this.#run("npx coterie down");
+    });
+    const out = await this.#exitsWell(`echo '${this.#ticket}' | ${command}`);
+    expect(out).toMatch(/^coterie is up as /);
+  }
+
   async #stopDaemons(): Promise<void> {
-    for (const daemon of this.#daemons) {
+    for (const daemon of this.#daemons.splice(0)) {
       const ended = daemon.exitCode === null ? once(daemon, "close") : undefined;
       daemon.kill("SIGKILL");
       await ended;
@@ -149,6 +160,14 @@ class Reader {
       await until(`${command} finds it`, async () => (await this.#run(command)).code === 0);
     }
     const out = await this.#exitsWell(command);
+    if (command === "npx coterie folder add ~/notes") {
+      writeFileSync(join(this.#folder, "notes", "待办.md"), "milk\n");
+      await this.#exitsWell("npx coterie sync --namespace default");
+    }
+    if (command === "npx coterie folder join notes ~/notes")
+      await until("the file arrives", () =>
+        existsSync(join(this.#folder, "second-home/notes/待办.md")),
+      );
     if (command === "npx coterie invite") this.#ticket = out.trim();
     if (command === "npx coterie kv get greeting") expect(out).toMatch(/^hello.*\n$/);
     if (command.startsWith("npx coterie kv export")) {
@@ -206,6 +225,10 @@ test.each(bySuite(["README.md"], ["README.md", "docs/get-started.md"]))(
     for (const block of bySuite(quick, blocks)) await reader.readBlock(block);
   },
 );
+
+test("the README has under 1,000 words", () => {
+  expect(readFileSync(join(root, "README.md"), "utf8").split(/\s+/).length).toBeLessThan(1_000);
+});
 
 slowTest.each(["docs/guides/state.md", "docs/guides/shares.md"])(
   "every command in %s works on a running node",

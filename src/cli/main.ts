@@ -72,9 +72,9 @@ export function createProgram({ groups, synonyms }: CommandList, io: Io): Comman
       "coterie up --detach             # start this machine's node",
       "coterie invite                  # print a ticket for another machine",
       "coterie up --detach --join      # on that machine: join with the ticket",
-      "coterie status                  # see who is connected and in sync",
       "coterie kv put hello world      # write a key; kv get reads it anywhere",
       "coterie folder add ~/notes      # keep a directory in sync",
+      "coterie status                  # see who is connected and in sync",
       "coterie testnet up              # try five nodes on this machine",
       "coterie testnet partition-test  # watch a network split and heal",
     )
