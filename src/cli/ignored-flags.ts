@@ -55,7 +55,11 @@ export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, C
     ["[tags]", withAction("ls", "remove", "forget", "readmit", "promote")],
     ["--addresses", (given) => !given.flags.has("--json") && withFlag("--watch")(given)],
   ],
-  peers: [["--dht", withFlag("--find")]],
+  peers: [
+    ["--dht --gossip --providers", withFlag("--find")],
+    ["--dht --gossip", withFlag("--providers")],
+    ["--dht", withFlag("--gossip")],
+  ],
   "set ls": [["--long", ({ args }) => args.length === 0 && "without the name of a set"]],
   "log append": [["--file", (given) => given.flags.has("--lines") && withStdinAt(1)(given)]],
   "log tail": [["--before", withFlag("--follow")]],

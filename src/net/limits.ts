@@ -79,6 +79,8 @@ export const netLimits = {
   searchNeighboursMax: 8,
   /** Members dialled only to ask them: in one search, and in all. */
   searchHopsMax: 4,
+  /** In one search with `network.sparse`, where a hop may pass only one member of the ring. */
+  sparseSearchHopsMax: 16,
   searchHops: { burst: 16, perSecond: 1 / 2 },
   /** The peer that was asked for, and Kademlia's twenty. */
   dhtAnswerPeersMax: 21,

@@ -40,6 +40,7 @@ import type {
   LinkFaults,
   LinkShape,
   NetDeps,
+  ProviderStep,
   RunningNet,
   SearchObserver,
   WebRoute,
@@ -397,6 +398,10 @@ class Libp2pNet implements RunningNet {
 
   lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]> {
     return this.#overlay.finder.lookUp(peer, observer);
+  }
+
+  traceProviders(hash: Uint8Array, signal: AbortSignal): Promise<ProviderStep[]> {
+    return this.#deps.providers.trace(hash, signal);
   }
 
   async dial(addresses: readonly string[], signal: AbortSignal): Promise<void> {

@@ -155,6 +155,14 @@ export type SearchStep = Referral & {
   readonly tookMs: number;
 };
 
+/** One request of a search for providers. At hop 0, this node reads its own records. */
+export type ProviderStep = Omit<SearchStep, "addresses"> & {
+  /** `closest`: one of the members closest to the hash, which are asked beside the lookup. */
+  readonly route: "lookup" | "closest";
+  /** Null if no answer came. */
+  readonly providers: readonly PeerId[] | null;
+};
+
 export type SearchObserver = {
   onStep(step: SearchStep): void;
   /** Called when a rate limit ends the search. */
@@ -246,6 +254,8 @@ export interface RunningNet extends Net {
   dhtEntries(): Promise<DhtEntry[]>;
   /** @internal Asks the DHT for a member's addresses, and connects to it. Resolves with the addresses that are known afterwards. */
   lookUp(peer: PeerId, observer: SearchObserver): Promise<string[]>;
+  /** @internal Runs `providers.find` to its end, and resolves with its requests. */
+  traceProviders(hash: Uint8Array, signal: AbortSignal): Promise<ProviderStep[]>;
   /** @internal Like `dial`, but resolves with the peer that answers at the address. */
   dialOne(address: string, signal: AbortSignal): Promise<PeerId>;
   /** Resolves when one of the addresses is connected. Throws `UNREACHABLE`, `TIMEOUT`, `WRONG_NETWORK` or `BAD_REQUEST`. */

@@ -107,6 +107,7 @@ test.each([
     "--addresses has no effect with --watch",
     "members -w --addresses --json",
   ],
+  ["peers --gossip --providers a", "--gossip has no effect with --providers", "peers --gossip"],
   ["peers --dht --find a", "--dht has no effect with --find", "peers --dht"],
   ["set ls -l", "--long has no effect without the name of a set", "set ls a -l"],
   [

@@ -252,6 +252,10 @@ test.each([[[]], [["help"]], [["--help"]]])(
   },
 );
 
+test.each(["dht", "gossip"])("help %s leads to the tour of the network", async (topic) => {
+  expect((await runPiped(["help", topic], "/d")).out).toContain("how-the-network-works.md");
+});
+
 test("help --all shows a terminal what a pipe gets", async () => {
   expect(await runOnTerminal(["help", "--all"], "/d")).toEqual(await runPiped(["help"], "/d"));
 });

@@ -7,6 +7,8 @@ import { buildRelease, lastRelease } from "./build.ts";
 
 const newerLines = [
   "namespace undo @pay",
+  "peers --gossip",
+  "peers --providers notes",
   "service accept notes",
   "service expose notes --tcp 3000 --allow all --pool",
 ];

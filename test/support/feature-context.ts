@@ -181,6 +181,7 @@ function isolatedNet(net: TestNet): ContextNet {
     dht: () => ({ mode: "server", routingTableSize: 0 }),
     dhtEntries: async () => [],
     lookUp: async () => [],
+    traceProviders: async () => [],
     dialOne: () => Promise.reject(new Error("this network cannot dial")),
     dial: async () => undefined,
     setBlocked: async () => undefined,

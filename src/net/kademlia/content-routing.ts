@@ -7,6 +7,7 @@ import { CID } from "multiformats/cid";
 import { decode as decodeMultihash } from "multiformats/hashes/digest";
 import { badFormat, bytesKey } from "../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
+import { sha256 } from "../../core/identity.ts";
 import type { Audience, Clock, Log, Metrics, PeerId, Providers, Random } from "../../core/ports.ts";
 import type { BlindLinks } from "../blind-links.ts";
 import type { ConnectedPeers } from "../connections/connections.ts";
@@ -14,8 +15,10 @@ import type { DialLimiter } from "../connections/dialer.ts";
 import { netLimits } from "../limits.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { addProvider, closestTo, getProviders } from "./provider-records.ts";
+import { ProviderSteps } from "./provider-steps.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
 import { timeoutSignal } from "../timeout-signal.ts";
+import type { ProviderStep } from "../types.ts";
 
 type ContentRoutingDeps = {
   readonly node: Libp2pNode;
@@ -89,12 +92,25 @@ export class ContentRouting implements Providers {
     });
   }
 
-  async *find(hash: Uint8Array, signal: AbortSignal): AsyncGenerator<PeerId> {
+  /** As `RunningNet.traceProviders`. */
+  async trace(hash: Uint8Array, signal: AbortSignal): Promise<ProviderStep[]> {
+    const { node, clock } = this.#deps;
+    const firstPeers = node.services.dht.routingTable.closestPeers(sha256(hash)).map(String);
+    const recorder = new ProviderSteps({ self: node.peerId.toString(), clock, hash, firstPeers });
+    await Array.fromAsync(this.find(hash, signal, recorder));
+    return [...recorder.steps];
+  }
+
+  async *find(
+    hash: Uint8Array,
+    signal: AbortSignal,
+    recorder?: ProviderSteps,
+  ): AsyncGenerator<PeerId> {
     // With nobody to ask, kad-dht would wait for a peer until the deadline.
     if (this.#membersFor(cidOfHash(hash), "closest").length === 0) return;
     const until = [signal, this.#stopping.signal, timeoutSignal(netLimits.findProvidersMs)];
     const seen = new Set([this.#deps.node.peerId.toString()]);
-    for await (const peer of this.#search(cidOfHash(hash), AbortSignal.any(until))) {
+    for await (const peer of this.#search(cidOfHash(hash), AbortSignal.any(until), recorder)) {
       if (seen.has(peer)) continue;
       seen.add(peer);
       yield peer;
@@ -104,7 +120,7 @@ export class ContentRouting implements Providers {
   }
 
   /** Also asks the closest members directly: routing tables are sparse, so a lookup can miss them. */
-  async *#search(key: CID, signal: AbortSignal): AsyncGenerator<PeerId> {
+  async *#search(key: CID, signal: AbortSignal, recorder?: ProviderSteps): AsyncGenerator<PeerId> {
     const { node, log, budget, connect } = this.#deps;
     const onError = (error: unknown): PeerId[] => {
       log.debug("a search for providers ended early", { reason: toCoterieError(error).message });
@@ -112,12 +128,15 @@ export class ContentRouting implements Providers {
     };
     const answers = this.#membersFor(key, "closest").map((peer) =>
       connect(peer, signal)
-        .then(() => getProviders(node, peer, key.multihash.bytes, signal))
+        .then(() =>
+          getProviders(node, peer, key.multihash.bytes, signal, recorder?.watch("closest")),
+        )
         .catch(onError),
     );
+    const options = { signal, ...recorder?.watch("lookup") };
     const end = budget.lookup();
     try {
-      for await (const { id } of node.contentRouting.findProviders(key, { signal }))
+      for await (const { id } of node.contentRouting.findProviders(key, options))
         yield id.toString();
     } catch (error) {
       onError(error);

@@ -42,6 +42,7 @@ export type Dht = SingleKadDHT & {
   /** `kb` exists while the node runs. */
   readonly routingTable: {
     readonly kb?: { toIterable(): Iterable<{ peerId: PeerId; kadId: Uint8Array }> };
+    closestPeers(kadId: Uint8Array): PeerId[];
   };
   /** The records that this node serves. */
   readonly providers: { addProvider(key: CID, provider: PeerId): Promise<void> };

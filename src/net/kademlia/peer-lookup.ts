@@ -21,6 +21,7 @@ type PeerLookupDeps = {
   readonly dialer: Dialer;
   readonly clock: Clock;
   readonly metrics: Metrics;
+  readonly isSparse?: boolean;
 };
 
 class SearchBudget {
@@ -95,7 +96,8 @@ export class PeerLookup {
     for (const answer of others.slice(0, netLimits.searchNeighboursMax).map(ask))
       yield await answer;
     const isLive = (name: PeerId): boolean => members.presenceOf(name) === "live";
-    for (let hop = 0; hop < netLimits.searchHopsMax && isLive(peer); hop++) {
+    const hopsMax = this.#deps.isSparse ? netLimits.sparseSearchHopsMax : netLimits.searchHopsMax;
+    for (let hop = 0; hop < hopsMax && isLive(peer); hop++) {
       const [next] = closestFirst([...named.keys()].filter((it) => isLive(it) && !asked.has(it)));
       if (next === undefined) return;
       if (!budget.hops.take(clock.monotonicMs())) {

@@ -10,11 +10,19 @@ import type { PeerId } from "../../core/ports.ts";
 import { netLimits } from "../limits.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 
+/** The option through which kad-dht reports its events. */
+export type Progress = { readonly onProgress: (event: { readonly detail?: unknown }) => void };
+
+/** Returns a function that gives a peer's XOR distance to the hash, as kad-dht measures it. */
+export function distanceTo(hash: Uint8Array): (peer: PeerId) => Uint8Array {
+  const target = sha256(hash);
+  return (peer) =>
+    sha256(peerIdFromString(peer).toMultihash().bytes).map((byte, at) => byte ^ (target[at] ?? 0));
+}
+
 /** Returns the few peers closest to a hash by kad-dht's distance, where its lookups converge. */
 export function closestTo(hash: Uint8Array, peers: Iterable<PeerId>): PeerId[] {
-  const target = sha256(hash);
-  const distanceOf = (peer: PeerId): Uint8Array =>
-    sha256(peerIdFromString(peer).toMultihash().bytes).map((byte, at) => byte ^ (target[at] ?? 0));
+  const distanceOf = distanceTo(hash);
   return Array.from(peers, (peer) => ({ peer, distance: distanceOf(peer) }))
     .toSorted((a, b) => Buffer.compare(a.distance, b.distance))
     .slice(0, netLimits.providerRecordCopies)
@@ -44,10 +52,11 @@ export function getProviders(
   peer: PeerId,
   key: Uint8Array,
   signal: AbortSignal,
+  progress?: Progress,
 ): Promise<PeerId[]> {
   const request = { type: "GET_PROVIDERS", key } as const;
   const { network } = node.services.dht;
-  return providersIn(network.sendRequest(peerIdFromString(peer), request, { signal }));
+  return providersIn(network.sendRequest(peerIdFromString(peer), request, { signal, ...progress }));
 }
 
 async function providersIn(events: AsyncIterable<QueryEvent>): Promise<PeerId[]> {

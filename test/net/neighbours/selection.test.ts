@@ -34,6 +34,13 @@ test("a node that is nearly full also closes links that it has just used", () =>
   expect(partRequests(groupOf(120), linksOf(81, { isRecent: true }))).not.toEqual([]);
 });
 
+test("a sparse node keeps the ring even in a small group, and closes all other links", () => {
+  const group = { ...groupOf(6), connectionsWanted: 2, isSparse: true };
+  expect(keptMembers(group)).toEqual(["105", "101"]);
+  const links = linksOf(5).map((link) => ({ ...link, isKept: ["101", "105"].includes(link.peer) }));
+  expect(partRequests(group, links).map(({ peer }) => peer)).toEqual(["104", "103", "102"]);
+});
+
 test("the ring wraps around, past absent members", () => {
   const group = { ...groupOf(20), self: "118" };
   for (const peer of ["119", "100", "101", "117"]) group.members.set(peer, "absent");

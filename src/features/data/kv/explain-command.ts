@@ -8,13 +8,13 @@ import type { Output } from "../../../cli/output.ts";
 import type { Column } from "../../../cli/table.ts";
 import { defaultNamespace } from "../../../core/ids.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import type { ExplainedEntry, ExplainedType, QuarantinedEntry } from "./explain.ts";
+import type { ExplainedEntry, ExplainedType, LostWrite, QuarantinedEntry } from "./explain.ts";
 import { typeWords } from "./type-words.ts";
 
 export function explainCommand(command: Command): void {
   command
     .description(
-      "Shows every live entry of the key, of every type: who wrote it and when, what it contains, and why it counts. Quarantined entries with future timestamps are shown last.",
+      "Shows every live entry of the key, of every type: who wrote it and when, what it contains, and why it counts. Writes that lost to a concurrent one follow, if this node received them and still has them in its history. Quarantined entries with future timestamps are shown last.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
@@ -45,14 +45,19 @@ function changeText(type: string, says: string): string {
   return says;
 }
 
-type WrittenEntry = Pick<ExplainedEntry, "author" | "writtenAt" | "counter" | "ageMs" | "bytes">;
+type WrittenEntry = Pick<ExplainedEntry, "author" | "writtenAt" | "counter" | "ageMs">;
 
 const writtenColumns = (nameOf: NameOf): readonly Column<WrittenEntry>[] => [
   authorColumn("AUTHOR", nameOf),
   { title: "STAMP", plain: writtenAtText },
   { title: "AGE", plain: ({ ageMs }) => String(ageMs), human: ({ ageMs }) => humanDuration(ageMs) },
-  { title: "SIZE", plain: ({ bytes }) => String(bytes), human: ({ bytes }) => humanBytes(bytes) },
 ];
+
+const sizeColumn: Column<{ readonly bytes: number }> = {
+  title: "SIZE",
+  plain: ({ bytes }) => String(bytes),
+  human: ({ bytes }) => humanBytes(bytes),
+};
 
 /** Rows of a list read alone elsewhere, so each says of which type it is. */
 function entryColumns(
@@ -64,6 +69,7 @@ function entryColumns(
   return [
     ...(out.tty ? [] : [typed]),
     ...writtenColumns(nameOf),
+    sizeColumn,
     { title: "CHANGE", plain: ({ says }) => says, human: ({ says }) => changeText(type, says) },
     { title: "", plain: entryDetails },
   ];
@@ -76,6 +82,7 @@ const quarantineColumns = (nameOf: NameOf): readonly Column<QuarantinedEntry>[] 
     human: ({ type }) => typeWords(type).noun,
   },
   ...writtenColumns(nameOf),
+  sizeColumn,
   {
     title: "DUE IN",
     plain: ({ dueInMs }) => String(dueInMs),
@@ -90,6 +97,17 @@ async function printType(explained: ExplainedType, out: Output, nameOf: NameOf):
   await out.printTable(entryColumns(type, out, nameOf), entries);
   if (count > entries.length) out.note(`${plural(count, "live entry", "live entries")} in total`);
   if (out.tty) await out.printLine("");
+}
+
+async function printLost(lost: readonly LostWrite[], out: Output, nameOf: NameOf): Promise<void> {
+  if (out.tty) await out.printWrapped("lost to a later write whose author had not seen them:");
+  const typed: Column<LostWrite> = { title: "TYPE", plain: () => "lost register" };
+  const value: Column<LostWrite> = {
+    title: "VALUE",
+    plain: ({ deletes, says }) => (deletes ? "(deleted)" : says),
+    widthMax: 60,
+  };
+  await out.printTable([...(out.tty ? [] : [typed]), ...writtenColumns(nameOf), value], lost);
 }
 
 function noteSet(
@@ -115,6 +133,7 @@ async function explain(
   if (out.json) return out.printJson(found);
   const nameOf = await authorNames(call);
   for (const type of found.types) await printType(type, out, nameOf);
+  if (found.lost !== undefined) await printLost(found.lost, out, nameOf);
   if (found.quarantined.length > 0)
     await out.printTable(quarantineColumns(nameOf), found.quarantined);
   if (found.elements !== undefined) noteSet(call, { ns, key }, found.elements);

@@ -1,4 +1,4 @@
-/** `explain`: why a key has its value. Shows its live entries of every type, and those in quarantine. */
+/** `explain`: why a key has its value. Shows its live entries of every type, those in quarantine, and writes that lost. */
 import { type Static, Type } from "typebox";
 import { defineRoute } from "../../../api/route.ts";
 import { keyParam } from "../../../api/router.ts";
@@ -18,6 +18,7 @@ import {
   recordType,
 } from "../../../state/format/entry.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
+import { readHorizon } from "../../../state/storage/deletions.ts";
 import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import { checkKey } from "../../../state/writes/local-writes.ts";
 import type { KeyRef } from "../../../state/storage/tables.ts";
@@ -27,6 +28,8 @@ import { itemsOf, logType } from "../../../crdt/log.ts";
 import { fieldsOf } from "../../../state/format/record-fields.ts";
 import { listElements, setKey } from "../../../crdt/set.ts";
 import { docEntryProblem, docType, piecesOf } from "../../../crdt/text.ts";
+import { versionsOf } from "./history/history.ts";
+import { lostWrites } from "./history/lost-writes.ts";
 import { kvLimits } from "./limits.ts";
 import {
   openNamespace,
@@ -88,12 +91,29 @@ export const QuarantinedEntry = Type.Object(
 );
 export type QuarantinedEntry = Static<typeof QuarantinedEntry>;
 
+export const LostWrite = Type.Object(
+  {
+    author: Author,
+    ...TimestampProperties,
+    deletes: Type.Boolean(),
+    says: Type.String({ description: "the start of its value, or the size of a binary one" }),
+  },
+  { title: "LostWrite" },
+);
+export type LostWrite = Static<typeof LostWrite>;
+
 export const Explanation = Type.Object(
   {
     namespace: Type.String(),
     key: Type.String(),
     types: Type.Array(ExplainedType),
     quarantined: Type.Array(QuarantinedEntry),
+    lost: Type.Optional(
+      Type.Array(LostWrite, {
+        description:
+          "writes in this node's history that lost to a concurrent one, the latest first",
+      }),
+    ),
     elements: Type.Optional(
       Type.Array(Type.String(), {
         description: "the first few of a set with this name; each has entries of its own",
@@ -150,13 +170,26 @@ async function explainKey(
   }));
   const page = { prefix: "", after: undefined, limit: kvLimits.explainElementsMax };
   const elements = listElements(state, namespace, key, page).items.map(({ element }) => element);
+  const lost = explainLost(context, key, wallMs);
   return {
     namespace: context.shownAs,
     key,
     types,
     quarantined,
+    ...(lost.length > 0 && { lost }),
     ...(elements.length > 0 && { elements }),
   };
+}
+
+function explainLost(context: OpenNamespace, key: string, wallMs: number): LostWrite[] {
+  const versions = versionsOf(context, key).take(kvLimits.explainVersionsMax);
+  const lost = lostWrites(versions, readHorizon(context.state.signed));
+  return Array.from(lost.take(kvLimits.explainLostMax), ({ author, stamp, body }) => ({
+    author: peerIdOf(author),
+    ...timestampFields(stamp, wallMs),
+    deletes: body === undefined,
+    says: body === undefined ? "deletes" : shortened(describeValue(body)),
+  }));
 }
 
 /** Counts all live entries and returns the newest. Undefined if there are none. */
@@ -239,18 +272,26 @@ function describeEntry(type: string, row: LiveEntry, { class: entryClass, body }
   return entryClass === mergeClasses.appendOnly ? "item" : "value";
 }
 
-const recordTextCharsMax = 500;
+const textCharsMax = 500;
+
+function shortened(text: string): string {
+  return text.length > textCharsMax ? `${text.slice(0, textCharsMax)}...` : text;
+}
+
+function describeValue(value: Uint8Array): string {
+  const { kind, bytes } = decodeValue(value);
+  return kind === "bytes" ? `${bytes.length} bytes` : Buffer.from(bytes).toString();
+}
 
 /** The fields that the writer set, with their values, and the names of those that it removed. */
 function describeRecordEntry(row: LiveEntry): string {
   const fields = fieldsOf(row).map(({ name, value }) => {
     if (value.length === 0) return `${name} removed`;
-    const { kind, bytes } = decodeValue(value);
-    return `${name}=${kind === "bytes" ? `${bytes.length} bytes` : Buffer.from(bytes).toString()}`;
+    return `${name}=${describeValue(value)}`;
   });
   const text = fields.join(", ");
   if (text === "") return "nothing: the body has no valid fields";
-  return text.length > recordTextCharsMax ? `${text.slice(0, recordTextCharsMax)}...` : text;
+  return shortened(text);
 }
 
 function describeDocEntry(row: LiveEntry): string {

@@ -7,6 +7,9 @@ export const kvLimits = {
   copiesMs: 25_000,
   /** Live entries of one type shown by `explain`; all are counted. */
   explainEntriesMax: 256,
+  /** Lost writes shown by `explain`, and the versions among which it looks for them. */
+  explainLostMax: 20,
+  explainVersionsMax: 1_000,
   /** Elements of a set that `explain` names. */
   explainElementsMax: 5,
   /** Connected members that an undo asks for versions that it has missed, and how long it waits for each answer. */

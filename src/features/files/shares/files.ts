@@ -393,6 +393,11 @@ export class Files {
     return diagnose({ ...this.#deps, dag: this.#offline }, this.resolve(nameOrCid), signal);
   }
 
+  /** The members that have reported a copy. */
+  holdersOf(root: CID): readonly string[] {
+    return this.#deps.shares.holders(root.toString());
+  }
+
   /** Throws `NOT_FOUND`, or `CONFLICT` for a name with several roots. */
   resolve(nameOrCid: string): CID {
     if (isCid(nameOrCid)) return parseRootCid(nameOrCid);

@@ -34,6 +34,7 @@ import { outdatedPinProblems, pinFileProblems, stalledPinProblem } from "./pins/
 import { ownShares } from "./removed-shares.ts";
 import { ShareProtection } from "./share-protection.ts";
 import { openPins, startCopies, startReplication } from "./start-phases.ts";
+import { providerRoutes } from "./provider-routes.ts";
 import { filesRoutes } from "./routes.ts";
 import { unavailableData } from "./copies/share-data.ts";
 import { sharedAt } from "./shares.ts";
@@ -115,7 +116,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
     dataSets: () => started?.dataSets() ?? [unavailableData(starting.error!)],
     answerers: () => started?.answerers() ?? [],
     backupFiles: [pinFileName],
-    routes: filesRoutes(files),
+    routes: [...filesRoutes(files), ...providerRoutes(context, files)],
     status: () => started?.status() ?? null,
     problems,
     checks: async () => checksOf("shares", problems(), "all have enough copies"),

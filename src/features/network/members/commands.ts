@@ -19,7 +19,8 @@ import { withoutUntrustedTag } from "../../../trust/untrusted.ts";
 import { statusText } from "../../../core/status-text.ts";
 import { askRootKey } from "./root-key-prompt.ts";
 import { revoke, yesHelp } from "../../safety/losses/farewell.ts";
-import { findMember, showRoutingTable } from "./dht-commands.ts";
+import { findMember, findProviders, showRoutingTable } from "./dht-commands.ts";
+import { showMesh } from "./gossip-command.ts";
 import { tagFilter } from "./filter.ts";
 import type { Member, MembersQuery, Peer } from "./routes.ts";
 
@@ -74,9 +75,20 @@ export function membersCommand(command: Command): void {
 
 export function peersCommand(command: Command): void {
   command
+    .description(
+      'The options show the DHT and gossip at work. A distance is the length in bits of the XOR of two keys, from 0 to 256.\n\nFor a tour of both, read "How the network works": docs/guides/how-the-network-works.md in Coterie\'s package.',
+    )
     .option("--dht", "list the DHT's routing table instead")
     .option("--find <member>", "look a member up in the DHT, and show who was asked")
-    .examples("coterie peers", "coterie peers --dht", "coterie peers --find laptop")
+    .option("--providers <share>", "look up who provides a share or CID, and show who was asked")
+    .option("--gossip", "show which peers are in the gossip meshes")
+    .examples(
+      "coterie peers",
+      "coterie peers --dht",
+      "coterie peers --find laptop",
+      "coterie peers --providers photos",
+      "coterie peers --gossip",
+    )
     .run(peers);
 }
 
@@ -427,11 +439,18 @@ const peerColumns: readonly Column<Peer>[] = [
 ];
 const proxyColumn: Column<Peer> = { title: "PROXY", plain: ({ proxy }) => proxy ?? "-" };
 
-async function peers(
-  call: CommandContext,
-  { dht, find }: { readonly dht?: boolean; readonly find?: string },
-): Promise<void> {
+type PeersOptions = {
+  readonly dht?: boolean;
+  readonly find?: string;
+  readonly providers?: string;
+  readonly gossip?: boolean;
+};
+
+async function peers(call: CommandContext, options: PeersOptions): Promise<void> {
+  const { dht, find, providers, gossip } = options;
   if (find !== undefined) return findMember(call, find);
+  if (providers !== undefined) return findProviders(call, providers);
+  if (gossip) return showMesh(call);
   if (dht) return showRoutingTable(call);
   const { client, out } = call;
   const answer = await client.request("GET /v1/peers");

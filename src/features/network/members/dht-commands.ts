@@ -1,9 +1,12 @@
-/** `coterie peers --dht` and `coterie peers --find`. */
+/** `coterie peers --dht`, `--find` and `--providers`. */
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, plural, shortPeerId } from "../../../cli/format.ts";
 import type { Column } from "../../../cli/table.ts";
-import { CoterieError } from "../../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { DhtPeer, Lookup, LookupStep } from "./dht-routes.ts";
+
+const cidPattern = /^(?:Qm|ba)\w{40,}$/;
+const nobodyToAsk = "no other peer is connected that could be asked";
 
 const columns: readonly Column<DhtPeer>[] = [
   { title: "BUCKET", plain: ({ bucket }) => String(bucket), right: true },
@@ -13,15 +16,31 @@ const columns: readonly Column<DhtPeer>[] = [
   { title: "ADDRESSES", plain: ({ addresses }) => addresses.join(" ") || "-" },
 ];
 
+const distanceColumn: Column<DhtPeer> = {
+  title: "DISTANCE",
+  plain: ({ distanceBits }) => String(distanceBits ?? "-"),
+  right: true,
+};
+
 export async function showRoutingTable({ client, out }: CommandContext): Promise<void> {
   const answer = await client.request("GET /v1/dht");
-  return out.json ? out.printJson(answer) : out.printTable(columns, answer.peers);
+  if (out.json) return out.printJson(answer);
+  // Scripts find the other columns by their positions.
+  const shown = columns.toSpliced(out.tty ? 1 : columns.length, 0, distanceColumn);
+  return out.printTable(shown, answer.peers);
 }
 
 /** Throws `UNREACHABLE` unless the member is connected afterwards. */
 export async function findMember(call: CommandContext, member: string): Promise<void> {
   const { client, out } = call;
-  const lookup = await client.request("POST /v1/dht/find", { json: { member } });
+  const lookup = await client
+    .request("POST /v1/dht/find", { json: { member } })
+    .catch((error: unknown) => {
+      if (toCoterieError(error).code !== "NOT_FOUND" || !cidPattern.test(member)) throw error;
+      throw new CoterieError("NOT_FOUND", "that is a CID, and --find looks for members", {
+        hint: call.runnable(`to find who has it, run: coterie peers --providers ${member}`),
+      });
+    });
   if (out.json) await out.printJson(lookup);
   else for (const line of linesOf(lookup)) await out.printWrapped(escapeText(line));
   if (lookup.connected) return;
@@ -35,24 +54,56 @@ export async function findMember(call: CommandContext, member: string): Promise<
   });
 }
 
+/** Throws `NOT_FOUND` if nobody is known to have it. */
+export async function findProviders(call: CommandContext, what: string): Promise<void> {
+  const { client, out } = call;
+  const lookup = await client.request("GET /v1/files/{what}/providers", { what });
+  const { root, steps, providers } = lookup;
+  if (out.json) await out.printJson(lookup);
+  else {
+    const lines = [`looking for ${root} at distance ${lookup.distanceBits}`];
+    for (const step of steps.toSorted((a, b) => a.hop - b.hop)) {
+      const found = step.providers && (step.providers.map(nameOf).join(", ") || "no provider");
+      if (step.hop === 0) lines.push(`this node's records: ${found}`);
+      else lines.push(stepText(step, found, step.route === "closest" ? " directly" : ""));
+    }
+    if (steps.length === 0) lines.push(nobodyToAsk);
+    for (const { inDht, isHolder, ...peer } of providers) {
+      const sources = [inDht && "found in the DHT", isHolder && "reported a copy by gossip"];
+      lines.push(`provider ${nameOf(peer)}: ${sources.filter(Boolean).join(", and ")}`);
+    }
+    for (const line of lines) await out.printWrapped(escapeText(line));
+  }
+  if (providers.length > 0) return;
+  throw new CoterieError("NOT_FOUND", "no member is known to provide it", {
+    hint: call.runnable("only whole shares are announced; list them with: coterie share ls"),
+  });
+}
+
 function nameOf({ name, peerId }: Pick<Lookup, "name" | "peerId">): string {
   return name || shortPeerId(peerId);
 }
 
 function linesOf(lookup: Lookup): string[] {
   const { steps, rateLimited, connected, wasConnected, tookMs } = lookup;
-  const lines = steps.map(stepText);
+  const lines = steps.map((step) =>
+    stepText(step, step.addresses && (step.addresses.join(", ") || "no address")),
+  );
+  if (steps.length > 0 && lookup.distanceBits !== undefined)
+    lines.unshift(`looking for ${nameOf(lookup)} at distance ${lookup.distanceBits}`);
   if (rateLimited) lines.push("the search has reached its rate limit; try again in 10 s");
-  else if (steps.length === 0 && !wasConnected)
-    lines.push("no other peer is connected that could be asked");
+  else if (steps.length === 0 && !wasConnected) lines.push(nobodyToAsk);
   if (connected && wasConnected) lines.push(`already connected to ${nameOf(lookup)}`);
   else if (connected) lines.push(`connected to ${nameOf(lookup)} after ${tookMs.toFixed(0)} ms`);
   return lines;
 }
 
-function stepText(step: LookupStep): string {
-  const asked = `asked ${nameOf(step)} (${step.tookMs.toFixed(1)} ms)`;
-  if (step.addresses === null) return `${asked}: no answer`;
-  const found = step.addresses.join(", ") || "no address";
-  return `${asked}: ${found}, and ${plural(step.otherPeers, "other peer")}`;
+/** `found` is null if no answer came. Release 0.8.0 reports neither hops nor distances. */
+function stepText(step: Omit<LookupStep, "addresses">, found: string | null, how = ""): string {
+  const { hop, namedBy, distanceBits, otherPeers, tookMs } = step;
+  const who = nameOf(step) + (namedBy ? `, named by ${nameOf(namedBy)}` : how);
+  const distance = distanceBits === undefined ? "" : `distance ${distanceBits}, `;
+  const asked = `asked ${who} (${distance}${tookMs.toFixed(1)} ms)`;
+  const answer = found === null ? "no answer" : `${found}, and ${plural(otherPeers, "other peer")}`;
+  return `${hop === undefined ? "" : `hop ${hop}: `}${asked}: ${answer}`;
 }
