@@ -4,7 +4,6 @@ import { plural } from "../../../src/cli/format.ts";
 import type { CommandContext } from "../../../src/cli/context.ts";
 import { ProgressLine } from "../../../src/cli/output.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../src/core/errors.ts";
-import { netLimits } from "../../../src/net/limits.ts";
 import { findClockLibrary } from "../../lab/processes/clock.ts";
 import {
   type FullMembership,
@@ -73,14 +72,16 @@ export type UpOptions = {
   readonly timeout?: number;
 };
 
+/** The connections that a sparse node is sure to have. */
+const ringNeighbours = 2;
+
 /** For one daemon. Those that run already have work with each new one, and all share the machine's cores. */
 function readyMs(count: number): number {
   return 30_000 + 1_000 * count;
 }
 
 export async function up(call: CommandContext, options: UpOptions): Promise<number> {
-  const { n: count = 5, connections = options.sparse ? netLimits.sparseLinks : undefined } =
-    options;
+  const { n: count = 5, connections = options.sparse ? ringNeighbours : undefined } = options;
   const { wait, timeout: timeoutMs = fullMembershipMs(count) } = options;
   const startedAt = performance.now();
   removeFailedTestnet(options.dir);
