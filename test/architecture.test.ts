@@ -138,6 +138,13 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   "src/client/counter-value.ts": [],
   "src/client/element-batches.ts": [],
   "src/client/read-log.ts": [],
+  "src/client/author-name.ts": [],
+  "src/client/follow-log.ts": [],
+  "src/client/follow-members.ts": [],
+  "src/client/message-value.ts": [],
+  "src/client/reconnecting.ts": [],
+  "src/client/subscribe.ts": [],
+  "src/client/with-lease.ts": [],
   "src/api/plain-value.ts": [],
   "src/api/value-json.ts": [],
   "src/api/client/check-input.ts": [],
@@ -147,7 +154,7 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
 
 /** Where clocks, timers and randomness may be touched: in the host and the network, in programs of their own, and in the browser. */
 const impure =
-  /^(?:src\/(?:host|net)\/|src\/cli\/|src\/api\/client|src\/(?:client\/follow|yjs)\.ts|src\/(?:pages\/shared|features\/status\/ui\/page)\/|testnet\/)|^src\/features\/\w+\/(?:[\w-]+\/)?(?:commands\/)?(?:[\w-]*commands?|status|doctor|waiter)\.ts$|^src\/daemon\/commands\/(?:logs|lifecycle|stop-commands)\.ts$/;
+  /^(?:src\/(?:host|net)\/|src\/cli\/|src\/api\/client|src\/(?:client\/with-lease|yjs)\.ts|src\/(?:pages\/shared|features\/status\/ui\/page)\/|testnet\/)|^src\/features\/\w+\/(?:[\w-]+\/)?(?:commands\/)?(?:[\w-]*commands?|status|doctor|waiter)\.ts$|^src\/daemon\/commands\/(?:logs|lifecycle|stop-commands)\.ts$/;
 const impurities =
   /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\bset(?:Timeout|Interval|Immediate)\b|\bperformance\b|\bMath\.random\b|\brandom(?:Bytes|UUID|Int|Fill\w*)\b|\bgetRandomValues\b|\bgenerateKey\w*|\bAbortSignal\.timeout\b|\bhrtime\b|["']node:(?:timers|perf_hooks)\b/g;
 

@@ -79,6 +79,7 @@ async function* answer(
     const run = (): Promise<Reply> => runHandler({ shared, request }, match, signal);
     const reply = await raceSignal(left ? run() : queue.run(run, signal), signal);
     deadline.cancel();
+    input.onOpen?.();
     yield* chunksOf(shared, reply, signal);
   } catch (thrown) {
     const error = signal.aborted ? abortError(signal.reason) : toCoterieError(thrown);

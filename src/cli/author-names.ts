@@ -1,4 +1,5 @@
 /** Names the authors of data on a terminal. Scripts get peer ids, which never change. */
+import { liveNames } from "../api/client/live-names.ts";
 import type { Client } from "../client/client.ts";
 import { CoterieError } from "../core/errors.ts";
 import { readForNote } from "./confirmations.ts";
@@ -6,7 +7,6 @@ import type { CommandContext } from "./context.ts";
 import { memberNames, type NameOf } from "./member-names.ts";
 import type { Column } from "./table.ts";
 
-const namesAgeMsMax = 5_000;
 const peerIds = /(?<!\/)12D3KooW\w+/g;
 
 /** Includes removed members, whose data stays. If the daemon cannot tell the names, the data is still shown, with short ids. */
@@ -28,17 +28,9 @@ async function requestAuthors(client: Client): Promise<{ peerId: string; name: s
 /** As `authorNames`, for a stream, during which members may join or be renamed. */
 export function liveAuthorNames(call: CommandContext): (peerId: string) => Promise<string> {
   const { client } = call; // Each new client would keep a connection open.
-  const seen = new Set<string>();
-  let nameOf = memberNames([]);
-  let askedAt = -Infinity;
-  return async (peerId) => {
-    if (!seen.has(peerId) || performance.now() - askedAt > namesAgeMsMax) {
-      nameOf = await authorNames(call, client);
-      askedAt = performance.now();
-      seen.add(peerId);
-    }
-    return nameOf(peerId);
-  };
+  const nameOf = liveNames<string>(memberNames);
+  const read = async () => (await readForNote(call, () => requestAuthors(client))) ?? [];
+  return (peerId) => nameOf(peerId, read);
 }
 
 export function authorColumn(title: string, nameOf: NameOf): Column<{ readonly author: string }> {

@@ -5,13 +5,13 @@
  * another one, or can no longer tell what was deleted, the cursor is refused, and a new snapshot follows.
  */
 import { adviceFor, refusal } from "../api/client/check-options.ts";
-import { pause } from "../api/client/pause.ts";
 import { readPlainFields, readPlainValue } from "../api/plain-value.ts";
 import type { Client } from "./client.ts";
-import { CoterieError, type ErrorCode, toCoterieError } from "../core/errors.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { SnapshotEvent } from "../features/data/kv/snapshot.ts";
 import type { WatchEvent } from "../features/data/kv/watch.ts";
 import { readCounterValue } from "./counter-value.ts";
+import { reconnecting, type Source } from "./reconnecting.ts";
 
 export type FollowOptions = {
   /** Only keys that begin with it. */
@@ -51,40 +51,16 @@ export type FollowEvent =
   | { readonly kind: "ready"; readonly cursor: string }
   | { readonly kind: "reset" };
 
-/** Errors of a connection that was open, and those while the daemon is not back yet. */
-const lostCodes: readonly ErrorCode[] = ["UNREACHABLE", "SHUTTING_DOWN"];
-const downCodes: readonly ErrorCode[] = [...lostCodes, "NOT_RUNNING", "OVERLOADED", "TIMEOUT"];
-
-/** Before the next attempt; doubles until the cursor advances, since a broken snapshot starts over. */
-const retryMs = 100;
-const retryMsMax = 3_000;
-
 /** Ends when `closed` aborts. Throws if the daemon does not run at the start; later it waits for it. */
-export async function* followNamespace(
+export function followNamespace(
   client: Client,
   namespace: string,
   options: FollowOptions,
-  closed: AbortSignal = new AbortController().signal,
+  closed?: AbortSignal,
 ): AsyncGenerator<FollowEvent, void> {
-  const signal = options.signal ? AbortSignal.any([options.signal, closed]) : closed;
-  const reader = new NamespaceReader(client, namespace, options, signal);
-  let waitMs = retryMs;
-  let retried: readonly ErrorCode[] = lostCodes;
-  for (;;) {
-    try {
-      for await (const event of reader.read()) {
-        yield event;
-        if ("cursor" in event) waitMs = retryMs;
-        retried = downCodes;
-      }
-    } catch (error) {
-      if (closed.aborted) return;
-      if (!retried.includes(toCoterieError(error).code)) throw error;
-    }
-    retried = downCodes;
-    await pause(waitMs, signal);
-    waitMs = Math.min(2 * waitMs, retryMsMax);
-  }
+  const readerOf = (signal: AbortSignal): NamespaceReader =>
+    new NamespaceReader(client, namespace, options, signal);
+  return reconnecting(readerOf, options.signal, closed);
 }
 
 const builtInTypes = ["register", "multi", "record", "counter", "set", "log", "doc"];
@@ -98,7 +74,7 @@ function refuseUnknownTypes(types: readonly string[]): void {
 }
 
 /** Reads until the connection is lost, and goes on from there the next time. */
-class NamespaceReader {
+class NamespaceReader implements Source<FollowEvent> {
   readonly #client: Client;
   readonly #query: { readonly prefix?: string; readonly types?: string };
   readonly #input: { readonly ns: string; readonly signal: AbortSignal };
@@ -122,6 +98,10 @@ class NamespaceReader {
     this.#values = values;
     this.#cursor = cursor ?? undefined; // Empty storage returns null.
     this.#isStale = cursor !== undefined;
+  }
+
+  isProgress(event: FollowEvent): boolean {
+    return "cursor" in event;
   }
 
   async *read(): AsyncGenerator<FollowEvent, void> {

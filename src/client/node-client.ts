@@ -1,6 +1,6 @@
 /**
- * The client for programs: values by their keys, and everything that changes. It works over any `Client`, so this file and
- * what it imports run in browsers too.
+ * The client for programs: values by their keys, everything that changes, messages, members and leases. It works over any `Client`, so
+ * this file and what it imports run in browsers too.
  */
 import { checkMethods, refusal, refuseUnknownOptions } from "../api/client/check-options.ts";
 import type { CallOptions } from "../api/client/client.ts";
@@ -18,16 +18,24 @@ import {
   readPlainValue,
 } from "../api/plain-value.ts";
 import { requireProperties, typeTagOf } from "../api/value-json.ts";
-import type { Client } from "./client.ts";
+import type { Client, Member } from "./client.ts";
 import { CoterieError } from "../core/errors.ts";
 import { ifFound } from "../core/if-found.ts";
 import type { KvList } from "../features/data/kv/routes.ts";
 import type { RecordList } from "../features/data/records/routes.ts";
+import type { MembersQuery } from "../features/network/members/routes.ts";
 import type { SyncProgress, SyncRequest } from "../features/safety/sync/schema.ts";
+import { type AuthorNameOf, authorNamesOf } from "./author-name.ts";
 import { counterStepText, readCounterValue } from "./counter-value.ts";
 import { elementBatches, requireElement } from "./element-batches.ts";
 import { followNamespace, type FollowEvent, type FollowOptions } from "./follow.ts";
+import { type FollowLogOptions, type LogEvent, logSource } from "./follow-log.ts";
+import { type MemberEvent, type MemberFilter, memberSource } from "./follow-members.ts";
+import { messageBody } from "./message-value.ts";
 import { type LoggedValue, readLogItems, type ReadLogOptions } from "./read-log.ts";
+import { reconnecting } from "./reconnecting.ts";
+import { type TopicEvent, topicSource } from "./subscribe.ts";
+import { type Lease, type LeaseOptions, runWithLease } from "./with-lease.ts";
 
 /** A key with its value, as `get` returns it. */
 export type Item = {
@@ -68,13 +76,21 @@ export class NodeClient {
   /** Calls all routes of the node by their names. */
   readonly client: Client;
   readonly #closed: AbortSignal | undefined;
+  /** For the routes beyond namespaces, which the token of a page does not cover. */
+  readonly #network: Client;
+  readonly #nameOf: AuthorNameOf;
 
-  /** `closed` ends all `follow` loops. */
-  constructor(client: Client, closed?: AbortSignal) {
+  /** `closed` ends all loops that follow or subscribe, and aborts the work of `withLease`. */
+  constructor(client: Client, closed?: AbortSignal);
+  /** @internal */
+  constructor(client: Client, closed: undefined, network: Client);
+  constructor(client: Client, closed?: AbortSignal, network: Client = client) {
     if (typeTagOf(closed) === "Object")
       throw refusal("NodeClient", "options", "give them to each method");
     this.client = client;
     this.#closed = closed;
+    this.#network = network;
+    this.#nameOf = authorNamesOf(network);
   }
 
   /** The value of a key; undefined if there is none. */
@@ -324,7 +340,7 @@ export class NodeClient {
     key: string,
     options: ReadLogOptions = {},
   ): Promise<LoggedValue[]> {
-    return readLogItems(this.client, { ns: namespace, key }, options);
+    return readLogItems(this.client, this.#nameOf, { ns: namespace, key }, options);
   }
 
   /** Deletes a log, together with what others append to it at the same time. */
@@ -349,6 +365,82 @@ export class NodeClient {
    */
   async *follow(namespace: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void> {
     yield* followNamespace(this.client, namespace, options, this.#closed);
+  }
+
+  /** The last items of a log, then each new one, until the loop is left. It outlasts restarts of the daemon. See `LogEvent`. */
+  async *followLog(
+    namespace: string,
+    key: string,
+    options: FollowLogOptions = {},
+  ): AsyncGenerator<LogEvent, void> {
+    const { signal: given, ...tail } = options;
+    const log = { ...tail, ns: namespace, key };
+    yield* reconnecting(
+      (signal) => logSource(this.client, this.#nameOf, log, signal),
+      given,
+      this.#closed,
+    );
+  }
+
+  /**
+   * Sends any value that `put` takes, of up to 32 KiB, to those who subscribe to the topic now, also on this node. It arrives at most
+   * once, and is not stored. Resolves with the number of neighbours that it was handed to.
+   */
+  async publish(
+    topic: string,
+    value: unknown,
+    options: CallOptions = {},
+  ): Promise<{ readonly peers: number }> {
+    const content = isBlob(value) ? await readBlob(value) : value;
+    const input = { ...options, topic, ...messageBody(content, topic) };
+    return this.#network.request("POST /v1/events/{topic}", input);
+  }
+
+  /** First `ready`, then the messages of a topic, until the loop is left. It outlasts restarts of the daemon. See `TopicEvent`. */
+  async *subscribe(
+    topic: string,
+    options: { readonly signal?: AbortSignal } = {},
+  ): AsyncGenerator<TopicEvent, void> {
+    yield* reconnecting(
+      (signal) => topicSource(this.#network, this.#nameOf, topic, signal),
+      options.signal,
+      this.#closed,
+    );
+  }
+
+  /** The members as this node sees them, including itself and those that are down. */
+  async members(options: MemberFilter & CallOptions = {}): Promise<Member[]> {
+    const { signal, timeoutMs, ...filter } = options;
+    const { members } = await this.#network.request("GET /v1/members", {
+      query: filter as MembersQuery,
+      ...(signal && { signal }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
+    });
+    return members;
+  }
+
+  /** First all members, then `ready`, then changes, until the loop is left. It outlasts restarts of the daemon. See `MemberEvent`. */
+  async *followMembers(
+    options: MemberFilter & { readonly signal?: AbortSignal } = {},
+  ): AsyncGenerator<MemberEvent, void> {
+    const { signal: given, ...filter } = options;
+    yield* reconnecting(
+      (signal) => memberSource(this.#network, filter, signal),
+      given,
+      this.#closed,
+    );
+  }
+
+  /**
+   * Waits for a lease of a council, renews it while `work` runs, and releases it when that ends or throws. If renewal fails, the work's
+   * signal aborts about a quarter of `ttlMs` before another holder can begin, and the call rejects with `NO_QUORUM` once the work has ended.
+   */
+  async withLease<Result>(
+    name: string,
+    work: (lease: Lease) => Result | Promise<Result>,
+    options: LeaseOptions = {},
+  ): Promise<Result> {
+    return runWithLease(this.#network, name, work, options, this.#closed);
   }
 
   /**

@@ -2,6 +2,7 @@
 import type { CallOptions } from "../api/client/client.ts";
 import { readPlainValue } from "../api/plain-value.ts";
 import { CoterieError } from "../core/errors.ts";
+import type { AuthorNameOf } from "./author-name.ts";
 import type { Client, LogTail } from "./client.ts";
 
 /** An item of a log, as `readLog` returns it. */
@@ -9,6 +10,8 @@ export type LoggedValue = {
   readonly value: unknown;
   /** The peer id of the member that appended it. */
   readonly author: string;
+  /** That member's name, which need not be unique. Missing if this node does not know it yet, and in browsers. */
+  readonly authorName?: string;
   /** In Unix milliseconds. */
   readonly writtenAt: number;
   /** Identifies the item in its log. */
@@ -26,6 +29,7 @@ const itemsPerPage = 1_000;
 
 export async function readLogItems(
   client: Client,
+  nameOf: AuthorNameOf,
   log: { readonly ns: string; readonly key: string },
   { limit = Infinity, before, ...options }: ReadLogOptions,
 ): Promise<LoggedValue[]> {
@@ -40,14 +44,15 @@ export async function readLogItems(
     };
     const input = { ...options, ...log, query };
     const page: LogTail = await client.request("GET /v1/log/{ns}/{key}", input);
-    for (const item of page.items.toReversed()) newestFirst.push(toLoggedValue(item));
+    for (const item of page.items.toReversed())
+      newestFirst.push({ ...toLoggedValue(item), ...(await nameOf(item.author, options)) });
     if (page.before === null) break;
     position = page.before;
   }
   return newestFirst.toReversed();
 }
 
-function toLoggedValue(item: LogTail["items"][number]): LoggedValue {
+export function toLoggedValue(item: LogTail["items"][number]): LoggedValue {
   const { author, writtenAt, position } = item;
   return { value: readPlainValue(item), author, writtenAt, position };
 }

@@ -36,7 +36,7 @@ beforeEach(() => {
   ns = `n${++run}`;
 });
 
-/** What each method takes between the namespace and its options. */
+/** What each method takes between the namespace, topic or name and its options. */
 const argumentsOf: Record<Method, readonly unknown[]> = {
   get: ["k"],
   put: ["k", 1],
@@ -61,13 +61,24 @@ const argumentsOf: Record<Method, readonly unknown[]> = {
   deleteLog: ["k"],
   listLogs: [],
   follow: [],
+  followLog: ["k"],
+  publish: [1],
+  subscribe: [],
+  members: [],
+  followMembers: [],
+  withLease: [() => undefined],
   sync: [],
 };
+const withoutNamespace: readonly Method[] = ["sync", "members", "followMembers"];
 const methods = Object.keys(methodOptions) as Method[];
 
 /** Of a method that yields, only the first item is read. */
 async function callWith(on: NodeClient, method: Method, options: unknown): Promise<void> {
-  const given = [...(method === "sync" ? [] : [ns]), ...argumentsOf[method], options];
+  const given = [
+    ...(withoutNamespace.includes(method) ? [] : [ns]),
+    ...argumentsOf[method],
+    options,
+  ];
   const result: unknown = await Reflect.apply(on[method], on, given);
   if (Symbol.asyncIterator in Object(result))
     for await (const _ of result as AsyncIterable<unknown>) break;
@@ -126,6 +137,7 @@ describe("the table", () => {
   const samples: Record<string, unknown> = {
     signal: AbortSignal.abort(),
     values: false,
+    wait: false,
     types: ["log"],
     onProgress: () => {
       throw new Error("progress");
@@ -134,21 +146,26 @@ describe("the table", () => {
 
   /** Returns what a call sends to a client that knows one log, and how the call ends. */
   async function traceOf(method: Method, options: object): Promise<string> {
-    const sent: unknown[] = [];
+    const sent: string[] = [];
+    const textOf = (given: unknown[]): string =>
+      JSON.stringify(given, (_, part: unknown) =>
+        part instanceof AbortSignal ? part.aborted : part,
+      );
     const client = {
       request: async (...given: unknown[]) => {
-        sent.push(given);
-        return { items: [], fields: {}, value: "1", next: null, before: null };
+        sent.push(textOf(given));
+        if (method === "withLease" && sent.length === 1)
+          throw new library.CoterieError("CONFLICT", "the lease is held");
+        const lists = { items: [], members: [], next: null, before: null };
+        return { ...lists, fields: {}, value: "1", ttlMs: 30_000 };
       },
       async *stream(...given: unknown[]) {
-        sent.push(given);
+        sent.push(textOf(given));
         yield { type: "log", key: "k", outcome: "synced" };
       },
     };
     const end = await callWith(new NodeClient(client as never), method, options).catch(String);
-    return JSON.stringify([sent, end], (_, part: unknown) =>
-      part instanceof AbortSignal ? part.aborted : part,
-    );
+    return textOf([sent, end]);
   }
 
   test.each(methods)("lists only options that change what %s does", async (method) => {
@@ -169,6 +186,8 @@ describe("an option without an effect", () => {
       `${name} cannot take the option "signl", and did nothing; did you mean "signal"?`,
     );
     if (name === "sync") return; // It would wait for another member.
+    if (name === "withLease") return; // It needs a council.
+    if (name === "followLog") await node.appendToLog(ns, "k", 1);
     for (const options of [{ absent: undefined }, undefined, null])
       await callWith(node, name, options);
   });

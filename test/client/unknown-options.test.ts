@@ -103,16 +103,17 @@ const sharing = (names: string, given: readonly unknown[]): Samples =>
   Object.fromEntries(names.split(" ").map((name) => [name, given]));
 
 const nodeSamples: Samples = {
-  ...sharing("sync stop", []),
+  ...sharing("sync stop members followMembers", []),
   ...sharing("drain untilInSync", [0]),
-  ...sharing("list listRecords listCounters listSets listLogs follow", [ns]),
+  ...sharing("list listRecords listCounters listSets listLogs follow subscribe", [ns]),
   ...sharing("get delete getRecord deleteRecord getCounter deleteCounter", [ns, key]),
-  ...sharing("listElements readLog deleteLog", [ns, key]),
+  ...sharing("listElements readLog deleteLog followLog publish", [ns, key]),
   ...sharing("put addToSet appendToLog", [ns, key, "new"]),
   ...sharing("removeFromSet isInSet", [ns, key, key]),
   write: [ns, { delete: [key] }],
   updateRecord: [ns, key, { field: "new" }],
   addToCounter: [ns, key, 1],
+  withLease: [key, () => undefined],
 };
 
 const testnetSamples: Samples = {

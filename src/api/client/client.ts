@@ -163,7 +163,8 @@ export function createClient<Routes extends Route>(
     requestBytes: (name, input = {}) => fetch(name, input, valueTypes.bytes),
     stream: async function* (name, input = {}) {
       const { streamItems } = await import("./stream.ts");
-      yield* streamItems(opening(input), toRequest(name, input), parse, streamedBody(input));
+      const request = toRequest(name, input);
+      yield* streamItems(opening(input), request, parse, streamedBody(input), input.onOpen);
     },
     streamBytes: async function* (name, input = {}) {
       const { streamChunks } = await import("./stream.ts");

@@ -64,6 +64,7 @@ export function createFetchClient<Routes extends Route>(
       via: hasSockets ? sendOverSocket : send,
     });
     opened.cancel();
+    input.onOpen?.();
     yield* chunksOf(opened);
   };
   const client: UntypedClient = {

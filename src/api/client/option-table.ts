@@ -15,6 +15,7 @@ export type OptionRow = {
 export const callOptions = ["signal", "timeoutMs"] as const;
 const list = [...callOptions, "prefix"] as const;
 const copied = [...callOptions, "copies"] as const;
+const memberFilter = ["name", "status", "tag", "label"] as const;
 const put = [...copied, "ttlMs"] as const;
 
 /** The row of a function that has this many parameters, and no options. */
@@ -47,6 +48,12 @@ export const methodOptions = {
   deleteLog: { after: 2, takes: callOptions },
   listLogs: { after: 1, takes: list },
   follow: { after: 1, takes: ["signal", "prefix", "types", "values", "cursor"] },
+  followLog: { after: 2, takes: ["signal", "tail"] },
+  publish: { after: 2, takes: callOptions },
+  subscribe: { after: 1, takes: ["signal"] },
+  members: { after: 0, takes: [...callOptions, ...memberFilter] },
+  followMembers: { after: 0, takes: ["signal", ...memberFilter] },
+  withLease: { after: 2, takes: [...callOptions, "council", "ttlMs", "wait"] },
   sync: { after: 0, takes: [...copied, "with", "all", "namespace", "folder", "onProgress"] },
 } as const satisfies Record<string, OptionRow>;
 
@@ -167,7 +174,15 @@ export const testnetOptions = {
 } as const satisfies Record<string, OptionRow>;
 
 /** What the input of any route may have beside its path parameters. */
-export const inputOptions = [...callOptions, "query", "json", "type", "body", "accept"] as const;
+export const inputOptions = [
+  ...callOptions,
+  "query",
+  "json",
+  "type",
+  "body",
+  "accept",
+  "onOpen",
+] as const;
 
 /** Query parameters that promise something, and therefore also work beside `query`. */
 export const promisedOptions: Readonly<

@@ -68,6 +68,8 @@ function encode(text: string): string {
 export type RawInput = CallOptions & {
   /** @internal The header `Accept`. */
   readonly accept?: string;
+  /** @internal Called when the daemon has accepted a stream. */
+  readonly onOpen?: () => void;
   readonly query?: QueryValues;
   readonly json?: unknown;
   readonly type?: string;

@@ -23,10 +23,12 @@ export async function* streamItems(
   request: HttpRequest,
   parse: Parse,
   body?: AsyncIterable<Uint8Array>,
+  onOpen?: () => void,
 ): AsyncGenerator<unknown, void> {
   let itemsOf: ((chunk: Uint8Array) => Iterable<unknown>) | undefined;
   const onResponse = ({ headers }: IncomingMessage): void => {
     itemsOf = itemParser(headers["content-type"], parse);
+    onOpen?.();
   };
   for await (const chunk of streamChunks(opening, request, body, onResponse)) {
     yield* itemsOf!(chunk);

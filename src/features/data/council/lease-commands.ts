@@ -1,5 +1,3 @@
-import { setTimeout } from "node:timers/promises";
-import type { Client } from "../../../client/client.ts";
 import type { Command } from "../../../cli/command.ts";
 import { readForNote } from "../../../cli/confirmations.ts";
 import type { CommandContext } from "../../../cli/context.ts";
@@ -9,7 +7,8 @@ import { stopSignals } from "../../../cli/stop-signals.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../../core/errors.ts";
 import { checkProgram } from "../../../host/process/run-command.ts";
 import { msWithSleep } from "../../../host/system.ts";
-import { type LeaseHolderDeps, waitForLease } from "./leases/lease-holder.ts";
+import { waitForLease } from "./leases/lease-holder.ts";
+import { leaseRequests } from "./leases/lease-requests.ts";
 import { runLeasedProgram } from "./leases/leased-program.ts";
 import { councilLimits } from "./limits.ts";
 import type { LeaseStatusView } from "./routes.ts";
@@ -22,7 +21,6 @@ type LeaseOptions = {
 };
 
 const leaseRoute = "PUT /v1/councils/{council}/leases/{name}";
-const releaseMs = 2_000;
 
 export function leaseCommands(lease: Command): void {
   lease.synonyms({ get: "acquire", lock: "run", take: "acquire", unlock: "release" });
@@ -145,7 +143,7 @@ async function run(
   { council = "main", ttl = councilLimits.leaseMsDefault, wait = true }: LeaseOptions,
 ): Promise<number> {
   await checkProgram(command[0] ?? "", process.cwd(), io.env["PATH"] ?? "");
-  const holder = holderOf(client, { council, name, ttlMs: ttl });
+  const holder = leaseRequests(client, { council, name, ttlMs: ttl }, msWithSleep);
   const stopped = stopSignals();
   const { timeout } = options;
   const late = timeout === undefined ? [] : [AbortSignal.timeout(timeout)];
@@ -172,26 +170,10 @@ async function run(
     out.note(`error: the lease ${name} could not be renewed, ${outcome}`);
     return exitCodes.noQuorum;
   } finally {
-    const query = { token: lease.token };
-    const route = "DELETE /v1/councils/{council}/leases/{name}";
-    await client.request(route, { council, name, query, timeoutMs: releaseMs }).catch((error) => {
-      if (toCoterieError(error).code === "CONFLICT") return; // It has expired, and another one has it.
+    await holder.release(lease.token).catch((error: unknown) => {
       out.noteUnlessJson(
         `could not release the lease, so it will expire: ${toCoterieError(error).message}`,
       );
     });
   }
-}
-
-function holderOf(
-  client: Client,
-  { ttlMs, ...lease }: { readonly council: string; readonly name: string; readonly ttlMs: number },
-): LeaseHolderDeps {
-  const timeoutMs = Math.max(councilLimits.leaseMsMin, ttlMs / 3);
-  return {
-    nowMs: msWithSleep,
-    sleep: (delayMs, signal) => setTimeout(delayMs, undefined, { signal }), // keeps the process alive
-    acquire: () => client.request(leaseRoute, { ...lease, json: { ttlMs }, timeoutMs }),
-    renew: (token) => client.request(leaseRoute, { ...lease, json: { token }, timeoutMs }),
-  };
 }

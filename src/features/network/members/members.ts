@@ -4,6 +4,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { MemberView } from "../../../membership/members.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
+import { comparedText } from "./compared-text.ts";
 import { MemberReturns } from "./returns.ts";
 import type { Member, MemberNames } from "./routes.ts";
 
@@ -138,11 +139,6 @@ export async function* watchMembers(
     stop();
     returns.stop();
   }
-}
-
-/** Leaves out what changes all the time. */
-function comparedText({ lastHeardAt: _lastHeardAt, rttMs: _rttMs, ...compared }: Member): string {
-  return JSON.stringify(compared);
 }
 
 /**
