@@ -85,6 +85,8 @@ export const errorCodes = {
   // network and time
   UNREACHABLE: { http: 502, exit: 1 },
   TIMEOUT: { http: 504, exit: 4 },
+  /** No lender took a job within its queue timeout. */
+  NO_LENDER: { http: 504, exit: 4 },
   ABORTED: { http: 499, exit: 1 },
   PARTIAL: { http: 207, exit: 5 },
   /** An expectation or a command in a testnet scenario failed. */

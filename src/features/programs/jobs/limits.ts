@@ -14,6 +14,8 @@ export const jobLimits = {
   memoryBytesDefault: 1_024 * MiB,
   timeoutMsDefault: 10 * minuteMs,
   timeoutMsMax: 30 * dayMs,
+  /** Even an idle lender needs a moment to answer. */
+  queueTimeoutMsMin: 1_000,
   /** Threads count as processes. */
   processesMax: 512,
   inputsMax: 64,

@@ -22,6 +22,7 @@ export type RequestOptions = InputChoices & {
   readonly cpus?: number;
   readonly memory?: number;
   readonly retries?: number;
+  readonly queueTimeout?: number;
 };
 
 type StdinPath = { readonly stdin: string | undefined };
@@ -147,6 +148,7 @@ export async function requestsOf(
     in: inputs = [],
     memory,
     on,
+    queueTimeout,
     retries,
     stdin,
     ...choices
@@ -159,6 +161,7 @@ export async function requestsOf(
     ...(cpus === undefined ? {} : { cpus }),
     ...(memory === undefined ? {} : { memoryBytes: memory }),
     ...(retries === undefined ? {} : { retries }),
+    ...(queueTimeout === undefined ? {} : { queueTimeoutMs: queueTimeout }),
     ...(timeout === undefined ? {} : { timeoutMs: timeout }),
   };
   if (each === undefined) return { requests: [{ ...common, command: [...words] }], refused: 0 };

@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdir } from "node:fs/promises";
 import { resolve } from "node:path";
+import { Help } from "commander";
 import { closedOutputCode } from "../../../../cli/closed-output.ts";
 import type { Command } from "../../../../cli/command.ts";
 import type { CommandContext } from "../../../../cli/context.ts";
@@ -12,6 +13,7 @@ import {
   countTo,
   parseBytesOption,
   parseCountOption,
+  parseDurationOption,
 } from "../../../../cli/options.ts";
 import { ProgressLine } from "../../../../cli/output.ts";
 import { stopSignals } from "../../../../cli/stop-signals.ts";
@@ -31,6 +33,13 @@ import type { JobView } from "../submitter/routes.ts";
 import type { JobRequest } from "../submitter/submit.ts";
 
 export function runCommand(command: Command): void {
+  command.configureHelp({
+    ...command.configureHelp(),
+    optionDescription: (option) =>
+      option.long === "--timeout"
+        ? "how long the program may run, once it has started (10m)"
+        : new Help().optionDescription(option),
+  });
   command
     .argument("<command...>", "the program and its arguments, after --")
     .option("--on <member>", "a name, a peer id, tag:KEY, tag:KEY=VALUE, or any (any)")
@@ -53,12 +62,18 @@ export function runCommand(command: Command): void {
     .option("--cpus <n>", "CPU limit (1)", countTo(jobLimits.cpusMax))
     .option("--memory <size>", "memory limit (1GiB)", parseBytesOption)
     .option("--retries <n>", "retries on other members after a failure (3)", parseCountOption)
+    .option(
+      "--queue-timeout <time>",
+      "how long to wait for a lender; then the job fails with exit code 4 (no limit)",
+      parseDurationOption,
+    )
     .option("-d, --detach", "print the id of the job, and do not wait for it")
     .description(
-      "Runs a program on a member whose owner allows it with coterie lend. It runs in an empty directory and without network. Files and directories given by --in are in that directory, and can only be read. Piped input needs --in -. --timeout limits how long the program runs (10m). With --each, {} is the name of the file and {.} the same without its extension. The exit code is that of the program. Ctrl-C cancels it. With --resume, the same command continues a batch that was interrupted or detached, and collects what has finished meanwhile.",
+      "Runs a program on a member whose owner allows it with coterie lend. It runs in an empty directory and without network. Files and directories given by --in are in that directory, and can only be read. Piped input needs --in -. --timeout limits how long the program runs (10m), and --queue-timeout how long the job waits for a lender. With --each, {} is the name of the file and {.} the same without its extension. The exit code is that of the program. Ctrl-C cancels it. With --resume, the same command continues a batch that was interrupted or detached, and collects what has finished meanwhile.",
     )
     .examples(
       "coterie run --in report.csv -- sort report.csv",
+      "coterie run --queue-timeout 30s --in report.csv -- sort report.csv",
       "cat *.csv | coterie run --in - -- sort",
       "coterie run --each photos --out small -- convert {} -resize 50% {.}.jpg",
       "coterie run --on tag:gpu --memory 8GiB --timeout 2h --in model -- model/train",
@@ -132,8 +147,11 @@ function checkOptions({
   label,
   onlyFailed,
   out,
+  queueTimeout = Infinity,
   resume,
 }: RunOptions): void {
+  if (queueTimeout < jobLimits.queueTimeoutMsMin)
+    throw new CoterieError("USAGE", "--queue-timeout must be at least 1s");
   if (onlyFailed && !resume) throw new CoterieError("USAGE", "--only-failed needs --resume");
   if (each === undefined && (resume || label || keepOrder))
     throw new CoterieError("USAGE", "--resume, --label and --keep-order need --each");
@@ -168,6 +186,7 @@ function resumeWords(call: CommandContext, words: readonly string[], options: Ru
     cpus: options.cpus,
     memory: options.memory && `${options.memory}B`,
     retries: options.retries,
+    "queue-timeout": options.queueTimeout && `${options.queueTimeout}ms`,
     timeout: timeout && `${timeout}ms`,
   };
   const flags = {

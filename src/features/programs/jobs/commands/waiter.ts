@@ -4,7 +4,7 @@ import type { CommandContext } from "../../../../cli/context.ts";
 import { plural } from "../../../../cli/format.ts";
 import { ProgressLine } from "../../../../cli/output.ts";
 import { requestNames } from "../../../../cli/request-names.ts";
-import { CoterieError, exitCodes, toCoterieError } from "../../../../core/errors.ts";
+import { CoterieError, errorCodes, exitCodes, toCoterieError } from "../../../../core/errors.ts";
 import { lostContentCodes } from "../limits.ts";
 import type { JobView } from "../submitter/routes.ts";
 import type { Batch } from "./batch.ts";
@@ -34,6 +34,8 @@ export function batchExitCode(failures: number, count: number): number {
 function isFlushed(stream: NodeJS.WriteStream): Promise<boolean> {
   return new Promise((done) => stream.write("", (error) => done(!error)));
 }
+
+const noLenderAdvice = "raise --queue-timeout, or run on another machine: coterie lend --to MEMBER";
 
 const reasonsEveryMs = 2_000;
 
@@ -117,6 +119,10 @@ export class Waiter {
     }
     // The outcome of a cancelled job may or may not have arrived.
     const exitCode = jobs[0]?.state === "cancelled" ? undefined : jobs[0]?.outcome?.exitCode;
+    const hasNoLender = jobs.length > 0 && jobs.every(({ errorCode }) => errorCode === "NO_LENDER");
+    if (jobs.some(({ errorCode }) => errorCode === "NO_LENDER"))
+      out.noteUnlessJson(this.#call.runnable(noLenderAdvice));
+    if (hasNoLender && doneBefore === 0) return errorCodes.NO_LENDER.exit;
     if (this.#delivery.batch === undefined) return exitCode || this.#failures;
     const { refused = 0 } = this.#delivery;
     const [failures, count] = [this.#failures + refused, jobs.length + doneBefore + refused];

@@ -32,6 +32,17 @@ export function isLive({ state }: Attempt): boolean {
   return (liveStates as readonly string[]).includes(state);
 }
 
+/** True once the program of a live attempt has started. */
+export function hasBegun({ state }: Attempt): boolean {
+  return state === "running" || state === "paused" || state === "ended";
+}
+
+export const QueueTimeout = Type.Integer({
+  minimum: jobLimits.queueTimeoutMsMin,
+  description:
+    "the job fails with NO_LENDER after waiting this long for a lender; no limit by default",
+});
+
 export const Retries = Type.Integer({
   minimum: 0,
   maximum: jobLimits.retriesMax,
@@ -50,6 +61,10 @@ export const Job = Type.Object(
     spec: JobSpec,
     on: Type.String({ description: "any, tag:KEY, tag:KEY=VALUE or a peer id" }),
     retries: Retries,
+    queueTimeoutMs: Type.Optional(QueueTimeout),
+    ranAt: Type.Optional(
+      Type.Number({ description: "with a queue timeout: when its program last ran, in Unix ms" }),
+    ),
     state: Type.Enum(["queued", "running", "succeeded", "failed", "cancelled"]),
     submittedAt: Type.Number({ description: "Unix ms" }),
     endedAt: Type.Union([Type.Number(), Type.Null()]),
@@ -60,6 +75,9 @@ export const Job = Type.Object(
     problem: Type.Union([Type.String(), Type.Null()], {
       description: "why its result could not be fetched yet, or why it failed without one",
     }),
+    errorCode: Type.Optional(
+      Type.Literal("NO_LENDER", { description: "it has failed by its queue timeout" }),
+    ),
     delivered: Type.Optional({
       ...ResultParts,
       description:

@@ -118,6 +118,7 @@ export class Jobs {
       this.#jobs.set(job.id, job);
       this.#results.add(job);
       this.#cancellations.add(job);
+      this.#scheduler.queueTimes.note(job);
       if (job.endedAt !== null) continue;
       uses.add(job.spec.inputs);
       this.#scheduler.add(job);

@@ -6,12 +6,13 @@
  * 3. An attempt that failed by itself counts, and no worker gets a job again that failed there. Attempts that were lost or returned do
  *    not count.
  * 4. The result of a failed attempt is kept. If no other worker can take the job soon, the job has failed with it.
+ * 5. A job fails by its queue timeout only while no worker can still start it, and is never placed after that time.
  */
 import { withAge } from "../../../../core/backoff.ts";
 import type { Clock, PeerId } from "../../../../core/ports.ts";
-import { plural } from "../../../../cli/format.ts";
+import { humanDuration, plural } from "../../../../cli/format.ts";
 import { AttemptTimes } from "./attempt-times.ts";
-import { type Attempt, failureOf, isLive, type Job } from "./job.ts";
+import { type Attempt, failureOf, hasBegun, isLive, type Job } from "./job.ts";
 import { jobLimits } from "../limits.ts";
 import {
   type AttemptReport,
@@ -20,6 +21,7 @@ import {
   type Outcome,
   type SubmitterLine,
 } from "../protocol.ts";
+import { QueueTimes } from "./queue-times.ts";
 import { placementOf, Rests } from "./rests.ts";
 import { costOf, Worker } from "./worker-offer.ts";
 
@@ -62,6 +64,7 @@ export class Scheduler {
   /** Results that could not be fetched, or are being fetched; then `retryMs` is infinite. */
   readonly #uncollected = new Map<string, Uncollected>();
   readonly #times = new AttemptTimes();
+  readonly queueTimes: QueueTimes;
   #tickedMs = 0;
   /** Nothing is placed before the workers could say what they offer. */
   isReady = false;
@@ -69,6 +72,7 @@ export class Scheduler {
   constructor(deps: SchedulerDeps) {
     this.#deps = deps;
     this.#rests = new Rests(deps.clock);
+    this.queueTimes = new QueueTimes(deps.clock);
   }
 
   /** Jobs that have not ended. */
@@ -103,10 +107,7 @@ export class Scheduler {
 
   /** @internal Ends a job that cannot run anywhere, unless it has begun to run after all. */
   fail(job: Job, problem: string): void {
-    const hasBegun = job.attempts.some(({ state }) =>
-      ["running", "paused", "ended"].includes(state),
-    );
-    if (this.#jobs.has(job.id) && !hasBegun) this.#end(job, "failed", problem);
+    if (this.#jobs.has(job.id) && !job.attempts.some(hasBegun)) this.#end(job, "failed", problem);
   }
 
   /** A worker was connected, and told which attempts of this node it knows. It reports each of them next. */
@@ -127,6 +128,11 @@ export class Scheduler {
 
   /** Its jobs run elsewhere from now on. If it comes back with a result before the others, that is accepted. */
   gone(peer: PeerId, reason: string): void {
+    for (const job of this.#jobs.values()) {
+      // The worker may yet start this job, so a timeout could not promise that it never runs.
+      if (job.attempts.some((one) => one.peerId === peer && isLive(one) && !hasBegun(one)))
+        delete job.queueTimeoutMs;
+    }
     this.#lose(peer, reason, () => true);
     this.place();
   }
@@ -201,6 +207,9 @@ export class Scheduler {
     for (const { peer, report, retryMs } of this.#uncollected.values()) {
       if (retryMs <= nowMs && this.hasOffer(peer)) this.reported(peer, report);
     }
+    for (const job of this.#jobs.values()) this.queueTimes.note(job);
+    if (this.#jobs.size === 0) this.queueTimes.clear();
+    for (const job of this.#waiting) if (this.queueTimes.isOver(job)) this.#timeOut(job);
     this.#giveUpOverdue(nowMs);
     this.place();
     if (!this.isReady) return;
@@ -220,6 +229,7 @@ export class Scheduler {
       if (workers.length === 0) return;
       const needs = needsOf(job);
       if (unmet.has(needs) || this.#rests.ageMs(job.id) !== undefined) continue;
+      if (this.queueTimes.isOver(job)) continue; // the next tick ends it
       const costs = workers
         .filter(([peer]) => this.obstacle(job, peer) === undefined)
         .map(([peer, worker]) => ({ peer, worker, cost: costOf(job, peer, worker, this.#deps) }));
@@ -305,8 +315,17 @@ export class Scheduler {
 
   /** The job has this result. */
   #accept(job: Job, attempt: Attempt, state: "succeeded" | "failed"): void {
+    this.queueTimes.note(job);
     attempt.state = "accepted";
     this.#end(job, state);
+  }
+
+  /** A job that waits for a retry keeps the result of its failed attempt. */
+  #timeOut(job: Job): void {
+    const failed = job.attempts.findLast(({ state }) => state === "failed");
+    if (failed !== undefined) return this.#accept(job, failed, "failed");
+    job.errorCode = "NO_LENDER";
+    this.#end(job, "failed", `no lender took the job within ${humanDuration(job.queueTimeoutMs!)}`);
   }
 
   #lose(peer: PeerId, reason: string, isLost: (attempt: Attempt) => boolean): void {
@@ -342,8 +361,10 @@ export class Scheduler {
   }
 
   #update(job: Job, attempt: Attempt, state: Attempt["state"], problem: string | null): void {
+    this.queueTimes.note(job);
     attempt.state = state;
     attempt.problem = problem;
+    this.queueTimes.note(job);
     const isRunning = job.attempts.some(isLive);
     job.state = isRunning ? "running" : "queued";
     if (isRunning) this.#waiting.delete(job);

@@ -15,7 +15,7 @@ import type { FeatureContext } from "../../../framework/feature.ts";
 import type { Content } from "../../../files/content-store.ts";
 import { addLeftOut, type LeftOutPaths } from "../../../files/shares/left-out.ts";
 import { includeIgnored } from "../../../files/shares/schemas.ts";
-import { type Job, Retries } from "./job.ts";
+import { type Job, QueueTimeout, Retries } from "./job.ts";
 import type { JobsDeps } from "./jobs.ts";
 import { jobLimits } from "../limits.ts";
 import { Command, FileName, Id, type JobSpec, Limits } from "../protocol.ts";
@@ -48,6 +48,7 @@ export const JobRequest = Type.Object(
     cpus: Type.Optional(Limits.cpus),
     memoryBytes: Type.Optional(Limits.memoryBytes),
     timeoutMs: Type.Optional(Limits.timeoutMs),
+    queueTimeoutMs: Type.Optional(QueueTimeout),
     retries: Type.Optional(Retries),
   },
   { title: "JobRequest", additionalProperties: false },
@@ -225,6 +226,7 @@ function jobOf(
     spec,
     on,
     retries: request.retries ?? jobLimits.retriesDefault,
+    ...(request.queueTimeoutMs !== undefined && { queueTimeoutMs: request.queueTimeoutMs }),
     state: "queued",
     submittedAt: clock.wallMs(),
     endedAt: null,
