@@ -15,6 +15,9 @@ export class LocalPort {
   #endpoint: Endpoint;
   #problem: string | undefined;
   #cancelRetry: (() => void) | undefined;
+  readonly #warn = ({ message }: Error): void => {
+    this.#context.log.warn("a local port failed", { port: this.#endpoint.port, reason: message });
+  };
 
   constructor(server: Server, endpoint: Endpoint, context: LocalPortDeps) {
     this.#server = server;
@@ -40,9 +43,7 @@ export class LocalPort {
     await listening.catch((error: Error) => {
       throw listenError(this.#endpoint, error);
     });
-    this.#server.on("error", ({ message }) => {
-      this.#context.log.warn("a local port failed", { port, reason: message });
-    });
+    this.#server.off("error", this.#warn).on("error", this.#warn);
     this.#problem = undefined;
     const address = this.#server.address();
     if (typeof address === "object" && address !== null) {

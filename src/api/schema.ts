@@ -26,12 +26,25 @@ export const ErrorResponse = Type.Object(
   { title: "Error" },
 );
 
+export const LanPortView = Type.Object(
+  {
+    listen: Type.String(),
+    subnet: Type.String({ description: "the devices that it lets in" }),
+    service: Type.Optional(Type.String({ description: "of a forward" })),
+    domain: Type.Optional(Type.String({ description: "of the gateway" })),
+    closed: Type.Optional(Type.String({ description: "why it is closed now; absent while open" })),
+  },
+  { title: "LanPort" },
+);
+export type LanPortView = Static<typeof LanPortView>;
+
 export const ServicesSummary = Type.Object(
   {
     exposed: Count,
     forwards: Count,
     open: Type.Integer({ minimum: 0, description: "tunnels to the services of this node" }),
     gateway: Type.Union([Type.String(), Type.Null()]),
+    lan: Type.Optional(Type.Array(LanPortView, { description: "ports that let a LAN in" })),
     problems: Type.Array(Type.String()),
   },
   { title: "ServicesSummary" },

@@ -70,7 +70,8 @@ export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, C
       ({ flags }) => !flags.has("--http") && !flags.has("--health") && "without --http or --health",
     ],
   ],
-  "service forward": [["--policy", withFlag("--remove")]],
+  "service forward": [["--policy --allow-lan", withFlag("--remove")]],
+  "service gateway": [["--listen --allow-lan --domain", withFlag("--remove")]],
   "share add": [["--links --include-ignored", withStdinAt(0)]],
   run: [
     ["--replace", withoutFlag("--out")],

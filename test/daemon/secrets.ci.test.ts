@@ -156,7 +156,8 @@ const notRun = {
     passphrase set, passphrase remove, repair, downgrade, join, leave, network recover, namespace join, namespace deny, namespace drain,
     namespace recover, namespace purge, namespace rm, namespace undo, folder keep, folder compact, folder leave, keeper recover,
     network erase-leftovers`,
-  "is the user's explicit grant": "namespace allow, folder confirm, service expose, service accept",
+  "is the user's explicit grant":
+    "namespace allow, folder confirm, service expose, service accept, service gateway",
   "works on a network of its own": `
     testnet up, testnet ls, testnet status, testnet partition, testnet heal, testnet link, testnet clock, testnet kill, testnet start,
     testnet pause, testnet resume, testnet sleep, testnet wake, testnet roam, testnet converge, testnet ui, testnet test, testnet chaos,

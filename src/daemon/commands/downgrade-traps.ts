@@ -5,11 +5,17 @@ import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { readTextFile } from "../../host/files.ts";
 import { gitignoreTraps } from "../../features/files/folders/downgrade-traps.ts";
 import type { FolderSettings } from "../../features/files/folders/schema.ts";
+import type { LanFile } from "../../features/programs/services/lan-file.ts";
 import type { ServicesFile } from "../../features/programs/services/local-services.ts";
 
 /** A check that fails is reported, but does not stand in the way of a rollback. */
 export async function findTraps(paths: DataDirPaths): Promise<string[]> {
-  const checks = { folders: folderTraps, settings: settingTraps, services: serviceTraps };
+  const checks = {
+    folders: folderTraps,
+    settings: settingTraps,
+    services: serviceTraps,
+    "LAN ports": lanTraps,
+  };
   const found = Object.entries(checks).map(([subject, check]) =>
     Array.fromAsync(check(paths)).catch((error: unknown) => [
       `could not check the ${subject} (${toCoterieError(error).message}); see docs/guides/upgrading.md`,
@@ -30,6 +36,12 @@ async function* settingTraps({ config }: DataDirPaths): AsyncGenerator<string> {
   const { folders } = parseToml({ path: config, text: await textOf(config) });
   if ((folders as Record<string, unknown> | undefined)?.["history"] === "auto")
     yield "0.8.0 cannot read folders.history = auto; run: coterie config unset folders.history";
+}
+
+async function* lanTraps({ lan }: DataDirPaths): AsyncGenerator<string> {
+  const { forwards = [], gateway } = JSON.parse((await textOf(lan)) || "{}") as Partial<LanFile>;
+  for (const { listen } of gateway ? [...forwards, gateway] : forwards)
+    yield `0.8.0 lets no LAN in, so ${listen} stays closed until the next upgrade`;
 }
 
 /** 0.8.0 keeps no name with its providers, and announces a pool only by a weight. */

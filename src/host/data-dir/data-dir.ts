@@ -70,6 +70,8 @@ export type DataDirPaths = {
   readonly bootstrap: string;
   /** Exposed services and forwards of this node. */
   readonly services: string;
+  /** @internal The forwards and the gateway that let a LAN in. */
+  readonly lan: string;
   /** The directories that this node synchronizes. */
   readonly folders: string;
   /** Commands that this node runs when something happens. */
@@ -137,6 +139,7 @@ export function dataDirPaths(root: string): DataDirPaths {
     passphrase: join(root, "passphrase.key"),
     bootstrap: join(root, "bootstrap.json"),
     services: join(root, "services.json"),
+    lan: join(root, "lan.json"),
     folders: join(root, "folders.json"),
     hooks: join(root, "hooks.json"),
     schedules: join(root, "schedules.json"),

@@ -29,8 +29,8 @@ export function checksumOf(content: string | Uint8Array): string {
 /** The files that the node cannot rebuild. */
 export function lastingFiles(paths: DataDirPaths): string[] {
   const { config, identity, network, rootKey, passphrase, bootstrap, joined } = paths;
-  const { folders, pins, services, hooks, schedules, lending, tokens } = paths;
-  const ofFeatures = [folders, pins, services, hooks, schedules, lending, tokens];
+  const { folders, pins, services, lan, hooks, schedules, lending, tokens } = paths;
+  const ofFeatures = [folders, pins, services, lan, hooks, schedules, lending, tokens];
   return [config, identity, network, rootKey, passphrase, bootstrap, joined, ...ofFeatures];
 }
 

@@ -6,7 +6,7 @@ export function serveCommand(command: Command): void {
   command
     .summary("serve a share over HTTP on this node's gateway, and print its URL")
     .description(
-      "Blocks are fetched as they are requested, and cached within files.quota. The URL follows updates of the share and survives restarts. Every user of this machine can read it. The gateway needs the setting services.gateway.",
+      "Blocks are fetched as they are requested, and cached within files.quota. The URL follows updates of the share and survives restarts. Every user of this machine can read it, and so can a LAN that service gateway lets in. The gateway needs the setting services.gateway.",
     )
     .argument("[name]", "name of the share; without one, lists those that are served")
     .option("--remove", "stop serving it")
@@ -26,7 +26,7 @@ async function serve(
     return out.printTable<(typeof shares)[number]>(
       [
         { title: "NAME", plain: (each) => each.name },
-        { title: "URL", plain: ({ url }) => url ?? "-" },
+        { title: "URL", plain: ({ url, lanUrl }) => url ?? lanUrl ?? "-" },
       ],
       shares,
     );
@@ -37,6 +37,7 @@ async function serve(
   }
   const served = await client.request("PUT /v1/gateway/shares/{name}", { name });
   if (out.json) return out.printJson(served);
-  await out.printLine(served.url!);
-  out.note(`if a program cannot resolve that name: ${served.plainUrl}`);
+  await out.printLine(served.url ?? served.lanUrl!);
+  if (served.plainUrl) out.note(`if a program cannot resolve that name: ${served.plainUrl}`);
+  if (served.lanUrl) out.note(`every device of the LAN can read it at ${served.lanUrl}`);
 }

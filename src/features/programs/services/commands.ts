@@ -11,8 +11,11 @@ import {
   collectOption,
 } from "../../../cli/options.ts";
 import type { Column } from "../../../cli/table.ts";
+import { asHostPort, isLoopbackHost, parseHostPort } from "../../../config/ip-endpoint.ts";
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
 import { connectCommand } from "./connect-command.ts";
+import { gatewayCommand } from "./lan/gateway-command.ts";
+import { lanPortText } from "./lan/lan-text.ts";
 
 export function serviceCommands(service: Command): void {
   service.synonyms({
@@ -91,6 +94,10 @@ export function serviceCommands(service: Command): void {
       "loopback address, such as 8080 or 127.0.0.1:8080; port 0 picks a free one (repeatable)",
       collectOption,
     )
+    .option(
+      "--allow-lan",
+      "let --listen be a LAN address, and every device of that LAN in, with this member's access",
+    )
     .addOption(
       choiceOption("--policy <policy>", "load-balancing policy (round-robin)", [
         "round-robin",
@@ -102,9 +109,11 @@ export function serviceCommands(service: Command): void {
     .option("--remove", "remove the forward at --listen, or all forwards of the service")
     .examples(
       "coterie service forward notes --listen 127.0.0.1:8080",
+      "coterie service forward notes --listen 192.168.1.5:8080 --allow-lan",
       "coterie service forward notes --remove",
     )
     .run(addForward);
+  gatewayCommand(service.command("gateway"));
   connectCommand(service.command("connect"));
   service
     .command("rm")
@@ -217,6 +226,7 @@ async function ls(call: CommandContext): Promise<void> {
   const { services, ...rest } = await client.request("GET /v1/services");
   if (out.json) return out.printJson({ services, ...rest });
   await out.printTable(serviceColumns, services);
+  for (const port of rest.lan ?? []) out.note(lanPortText(port));
   for (const problem of rest.problems) out.note(problem);
   for (const { healthy, problem } of services)
     if (healthy === 0 && problem) out.note(problem.message);
@@ -270,6 +280,7 @@ async function printStatus(call: CommandContext, answer: ServiceStatus): Promise
   if (out.json) return out.printJson(answer);
   await out.printTable(providerColumns, answer.providers);
   for (const line of localUseTexts(answer, await authorNames(call))) out.noteOnTerminal(line);
+  for (const { lan } of answer.forwards) if (lan) out.note(lanPortText(lan));
   for (const { name: member, peerId, self, found } of answer.providers) {
     if (!self && found !== undefined) out.note(`health check on ${member ?? peerId}: ${found}`);
   }
@@ -306,13 +317,18 @@ function forwardText(
 type ForwardOptions = {
   readonly listen?: readonly string[];
   readonly policy?: ForwardView["policy"];
+  readonly allowLan?: boolean;
   readonly remove?: boolean;
 };
+
+function isLocal(address: string): boolean {
+  return isLoopbackHost(parseHostPort(asHostPort(address, "localhost"))?.host ?? "");
+}
 
 async function addForward(
   call: CommandContext,
   name: string,
-  { listen = [], policy, remove }: ForwardOptions,
+  { listen = [], policy, allowLan, remove }: ForwardOptions,
 ): Promise<void> {
   if (remove) return removeForward(call, name, listen);
   if (listen.length === 0) {
@@ -323,7 +339,9 @@ async function addForward(
   const { client, out } = call;
   const forwards: ForwardView[] = [];
   for (const address of listen) {
-    const json = { listen: address, ...(policy === undefined ? {} : { policy }) };
+    // With only loopback addresses, the flag is a mistake, which the daemon explains.
+    const isLan = allowLan && (!isLocal(address) || listen.every(isLocal));
+    const json = { listen: address, ...(policy && { policy }), ...(isLan && { allowLan }) };
     forwards.push(await client.request("POST /v1/services/{name}/forwards", { name, json }));
   }
   if (out.json) return out.printJson({ forwards });
@@ -331,6 +349,7 @@ async function addForward(
   const reached = name.includes("@") ? [] : answer.providers.filter(({ separate }) => !separate);
   const where = reached.length > 0 ? ` on ${namesOf(reached)}` : "";
   for (const made of forwards) out.note(`${made.listen} forwards to ${name}${where}`);
+  for (const { lan } of forwards) if (lan) out.note(lanPortText(lan));
   noteProblem(call, answer);
 }
 

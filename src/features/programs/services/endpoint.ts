@@ -11,6 +11,7 @@ import {
 } from "../../../config/ip-endpoint.ts";
 import { CoterieError, toCoterieError, quotePath } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
+import { isLanAddress, lanAddressHint } from "./lan/lans.ts";
 import { serviceLimits } from "./limits.ts";
 
 export type TcpEndpoint = IpEndpoint;
@@ -22,7 +23,7 @@ export type ServiceTarget =
 /** sun_path holds 108 bytes on Linux, 104 on macOS. */
 const unixPathBytesMax = 104;
 
-/** Parses a loopback address. Throws `BAD_REQUEST`, or `REFUSED` for an address of another machine. */
+/** Parses an IP address with a port; a port alone is on loopback. Throws `BAD_REQUEST`. */
 export function checkEndpoint(text: string, what: string, portMin = 1): TcpEndpoint {
   const endpoint = parseIpEndpoint(asHostPort(text, "localhost"));
   if (endpoint === undefined || endpoint.port < portMin) {
@@ -30,13 +31,28 @@ export function checkEndpoint(text: string, what: string, portMin = 1): TcpEndpo
       hint: "give a port, or an address and a port, such as 127.0.0.1:8080",
     });
   }
+  return endpoint;
+}
+
+/** Parses an address to listen on, which is a loopback address unless `allowLan`. Throws `BAD_REQUEST` or `REFUSED`. */
+export function checkListenEndpoint(text: string, what: string, allowLan = false): TcpEndpoint {
+  if (allowLan) return checkLanEndpoint(text, what);
+  const endpoint = checkEndpoint(text, what, 0);
   if (isLoopbackHost(endpoint.host)) return endpoint;
-  throw new CoterieError("REFUSED", `${what} must be on this machine, not at ${endpoint.host}`, {
-    hint: "give a loopback address, such as 127.0.0.1",
+  throw new CoterieError("REFUSED", `${what} at ${endpoint.host} would let other machines in`, {
+    hint: "give a loopback address, such as 127.0.0.1; or a LAN address with --allow-lan, which lets every device of that LAN in",
   });
 }
 
-/** Parses the target of a service. Throws as `checkEndpoint`, but `mayBeRemote` allows any host. */
+/** Throws `BAD_REQUEST`. */
+export function checkLanEndpoint(text: string, what: string): TcpEndpoint {
+  const endpoint = checkEndpoint(text, what, 0);
+  if (isLanAddress(endpoint.host)) return endpoint;
+  const message = `--allow-lan needs a private IPv4 address of this machine, not ${endpoint.host}`;
+  throw new CoterieError("BAD_REQUEST", message, { hint: lanAddressHint() });
+}
+
+/** Parses the target of a service. Throws `BAD_REQUEST`, or without `mayBeRemote`, `REFUSED` for another machine. */
 export function checkTcpTarget(text: string, mayBeRemote = false): ServiceTarget {
   const given = parseHostPort(asHostPort(text, "localhost"));
   const isHost =

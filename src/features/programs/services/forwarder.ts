@@ -4,14 +4,16 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import type { BalancerPolicy } from "./balancer.ts";
 import type { Connector } from "./connector.ts";
 import { LocalPort } from "../../../api/local-port.ts";
+import { LanPort, type LanPortDeps } from "./lan/lan-port.ts";
 import { serviceLimits } from "./limits.ts";
 import type { PortForward } from "./local-services.ts";
 import { abortSocket, pipeTunnel } from "./pipe.ts";
 import type { Selection } from "./selection.ts";
 
-type ForwarderDeps = Pick<FeatureContext, "clock" | "log" | "metrics" | "net"> & {
-  readonly connector: Connector;
-};
+type ForwarderDeps = Pick<FeatureContext, "net"> &
+  LanPortDeps & {
+    readonly connector: Connector;
+  };
 
 /** Forwards the connections to one local port to the providers of a service. */
 export class Forwarder {
@@ -21,7 +23,7 @@ export class Forwarder {
   readonly #sockets = new Set<Socket>();
   #policy: BalancerPolicy;
 
-  constructor({ listen, policy, ...service }: PortForward, deps: ForwarderDeps) {
+  constructor({ listen, policy, lan, ...service }: PortForward, deps: ForwarderDeps) {
     this.#deps = deps;
     this.#service = service;
     this.#policy = policy;
@@ -29,11 +31,21 @@ export class Forwarder {
     server.maxConnections = serviceLimits.forwardConnectionsMax;
     server.on("connection", (socket) => void this.#serve(socket));
     server.on("drop", () => deps.metrics.count("services.forward_over_limit"));
-    this.port = new LocalPort(server, listen, deps);
+    this.port = lan ? new LanPort(server, listen, lan, deps) : new LocalPort(server, listen, deps);
+  }
+
+  get lanPort(): LanPort | undefined {
+    return this.port instanceof LanPort ? this.port : undefined;
   }
 
   get forward(): PortForward {
-    return { ...this.#service, listen: this.port.endpoint, policy: this.#policy };
+    const lan = this.lanPort?.lan;
+    return {
+      ...this.#service,
+      listen: this.port.endpoint,
+      policy: this.#policy,
+      ...(lan && { lan }),
+    };
   }
 
   /** Applies to new connections. */
@@ -58,6 +70,7 @@ export class Forwarder {
     this.#sockets.add(socket);
     metrics.count("services.forwarded");
     try {
+      if (this.lanPort && !(await this.lanPort.admits(socket))) return;
       const options = {
         policy: this.#policy,
         client: `${net.self} ${socket.remoteAddress ?? ""}`,

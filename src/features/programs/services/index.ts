@@ -13,7 +13,7 @@ import { type ServiceList, serviceRoutes } from "./routes.ts";
 import { Services } from "./services.ts";
 import { listServices, servicesSummary } from "./status.ts";
 
-const fix = "free the port that it names, or repair the file";
+const fix = "free the port that it names, repair the file, or remove what is no longer needed";
 
 export const feature: Feature<{ list(): ServiceList }> = {
   name: "services",
@@ -36,7 +36,7 @@ export const feature: Feature<{ list(): ServiceList }> = {
       routes: serviceRoutes(services),
       status: () => servicesSummary(services),
       problems: () => problemsOf(services),
-      backupFiles: ["services.json"],
+      backupFiles: ["services.json", "lan.json"],
       drain: () => underWay(services.drain(), "service connection"),
       stop: () => services.stop(),
     };

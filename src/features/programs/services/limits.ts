@@ -58,6 +58,12 @@ export const serviceLimits = {
   slowStartMs: 10_000,
   /** Connections to one forward. */
   forwardConnectionsMax: 1_024,
+  /** Interval between checks that this machine is still on a LAN that it lets in, and how old a check may be to admit a client. */
+  lanCheckMs: 3_000,
+  lanFreshMs: 500,
+  /** Looks for the hardware address of a LAN's router, and the pause between them. */
+  lanRouterTries: 10,
+  lanRouterRetryMs: 150,
   gatewayConnectionsMax: 512,
   gatewayRequestsPerServiceMax: 512,
   gatewayHeaderBytesMax: 16 * KiB,

@@ -11,7 +11,7 @@ import { balancerPolicies, type BalancerPolicy } from "./balancer.ts";
 import type { StoredBindings } from "./bindings.ts";
 import { endpointText } from "../../../api/local-port.ts";
 import {
-  checkEndpoint,
+  checkListenEndpoint,
   checkServiceName,
   checkTcpTarget,
   checkUnixPath,
@@ -21,6 +21,7 @@ import {
 import { settingsOf } from "./exposure-settings.ts";
 import { isHostHeader } from "./gateway/host-header.ts";
 import { type HealthCheck, parseHealthCheck } from "./health-check.ts";
+import type { Lan } from "./lan/lans.ts";
 import { serviceLimits } from "./limits.ts";
 import { ServiceExpose, ServiceForward } from "./routes.ts";
 import type { Selection } from "./selection.ts";
@@ -41,6 +42,8 @@ export type ExposedService = {
 export type PortForward = Selection & {
   readonly listen: TcpEndpoint;
   readonly policy: BalancerPolicy;
+  /** The LAN that it lets in. Such a forward is stored in `lan.json`. */
+  readonly lan?: Lan | undefined;
 };
 
 export type LocalServices = {
@@ -52,6 +55,18 @@ export type LocalServices = {
   readonly bindings: StoredBindings | undefined;
 };
 
+export const StoredForward = Type.Object({
+  name: Type.String(),
+  peer: Type.Optional(Type.String()),
+  listen: ServiceForward.properties.listen,
+  policy: ServiceForward.properties.policy,
+});
+
+export function storedForward(forward: PortForward): Static<typeof StoredForward> {
+  const { name, peer, listen, policy } = forward;
+  return { name, ...(peer !== undefined && { peer }), listen: endpointText(listen), policy };
+}
+
 const ServicesFile = Type.Object({
   version: Type.Enum([1, 2]),
   exposures: Type.Array(
@@ -62,16 +77,7 @@ const ServicesFile = Type.Object({
     }),
     { maxItems: serviceLimits.servicesPerNodeMax },
   ),
-  forwards: Type.Array(
-    Type.Object({
-      ...ServiceForward.properties,
-      name: Type.String(),
-      peer: Type.Optional(Type.String()),
-    }),
-    {
-      maxItems: serviceLimits.forwardsMax,
-    },
-  ),
+  forwards: Type.Array(StoredForward, { maxItems: serviceLimits.forwardsMax }),
   shares: Type.Optional(Type.Array(Type.String(), { maxItems: serviceLimits.servedSharesMax })),
   bindings: Type.Optional(Type.Record(Type.String(), Type.Array(Type.String()))),
 });
@@ -87,7 +93,9 @@ export async function readLocalServices(path: string): Promise<LocalServices> {
       const { weight = 1, pool = weight > 1 } = terms;
       return { ...parseExposedService(name, { ...terms, pool }, storedRule), predecessors };
     }),
-    forwards: forwards.map(({ name, peer, ...forward }) => parseForward({ name, peer }, forward)),
+    forwards: forwards.map(({ name, peer, ...forward }) =>
+      parseForward({ name, peer }, { ...forward, allowLan: false }),
+    ),
     shares,
     bindings,
   };
@@ -104,9 +112,7 @@ export async function writeLocalServices(
       ...settingsOf(service),
       ...(service.predecessors.length > 0 && { predecessors: [...service.predecessors] }),
     })),
-    forwards: forwards.map(({ name, peer, listen, policy }) => {
-      return { name, ...(peer !== undefined && { peer }), listen: endpointText(listen), policy };
-    }),
+    forwards: forwards.filter(({ lan }) => lan === undefined).map(storedForward),
     ...(shares.length > 0 && { shares: [...shares] }),
     ...(forwards.length + Object.keys(bindings).length > 0 && {
       bindings: bindings as Record<string, PeerId[]>,
@@ -164,15 +170,15 @@ function parseTarget(
   return checkTcpTarget(tcp ?? "", remote);
 }
 
-/** Port 0 stands for any free port. Throws `BAD_REQUEST`, or `REFUSED` for an address of another machine. */
+/** Port 0 stands for any free port. Throws `BAD_REQUEST`, or `REFUSED` for a LAN address without `allowLan`. */
 export function parseForward(
   { name, peer }: Selection,
-  { listen, policy }: ServiceForward,
+  { listen, policy, allowLan }: ServiceForward,
 ): PortForward {
   return {
     name: checkServiceName(name),
     peer,
-    listen: checkEndpoint(listen, "a forward", 0),
+    listen: checkListenEndpoint(listen, "a forward", allowLan),
     policy: policy ?? balancerPolicies[0],
   };
 }

@@ -62,8 +62,10 @@ export class ServiceRegistry {
     });
   }
 
-  onChange(listener: RegistryListener): void {
+  /** Returns a function that removes the listener. */
+  onChange(listener: RegistryListener): () => void {
     this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   names(): string[] {

@@ -1,12 +1,12 @@
 import { type Static, Type } from "typebox";
 import { defineRoute } from "../../../api/route.ts";
 import { eventStream, jsonReply } from "../../../api/reply.ts";
-import { Ok } from "../../../api/schema.ts";
+import { LanPortView, Ok } from "../../../api/schema.ts";
 import { openConnection } from "./connection.ts";
 import { serviceLimits } from "./limits.ts";
 import { parseSelection } from "./selection.ts";
 import type { Services } from "./services.ts";
-import { forwardStatus, listServices, serviceStatus } from "./status.ts";
+import { forwardStatus, lanGatewayView, listServices, serviceStatus } from "./status.ts";
 
 const Count = Type.Integer({ minimum: 0 });
 const NullableText = Type.Union([Type.String(), Type.Null()]);
@@ -68,13 +68,36 @@ export const ServiceExpose = Type.Object(
 );
 export type ServiceExpose = Static<typeof ServiceExpose>;
 
+const AllowLan = Type.Optional(
+  Type.Boolean({
+    description: "lets every device of the LAN of `listen` in, with this member's access",
+  }),
+);
+
+export const LanGatewayRequest = Type.Object(
+  {
+    listen: Type.String({ maxLength: 256, description: "a LAN address of this machine" }),
+    allowLan: AllowLan,
+    domain: Type.Optional(
+      Type.String({
+        maxLength: 128,
+        description: "services are at NAME.DOMAIN (coterie.home.arpa)",
+      }),
+    ),
+  },
+  { title: "LanGatewayRequest", additionalProperties: false },
+);
+export type LanGatewayRequest = Static<typeof LanGatewayRequest>;
+
 export const ServiceForward = Type.Object(
   {
     listen: Type.String({
       maxLength: 256,
-      description: "loopback address; port 0 stands for any free port",
+      description:
+        "loopback address, or with `allowLan` a LAN address; port 0 stands for any free port",
     }),
     policy: Type.Optional(Policy),
+    allowLan: AllowLan,
   },
   { title: "ServiceForward", additionalProperties: false },
 );
@@ -99,6 +122,7 @@ export const ServiceList = Type.Object(
   {
     services: Type.Array(ServiceListItem),
     gateway: NullableText,
+    lan: Type.Optional(Type.Array(LanPortView, { description: "ports that let a LAN in" })),
     problems: Type.Array(Type.String(), { description: "configuration problems" }),
   },
   { title: "ServiceList" },
@@ -113,6 +137,7 @@ export const ForwardView = Type.Object(
     policy: Policy,
     open: Count,
     problem: NullableText,
+    lan: Type.Optional(LanPortView),
   },
   { title: "ForwardView" },
 );
@@ -217,6 +242,7 @@ const ServedShare = Type.Object({
   plainUrl: Type.Union([Type.String(), Type.Null()], {
     description: "for programs that cannot resolve `url`; both are null without a gateway",
   }),
+  lanUrl: Type.Optional(Type.String({ description: "where a LAN can read it" })),
 });
 export type ServedShare = Static<typeof ServedShare>;
 
@@ -238,6 +264,23 @@ function shareRoutes(services: Services) {
       response: { as: "json", schema: Ok },
       handle: ({ params: { name } }) =>
         services.unserveShare(name).then(() => jsonReply({ ok: true })),
+    }),
+  ];
+}
+
+function lanGatewayRoutes(services: Services) {
+  return [
+    defineRoute("PUT /v1/gateway/lan", {
+      summary: "Open the gateway to the devices of a LAN, in place of an earlier one",
+      body: { as: "json", schema: LanGatewayRequest },
+      response: { as: "json", schema: LanPortView },
+      handle: async ({ body }) =>
+        jsonReply(lanGatewayView(await services.openLanGateway(body.value))),
+    }),
+    defineRoute("DELETE /v1/gateway/lan", {
+      summary: "Close the gateway to the LAN",
+      response: { as: "json", schema: Ok },
+      handle: () => services.closeLanGateway().then(() => jsonReply({ ok: true })),
     }),
   ];
 }
@@ -318,5 +361,6 @@ export function serviceRoutes(services: Services) {
     }),
     connectionRoute(services),
     ...shareRoutes(services),
+    ...lanGatewayRoutes(services),
   ];
 }

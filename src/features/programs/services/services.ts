@@ -11,12 +11,19 @@ import { RetriedStart } from "../../framework/retried-start.ts";
 import { isWorking } from "./availability.ts";
 import { ServiceBindings } from "./bindings.ts";
 import { Connector } from "./connector.ts";
-import { checkEndpoint, checkServiceName } from "./endpoint.ts";
+import {
+  checkEndpoint,
+  checkLanEndpoint,
+  checkListenEndpoint,
+  checkServiceName,
+} from "./endpoint.ts";
 import { parseIpEndpoint } from "../../../config/ip-endpoint.ts";
 import { Forwarder } from "./forwarder.ts";
-import { Gateway } from "./gateway/gateway.ts";
+import { Gateway, type GatewaySettings } from "./gateway/gateway.ts";
 import { ServedShares, shareDomain, shareLabel } from "./gateway/shares.ts";
 import { Inquiries } from "./inquiries.ts";
+import { checkDomain, readLanPorts, writeLanPorts } from "./lan-file.ts";
+import { Lans } from "./lan/lans.ts";
 import { serviceLimits } from "./limits.ts";
 import {
   type ExposedService,
@@ -29,7 +36,7 @@ import {
 import { bindingFor } from "./pool.ts";
 import { TunnelServer } from "./provider.ts";
 import { type ServiceRecord, ServiceRegistrar, ServiceRegistry } from "./registry.ts";
-import type { ServedShare, ServiceExpose, ServiceForward } from "./routes.ts";
+import type { LanGatewayRequest, ServedShare, ServiceExpose, ServiceForward } from "./routes.ts";
 import {
   isSelected,
   parseSelection,
@@ -43,7 +50,7 @@ import type { PeerId } from "../../../core/ports.ts";
 
 /**
  * The services that this node exposes, forwards and reaches through its gateway. What it exposes and forwards is stored in
- * `services.json`. Invalid files and used ports do not keep the daemon from starting; they are listed in `problems`.
+ * `services.json`, and the ports that let a LAN in are in `lan.json`. Invalid files and used ports do not keep the daemon from starting; they are listed in `problems`.
  */
 export class Services {
   readonly context: FeatureContext;
@@ -61,11 +68,16 @@ export class Services {
   readonly #offers: ServiceOffers;
   readonly #watch: BackgroundTask;
   readonly #loading: RetriedStart;
+  readonly #lans: Lans;
+  readonly #answerMs: number | undefined;
+  #lanGateway: Gateway | undefined;
   #saving: Promise<void> = Promise.resolve();
 
   /** `answerMs` overrides the setting `services.answerMs`. */
   constructor(context: FeatureContext, answerMs?: number) {
     this.context = context;
+    this.#answerMs = answerMs;
+    this.#lans = new Lans(context);
     this.#loading = new RetriedStart(context, {
       failure: "no service is exposed or forwarded",
       attempt: () => this.#load(),
@@ -101,18 +113,7 @@ export class Services {
     });
     registry.onChange(() => this.#offers.update());
     const listen = parseIpEndpoint(context.config().services.gateway); // undefined for `off`
-    if (listen !== undefined) {
-      this.gateway = new Gateway(listen, {
-        ...context,
-        bindings,
-        registry,
-        connector,
-        shares: this.shares,
-        get answerMs() {
-          return answerMs ?? context.config().services.answerMs;
-        },
-      });
-    }
+    this.gateway = listen && this.#gateway({ listen });
     context.net.bulk.on(tunnelPurpose, { handle: serve });
   }
 
@@ -120,14 +121,21 @@ export class Services {
     return [...this.forwarders.values()].map(({ forward }) => forward);
   }
 
+  get lanGateway(): Gateway | undefined {
+    return this.#lanGateway;
+  }
+
+  get #gateways(): Gateway[] {
+    return [this.gateway, this.#lanGateway].filter((gateway) => gateway !== undefined);
+  }
+
   get problems(): string[] {
-    const ports = [this.gateway, ...this.forwarders.values()].map((server) => server?.port.problem);
+    const ports = [...this.#gateways, ...this.forwarders.values()].map(({ port }) => port.problem);
     return [this.#fileProblem, ...ports].filter((problem) => problem !== undefined);
   }
 
   get #fileProblem(): string | undefined {
-    const { error } = this.#loading;
-    return error && `services.json is invalid: ${error.message}`;
+    return this.#loading.error?.message;
   }
 
   /** Never rejects. */
@@ -138,8 +146,11 @@ export class Services {
 
   /** Published records stay as they are while the file is invalid, since it may be repaired. */
   async #load(): Promise<void> {
-    const stored = await readLocalServices(this.context.paths.services);
-    const { exposed, forwards, bindings } = stored;
+    const { paths } = this.context;
+    const stored = await readLocalServices(paths.services).catch(invalid("services.json"));
+    const lan = await readLanPorts(paths.lan).catch(invalid("lan.json"));
+    const { exposed, bindings } = stored;
+    const forwards = [...stored.forwards, ...lan.forwards];
     for (const name of stored.shares) this.shares.add(name);
     for (const service of exposed) {
       this.exposed.set(service.name, service);
@@ -147,9 +158,11 @@ export class Services {
     }
     for (const forward of forwards)
       this.forwarders.set(endpointText(forward.listen), this.#forwarder(forward));
-    this.bindings.load(bindings);
+    this.#lanGateway = lan.gateway && this.#gateway(lan.gateway);
+    this.bindings.load(bindings); // It may save both files, so all their contents are in place by now.
     this.#offers.update();
     for (const { port } of this.forwarders.values()) await port.listenWhenFree();
+    await this.#lanGateway?.port.listenWhenFree();
     if (exposed.length + forwards.length > 0) this.#watch.within(0);
     this.#registrar.publishSoon();
   }
@@ -158,7 +171,7 @@ export class Services {
   drain(): number {
     void this.#loading.stop();
     this.provider.refuseTunnels();
-    this.gateway?.close();
+    for (const gateway of this.#gateways) gateway.close();
     for (const { port } of this.forwarders.values()) void port.close();
     return this.provider.openTunnels + this.#openConnections();
   }
@@ -175,7 +188,7 @@ export class Services {
       this.provider.stop(),
       this.#untilConnectionsEnd(),
     ]);
-    this.gateway?.closeAllConnections();
+    for (const gateway of this.#gateways) gateway.closeAllConnections();
     for (const forwarder of this.forwarders.values()) forwarder.closeAllConnections();
     await this.#saving;
   }
@@ -221,11 +234,13 @@ export class Services {
 
   /**
    * Forwards a local port to a service, or changes the policy of an existing forward, whose connections stay open. Rejects
-   * `BAD_REQUEST`, `REFUSED` for an address of another machine, and `CONFLICT` when the port is used or the name leads to none of its providers.
+   * `BAD_REQUEST`, `REFUSED` for a LAN address without `allowLan`, `NO_ADDRESS`, and `CONFLICT` when the port is used or the name leads to none of its providers.
    * A policy for a name that is ambiguous says that its present providers are a pool.
    */
   async forward(name: string, options: ServiceForward): Promise<Forwarder> {
-    const forward = parseForward(parseSelection(name, this.context), options);
+    const parsed = parseForward(parseSelection(name, this.context), options);
+    const lan = options.allowLan ? await this.#lans.at(parsed.listen.host) : undefined;
+    const forward = { ...parsed, lan };
     const isPool = options.policy !== undefined && this.bindings.isAmbiguous(forward);
     const conflict = isPool ? undefined : this.bindings.conflict(forward);
     if (conflict !== undefined) throw conflict;
@@ -246,12 +261,44 @@ export class Services {
       );
     }
     const forwarder = this.#forwarder(forward);
+    this.#checkFiles(); // before a port opens that no list would show
     await forwarder.port.listen();
     await this.#save(() => {
       this.forwarders.set(endpointText(forwarder.port.endpoint), forwarder);
       bind();
     });
     return forwarder;
+  }
+
+  /** Opens a gateway to a LAN, in place of an earlier one. Rejects as `forward`. */
+  async openLanGateway(request: LanGatewayRequest): Promise<Gateway> {
+    checkListenEndpoint(request.listen, "the gateway", request.allowLan);
+    const listen = checkLanEndpoint(request.listen, "the gateway");
+    const domain = checkDomain(request.domain ?? "coterie.home.arpa");
+    const lan = await this.#lans.at(listen.host);
+    this.#checkFiles();
+    const earlier = this.#lanGateway;
+    if (earlier && endpointText(earlier.port.endpoint) === endpointText(listen))
+      await this.closeLanGateway();
+    const gateway = this.#gateway({ listen, domain, lan });
+    await gateway.port.listen().catch((error: unknown) => {
+      gateway.close();
+      throw error;
+    });
+    await this.#save(() => this.#replaceLanGateway(gateway));
+    return gateway;
+  }
+
+  /** Rejects `NOT_FOUND`. */
+  async closeLanGateway(): Promise<void> {
+    if (!this.#lanGateway) throw new CoterieError("NOT_FOUND", "the gateway is not open to a LAN");
+    await this.#save(() => this.#replaceLanGateway(undefined));
+  }
+
+  #replaceLanGateway(gateway: Gateway | undefined): void {
+    this.#lanGateway?.close();
+    this.#lanGateway?.closeAllConnections();
+    this.#lanGateway = gateway;
   }
 
   /** Lets a name lead to its present providers. Rejects `NOT_FOUND`, or without `all`, `CONFLICT` if they are not one pool. */
@@ -314,7 +361,7 @@ export class Services {
   /** Resolves with the share's URL. Rejects `NOT_FOUND`, or `CONFLICT` without a gateway. */
   async serveShare(given: string): Promise<ServedShare> {
     const { name, kind } = apiOf(this.context, files).sites.find(given);
-    if (!this.gateway?.address) {
+    if (!this.gateway?.address && !this.#lanGateway) {
       throw new CoterieError(
         "CONFLICT",
         this.gateway?.port.problem ?? "the gateway of this node is off",
@@ -336,18 +383,26 @@ export class Services {
   servedShare(name: string, path = ""): ServedShare {
     const [label, address = null] = [shareLabel(name), this.gateway?.address];
     const url = address && this.gateway!.url(`${label}.${shareDomain}`) + path;
-    return { name, url, plainUrl: address && `http://${address}/${shareDomain}/${label}/${path}` };
+    const urlAt = (at: string): string => `http://${at}/${shareDomain}/${label}/${path}`;
+    const lan = this.#lanGateway?.port.endpoint;
+    return {
+      name,
+      url,
+      plainUrl: address && urlAt(address),
+      ...(lan && { lanUrl: urlAt(endpointText(lan)) }),
+    };
   }
 
   async #changeForward(
     known: Forwarder,
-    { name, peer, listen, policy }: PortForward,
+    { name, peer, listen, policy, lan }: PortForward,
     bind: () => void,
   ): Promise<void> {
     if (known.forward.name !== name || known.forward.peer !== peer) {
       const message = `${endpointText(listen)} is already forwarded to ${selectionText(known.forward, this.context)}`;
       throw new CoterieError("CONFLICT", message);
     }
+    if (lan !== undefined) await known.lanPort?.allow(lan);
     await this.#save(() => {
       known.setPolicy(policy);
       bind();
@@ -359,13 +414,17 @@ export class Services {
     }
   }
 
-  /** Applies a change and writes the file. If that fails, the change stays in force until a restart. */
-  async #save(change: () => unknown): Promise<void> {
+  #checkFiles(): void {
     if (this.#fileProblem !== undefined) {
       throw new CoterieError("BAD_DATA_DIR", this.#fileProblem, {
         hint: "repair or remove the file",
       });
     }
+  }
+
+  /** Applies a change and writes the files. If that fails, the change stays in force until a restart. */
+  async #save(change: () => unknown): Promise<void> {
+    this.#checkFiles();
     change();
     this.#offers.update();
     const services = {
@@ -374,8 +433,11 @@ export class Services {
       shares: this.shares.names,
       bindings: this.bindings.stored,
     };
-    const saved = this.#saving.then(() => {
-      return writeLocalServices(this.context.paths.services, services);
+    const { lanPort, domain = "" } = this.#lanGateway ?? {};
+    const gateway = lanPort && { listen: lanPort.endpoint, domain, lan: lanPort.lan };
+    const saved = this.#saving.then(async () => {
+      await writeLocalServices(this.context.paths.services, services);
+      await writeLanPorts(this.context.paths.lan, { forwards: services.forwards, gateway });
     });
     this.#saving = saved.catch(() => undefined); // the caller handles the error
     await saved;
@@ -404,7 +466,23 @@ export class Services {
   }
 
   #forwarder(forward: PortForward): Forwarder {
-    return new Forwarder(forward, { ...this.context, connector: this.connector });
+    return new Forwarder(forward, { ...this.context, connector: this.connector, lans: this.#lans });
+  }
+
+  #gateway(settings: GatewaySettings): Gateway {
+    const { context, bindings, registry, connector, shares } = this;
+    const answerMs = this.#answerMs;
+    return new Gateway(settings, {
+      ...context,
+      bindings,
+      registry,
+      connector,
+      shares,
+      lans: this.#lans,
+      get answerMs() {
+        return answerMs ?? context.config().services.answerMs;
+      },
+    });
   }
 
   async #untilConnectionsEnd(): Promise<void> {
@@ -415,6 +493,14 @@ export class Services {
 
   #openConnections(): number {
     const forwarded = [...this.forwarders.values()].map(({ openConnections }) => openConnections);
-    return forwarded.reduce((sum, count) => sum + count, this.gateway?.activeRequests ?? 0);
+    const requests = this.#gateways.map(({ activeRequests }) => activeRequests);
+    return [...forwarded, ...requests].reduce((sum, count) => sum + count, 0);
   }
+}
+
+function invalid(file: string): (cause: unknown) => never {
+  return (cause) => {
+    const { code, message } = toCoterieError(cause);
+    throw new CoterieError(code, `${file} is invalid: ${message}`, { cause });
+  };
 }

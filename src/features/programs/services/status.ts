@@ -1,14 +1,16 @@
 /** Describes services as the API shows them. */
 import { endpointText } from "../../../api/local-port.ts";
-import type { ServicesSummary } from "../../../api/schema.ts";
+import type { LanPortView, ServicesSummary } from "../../../api/schema.ts";
 import { allowRuleText } from "../../../membership/access.ts";
 import { isWorking, serviceProblem } from "./availability.ts";
 import { targetText } from "./endpoint.ts";
 import type { Forwarder } from "./forwarder.ts";
+import type { Gateway } from "./gateway/gateway.ts";
 import { defaultCodes, type HealthCheck, healthCheckText, timeoutMsOf } from "./health-check.ts";
 import { findingText } from "./health-finding.ts";
 import { healthProblem } from "./health-problem.ts";
 import type { HealthChecker } from "./health.ts";
+import type { LanPort } from "./lan/lan-port.ts";
 import type { RegisteredProvider } from "./registry.ts";
 import type {
   ForwardView,
@@ -32,8 +34,23 @@ export function listServices(services: Services): ServiceList {
         providers > 0 || isExposed || forwards.length > 0,
     ),
     gateway: gateway?.address ?? null,
+    ...lanPorts(services),
     problems,
   };
+}
+
+function lanPorts({ forwarders, lanGateway }: Services): { lan?: LanPortView[] } {
+  const lan = [...forwarders.values()].flatMap((forwarder) => forwardStatus(forwarder).lan ?? []);
+  if (lanGateway !== undefined) lan.push(lanGatewayView(lanGateway));
+  return lan.length > 0 ? { lan } : {};
+}
+
+export function lanGatewayView({ lanPort, domain }: Gateway): LanPortView {
+  return { ...lanPortView(lanPort!), domain };
+}
+
+function lanPortView({ endpoint, lan: { subnet }, whyClosed: closed }: LanPort): LanPortView {
+  return { listen: endpointText(endpoint), subnet, ...(closed !== undefined && { closed }) };
 }
 
 function listItem(services: Services, name: string): ServiceListItem {
@@ -123,7 +140,7 @@ function forwardsTo({ forwarders }: Services, selection: Selection): ForwardView
     .map((forwarder) => forwardStatus(forwarder));
 }
 
-export function forwardStatus({ forward, openConnections, port }: Forwarder): ForwardView {
+export function forwardStatus({ forward, openConnections, port, lanPort }: Forwarder): ForwardView {
   const { name, peer, listen, policy } = forward;
   return {
     name,
@@ -132,6 +149,7 @@ export function forwardStatus({ forward, openConnections, port }: Forwarder): Fo
     policy,
     open: openConnections,
     problem: port.problem ?? null,
+    ...(lanPort && { lan: { ...lanPortView(lanPort), service: name } }),
   };
 }
 
@@ -168,6 +186,7 @@ export function servicesSummary(services: Services): ServicesSummary {
     forwards: forwarders.size,
     open: provider.openTunnels,
     gateway: gateway?.address ?? null,
+    ...lanPorts(services),
     problems,
   };
 }

@@ -17,6 +17,7 @@ import { sealedStateText } from "../../safety/sync/keeper-text.ts";
 import { runnableFix } from "../../safety/sync/text.ts";
 import { namesText } from "../../safety/sync/text.ts";
 import { copyLines } from "./copies-text.ts";
+import { lanPortText } from "../../programs/services/lan/lan-text.ts";
 import { faultModeText, withoutFaultMode } from "./fault-mode.ts";
 import { summaryStyle } from "./summary-style.ts";
 
@@ -171,6 +172,7 @@ function statusRows(status: Status, lastEqual: string): StatusRow[] {
     ...keeperRows(status),
     { title: "files", text: filesText(status) },
     { title: "services", text: servicesText(status) },
+    ...(status.services.lan ?? []).map((port) => ({ title: "lan", text: lanPortText(port) })),
     ...jobsRows(status),
     ...(status.faultsEnabled ? [{ title: "testing", text: faultModeText }] : []),
     { title: "clock", text: clockText(status) },

@@ -8,6 +8,7 @@ import { statusText } from "../../../core/status-text.ts";
 import { deletedDirectoryText } from "../../files/folders/deletion-text.ts";
 import { joinableText, nextStepText, summaryText } from "../../files/folders/summary-text.ts";
 import { quotaText } from "../../files/keepers/text.ts";
+import { lanPortText } from "../../programs/services/lan/lan-text.ts";
 import { runnableFix } from "../../safety/sync/text.ts";
 import { ownCopyLines, standingText } from "./copies-text.ts";
 import { withFaultNote, withoutFaultMode } from "./fault-mode.ts";
@@ -29,6 +30,7 @@ const membersMin = 5;
 const membersMax = 20;
 const stateColumnsMin = 24;
 const foldersMax = 5;
+const lanPortsMax = 3;
 const problemsMax = 5;
 
 export function overviewLines(overview: Overview, look: Layout): string[] {
@@ -49,6 +51,7 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
     folderLines(status, look),
     keptLines(status, look),
     joinableLines(status, look),
+    lanLines(status, look),
     copies,
     problemLines(overview, look),
   ].flatMap((lines) => (lines.length === 0 ? [] : ["", ...lines]));
@@ -214,6 +217,13 @@ function keptLines({ keepers }: Status, { paint, runnable }: Layout): string[] {
 function joinableLines({ folders }: Status, { columns, runnable }: Layout): string[] {
   const text = joinableText(folders?.joinable);
   return text === undefined ? [] : wrap(escapeText(runnable(text)), columns);
+}
+
+function lanLines({ services: { lan = [] } }: Status, { columns, runnable }: Layout): string[] {
+  const texts = lan.slice(0, lanPortsMax).map(lanPortText);
+  if (lan.length > lanPortsMax)
+    texts.push(runnable(`and ${lan.length - lanPortsMax} more: coterie service ls`));
+  return texts.flatMap((text) => wrap(escapeText(text), columns));
 }
 
 function problemLines({ health }: Overview, look: Layout): string[] {

@@ -55,7 +55,7 @@ test.each([
   [2, ["expose", "x"], "either a TCP or a unix target"],
   [6, ["expose", "x", "--tcp", "192.0.2.1:80"], "must be on this machine"],
   [2, ["forward", "x"], "--listen is missing"],
-  [6, ["forward", "x", "--listen", "0.0.0.0:8080"], "must be on this machine"],
+  [6, ["forward", "x", "--listen", "0.0.0.0:8080"], "--allow-lan"],
   [2, ["forward", "x", "--listen", "127.0.0.1:0", "--policy", "luck"], "policy"],
   [1, ["status", "x"], "no member provides"],
   [1, ["rm", "x"], "does not expose"],

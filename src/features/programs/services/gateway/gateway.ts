@@ -17,6 +17,8 @@ import { type Connector, type ProviderAttempt, TunnelRefusedError } from "../con
 import type { TcpEndpoint } from "../endpoint.ts";
 import { endpointText, LocalPort } from "../../../../api/local-port.ts";
 import { findingText } from "../health-finding.ts";
+import { LanPort, type LanPortDeps } from "../lan/lan-port.ts";
+import type { Lan } from "../lan/lans.ts";
 import { serviceLimits } from "../limits.ts";
 import type { ServiceRegistry } from "../registry.ts";
 import { parseSelection, type Selection, splitSelection } from "../selection.ts";
@@ -30,20 +32,27 @@ import {
 } from "./rules.ts";
 import { type ServedShares, shareDomain } from "./shares.ts";
 
-type GatewayDeps = Pick<
-  FeatureContext,
-  "admission" | "clock" | "log" | "members" | "metrics" | "net"
-> & {
-  readonly answerMs: number;
-  readonly bindings: ServiceBindings;
-  readonly connector: Connector;
-  readonly registry: ServiceRegistry;
-  readonly shares: ServedShares;
+type GatewayDeps = Pick<FeatureContext, "admission" | "members" | "net"> &
+  LanPortDeps & {
+    readonly answerMs: number;
+    readonly bindings: ServiceBindings;
+    readonly connector: Connector;
+    readonly registry: ServiceRegistry;
+    readonly shares: ServedShares;
+  };
+
+export type GatewaySettings = {
+  readonly listen: TcpEndpoint;
+  /** Takes the place of `localhost` in host names. */
+  readonly domain?: string;
+  readonly lan?: Lan;
 };
 
 export class Gateway {
   readonly port: LocalPort;
+  readonly domain: string;
   readonly #deps: GatewayDeps;
+  readonly #stopWatching: () => void;
   readonly #agents = new Map<string, ProviderAgent>();
   readonly #running = new Map<string, number>();
   readonly #upgraded = new Set<Duplex>();
@@ -60,10 +69,11 @@ export class Gateway {
     shouldUpgradeCallback: ({ headers }) => headers.upgrade?.toLowerCase() === "websocket",
   });
 
-  constructor(listen: TcpEndpoint, deps: GatewayDeps) {
+  constructor({ listen, domain = "localhost", lan }: GatewaySettings, deps: GatewayDeps) {
+    this.domain = domain;
     this.#deps = deps;
     const server = this.#server;
-    this.port = new LocalPort(server, listen, deps);
+    this.port = lan ? new LanPort(server, listen, lan, deps) : new LocalPort(server, listen, deps);
     server.maxConnections = serviceLimits.gatewayConnectionsMax;
     server.maxHeadersCount = serviceLimits.gatewayHeadersMax;
     server.on("request", (request, response) => void this.#serve(request, response));
@@ -72,7 +82,11 @@ export class Gateway {
     server.on("upgrade", (request, socket, head) => void this.#upgrade(request, socket, head));
     server.on("drop", () => deps.metrics.count("services.gateway_over_limit"));
     server.on("clientError", (error, socket) => this.#refuseMalformed(error, socket));
-    deps.registry.onChange(() => this.#removeAgents());
+    this.#stopWatching = deps.registry.onChange(() => this.#removeAgents());
+  }
+
+  get lanPort(): LanPort | undefined {
+    return this.port instanceof LanPort ? this.port : undefined;
   }
 
   /** Null while it does not listen. */
@@ -82,7 +96,7 @@ export class Gateway {
 
   url(service: string): string | null {
     return this.#server.listening
-      ? `http://${service}.localhost:${this.port.endpoint.port}/`
+      ? `http://${service}.${this.domain}:${this.port.endpoint.port}/`
       : null;
   }
 
@@ -92,6 +106,7 @@ export class Gateway {
   }
 
   close(): void {
+    this.#stopWatching();
     void this.port.close();
     this.#server.closeIdleConnections();
   }
@@ -110,10 +125,12 @@ export class Gateway {
     this.#deps.metrics.count("services.gateway_requests");
     const exchange = { request, response, signal: closed.signal };
     try {
+      if (this.lanPort && !(await this.lanPort.admits(request.socket))) return;
       const byPath = this.#deps.shares.serveByPath(exchange, this.port.endpoint);
       if (byPath !== undefined) return await byPath;
       const { service: named, host } = validateRequest(request, {
         port: this.port.endpoint.port,
+        domain: this.domain,
         isUpgrade: false,
       });
       const { name, member } = splitSelection(named);
@@ -188,8 +205,10 @@ export class Gateway {
     socket.once("close", () => this.#upgraded.delete(socket));
     this.#deps.metrics.count("services.gateway_requests");
     try {
+      if (this.lanPort && !(await this.lanPort.admits(request.socket))) return;
       const { service: named, host } = validateRequest(request, {
         port: this.port.endpoint.port,
+        domain: this.domain,
         isUpgrade: true,
       });
       validateUpgrade(request);
@@ -297,7 +316,7 @@ export class Gateway {
     if (error instanceof TunnelRefusedError) return refusalError(error);
     const { code, message, hint } = toCoterieError(error);
     if (code === "CONFLICT") {
-      const hosts = "on the gateway, NAME@MEMBER is NAME.MEMBER.localhost";
+      const hosts = `on the gateway, NAME@MEMBER is NAME.MEMBER.${this.domain}`;
       return new GatewayError("AMBIGUOUS", `${message}; ${hint} (${hosts})`);
     }
     if (code === "NOT_FOUND") return new GatewayError("NO_PROVIDER", message);

@@ -7,6 +7,9 @@
  * `Origin` and `Sec-Fetch-Site`, which pages cannot set; other programs send neither. `Origin: null` comes from sandboxed
  * frames of any site, but also from pages of the service itself with `Referrer-Policy: no-referrer`. `Sec-Fetch-Site` tells
  * them apart; without it, the request is refused.
+ *
+ * On a LAN, a domain that the user controls takes the place of `localhost`. Browsers send no `Sec-Fetch-Site` to it over plain HTTP, so
+ * `Origin` decides alone.
  */
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import { escapeHtml } from "../../../../core/html.ts";
@@ -18,17 +21,23 @@ const safeMethods: ReadonlySet<string> = new Set(["GET", "HEAD"]);
 
 export type RequestHead = Pick<IncomingMessage, "method" | "url" | "headers" | "rawHeaders">;
 
+type RequestPlace = {
+  readonly port: number;
+  readonly isUpgrade: boolean;
+  readonly domain?: string;
+};
+
 /** Returns the service, as `NAME` or `NAME@MEMBER`, and the host of an acceptable request. Throws `GatewayError`. */
 export function validateRequest(
   request: RequestHead,
-  { port, isUpgrade }: { readonly port: number; readonly isUpgrade: boolean },
+  { port, isUpgrade, domain = "localhost" }: RequestPlace,
 ): { service: string; host: string } {
   const { method = "", url = "", headers, rawHeaders } = request;
   if (rawHeaders.length / 2 >= serviceLimits.gatewayHeadersMax) {
     throw new GatewayError("TOO_MANY_HEADERS", "the request has too many headers");
   }
   const host = singleHostHeader(rawHeaders);
-  const service = serviceOfHost(host, port);
+  const service = serviceOfHost(host, domain, port);
   if (!url.startsWith("/")) {
     throw new GatewayError("BAD_TARGET", "the target of the request must be a path");
   }
@@ -48,14 +57,15 @@ function singleHostHeader(rawHeaders: readonly string[]): string {
   throw new GatewayError("BAD_HOST", "the request must have one Host header");
 }
 
-function serviceOfHost(host: string, port: number): string {
-  const [, name = "", member, given = "80"] =
-    /^([^.:]+)(?:\.([\w.-]+))?\.localhost(?::(\d{1,5}))?$/.exec(host) ?? [];
+function serviceOfHost(host: string, domain: string, port: number): string {
+  const [, hostName = "", given = "80"] = /^([^:]+)(?::(\d{1,5}))?$/.exec(host) ?? [];
+  const labels = hostName.endsWith(`.${domain}`) ? hostName.slice(0, -domain.length - 1) : "";
+  const [, name = "", member] = /^([^.]+)(?:\.([\w.-]+))?$/.exec(labels) ?? [];
   if (isServiceName(name) && Number(given) === port)
     return member === undefined ? name : `${name}@${member}`;
   throw new GatewayError(
     "BAD_HOST",
-    `the host must be the name of a service under localhost, such as notes.localhost:${port}`,
+    `the host must be the name of a service under ${domain}, such as notes.${domain}:${port}`,
   );
 }
 

@@ -1,0 +1,134 @@
+/**
+ * A port that lets one LAN in.
+ *
+ * 1. It listens only while this machine is on that LAN. When the machine leaves, open connections are reset.
+ * 2. The machine may have moved since the last check, as in its sleep, so the server asks `admits` before it serves a client.
+ * 3. Clients outside the subnet are refused: they may come through another interface, or a port that the router forwards.
+ */
+import type { Server, Socket } from "node:net";
+import { isDeepStrictEqual } from "node:util";
+import { endpointText, LocalPort } from "../../../../api/local-port.ts";
+import { BackgroundTask } from "../../../../core/background-task.ts";
+import { toCoterieError } from "../../../../core/errors.ts";
+import type { FeatureContext } from "../../../framework/feature.ts";
+import type { TcpEndpoint } from "../endpoint.ts";
+import { serviceLimits } from "../limits.ts";
+import { abortSocket } from "../pipe.ts";
+import { isInSubnet, type Lan, type Lans } from "./lans.ts";
+
+export type LanPortDeps = Pick<FeatureContext, "clock" | "log" | "metrics"> & {
+  readonly lans: Lans;
+};
+
+/** `isAway` marks what is normal for a laptop, and needs no action. */
+type Closure = { readonly reason: string; readonly isAway?: boolean };
+
+const renewal = "to let this network in, repeat the command with --allow-lan";
+
+export class LanPort extends LocalPort {
+  readonly #server: Server;
+  readonly #deps: LanPortDeps;
+  readonly #sockets = new Set<Socket>();
+  readonly #watch: BackgroundTask;
+  #lan: Lan;
+  #closure: Closure | undefined = { reason: "the network has not been checked yet", isAway: true };
+
+  constructor(server: Server, endpoint: TcpEndpoint, lan: Lan, deps: LanPortDeps) {
+    super(server, endpoint, deps);
+    this.#server = server;
+    this.#deps = deps;
+    this.#lan = lan;
+    this.#watch = new BackgroundTask(deps, {
+      failure: "could not check the LAN",
+      repeatMs: serviceLimits.lanCheckMs,
+      work: (signal) => this.#follow(signal),
+    });
+    server.on("connection", (socket) => {
+      this.#sockets.add(socket);
+      socket.once("close", () => this.#sockets.delete(socket));
+    });
+  }
+
+  get lan(): Lan {
+    return this.#lan;
+  }
+
+  /** Why it does not listen now. */
+  get whyClosed(): string | undefined {
+    return this.#closure?.reason;
+  }
+
+  override get problem(): string | undefined {
+    if (this.#closure === undefined || this.#closure.isAway) return undefined;
+    return `${endpointText(this.endpoint)} is closed: ${this.#closure.reason}`;
+  }
+
+  /** For a LAN that has just been let in. */
+  override async listen(): Promise<void> {
+    await super.listen();
+    this.#closure = undefined;
+    this.#watch.within(serviceLimits.lanCheckMs);
+  }
+
+  override listenWhenFree(): Promise<void> {
+    return this.#watch.run();
+  }
+
+  override close(): Promise<void> {
+    void this.#watch.stop();
+    return super.close();
+  }
+
+  /** Lets this LAN in, in place of the earlier one. */
+  allow(lan: Lan): Promise<void> {
+    this.#lan = lan;
+    return this.#watch.run();
+  }
+
+  /** Resets the connection unless it resolves with true. */
+  async admits(socket: Socket): Promise<boolean> {
+    if (isInSubnet(socket.remoteAddress ?? "", this.#lan.subnet)) {
+      await this.#watch.run();
+      if (this.#server.listening) return true;
+    }
+    this.#deps.metrics.count("services.lan_refused");
+    abortSocket(socket);
+    return false;
+  }
+
+  async #follow(stopped: AbortSignal): Promise<void> {
+    let closure = await this.#check();
+    if (stopped.aborted) return;
+    if (closure !== undefined) {
+      if (this.#server.listening) void super.close();
+      for (const socket of this.#sockets) abortSocket(socket);
+    } else if (!this.#server.listening) {
+      await super.listen().catch((error: unknown) => {
+        closure = { reason: toCoterieError(error).message };
+      });
+      if (stopped.aborted) return void super.close();
+    }
+    if (closure?.reason !== this.whyClosed) {
+      const fields = { listen: endpointText(this.endpoint), reason: closure?.reason };
+      this.#deps.log.info(
+        closure ? "closed a port to the LAN" : "opened a port to the LAN",
+        fields,
+      );
+    }
+    this.#closure = closure;
+  }
+
+  /** Whatever cannot be checked keeps the port closed. */
+  async #check(): Promise<Closure | undefined> {
+    const { lans } = this.#deps;
+    try {
+      if (lans.machine !== this.#lan.machine)
+        return { reason: `it was opened on another machine; ${renewal}` };
+      if (isDeepStrictEqual(await lans.recentlyAt(this.endpoint.host), this.#lan)) return undefined;
+      return { reason: `it was opened for another network or router; ${renewal}` };
+    } catch (error) {
+      const { code, message: reason } = toCoterieError(error);
+      return { reason, isAway: code === "NO_ADDRESS" };
+    }
+  }
+}
