@@ -82,7 +82,10 @@ export class Group {
     try {
       await this.during(this.#perform(step));
     } catch (error) {
-      const refusals = ["STORE_FULL", "NOT_FOUND", "CONFLICT"];
+      const isRemoved = this.machines.some(
+        (each) => each.name === step[1] && each.daemon?.context.state.isRemoved,
+      );
+      const refusals = ["STORE_FULL", "NOT_FOUND", "CONFLICT", ...(isRemoved ? ["REFUSED"] : [])];
       if (!refusals.includes(toCoterieError(error).code)) throw error;
     }
     await this.pass(50);

@@ -135,6 +135,7 @@ const stories = {
   "a member starts and crashes while the hooks are away":
     "stop nas, wait 1000, stop ann, start nas, wait 1000, crash nas, wait 30000",
   "a member is removed, and another gets a new tag": "remove nas, tag bob db",
+  "a removed member tries to publish": "remove nas, publish nas 1, publish bob 1",
   "a failing hook of a topic is added again": "pace failing event, publish nas 3, add event",
   "readers of a topic stall": "stall, pace slow event, publish nas 7, publish bob 3",
   "messages wait for a hook at a crash": "pace failing event, publish nas 3, crash ann",
