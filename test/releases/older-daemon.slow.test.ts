@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { connect } from "../../src/index.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
+import { namedDaemons } from "../support/named-daemons.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { buildRelease, lastRelease } from "./build.ts";
 
@@ -49,4 +50,11 @@ test("the library's messages, members and leases work with the last release", as
   expect(await node.members({ status: "alive" })).toMatchObject([{ name: "ann", self: true }]);
   const fence = () => node.withLease("job", (lease) => lease.fence, { wait: false });
   expect(await fence()).toBeLessThan(await fence());
+});
+
+test("the last release's lookups are shown without hops and distances", async () => {
+  const builds = { ann: buildRelease(lastRelease) };
+  const { run, untilPrints } = await namedDaemons(["ann", "owl", "heron"], builds);
+  await untilPrints("ann", "peers --dht", /^\d+\towl\t.*\t-$/m);
+  expect(await run("ann", "peers --find owl")).toMatch(/^asked heron \([\d.]+ ms\): /);
 });

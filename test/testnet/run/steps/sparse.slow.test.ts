@@ -29,11 +29,11 @@ test(
   async () => {
     await using net = await testnet({ nodes: names.length, sparse: true });
     const gossipOf = async (name: string): Promise<[string, string[]]> => {
-      const { peers } = await net.client(name).request("GET /v1/gossip");
+      const { peers } = await net.client(name).client.request("GET /v1/gossip");
       return [name, peers.map((peer) => peer.name!)];
     };
     const find = (from: string, member: string) =>
-      net.client(from).request("POST /v1/dht/find", { json: { member } });
+      net.client(from).client.request("POST /v1/dht/find", { json: { member } });
 
     // A path of four links has three peers to ask. Spare links first have to close.
     const longestLookup = async () => {
@@ -66,10 +66,10 @@ test(
       coterieJson(words, { dataDir: net.dataDir(node) });
     await run(5, "share", "add", file, "--copies", "1");
     await net.converge();
-    await run(9, "share", "get", "note.txt", `${file}.copy`);
+    await run(9, "share", "get", "note.txt", "--output", `${file}.copy`);
     for (const name of names) {
       const search = () =>
-        net.client(name).request("GET /v1/files/{what}/providers", { what: "note.txt" });
+        net.client(name).client.request("GET /v1/files/{what}/providers", { what: "note.txt" });
       await expect
         .poll(async () => (await search()).providers, soon)
         .toEqual(
