@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- idle-pairs [--size 2]`: the CPU time and traffic of idle groups, beside 0.5.0. A daemon uses only about 16 clock ticks
+ * `npm run bench -- idle-pairs [--size 2] [--release COMMIT]`: the CPU time and traffic of idle groups, beside a release. A daemon uses only about 16 clock ticks
  * a minute, and that drifts with the host. So several daemons of both builds run at the same time, in a network namespace for each build.
  */
 import { join } from "node:path";
@@ -21,9 +21,13 @@ import { loopbackBytesOf } from "../support/process-usage.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 
 const { values } = parseFlags({
-  options: { json: { type: "boolean", default: false }, size: { type: "string", default: "2" } },
+  options: {
+    json: { type: "boolean", default: false },
+    size: { type: "string", default: "2" },
+    release: { type: "string", default: lastRelease },
+  },
 });
-const release = lastRelease;
+const { release } = values;
 const builds = [root, buildRelease(release)];
 const size = wholeNumber("--size", values.size, 2);
 const daemonsMin = 8;

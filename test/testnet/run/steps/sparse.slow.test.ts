@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
-import { testnet } from "../../../../testnet/index.ts";
+import { expect, test, vi } from "vitest";
+import { type Testnet, testnet } from "../../../../testnet/index.ts";
 import { coterieJson } from "../../../support/coterie-command.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient } from "../../../support/testnet.ts";
@@ -23,21 +23,37 @@ function farthestPair(peersOf: ReadonlyMap<string, readonly string[]>): Pair {
   return pairs.toSorted((a, b) => b.links - a.links)[0]!;
 }
 
+async function farthestPairOf(net: Testnet): Promise<Pair> {
+  const gossipOf = async (name: string): Promise<[string, string[]]> => {
+    const { peers } = await net.client(name).client.request("GET /v1/gossip");
+    return [name, peers.map((peer) => peer.name!)];
+  };
+  return farthestPair(new Map(await Promise.all(names.map(gossipOf))));
+}
+
+/** A path of four links has three peers to ask. Spare links first have to close, and one set of keys in a thousand leaves no such path. */
+async function wideTestnet(draws = 2): Promise<Testnet> {
+  const net = await testnet({ nodes: names.length, sparse: true });
+  try {
+    await vi.waitUntil(async () => (await farthestPairOf(net)).links >= 4, soon);
+    return net;
+  } catch (error) {
+    await net[Symbol.asyncDispose]();
+    if (draws === 1) throw error;
+    return wideTestnet(draws - 1);
+  }
+}
+
 test(
   "in a sparse testnet, lookups take hops, and find members and providers",
   patient,
   async () => {
-    await using net = await testnet({ nodes: names.length, sparse: true });
-    const gossipOf = async (name: string): Promise<[string, string[]]> => {
-      const { peers } = await net.client(name).client.request("GET /v1/gossip");
-      return [name, peers.map((peer) => peer.name!)];
-    };
+    await using net = await wideTestnet();
     const find = (from: string, member: string) =>
       net.client(from).client.request("POST /v1/dht/find", { json: { member } });
 
-    // A path of four links has three peers to ask. Spare links first have to close.
     const longestLookup = async () => {
-      const pair = farthestPair(new Map(await Promise.all(names.map(gossipOf))));
+      const pair = await farthestPairOf(net);
       return pair.links < 4 ? [] : (await find(pair.from, pair.to)).steps;
     };
     await expect
