@@ -21,7 +21,12 @@ import { answerFor } from "./responder.ts";
 import { Trace } from "./schema.ts";
 
 const TraceQuery = Type.Object(
-  { element: Type.Optional(Type.String({ description: "of the set with the name of the key" })) },
+  {
+    element: Type.Optional(Type.String({ description: "of the set with the name of the key" })),
+    local: Type.Optional(
+      Type.Boolean({ description: "report only this node, and so connect to no member" }),
+    ),
+  },
   { additionalProperties: false },
 );
 
@@ -31,11 +36,11 @@ export function traceRoutes(context: FeatureContext) {
       summary: "Follow the latest write to a key: when and how it reached each member",
       query: TraceQuery,
       response: { as: "json", schema: Trace },
-      handle: async ({ params, query: { element }, signal }) => {
+      handle: async ({ params, query: { element, local = false }, signal }) => {
         const [namespace, name] = [namespaceParam(params), keyParam(params)];
         const key = element === undefined ? name : setKey(name, element);
         checkKey(key);
-        return jsonReply(await traceKey(context, namespace, key, signal));
+        return jsonReply(await traceKey(context, { namespace, key, local }, signal));
       },
     }),
   ];
@@ -43,8 +48,7 @@ export function traceRoutes(context: FeatureContext) {
 
 async function traceKey(
   context: FeatureContext,
-  namespace: string,
-  key: string,
+  { namespace, key, local }: { namespace: string; key: string; local: boolean },
   signal: AbortSignal,
 ): Promise<Static<typeof Trace>> {
   const { clock, members, net, state } = context;
@@ -59,7 +63,7 @@ async function traceKey(
   const header = encodedHeaderOf(record.bundle).slice();
   const { keyRef, stamp } = latest;
   const here = { answer: answerFor(context, header), sentMs: clock.wallMs(), tookMs: 0 };
-  const replies = await askMembers(context, header, signal);
+  const replies = local ? [] : await askMembers(context, header, signal);
   const own = { peer: net.self, name: members.name(net.self) ?? "", result: here };
   return {
     namespace,
