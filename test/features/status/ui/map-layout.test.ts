@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { MemberView } from "../../../../src/features/status/ui/messages.ts";
-import { layOutMap, type Place } from "../../../../src/features/status/ui/page/map-layout.ts";
+import { layOutMap } from "../../../../src/features/status/ui/page/map-layout.ts";
+import type { Place } from "../../../../src/pages/shared/map-geometry.ts";
 
 function group(count: number, failed = 0): MemberView[] {
   return Array.from({ length: count }, (_, index) => {

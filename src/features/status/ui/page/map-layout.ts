@@ -11,10 +11,9 @@ import {
   forceY,
   type SimulationNodeDatum,
 } from "d3-force";
+import { type Area, center, type Place } from "../../../../pages/shared/map-geometry.ts";
 import type { MemberView } from "../messages.ts";
 
-export type Place = { readonly x: number; readonly y: number };
-export type Area = Place & { readonly width: number; readonly height: number };
 export type MapLayout = {
   readonly width: number;
   readonly height: number;
@@ -93,10 +92,6 @@ function keepInside(item: Item): void {
   const top = y + margin.top + (isAway(item.member) ? titleHeight : 0);
   item.x = Math.min(Math.max(item.x ?? 0, x + margin.side), x + width - margin.side);
   item.y = Math.min(Math.max(item.y ?? 0, top), y + height - margin.bottom);
-}
-
-function center({ x, y, width, height }: Area): Place {
-  return { x: x + width / 2, y: y + height / 2 };
 }
 
 /** Of the map, for the members that have failed or are offline. */

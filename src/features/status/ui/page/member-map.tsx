@@ -1,21 +1,17 @@
 import type { JSX } from "preact";
-import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useMemo, useRef } from "preact/hooks";
 import { plural } from "../../../../cli/format.ts";
+import { MapFrame } from "../../../../pages/shared/map-frame.tsx";
+import type { Area, Place } from "../../../../pages/shared/map-geometry.ts";
 import type { MemberView } from "../messages.ts";
-import { type Area, isAway, layOutMap, type Place } from "./map-layout.ts";
+import { isAway, layOutMap } from "./map-layout.ts";
 import { memberName } from "./names.ts";
 
 const nameCharsMax = 12;
 
 /** The table beside it has the same information for keyboards and screen readers. */
 export function MemberMap({ members }: { readonly members: readonly MemberView[] }): JSX.Element {
-  const frame = useRef<HTMLDivElement>(null);
-  const width = useWidth(frame);
-  return (
-    <div ref={frame} class="map panel">
-      {width > 0 && <Drawing members={members} width={width} />}
-    </div>
-  );
+  return <MapFrame draw={(width) => <Drawing members={members} width={width} />} />;
 }
 
 type DrawingProps = { readonly members: readonly MemberView[]; readonly width: number };
@@ -54,18 +50,6 @@ function arrangementOf(members: readonly MemberView[]): string {
     return [member.peerId, isAway(member), Math.round(Math.log10(member.rttMs ?? 1_000))];
   });
   return parts.join(" ");
-}
-
-function useWidth(frame: { readonly current: HTMLElement | null }): number {
-  const [width, setWidth] = useState(0);
-  useLayoutEffect(() => {
-    if (frame.current === null) return undefined;
-    const observer = new ResizeObserver(([entry]) => setWidth(entry?.contentRect.width ?? 0));
-    observer.observe(frame.current);
-    setWidth(frame.current.clientWidth);
-    return () => observer.disconnect();
-  }, []);
-  return width;
 }
 
 function AwayArea({ area: { x, y, width } }: { readonly area: Area }): JSX.Element {
