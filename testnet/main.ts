@@ -89,7 +89,7 @@ export function testnetCommands(testnet: Command): void {
   stepCommands(testnet);
   testnet
     .command("ui")
-    .summary("show all nodes in the browser, with buttons for partitions and other faults")
+    .summary("draw the network, writes and lookups in the browser, with buttons for faults")
     .option("--no-open", "only print the address")
     .examples("coterie testnet ui")
     .run(ui);

@@ -2,7 +2,9 @@
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { chromium, type Page } from "playwright-core";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { humanDuration } from "../../../src/cli/format.ts";
+import type { Lookup } from "../../../src/features/network/members/dht-routes.ts";
 import { nodeState } from "../../../testnet/lab/processes/nodes.ts";
 import { cutOff } from "../../../testnet/commands/ui/routes.ts";
 import { chromiumProblem, executablePath } from "../../support/chromium.ts";
@@ -44,7 +46,11 @@ test(
     expect(testnet.record.partition).toBeNull();
 
     await press("pause", 1);
-    await page.getByText("paused", { exact: true }).waitFor();
+    await page.locator(".node").getByText("paused", { exact: true }).waitFor();
+    await page
+      .getByRole("button", { name: "node-1" })
+      .getByText("paused", { exact: true })
+      .waitFor();
     await press("resume", 1);
     await press("kill", 0, 1);
     expect(testnet.record.nodes.map(nodeState)).toEqual(["stopped", "stopped", "running"]);
@@ -101,6 +107,7 @@ test("a key diverges in a partition and merges, by keyboard", patient, async (co
   await write(key, markup, 2);
   await expectValues("left", "left", markup);
   await page.getByText("The nodes disagree: this key has 2 versions.").waitFor();
+  await page.locator("caption").getByText(markup).waitFor();
   expect(await page.locator("main :is(img, b, i)").count()).toBe(0);
 
   await press("heal", 2);
@@ -132,6 +139,171 @@ test(
     expect(await page.getByRole("textbox", { name: "Key" }).inputValue()).toBe("colour");
   },
 );
+
+const soon = { timeout: 60_000, interval: 250 };
+
+/** The links or arrows on the map, such as `0-1 mesh` and `0>1 gossip`. */
+async function drawn(page: Page, what: "link" | "arrow"): Promise<string[]> {
+  const shapes = await page
+    .locator(`.map [data-${what}]`)
+    .evaluateAll((all, name) => all.map((each) => String(each.getAttribute(name))), `data-${what}`);
+  return shapes.toSorted();
+}
+
+async function rowsOf(page: Page, table: string): Promise<string[]> {
+  const rows = await page.locator(`table.${table} tbody tr`).allInnerTexts();
+  return rows.map((row) => row.trim().replaceAll(/\s+/g, " "));
+}
+
+function indexOf(testnet: Testnet, peerId: string | null): number {
+  return testnet.record.nodes.findIndex((node) => node.peerId === peerId);
+}
+
+async function reportedLinks(testnet: Testnet): Promise<string[]> {
+  const inMesh = new Map<string, boolean>();
+  for (const { node, client } of testnet.live()) {
+    for (const peer of (await client.request("GET /v1/gossip")).peers) {
+      const pair = [node.index, indexOf(testnet, peer.peerId)].toSorted((a, b) => a - b).join("-");
+      inMesh.set(pair, peer.inMesh || inMesh.get(pair) === true);
+    }
+  }
+  return Array.from(inMesh, ([pair, is]) => `${pair} ${is ? "mesh" : "connection"}`).toSorted();
+}
+
+/** The arrows and table rows of a write, by a whole trace from its writer, which is not how the page learns them. */
+async function reportedPath(testnet: Testnet, writer: number) {
+  const { client } = testnet.live()[writer]!;
+  const trace = await client.request("GET /v1/trace/{ns}/{key}", {
+    ns: "default",
+    key: "greeting",
+  });
+  const received = trace.members.filter(({ outcome }) => outcome === "received");
+  const hopOf = (peerId: string | null): number =>
+    peerId === null ? -1 : 1 + hopOf(received.find((each) => each.peerId === peerId)!.from);
+  const stops = received.map(({ peerId, name, via, from, receivedAt, clockOffsetMs }) => {
+    const kind = via === "gossip" ? "gossip" : "anti-entropy";
+    const sender = indexOf(testnet, from);
+    const how = via === "local" ? "wrote it" : `${kind} from node-${sender}`;
+    // The daemons share a clock, so the trace's correction is undone.
+    const afterMs = Math.round(receivedAt! + clockOffsetMs! - trace.startedAt!);
+    return {
+      arrow: via === "local" ? [] : [`${sender}>${indexOf(testnet, peerId)} ${kind}`],
+      row: `${name} ${hopOf(peerId)} ${how} ${humanDuration(afterMs)}`,
+    };
+  });
+  return { arrows: stops.flatMap(({ arrow }) => arrow), rows: stops.map(({ row }) => row) };
+}
+
+test(
+  "the map has the links and paths that the daemons report, before, during and after a partition",
+  patient,
+  async (context) => {
+    context.skip(chromiumProblem !== undefined, chromiumProblem);
+    const testnet = await startTestnet(5);
+    const page = await openPage(testnet);
+    const expectLinks = (count: number, cut: readonly string[] = []): Promise<void> =>
+      vi.waitFor(async () => {
+        const reported = await reportedLinks(testnet);
+        expect(reported).toHaveLength(count);
+        expect(reported.join()).toContain("mesh");
+        expect(await drawn(page, "link")).toEqual([...reported, ...cut].toSorted());
+      }, soon);
+    const expectPaths = (count: number, ...writers: number[]): Promise<void> =>
+      vi.waitFor(async () => {
+        const paths = await Promise.all(writers.map((writer) => reportedPath(testnet, writer)));
+        const arrows = paths.flatMap((path) => path.arrows).toSorted();
+        expect(arrows).toHaveLength(count);
+        expect(await drawn(page, "arrow")).toEqual(arrows);
+        const rows = paths.flatMap((path) => path.rows).toSorted();
+        expect((await rowsOf(page, "path")).toSorted()).toEqual(rows);
+      }, soon);
+    const write = async (value: string, node: number): Promise<void> => {
+      await page.getByRole("textbox", { name: "Value" }).fill(value);
+      await page.getByLabel("On node").selectOption(`node-${node}`);
+      await page.getByRole("button", { name: "Write" }).click();
+      await page.getByText(`Written on node-${node}`).waitFor();
+    };
+    await expectLinks(10);
+    await write("before", 1);
+    await expectPaths(4, 1);
+    const local = { ns: "default", key: "greeting", query: { local: true } };
+    const own = await testnet.live()[2]!.client.request("GET /v1/trace/{ns}/{key}", local);
+    expect(own.members.map(({ name }) => name)).toEqual(["node-2"]);
+
+    await testnet.json("partition", "0-2", "3-4");
+    const cut = ["0-3", "0-4", "1-3", "1-4", "2-3", "2-4"].map((pair) => `${pair} cut`);
+    await expectLinks(4, cut);
+    await write("left", 0);
+    await write("right", 4);
+    await expectPaths(3, 0, 4);
+
+    await testnet.json("heal");
+    await expectPaths(4, 4);
+    expect((await drawn(page, "arrow")).join()).toMatch(/[34]>[012] anti-entropy/);
+    await expectLinks(10);
+
+    const animations = (): Promise<number> =>
+      page.locator(".map").evaluate((map) => map.getAnimations({ subtree: true }).length);
+    await page.getByRole("button", { name: "Replay" }).click();
+    expect(await animations()).toBeGreaterThan(0);
+    await page.emulateMedia({ reducedMotion: "reduce" });
+    expect(await animations()).toBe(0);
+  },
+);
+
+test(
+  "a node that is chosen by keyboard shows its routing table, and each peer that its lookup asks",
+  patient,
+  async (context) => {
+    context.skip(chromiumProblem !== undefined, chromiumProblem);
+    const testnet = await startTestnet(4);
+    const page = await openPage(testnet);
+    await page.getByRole("button", { name: "Write" }).focus();
+    for (const key of ["Tab", "ArrowRight", "Enter"]) await page.keyboard.press(key);
+    await vi.waitFor(async () => {
+      const { peers } = await testnet.live()[1]!.client.request("GET /v1/dht");
+      expect(peers).toHaveLength(3);
+      const buckets = Array.from(
+        Map.groupBy(peers, ({ bucket }) => bucket),
+        ([bucket, all]) => [`b${bucket}`, ...all.map(({ name }) => name!).toSorted()].join(" "),
+      );
+      expect((await rowsOf(page, "buckets")).toSorted()).toEqual(buckets.toSorted());
+    }, soon);
+
+    const reply = page.waitForResponse(/v1\/lookup/);
+    await page.getByRole("button", { name: "Look up" }).press("Enter");
+    const { name, steps } = (await (await reply).json()) as Lookup;
+    await page.getByText("node-3 was already connected").waitFor();
+    expect([name, steps.length > 0]).toEqual(["node-3", true]);
+    const asked = steps.map(({ peerId }) => `1>${indexOf(testnet, peerId)} asked`);
+    expect(await drawn(page, "arrow")).toEqual(asked.toSorted());
+    expect(await rowsOf(page, "steps")).toEqual(
+      steps.map((step) => expect.stringContaining(`1 ${step.name} ${step.distanceBits} bits`)),
+    );
+
+    await testnet.json("pause", "1");
+    await page.getByText("node 1 is not running").waitFor();
+  },
+);
+
+test("a hidden page asks nothing", patient, async (context) => {
+  context.skip(chromiumProblem !== undefined, chromiumProblem);
+  const page = await openPage(await startTestnet(2));
+  await page.clock.install();
+  await page.getByRole("button", { name: "node-0" }).click();
+  await page.getByText("Routing table of node-0").waitFor();
+  const ended = page.waitForEvent("requestfailed", (each) => each.url().endsWith("v1/updates"));
+  const requests: string[] = [];
+  await page.evaluate(`
+    Object.defineProperty(document, "hidden", { value: true, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"));`);
+  await ended;
+  await page.clock.runFor(1_000); // a request that an update has scheduled may still go out
+  page.on("request", (request) => requests.push(request.url()));
+  await page.clock.runFor(60_000);
+  await page.evaluate(`fetch("icon.svg")`); // any earlier request is reported before this one
+  expect(requests.filter((url) => url.includes("/v1/"))).toEqual([]);
+});
 
 test("nodes are cut off from their own side of a partition", () => {
   const nodes = Array.from({ length: 6 }, (_, index) => ({ index })) as never;

@@ -1,4 +1,4 @@
-/** `coterie testnet ui`: a page with all nodes and buttons for faults. It is served by this command, so daemons know nothing of it. */
+/** `coterie testnet ui`: a page with a map of the network and buttons for faults. It is served by this command, so daemons know nothing of it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { CommandContext } from "../../../src/cli/context.ts";
 import { showPage } from "../../../src/cli/open-browser.ts";

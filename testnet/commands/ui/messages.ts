@@ -3,8 +3,11 @@
 export type NodeView = {
   readonly index: number;
   readonly name: string;
+  readonly peerId: string | null;
   /** `ended`: the process has ended, though no command of the testnet stopped it. */
   readonly state: "running" | "paused" | "stopped" | "ended";
+  /** Indexes of the nodes that a partition keeps it from, in one direction or both. */
+  readonly cutFrom: readonly number[];
   /** What the node says itself; null if it does not answer. */
   readonly report: NodeReport | null;
 };
@@ -19,9 +22,13 @@ export type NodeReport = {
   readonly version: string;
 };
 
+/** A connection that at least one of its ends reports. `a` and `b` are indexes of nodes, the lower first. */
+export type Link = { readonly a: number; readonly b: number; readonly inMesh: boolean };
+
 export type TestnetView = {
   readonly dir: string;
   readonly nodes: readonly NodeView[];
+  readonly links: readonly Link[];
   /** False if the nodes run only a program, and so have no keys. */
   readonly hasDaemons: boolean;
   /** Indexes of nodes. Those in different groups cannot reach each other; null if all can. */
@@ -47,4 +54,16 @@ export type NodeValue = {
   readonly text: string | null;
   /** Nodes with equal hashes have the same value. */
   readonly hash: string;
+  /** Of the latest write to the key; null if the node has no record of one, as after a restart. */
+  readonly arrival: Arrival | null;
+};
+
+export type Arrival = {
+  /** Identifies the write. */
+  readonly batch: string;
+  readonly via: "local" | "gossip" | "reconciliation";
+  /** Peer id of the sender; null if the node wrote it. */
+  readonly from: string | null;
+  /** Unix ms. All daemons of a testnet read the same clock. */
+  readonly at: number;
 };

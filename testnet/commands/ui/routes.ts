@@ -1,4 +1,4 @@
-/** What the page of `coterie testnet ui` may call: a stream of updates, keys, and the commands that inject and end faults. */
+/** What the page of `coterie testnet ui` may call: a stream of updates, keys, the DHT, and the commands that inject and end faults. */
 import { Type } from "typebox";
 import { eventStream, jsonReply } from "../../../src/api/reply.ts";
 import { defineRoute } from "../../../src/api/route.ts";
@@ -7,12 +7,19 @@ import { CoterieError } from "../../../src/core/errors.ts";
 import { Semaphore } from "../../../src/core/semaphore.ts";
 import { formatNodeSet } from "../../lab/record/node-set.ts";
 import { nodesMax } from "../../lab/processes/launch.ts";
-import { type NodeState, nodeState, selectedNodes } from "../../lab/processes/nodes.ts";
+import {
+  LiveTestnet,
+  type NodeState,
+  nodeState,
+  selectedNodes,
+} from "../../lab/processes/nodes.ts";
 import { runStep } from "../../run/steps/steps.ts";
 import { commandFor, readRecord } from "../../lab/record/testnet.ts";
 import type { TestnetRecord } from "../../lab/record/schema.ts";
+import { dhtRoutes } from "./dht-routes.ts";
 import { keyRoutes } from "./key-routes.ts";
 import { type Action, actions, type ActionResult } from "./messages.ts";
+import { Pace } from "./pace.ts";
 import { watchTestnet } from "./watch-testnet.ts";
 
 const ActionRequest = Type.Object(
@@ -24,6 +31,8 @@ const ActionReply = Type.Object({ command: Type.String() });
 export type TestnetRoutes = ReturnType<typeof testnetRoutes>[number];
 
 export function testnetRoutes(call: CommandContext, dir: string) {
+  const testnet = new LiveTestnet(dir);
+  const pace = new Pace();
   const turns = new Semaphore(1);
   /** One after the other, since each changes the record of the testnet. */
   const run = (action: Action, nodes: readonly number[]): Promise<ActionResult> =>
@@ -33,10 +42,13 @@ export function testnetRoutes(call: CommandContext, dir: string) {
       return { command: commandFor(dir, words.join(" ")) };
     });
   const updates = defineRoute("GET /v1/updates", {
-    summary: "Get the state of all nodes and the injected faults, and again when they change",
+    summary:
+      "Get the state of all nodes, their links and the injected faults, and again when they change",
     response: { as: "events", schema: Type.Unknown() },
     handle: ({ signal }) => {
-      return eventStream(watchTestnet(dir, signal), (view) => ({ data: JSON.stringify(view) }));
+      return eventStream(watchTestnet(dir, signal, pace), (view) => ({
+        data: JSON.stringify(view),
+      }));
     },
   });
   const commands = actions.map((action) => {
@@ -47,7 +59,7 @@ export function testnetRoutes(call: CommandContext, dir: string) {
       handle: async ({ body }) => jsonReply(await run(action, body.value.nodes)),
     });
   });
-  return [updates, ...commands, ...keyRoutes(dir)];
+  return [updates, ...commands, ...keyRoutes(testnet, pace), ...dhtRoutes(testnet, pace)];
 }
 
 function wordsOf(action: Action, nodes: readonly number[], record: TestnetRecord): string[] {

@@ -6,15 +6,18 @@ import type { TestnetView } from "../messages.ts";
 import { Actions } from "./actions.tsx";
 import { Groups } from "./groups.tsx";
 import { KeyForm } from "./key-form.tsx";
+import { type Network, withCutLinks } from "./links.ts";
+import { NetworkView, type Tab } from "./network-view.tsx";
 import { dataVersions, summarize } from "./summary.ts";
 import { useShownKey, useValues } from "./values.tsx";
 
 export function App(): JSX.Element {
-  const { state: testnet, connection } = useUpdates<TestnetView | undefined>(
+  const { state: testnet, connection } = useUpdates<Network | undefined>(
     undefined,
-    (_before, update) => update as TestnetView,
+    (before, update) => withCutLinks(before, update as TestnetView),
   );
   const [selected, setSelected] = useState<ReadonlySet<number>>(new Set());
+  const [tab, setTab] = useState<Tab>();
   const [key, setKey] = useShownKey(testnet?.nodes ?? []);
   const values = useValues(key, testnet?.nodes ?? []);
   const summary = testnet === undefined ? undefined : summarize(testnet);
@@ -30,12 +33,16 @@ export function App(): JSX.Element {
       {testnet !== undefined && (
         <>
           {testnet.hasDaemons && (
-            <KeyForm
-              nodes={testnet.nodes}
-              shownKey={key}
-              showKey={setKey}
-              verdict={values.verdict}
-            />
+            <>
+              <KeyForm
+                nodes={testnet.nodes}
+                shownKey={key}
+                showKey={setKey}
+                verdict={values.verdict}
+                onWritten={() => setTab("Write")}
+              />
+              <NetworkView network={testnet} values={values.byNode} tab={tab} setTab={setTab} />
+            </>
           )}
           <Groups
             testnet={testnet}

@@ -1,29 +1,25 @@
 import type { JSX } from "preact";
 import { plural } from "../../../../src/cli/format.ts";
 import type { NodeView, TestnetView } from "../messages.ts";
+import type { Network } from "./links.ts";
 import { type ShownValue, Value } from "./values.tsx";
 
 type Selection = ReadonlySet<number>;
 type Props = {
-  readonly testnet: TestnetView;
+  readonly testnet: Network;
   readonly versions: ReadonlyMap<number, string>;
   readonly values: ReadonlyMap<number, ShownValue>;
   readonly selected: Selection;
   readonly select: (nodes: Selection) => void;
 };
 
-/** All nodes, in one box for each side of the partition. A node on several sides is in the box of the first. */
+/** All nodes, in one box for each side of the partition. */
 export function Groups({ testnet, versions, values, selected, select }: Props): JSX.Element {
-  const { nodes, partition } = testnet;
-  const groupOf = (index: number): number =>
-    partition?.findIndex((group) => group.includes(index)) ?? 0;
-  const groups = [...Map.groupBy(nodes, ({ index }) => groupOf(index))].toSorted(
-    ([a], [b]) => a - b,
-  );
+  const { partition } = testnet;
   const isEqual = new Set(versions.values()).size < 2;
   return (
     <div class="groups">
-      {groups.map(([group, members]) => (
+      {groupsOf(testnet).map(([group, members]) => (
         <fieldset key={group} class="panel">
           <legend>{groupName(group, partition !== null)}</legend>
           <SelectAll members={members} selected={selected} select={select} />
@@ -46,7 +42,14 @@ export function Groups({ testnet, versions, values, selected, select }: Props): 
   );
 }
 
-function groupName(group: number, isPartitioned: boolean): string {
+/** The nodes by their side of the partition. A node on several sides is in the first, and one on none is in group -1. */
+export function groupsOf({ nodes, partition }: Network): [group: number, NodeView[]][] {
+  const groupOf = (index: number): number =>
+    partition?.findIndex((group) => group.includes(index)) ?? 0;
+  return [...Map.groupBy(nodes, ({ index }) => groupOf(index))].toSorted(([a], [b]) => a - b);
+}
+
+export function groupName(group: number, isPartitioned: boolean): string {
   if (!isPartitioned) return "Nodes";
   return group < 0 ? "Not cut off" : `Group ${group}`;
 }

@@ -9,10 +9,11 @@ type Props = {
   readonly showKey: (key: string) => void;
   /** How the nodes' values compare. */
   readonly verdict: string;
+  readonly onWritten: () => void;
 };
 
 /** Chooses the key that all nodes show, and writes it on one of them. */
-export function KeyForm({ nodes, shownKey, showKey, verdict }: Props): JSX.Element {
+export function KeyForm({ nodes, shownKey, showKey, verdict, onWritten }: Props): JSX.Element {
   const [value, setValue] = useState("");
   const [node, setNode] = useState(0);
   const [result, setResult] = useState<JSX.Element>();
@@ -22,6 +23,7 @@ export function KeyForm({ nodes, shownKey, showKey, verdict }: Props): JSX.Eleme
       const json = { node, key: shownKey, value };
       const { name } = await client.request("POST /v1/put", { json });
       setResult(<>Written on {name}.</>);
+      onWritten();
     } catch (error) {
       setResult(<span class="problem">{(error as Error).message}</span>);
     }

@@ -3,7 +3,7 @@ import { plural } from "../../../../src/cli/format.ts";
 import type { NodeView, TestnetView } from "../messages.ts";
 
 /** The testnet in one sentence. */
-export function summarize({ nodes, partition, isPartial }: TestnetView): {
+export function summarize({ nodes, partition, isPartial }: Omit<TestnetView, "links">): {
   readonly tone: "good" | "warn";
   readonly text: string;
 } {

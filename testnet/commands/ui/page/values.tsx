@@ -32,8 +32,10 @@ export function useValues(key: string, nodes: readonly NodeView[]): Values {
   const digests = nodes.map(({ report }) => report?.digest).join();
   const { reply, problem } = useRequest(
     async (signal) =>
-      key === "" ? undefined : client.request("GET /v1/values", { query: { key }, signal }),
-    [key, digests],
+      key === "" || nodes.length === 0
+        ? undefined
+        : client.request("GET /v1/values", { query: { key }, signal }),
+    [key, digests, nodes.length],
   );
   const values = reply?.key === key ? reply.nodes : [];
   const hashes = [...new Set(values.map(({ hash }) => hash))];
