@@ -96,6 +96,7 @@ const speed: Readonly<Record<string, Step>> = {
   "import-rate": bench("import-rate"),
   keystrokes: bench("keystrokes"),
   carets: bench("carets"),
+  "testnet-page": bench("testnet-page"),
   "council-speed": bench("council-speed"),
   "hostile-jobs": bench("hostile-jobs"),
   "slow-link": bench("slow-link"),

@@ -47,6 +47,7 @@ export const benchmarks: Readonly<Record<string, Readonly<Record<string, string>
     export: "export and import of a million entries: time and peak memory",
     expiry: "100,000 keys expire together among five daemons",
     churn: "reads and listings of each type after many deletions, and a tenth as many",
+    "testnet-page": "the CPU time that an open page of `testnet ui` adds to 30 daemons",
     "set-checks": "the checkers of sets and counters, on 3,000 and 30,000 operations",
     "old-documents": "documents that 30 members have edited in five runs a day; --years N",
   },
