@@ -114,7 +114,7 @@ export class Cluster {
         const [near, far] = channelPair(peer);
         this.#tunnels.push({ peers: [self, peer], channel: near });
         handle({ ...far, peer: self });
-        return near as BulkChannel;
+        return Object.assign(near, { onClose: () => undefined }) as BulkChannel;
       },
       on: (purpose, { handle }) => {
         // No member here is untrusted.
