@@ -8,7 +8,7 @@ export const benchmarks: Readonly<Record<string, Readonly<Record<string, string>
     keeper: "a keeper beside Syncthing's untrusted device, with a real tree; --tree DIR",
     split: "30 members notice dropped packets or a frozen member, beside Serf and 0.5.0",
     power: "what Coterie, Redis, etcd and PostgreSQL lose in power failures",
-    "idle-pairs": "the CPU time and traffic of idle pairs, beside 0.5.0; --size N for groups",
+    "idle-pairs": "the CPU time and traffic of idle pairs, beside 0.8.0; --size N for groups",
     tunnels: "a forward beside ssh -L at 50 ms, stalled tunnels, and new connections a second",
     batch: "100 and 1,000 small jobs beside GNU parallel over ssh",
     "job-cost": "a daemon's CPU time for 500 tiny jobs, beside 0.8.0; --bystanders N",

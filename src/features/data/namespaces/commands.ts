@@ -21,6 +21,7 @@ import { ls } from "./list-command.ts";
 import { remove } from "./remove-command.ts";
 import type { Placement, PolicyChange, PrivateNamespace, UndoRequest } from "./schema.ts";
 import { undo } from "./undo-command.ts";
+import { onlyCopyNote } from "../../../cli/only-copy.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all";
 
@@ -43,7 +44,7 @@ export function namespaceCommands(namespace: Command): void {
     .option("--write <who>", `who may write: ${whoHelp}; separated by commas`, collectList)
     .option("--read <who>", "who may only read", collectList)
     .option("--quota <size>", "storage quota (256MiB)", parseBytesOption)
-    .option("--copies <n>", "keep it on this many members", countTo(scopeLimits.copiesMax))
+    .option("--copies <n>", "keep it on this many members in all", countTo(scopeLimits.copiesMax))
     .addOption(replaceAfterOption())
     .examples(
       "coterie namespace create @pay --write ann,tag:hr --read bob",
@@ -172,6 +173,10 @@ async function create(
   const created = await call.client.request("POST /v1/namespaces/{ns}", { ns: withAt(name), json });
   await print(call, created);
   const shown = quote(created.name);
+  if (sharding.copies === 1)
+    call.out.noteUnlessJson(
+      `${onlyCopyNote}; for a second, run: ${call.commandLine(`namespace copies ${shown} 2`)}`,
+    );
   call.out.noteUnlessJson(`Next: ${call.commandLine(`kv put -n ${shown} KEY VALUE`)}`);
   if (created.placement?.needsJoin === false) return;
   call.out.noteUnlessJson(`On the other machines: coterie namespace join ${shown}`);

@@ -21,6 +21,7 @@ import { pinColumns, pinText } from "./pins/pin-text.ts";
 import type { AddedShare, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
 import { serveCommand } from "./serve-command.ts";
 import { fileNameProblem } from "../../../host/platform/files/file-names.ts";
+import { onlyCopyNote } from "../../../cli/only-copy.ts";
 
 export function shareCommands(share: Command): void {
   share.synonyms({
@@ -49,7 +50,7 @@ export function shareCommands(share: Command): void {
     )
     .argument("<path>", "file or directory; - is stdin and needs --name")
     .option("--name <name>", "name of the share (the file's own name)")
-    .option("--copies <n|min..max>", "how many members keep a copy (as before, or 2..3)")
+    .option("--copies <n|min..max>", "how many members keep a copy in all (as before, or 2..3)")
     .addOption(linksOption("follow"))
     .option("--include-ignored", "also add what a synchronized folder ignores")
     .option("--replace", "replace the share with this name, if you have its latest version")
@@ -195,6 +196,8 @@ async function add(call: CommandContext, path: string, options: AddOptions): Pro
         });
   const share: AddedShare = await showProgress(call, progress);
   for (const note of leftOutNotes(share)) out.noteUnlessJson(note);
+  if (query.copiesMin === 1)
+    out.noteUnlessJson(`${onlyCopyNote}; for a second, add it again with --replace --copies 2`);
   await (out.json
     ? out.printJson(share)
     : out.printWrapped(`${share.root}  ${escapeText(share.name)}`));

@@ -120,3 +120,12 @@ test("the library follows one through a web token's routes, which reach no other
   await expect(following()).rejects.toMatchObject({ code: "REFUSED" });
   expect(values).toEqual(["before", "after"]);
 });
+
+test("--copies 1 says that there is no second copy, and how to get one", async () => {
+  const [, line] = /no second; .* (namespace .*)/.exec(
+    await errorOf("namespace create @one --copies 1"),
+  )!;
+  await out(line!);
+  expect(JSON.parse(await out("namespace show @one --json")).placement.copies).toBe(2);
+  expect(await errorOf("namespace create @two --copies 2")).not.toContain("no second");
+});
