@@ -5,6 +5,7 @@ import { join } from "node:path";
 export const benchmarks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   compare: {
     compare: "Coterie beside etcd, Syncthing, Serf, gossipsub and its last release",
+    orbitdb: "writes, a catch-up, spread, healing and memory beside OrbitDB",
     keeper: "a keeper beside Syncthing's untrusted device, with a real tree; --tree DIR",
     split: "30 members notice dropped packets or a frozen member, beside Serf and 0.5.0",
     power: "what Coterie, Redis, etcd and PostgreSQL lose in power failures",

@@ -25,7 +25,7 @@ import { randomKey, watchOn } from "./writes.ts";
 const firstPort = 25_000;
 
 /** 100 writes with pauses, once the meshes have formed. */
-async function spreadMs(
+export async function spreadMs(
   write: (key: string) => unknown,
   watchers: readonly Seen[],
 ): Promise<number[]> {
