@@ -114,7 +114,7 @@ export class Cluster {
         const [near, far] = channelPair(peer);
         this.#tunnels.push({ peers: [self, peer], channel: near });
         handle({ ...far, peer: self });
-        return Object.assign(near, { onClose: () => undefined }) as BulkChannel;
+        return Object.assign(near as BulkChannel, { onClose: () => undefined });
       },
       on: (purpose, { handle }) => {
         // No member here is untrusted.
