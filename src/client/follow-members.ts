@@ -38,7 +38,7 @@ export function memberSource(
 
   /**
    * The watch does not mark the end of its first list, so `ready` follows a list from before the watch. A second list finds the members
-   * that left in between, of which the watch says nothing.
+   * that left in between, which the watch does not report.
    */
   async function* read(): AsyncGenerator<MemberEvent, void> {
     const before = await list();

@@ -1,4 +1,4 @@
-/** Finds out whose writes can reach whom during a partition. */
+/** Computes the reachability between nodes during a partition. */
 import { blockedSenders, type Partition, partitionedFrom } from "../../lab/record/partition.ts";
 import type { Reachability } from "./history.ts";
 

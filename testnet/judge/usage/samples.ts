@@ -71,7 +71,7 @@ export class Sampler {
     this.#paused.add(node);
   }
 
-  /** A daemon reports each delay of its event loop only once, so whoever else asks for its status must pass it on. */
+  /** Reading a daemon's status resets its event loop delay, so other callers must record the value here. */
   noteDelay(node: number, ms: number): void {
     this.#delaysMs.set(node, Math.max(ms, this.#delaysMs.get(node) ?? 0));
   }

@@ -54,7 +54,7 @@ export async function findMember(call: CommandContext, member: string): Promise<
   });
 }
 
-/** Throws `NOT_FOUND` if nobody is known to have it. */
+/** Throws `NOT_FOUND` if the lookup finds no provider. */
 export async function findProviders(call: CommandContext, what: string): Promise<void> {
   const { client, out } = call;
   const lookup = await client.request("GET /v1/files/{what}/providers", { what });
