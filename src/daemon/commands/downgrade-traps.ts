@@ -33,9 +33,11 @@ async function* folderTraps(paths: DataDirPaths): AsyncGenerator<string> {
 }
 
 async function* settingTraps({ config }: DataDirPaths): AsyncGenerator<string> {
-  const { folders } = parseToml({ path: config, text: await textOf(config) });
+  const { folders, network } = parseToml({ path: config, text: await textOf(config) });
   if ((folders as Record<string, unknown> | undefined)?.["history"] === "auto")
     yield "0.8.0 cannot read folders.history = auto; run: coterie config unset folders.history";
+  if ((network as Record<string, unknown> | undefined)?.["sparse"] !== undefined)
+    yield "0.8.0 has no setting network.sparse; run: coterie config unset network.sparse";
 }
 
 async function* lanTraps({ lan }: DataDirPaths): AsyncGenerator<string> {

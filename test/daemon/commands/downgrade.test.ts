@@ -15,10 +15,11 @@ test("downgrade accepts only 0.8.0, and names what it cannot read or could not b
     err: expect.stringContaining("0.8.0"),
   });
   expect(await downgrade()).toMatchObject({ code: 0, err: "" });
-  writeFileSync(join(dataDir, "config.toml"), 'folders.history = "auto"');
+  writeFileSync(join(dataDir, "config.toml"), 'folders.history = "auto"\nnetwork.sparse = false');
   writeFileSync(join(dataDir, "folders.json"), "{");
   const { code, err } = await downgrade();
   expect(code).toBe(0);
   expect(err).toContain("unset folders.history");
+  expect(err).toContain("unset network.sparse");
   expect(err).toContain("could not check the folders");
 });
