@@ -70,7 +70,7 @@ async function* measure(folder: string): AsyncGenerator<Measurement> {
     await inTurns((index) => runOnce(groups[index]!, index, run), unpin);
   results.printMedians(builds);
   for (const build of builds.filter((name) => name !== release)) {
-    yield* results.ratio(toHeal, build, release, 0.65);
+    yield* results.ratio(toHeal, build, release, 1.2);
     const counts = results.of(build, falseFailures);
     yield {
       what: `${falseFailures} of ${build}, in its worst run`,

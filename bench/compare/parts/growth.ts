@@ -1,4 +1,4 @@
-/** What a growing group costs, beside 0.4.0. */
+/** What a growing group costs, beside the last release. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../../src/core/percentile.ts";
 import {

@@ -1,4 +1,4 @@
-/** The everyday costs of replication, beside 0.5.0. compare/idle-pairs.ts has the idle cost. */
+/** The everyday costs of replication, beside the last release. compare/idle-pairs.ts has the idle cost. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../../src/core/percentile.ts";

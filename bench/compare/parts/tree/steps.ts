@@ -50,7 +50,6 @@ function saveAndSync({ pair, from }: Day): Promise<unknown> {
   return pair.command!("sync", "--timeout", "10m");
 }
 
-/** The first scan on request also makes 0.6.0 settle its files, as its hourly sweep would. */
 async function scanBoth({ pair }: Day): Promise<void> {
   await Promise.all([pair.scan(0), pair.scan(1)]);
   await untilAtRest(pair);
