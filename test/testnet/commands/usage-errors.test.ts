@@ -105,7 +105,7 @@ test("heal names the faults that remain", async () => {
   const dir = stoppedTestnet();
   changeRecord(dir, (record) => ({ ...record, partition: [[0], [1, 2, 3]] }));
   const { out, err } = await runMain(["heal", "--dir", dir]);
-  expect(out).toMatch(/^healed the partition; these faults remain: node 0 stopped, node 1 stopped/);
+  expect(out).toMatch(/^healed the partition; these faults remain: kill 0, kill 1/);
   expect(err).toContain("heal --dir");
 });
 

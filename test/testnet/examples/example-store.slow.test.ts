@@ -67,7 +67,7 @@ test.for([powerSeed, partitionSeed])("the correct store passes seed %i", patient
   const { code, out } = await runStore("", seed, 6_000);
   expect(code).toBe(0);
   const kinds = new Set(JSON.parse(out).faults.map(({ kind }: { kind: string }) => kind));
-  expect([...kinds]).toEqual([seed === powerSeed ? "stopped" : "cut"]);
+  expect([...kinds]).toEqual([seed === powerSeed ? "kill" : "partition"]);
 });
 
 test.for([

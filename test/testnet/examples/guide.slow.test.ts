@@ -46,7 +46,7 @@ test("the commands of the guide work, and find the bug", wholeGuide, async ({ sk
     "'node gossip.js'": "is missing from what",
     [check]: "two leaders at once",
     "--faults bridge": "two leaders at once",
-    "sentinel.py": "lost, acknowledged during cut",
+    "sentinel.py": "lost, acknowledged during partition",
   };
   for (const command of commands) {
     const { code, said } = run(command);

@@ -58,7 +58,11 @@ export function partitionTestCommand(testnet: Command): void {
     .option("--rounds <n>", "how many partitions (20)", countTo(100_000))
     .option("--nodes <n>", "how many nodes, from 4 (5)", countTo(nodesMax))
     .option("--kinds <list>", `kinds of partitions (${partitionKinds.join(",")})`, parseKinds)
-    .option("--split <sizes>", "always cut into groups of these sizes, such as 5-5", parseSizes)
+    .option(
+      "--split <sizes>",
+      "always partition into groups of these sizes, such as 5-5",
+      parseSizes,
+    )
     .option("--silent", "close no connection and let dials time out, as when packets are dropped")
     .option("--for <time>", "how long each partition lasts (4s)", parseDurationOption)
     .option("--writes <n>", "writes on each side, to each kind of data (150)", countTo(1_000_000))

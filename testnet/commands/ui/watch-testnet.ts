@@ -97,7 +97,9 @@ function reportOf(index: number, answers: readonly NodeData[]): NodeReport | nul
 
 /** Links with the same faults are in one line. */
 function linkFaults({ oneWay, links }: TestnetRecord): string[] {
-  const cuts = oneWay.map((cut) => `${formatPartition({ partition: null, oneWay: [cut] })}: cut`);
+  const cuts = oneWay.map(
+    (cut) => `${formatPartition({ partition: null, oneWay: [cut] })}: one-way partition`,
+  );
   const byShape = Map.groupBy(links, ({ shape }) => formatShape(shape));
   const shaped = [...byShape].map(([shape, alike]) => {
     return `${alike.map(({ from, to }) => `${from} > ${to}`).join(", ")}: ${shape}`;

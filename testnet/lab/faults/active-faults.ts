@@ -5,15 +5,18 @@ import { formatPartition, isolatedNodes } from "../record/partition.ts";
 import type { NodeState } from "../processes/nodes.ts";
 import type { Link, TestnetRecord } from "../record/schema.ts";
 
-/** `ended`: by itself, which is no injected fault. */
-export type FaultKind = "cut" | "link" | "clock" | "stopped" | "paused" | "ended";
+/** A fault has the name of the command that injects it. A program that has `ended` did so by itself. */
+export type FaultKind = "partition" | "link" | "clock" | "kill" | "pause" | "ended";
+
+const nodeFaults = { stopped: "kill", paused: "pause", ended: "ended" } as const;
 
 /** With the node, for a fault of a single one. */
 export type ActiveFault = {
   readonly kind: FaultKind;
+  /** Such as `partition 0 | 1-2` or `kill 1`. */
   readonly label: string;
   readonly node: number | null;
-  /** Of a cut: the nodes that it leaves without a majority. */
+  /** Of a partition: the nodes that it leaves without a majority. */
   readonly isolated?: readonly number[];
 };
 
@@ -31,32 +34,27 @@ function directionsText(links: readonly Link[]): string {
 export function activeFaults(record: TestnetRecord, states: readonly NodeState[]): ActiveFault[] {
   const applied = withAppliedFaults(record);
   const { partition, oneWay, links, silent = false } = applied;
-  const cuts = [
-    ...(partition === null ? [] : [formatPartition({ partition, oneWay: [], silent })]),
-    ...oneWay.map((each) =>
-      formatPartition({ partition: null, oneWay: [each], silent }).replace(">", "→"),
+  const partitions = [
+    ...(partition === null
+      ? []
+      : [`partition ${formatPartition({ partition, oneWay: [], silent })}`]),
+    ...oneWay.map(
+      (each) =>
+        `one-way partition ${formatPartition({ partition: null, oneWay: [each], silent }).replace(">", "→")}`,
     ),
   ];
   const isolated = isolatedNodes(applied, states.length);
   const shapes = Map.groupBy(links, ({ shape }) => formatShape(shape));
   return [
-    ...cuts.map((text): ActiveFault => ({
-      kind: "cut",
-      label: `cut ${text}`,
-      node: null,
-      isolated,
-    })),
+    ...partitions.map((label): ActiveFault => ({ kind: "partition", label, node: null, isolated })),
     ...[...shapes].map(([shape, same]): ActiveFault => {
       return { kind: "link", label: `link ${directionsText(same)}: ${shape}`, node: null };
     }),
     ...wrongClocks(record).map((label): ActiveFault => ({ kind: "clock", label, node: null })),
     ...states.flatMap((state, node): ActiveFault[] => {
-      return state === "running" ? [] : [{ kind: state, label: `${node}`, node }];
+      if (state === "running") return [];
+      const kind = nodeFaults[state];
+      return [{ kind, label: `${kind} ${node}`, node }];
     }),
   ];
-}
-
-/** For people: `cut 0 | 1-2`, `node 1 stopped`. */
-export function faultText({ kind, label, node }: ActiveFault): string {
-  return node === null ? label : `node ${node} ${kind}`;
 }

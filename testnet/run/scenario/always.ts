@@ -1,7 +1,7 @@
 /** Checks that must hold at all times: they are repeated during all later steps of a scenario. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { plural } from "../../../src/cli/format.ts";
-import { activeFaults, faultText } from "../../lab/faults/active-faults.ts";
+import { activeFaults } from "../../lab/faults/active-faults.ts";
 import { readHistory } from "../../lab/record/history-file.ts";
 import { lastLogLine } from "../../lab/processes/log-end.ts";
 import { programExit } from "../../lab/processes/program.ts";
@@ -45,7 +45,7 @@ export function pauseAfter(startedAt: number): number {
 export function injectedFaultTexts(dir: string): string[] {
   const { record } = readRecord(dir);
   const faults = activeFaults(record, record.nodes.map(nodeState));
-  return faults.filter(({ kind }) => kind !== "ended").map(faultText);
+  return faults.filter(({ kind }) => kind !== "ended").map(({ label }) => label);
 }
 
 function faultsText(dir: string): string {

@@ -9,7 +9,7 @@ export type CutSummary = {
 };
 
 export function summarizeCuts(faults: readonly FaultSpan[], nodes: number): CutSummary {
-  const cuts = faults.filter(({ kind }) => kind === "cut");
+  const cuts = faults.filter(({ kind }) => kind === "partition");
   const longestOf = (some: readonly FaultSpan[]): number =>
     some.reduce((longest, { fromMs, toMs }) => Math.max(longest, toMs - fromMs), 0);
   return {
@@ -20,7 +20,7 @@ export function summarizeCuts(faults: readonly FaultSpan[], nodes: number): CutS
   };
 }
 
-/** Undefined without a cut, since the list of untried faults says that. */
+/** Undefined without a partition, since the list of untried faults says that. */
 export function cutsText({ longestMs, isolatedMs }: CutSummary): string | undefined {
   if (longestMs === 0) return undefined;
   const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
@@ -29,5 +29,5 @@ export function cutsText({ longestMs, isolatedMs }: CutSummary): string | undefi
     spared.length > 0
       ? `nodes never isolated: ${formatNodeSet(spared)}`
       : `every node was isolated for at least ${seconds(Math.min(...isolatedMs))}`;
-  return `longest cut: ${seconds(longestMs)}; ${reach}`;
+  return `longest partition: ${seconds(longestMs)}; ${reach}`;
 }

@@ -4,12 +4,7 @@
  */
 import { statSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  type ActiveFault,
-  activeFaults,
-  type FaultKind,
-  faultText,
-} from "../../lab/faults/active-faults.ts";
+import { type ActiveFault, activeFaults, type FaultKind } from "../../lab/faults/active-faults.ts";
 import { withAppliedFaults } from "../../lab/faults/faults.ts";
 import { reachableNodes } from "../../lab/record/partition.ts";
 import { formatNodeSet } from "../../lab/record/node-set.ts";
@@ -143,13 +138,17 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly samples?: readonly Sample[];
 };
 
-/** Of one node. Asking is work for it, so that large testnets are asked less often. */
-const recordMsMin = 250;
+type Pace = {
+  /** The least time between two questions to a node. */
+  readonly everyMs: number;
+  /** Under writes, each answer is a new state. This many are kept for a node, and then folded into as many spans of its past. */
+  readonly stretchesMax: number;
+};
+const usualPace: Pace = { everyMs: 250, stretchesMax: 1_000 };
+/** A run that measures growth is long, and must disturb the nodes less. */
+const samplingPace: Pace = { everyMs: 1_000, stretchesMax: 200 };
+/** Asking is work for a node, so large testnets are asked less often. */
 const recordMsPerNode = 20;
-/** While growth is measured, the nodes are disturbed less often. */
-const recordMsWhileSampling = 1_000;
-/** Under writes, each answer is a new state. This many are kept for a node, and then folded into as many spans of its past. */
-export const stretchesMax = 1_000;
 /** A node that takes longer is silent. */
 const recordTimeoutMs = 1_500;
 /** How often the size of the history is sampled, which is the resolution of latencies. */
@@ -164,6 +163,7 @@ export class Recorder {
   readonly #dir: string;
   readonly #startedAt: number;
   readonly #everyMs: number;
+  readonly #stretchesMax: number;
   readonly #sampler: Sampler | undefined;
   /** By node, since the last fold. They have no groups yet. */
   #stretches: StateSpan[][];
@@ -188,10 +188,9 @@ export class Recorder {
     this.epochMs = Date.now() - this.#now();
     this.#record = readRecord(dir).record;
     const { nodes } = this.#record;
-    this.#everyMs = Math.max(
-      sampler ? recordMsWhileSampling : recordMsMin,
-      recordMsPerNode * nodes.length,
-    );
+    const pace = sampler ? samplingPace : usualPace;
+    this.#everyMs = Math.max(pace.everyMs, recordMsPerNode * nodes.length);
+    this.#stretchesMax = pace.stretchesMax;
     this.#stretches = nodes.map(() => []);
     this.recordFaults();
     this.#loops = [
@@ -206,9 +205,7 @@ export class Recorder {
     const { record } = readRecord(this.#dir);
     this.#record = withAppliedFaults(record);
     this.#states = record.nodes.map(nodeState);
-    const found = new Map(
-      activeFaults(record, this.#states).map((fault) => [`${fault.kind} ${fault.label}`, fault]),
-    );
+    const found = new Map(activeFaults(record, this.#states).map((fault) => [fault.label, fault]));
     const now = this.#now();
     for (const [key, begun] of this.#holding) {
       if (found.has(key)) continue;
@@ -227,7 +224,7 @@ export class Recorder {
     // Operations get their times between two samples, which must not put them on the wrong side of a fault.
     this.#sampleHistory(atMs);
     if (fault.kind === "ended") return; // Nobody injected it.
-    markLogs(this.#record, change, faultText(fault), this.epochMs + atMs);
+    markLogs(this.#record, change, fault.label, this.epochMs + atMs);
   }
 
   /** Resolves when every node was asked once more. */
@@ -262,7 +259,7 @@ export class Recorder {
   /** Keeps the memory level, however long the scenario runs. */
   #fold(): void {
     const now = this.#now();
-    this.#past = this.#lanesUntil(now).map((lane) => coarsen(lane, stretchesMax));
+    this.#past = this.#lanesUntil(now).map((lane) => coarsen(lane, this.#stretchesMax));
     this.#stretches = this.#stretches.map((all) =>
       all.slice(-1).map((last) => ({ ...last, fromMs: now, toMs: now })),
     );
@@ -315,7 +312,7 @@ export class Recorder {
     } else {
       stretches.push({ fromMs, toMs: fromMs, ...shown });
     }
-    if (stretches.length > stretchesMax) this.#fold();
+    if (stretches.length > this.#stretchesMax) this.#fold();
   }
 
   async #shownBy(index: number): Promise<ShownState> {

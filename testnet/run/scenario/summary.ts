@@ -81,8 +81,9 @@ export function untriedIn({ steps, faults, nodes }: ScenarioReport): SingleFault
 
 /** A command that injects this kind of fault. Only the recording shows the faults of `run` steps. */
 function commandOf({ kind, label }: FaultSpan): string[] {
-  if (kind !== "cut") return [kind === "stopped" ? "kill" : kind === "paused" ? "pause" : kind];
-  return ["partition", ...label.replace(" → ", ">").split(" ")];
+  return kind === "partition"
+    ? label.replace("one-way ", "").replace(" → ", ">").split(" ")
+    : [kind];
 }
 
 /** Names the faults that were injected, but had no effect in any of these steps. */

@@ -18,11 +18,11 @@ import {
 import { isCheck, type ScenarioReport, type StepResult } from "./recorder.ts";
 
 const faultColours: Readonly<Record<FaultKind, string>> = {
-  cut: "#f4a896",
+  partition: "#f4a896",
   link: "#f6cf7f",
   clock: "#a8d5ba",
-  stopped: "#c3b5d8",
-  paused: "#d6cbb3",
+  kill: "#c3b5d8",
+  pause: "#d6cbb3",
   ended: "#e58c8a",
 };
 const writeColour = "#a9cbe8";

@@ -25,7 +25,7 @@ type Trouble = keyof typeof troubleWords;
 export type WriteGroup = {
   readonly fate: Trouble;
   readonly count: number;
-  /** Such as `during cut 0 | 1-2` or `before stopped 1`. */
+  /** Such as `during partition 0 | 1-2` or `before kill 1`. */
   readonly when: string;
   /** The times of day of the first and the last acknowledgement. */
   readonly from: string;

@@ -1,5 +1,5 @@
 import { type CommandContext, silent } from "../../../src/cli/context.ts";
-import { activeFaults, faultText } from "../../lab/faults/active-faults.ts";
+import { activeFaults } from "../../lab/faults/active-faults.ts";
 import { changeClocks, wrongClocks } from "../../lab/processes/clock.ts";
 import { changeFaults } from "../../lab/faults/faults.ts";
 import { formatNodeSet } from "../../lab/record/node-set.ts";
@@ -34,7 +34,7 @@ export async function heal(
   const left = activeFaults(healed, healed.nodes.map(nodeState));
   if (left.length === 0) return out.printWrapped("healed: all nodes run and reach each other");
   await out.printWrapped(
-    `healed the partition; these faults remain: ${left.map(faultText).join(", ")}`,
+    `healed the partition; these faults remain: ${left.map(({ label }) => label).join(", ")}`,
   );
   const ended = left.flatMap(({ kind, node }) => (kind === "ended" && node !== null ? node : []));
   const end = ended.length === left.length ? `start ${formatNodeSet(ended)}` : "heal --all";

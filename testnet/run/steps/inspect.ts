@@ -59,7 +59,7 @@ export async function partition(
   const { dir, record } = openTestnet(options.dir);
   const cut = { ...parsePartition(sets, record.nodes.length), ...(silent && { silent }) };
   await changeFaults(call, dir, () => ({ ...cut, silent }));
-  await (out.json ? out.printJson(cut) : out.printWrapped(`cut: ${formatPartition(cut)}`));
+  await (out.json ? out.printJson(cut) : out.printWrapped(`partition: ${formatPartition(cut)}`));
 }
 
 export async function status({ out }: CommandContext, options: DirOption): Promise<void> {
@@ -93,7 +93,7 @@ export async function status({ out }: CommandContext, options: DirOption): Promi
   if (phase === "starting") out.note("it is still starting, or its start was interrupted");
   if (phase === "failed") out.note("its start failed");
   const cut = formatPartition(record);
-  if (cut !== "") out.note(`cut: ${cut}`);
+  if (cut !== "") out.note(`partition: ${cut}`);
   for (const each of links) out.note(`link ${formatLink(each)}`);
   for (const each of wrongClocks(record)) out.note(each);
   for (const { name, error } of nodes) if (error !== null) out.note(`${name}: ${error}`);

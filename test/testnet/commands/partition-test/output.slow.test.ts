@@ -28,7 +28,7 @@ test(
     const last = expect.stringMatching(/^interrupted: the test stopped after \d+ rounds?$/);
     expect(await ended).toMatchObject({ code: 130, last });
     const page = readFileSync(join(cwd, "coterie-report", "partition-test-1.html"), "utf8");
-    expect(page).toContain("cut 0 | 1");
+    expect(page).toContain("partition 0 | 1");
   },
 );
 

@@ -119,16 +119,16 @@ test("a step can aim at the leader only if the scenario can find it", () => {
   expect(parseScenario("a.toml", `nodes = 3\nleader = "./who"\n${steps}`).leader).toBe("./who");
 });
 
-test("a pass names its longest cut, and the nodes that always had a majority", () => {
+test("a pass names its longest partition, and the nodes that always had a majority", () => {
   const cut = (args: string[], toMs: number) => {
     const isolated = isolatedNodes(parsePartition(args, 3), 3);
-    return { kind: "cut", label: "", isolated, fromMs: 0, toMs } as const;
+    return { kind: "partition", label: "", isolated, fromMs: 0, toMs } as const;
   };
   const some = [cut(["0"], 2_000), cut(["0-1", "1-2"], 9_000)];
   const textOf = (cuts: typeof some) => cutsText(summarizeCuts(cuts, 3));
   expect(textOf([])).toBeUndefined();
-  expect(textOf(some)).toBe("longest cut: 9.0 s; nodes never isolated: 1-2");
+  expect(textOf(some)).toBe("longest partition: 9.0 s; nodes never isolated: 1-2");
   expect(textOf([...some, cut(["1>all"], 3_000), cut(["2"], 4_000)])).toBe(
-    "longest cut: 9.0 s; every node was isolated for at least 2.0 s",
+    "longest partition: 9.0 s; every node was isolated for at least 2.0 s",
   );
 });

@@ -61,10 +61,10 @@ test.for(["", "on = 1"])(
       run("heal --all"),
     ]);
     expect(faults).toEqual([
-      "cut 1 | 0,2",
+      "partition 1 | 0,2",
       "link 0 ↔ 1: latency 5 ms",
-      "paused 1",
-      "stopped 1",
+      "pause 1",
+      "kill 1",
       "clock 1: +3600s",
       "clock 2: +10s",
     ]);
@@ -85,7 +85,7 @@ test("a daemon that a step on a node starts has the right time", patient, async 
       "on = 1",
     ),
   ]);
-  expect(faults).toEqual(["clock 0: +3600s", "stopped 1"]);
+  expect(faults).toEqual(["clock 0: +3600s", "kill 1"]);
 });
 
 test.for(["netns", "loopback"])(
@@ -102,7 +102,7 @@ test.for(["netns", "loopback"])(
         step(`coterie testnet ${words}`, "on = 0"),
       ),
     ]);
-    expect(faults).toEqual(["cut 1 | 0", "stopped 1"]);
+    expect(faults).toEqual(["partition 1 | 0", "kill 1"]);
   },
 );
 

@@ -22,7 +22,7 @@ test(
   async () => {
     const { code, said } = await runWithLeader("test -e elected && echo node-2; touch elected");
     expect(said).toContain("partition leader: the leader was node 2");
-    expect(said).toMatch(/longest cut: \d+\.\d s; nodes never isolated: 0-1/);
+    expect(said).toMatch(/longest partition: \d+\.\d s; nodes never isolated: 0-1/);
     expect(code).toBe(0);
   },
 );

@@ -17,7 +17,7 @@ function runCut(healed: string) {
   const program = `
     event() { printf '{"process":%s,"type":"%s","f":"%s","value":%s}\\n' $COTERIE_INDEX $1 $2 $3 >>"$COTERIE_HISTORY"; }
     op() { event invoke $1 $2; event ok $1 $2; sleep 0.1; }
-    marked() { grep -rqs --include='*.log' "fault $1: cut" "$(dirname "$COTERIE_HISTORY")"; }
+    marked() { grep -rqs --include='*.log' "fault $1: partition" "$(dirname "$COTERIE_HISTORY")"; }
     until marked begins; do op read []; done
     [ $COTERIE_INDEX = 0 ] && for n in 1 2; do event invoke add $n; event ok add $n; done
     until marked ends; do op read []; done
@@ -41,11 +41,13 @@ test("a run that fails in a cut ends it, and tells lost from late", patient, asy
   expect(said).toContain("2 of 2 writes acknowledged: 1 lost, 1 only late, 0 duplicated");
   expect(code).toBe(1);
   const { faults, writeCounts } = JSON.parse(read("cut.json"));
-  expect(writeCounts.groups[0]).toMatchObject({ fate: "lost", when: "during cut 0 | 1" });
-  expect(read("latest/node-logs/n1.log")).toContain(`${faults[0].from} fault begins: cut 0 | 1`);
+  expect(writeCounts.groups[0]).toMatchObject({ fate: "lost", when: "during partition 0 | 1" });
+  expect(read("latest/node-logs/n1.log")).toContain(
+    `${faults[0].from} fault begins: partition 0 | 1`,
+  );
   for (const text of [said, read("cut.html")])
     expect(text).toContain(`${faults[0].from.slice(11, 23)} to `);
-  expect(read("cut.html")).toContain("<td>1 lost</td><td>during cut 0 | 1</td>");
+  expect(read("cut.html")).toContain("<td>1 lost</td><td>during partition 0 | 1</td>");
   expect(read("cut.jsonl")).toContain('"time-of-day":"');
   const [cited] = /process 0 add \d \(lines.*/.exec(said)!;
   expect(checkHistory(read("cut.jsonl"), "set").problems[0]).toContain(cited);

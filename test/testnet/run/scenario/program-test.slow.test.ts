@@ -31,7 +31,9 @@ test("the first seed that finds the bug is reduced to one fault", patient, async
   const words = ["test", "--program", program, ...checks, ...seeds, ...faults];
   const { message } = await codedError(() => runMain(words), "SCENARIO_FAILED");
   expect(message).toMatch(/^seed 1636: model leader: two leaders at once/);
-  expect(message).toMatch(/\(during cut 0-1 \| 1-2\); with partition 0-1 1-2, 1 of 1 run failed$/);
+  expect(message).toMatch(
+    /\(during partition 0-1 \| 1-2\); with partition 0-1 1-2, 1 of 1 run failed$/,
+  );
   const scenario = readFileSync(join(report, "seed-1636.toml"), "utf8");
   expect(scenario.match(/^testnet = .*/gm)).toEqual([
     'testnet = "partition 0-1 1-2"',

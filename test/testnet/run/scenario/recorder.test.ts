@@ -25,7 +25,9 @@ test("a line that was written during a fault is dated within it, however late th
   now.mockReturnValue(1_000);
   const { faults, historySizes } = await recorder.stop();
 
-  expect(faults.filter(({ kind }) => kind === "cut")).toMatchObject([{ fromMs: 400, toMs: 700 }]);
+  expect(faults.filter(({ kind }) => kind === "partition")).toMatchObject([
+    { fromMs: 400, toMs: 700 },
+  ]);
   const times = lineTimes(history.trimEnd(), historySizes);
   expect(times.map((ms) => ms >= 400 && ms <= 700)).toEqual([true, true, true]);
 });

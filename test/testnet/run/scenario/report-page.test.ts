@@ -43,9 +43,9 @@ const report: ScenarioReport = {
   writes: countByType([]),
   lanes: [lane(0), lane(1)],
   faults: [
-    { kind: "cut", label: "cut 0 | 1", fromMs: 2_000, toMs: 3_000 },
-    { kind: "paused", label: "paused 1", fromMs: 5_000, toMs: 6_000 },
-    { kind: "stopped", label: "stopped 1", fromMs: 8_000, toMs: 9_000 },
+    { kind: "partition", label: "partition 0 | 1", fromMs: 2_000, toMs: 3_000 },
+    { kind: "pause", label: "pause 1", fromMs: 5_000, toMs: 6_000 },
+    { kind: "kill", label: "kill 1", fromMs: 8_000, toMs: 9_000 },
   ],
   operations: [
     read("<setup>", 100),
@@ -60,7 +60,7 @@ const report: ScenarioReport = {
 test("a recovery lasts until every node that still has clients succeeds", () => {
   expect(figuresOf(report).recoveries).toMatchObject([
     { state: "recovered", recoveryMs: 700, during: [] },
-    { state: "not-seen", recoveryMs: null, during: ["stopped 1"] },
+    { state: "not-seen", recoveryMs: null, during: ["kill 1"] },
     { state: "ongoing", recoveryMs: null },
   ]);
   expect(reportPage(report)).toContain("<td>0.7 s</td>");

@@ -112,7 +112,7 @@ slowTest(
     expect(outcome).toMatchObject({ code: 0, err: "" });
     expect(report.steps.filter(({ ok }) => !ok)).toEqual([]);
     expect(report.steps.filter(({ kind }) => kind === "expect")).toHaveLength(7);
-    expect(report.faults).toMatchObject([{ kind: "cut", label: "cut 0-1 | 2-3" }]);
+    expect(report.faults).toMatchObject([{ kind: "partition", label: "partition 0-1 | 2-3" }]);
     const [left, , right] = report.lanes.map(({ stretches }) => stretches);
     const { fromMs, toMs } = report.faults[0]!;
     const beforeHeal = (lane: typeof left) =>
@@ -120,7 +120,7 @@ slowTest(
     expect(beforeHeal(left)).toBeDefined();
     expect(beforeHeal(left)).not.toBe(beforeHeal(right));
     expect(left?.at(-1)?.digest).toBe(right?.at(-1)?.digest);
-    expect(page).toContain("cut 0-1 | 2-3");
+    expect(page).toContain("partition 0-1 | 2-3");
     expect(existsSync(testnet.dir)).toBe(false);
   },
 );

@@ -21,7 +21,7 @@ function lane(node: number, stretchMs: number, ...digests: readonly (string | nu
 }
 
 function cut(label: string, fromMs: number, toMs: number): FaultSpan {
-  return { kind: "cut", label, fromMs, toMs };
+  return { kind: "partition", label, fromMs, toMs };
 }
 
 const history = [
@@ -38,7 +38,7 @@ const report: TimelineReport = {
     lane(1, 3_000, "a", "b", "d"),
     lane(2, 3_000, "a", null, "d"),
   ]),
-  faults: [cut("cut 0 | <1>", 900, 2_100), cut("a cut late in the picture", 8_900, 9_000)],
+  faults: [cut("partition 0 | <1>", 900, 2_100), cut("a cut late in the picture", 8_900, 9_000)],
   operations: operationSpans(
     history,
     [
@@ -71,7 +71,7 @@ test("every tag is closed, and what others named is escaped", () => {
 
 test("it says in words what it shows", () => {
   const [words = ""] = allOf(/<desc[^>]*>([^<]*)/g);
-  expect(words).toContain("cut 0 | &lt;1&gt;, 0.9 s to 2.1 s");
+  expect(words).toContain("partition 0 | &lt;1&gt;, 0.9 s to 2.1 s");
   expect(words).toContain("kv get y: failed at 0.6 s");
 });
 

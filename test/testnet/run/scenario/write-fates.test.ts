@@ -127,13 +127,15 @@ test("the summary names the fault and the time of day of each group", () => {
     ...span,
     toMs: 1_000 * at,
   }));
-  const faults = [{ kind: "cut", label: "cut 0 | 1", fromMs: 500, toMs: 3_500 }] as const;
+  const faults = [
+    { kind: "partition", label: "partition 0 | 1", fromMs: 500, toMs: 3_500 },
+  ] as const;
   const run = { nodes: 2, startedAt: start, faults, operations };
   const fates = writeFates(parseHistory(history), "set", { readsFrom: 4, writesUntil: 4 }, run);
   expect(writeFatesText(fates).split("\n")).toEqual([
     "2 of 2 writes acknowledged: 1 lost, 1 only late, 0 duplicated",
-    "  1 lost, acknowledged before cut 0 | 1, at 17:30:00.000 UTC+05:30",
-    "  1 only late, acknowledged during cut 0 | 1, at 17:30:01.000 UTC+05:30",
+    "  1 lost, acknowledged before partition 0 | 1, at 17:30:00.000 UTC+05:30",
+    "  1 only late, acknowledged during partition 0 | 1, at 17:30:01.000 UTC+05:30",
   ]);
   const unproven = writeFatesText(writeFates(parseHistory(history), "set", noProof, run));
   expect(unproven).toMatch(/none proven lost.*cannot tell what became of 1 write/s);
@@ -169,11 +171,11 @@ test.each([true, false])(
     mkdirSync(node.dataDir);
     writeFileSync(logPath(node.dataDir), "out of memory");
     const record = { nodes: [node], program: { isAlone } } as unknown as TestnetRecord;
-    markLogs(record, "begins", "cut 0 | 1", Date.parse(start));
+    markLogs(record, "begins", "partition 0 | 1", Date.parse(start));
     const [, mark = ""] = readFileSync(logPath(node.dataDir), "utf8").split("\n");
     if (isAlone)
-      expect(mark).toBe("=== testnet 2026-03-01T12:00:00.000+00:00 fault begins: cut 0 | 1");
-    else expect(parseLogLine(mark).record?.message).toBe("fault begins: cut 0 | 1");
+      expect(mark).toBe("=== testnet 2026-03-01T12:00:00.000+00:00 fault begins: partition 0 | 1");
+    else expect(parseLogLine(mark).record?.message).toBe("fault begins: partition 0 | 1");
     expect(lastLogLine(node)).toBe("out of memory");
   },
 );

@@ -67,7 +67,7 @@ test(
       .poll(() => failedPaths(returned, first), polling)
       .toMatchObject({ direct: timedOut, relayed: timedOut });
     expect(await peersOf(first)).toEqual(["node-1"]);
-    expect((await testnet.run("status")).err).toContain("cut: 0-1 | 1-2 (silent)");
+    expect((await testnet.run("status")).err).toContain("partition: 0-1 | 1-2 (silent)");
 
     await testnet.json("heal");
     await expect.poll(() => peersOf(first), polling).toContain("node-2");

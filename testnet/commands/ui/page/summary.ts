@@ -13,7 +13,7 @@ export function summarize({ nodes, partition, isPartial }: Omit<TestnetView, "li
     running === nodes.length
       ? `All ${running} nodes are running`
       : `${running} of ${nodes.length} nodes are running`;
-  const cut = partition === null ? "" : `, cut into ${plural(partition.length, "group")}`;
+  const cut = partition === null ? "" : `, partitioned into ${plural(partition.length, "group")}`;
   const isKnown = versions > 0 && dataVersions(nodes).size === running;
   const equal = isPartial ? "the data that was compared is equal" : "their data is equal";
   const otherwise = isKnown ? equal : "their data could not be compared";
