@@ -45,7 +45,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/state/writes/put-stream.ts",
     from: "await state.flushSigned();",
     to: "",
-    found: { mode: [], seed: 291, seedsMax: 400, violation: /^fork: /, needs: "stream" },
+    found: { mode: [], seed: 301, seedsMax: 400, violation: /^fork: /, needs: "stream" },
   },
   /** Of two entries of one stamp each node keeps the one it had first. */
   "no-tie-break": {
@@ -401,7 +401,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "",
     found: {
       mode: ["--folders", "--sync"],
-      seed: 5,
+      seed: 6,
       seedsMax: 20,
       violation: /^sync: only .* after a success$/,
     },

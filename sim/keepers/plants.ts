@@ -55,7 +55,7 @@ export const keeperPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/safety/losses/sealed-losses.ts",
     from: "if (files.length > 0)",
     to: "if (false)",
-    found: found(3, /^8: keeper rm does not warn/),
+    found: found(29, /^8: keeper rm does not warn/),
   },
   /** A writer replaces a damaged log that it has never read. */
   "unread-log-replaced": {

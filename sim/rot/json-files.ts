@@ -120,6 +120,8 @@ class SmallFileStory {
     }
     if (victim.role !== "cache") fs.writeFileSync(path, good, { mode: 0o600 });
     await ann.start();
+    // Damage to the notices leaves a notice of its own, until the user clears it as it says.
+    if (name === "notices.json") await ann.attempt("dismiss notices.json");
   }
 
   /** A node cannot be killed within a process. Its small files differ from those after a crash only by what a stop writes. */

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { simulateMode } from "../../sim/modes.ts";
 import { drawPlan } from "../../sim/plan.ts";
 import type { Detection } from "../../sim/plant.ts";
 import { plantNames, plants } from "../../sim/planted-bugs.ts";
+import { Semaphore } from "../../src/core/semaphore.ts";
 
 type SeedResult = { readonly seed: number; readonly violations: readonly string[] };
 
@@ -36,15 +36,14 @@ async function* runWorker(flags: string, signal: AbortSignal): AsyncGenerator<Se
   }
 }
 
-const controls = new Map<string, ReturnType<typeof simulateMode>>();
+const controls = new Map<string, Promise<SeedResult[]>>();
 
-/** A seed that also fails without the bug proves nothing. This process has no bug planted. */
-async function expectControlToPass({ mode }: Detection, seed: number): Promise<void> {
-  const run = [...mode, `--nodes ${nodesMax} --seed ${seed}`].join(" ");
-  const flags = Object.fromEntries(mode.map((flag) => [flag.slice(2), true]));
-  const control = controls.get(run) ?? simulateMode(seed, { ...flags, nodesMax });
-  controls.set(run, control);
-  expect((await control).violations, `without the bug: ${run}`).toEqual([]);
+/** A seed that also fails without the bug proves nothing. */
+async function expectControlToPass({ mode }: Detection, seed: number, signal: AbortSignal) {
+  const flags = [...mode, `--nodes ${nodesMax} --from ${seed} --seeds 1`].join(" ");
+  const control = controls.get(flags) ?? Array.fromAsync(runWorker(flags, signal));
+  controls.set(flags, control);
+  expect(await control, `without the bug: ${flags}`).toMatchObject([{ violations: [] }]);
 }
 
 /** The seeds to try after the recorded one, as flags for one worker each. */
@@ -87,13 +86,22 @@ async function findBug(name: string, found: Detection, signal: AbortSignal): Pro
   );
 }
 
-test.for(plantNames)("the simulator finds %s", { timeout: 600_000 }, async (name, { signal }) => {
+async function expectToFind(name: string, signal: AbortSignal): Promise<void> {
   const { found } = plants[name]!;
   const seed = await findBug(name, found, signal);
-  await expectControlToPass(found, seed);
+  await expectControlToPass(found, seed, signal);
   if (seed === found.seed) return;
   // The reporter hides the console output of a test that passes.
   process.stderr.write(
     `${name} has moved: record seed ${seed} in sim/planted-bugs.ts to save the search\n`,
   );
-});
+}
+
+// This file outlasts all others of its part, so it uses a second core.
+const searches = new Semaphore(2);
+
+test.concurrent.for(plantNames)(
+  "the simulator finds %s",
+  { timeout: 900_000 },
+  (name, { signal }) => searches.run(() => expectToFind(name, signal)),
+);
