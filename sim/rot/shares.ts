@@ -11,6 +11,7 @@ import { isNothing } from "../../src/durability/amount.ts";
 import { decodeLack } from "../../src/durability/messages.ts";
 import { encodeQuestion } from "../../src/features/files/shares/copies/share-questions.ts";
 import { fileLimits } from "../../src/features/files/shares/limits.ts";
+import { transferLimits } from "../../src/features/files/transfer/limits.ts";
 import { BadSectors } from "../../test/features/files/shares/bad-sectors.ts";
 import { damageBlock, hasIntactBlock } from "../../test/features/files/shares/damage.ts";
 import { bytesOf, KiB, leaf, MiB } from "../../test/features/files/shares/fixture.ts";
@@ -26,19 +27,21 @@ import { SharedTree, type TreeBlock } from "./shares/shared-tree.ts";
 import { Wires } from "./shares/wires.ts";
 
 /** Pauses are short. Timeouts stay as they are, so that a loaded machine meets none. */
-const quickLimits = {
+const quickFileLimits: Partial<Record<keyof typeof fileLimits, number>> = {
   replicatorDelayMs: 5,
   replicatorIntervalMs: 50,
   replicatorBackoffMs: 20,
   replicatorBackoffMsMax: 100,
   shareSettleMs: 100,
+  // A cache would hide some of the damage from the oracle's reads.
+  blockCacheBytesMax: 0,
+};
+const quickTransferLimits: Partial<Record<keyof typeof transferLimits, number>> = {
   fetchRetryMs: 1,
   // A small share then takes many rounds of requests, as a large one does.
   blockWindowFirst: 1,
   blockWindowMax: 1,
   blockWantsQueuedMax: 1,
-  // A cache would hide some of the damage from the oracle's reads.
-  blockCacheBytesMax: 0,
 };
 const patienceMs = 20_000;
 const oldBytes = 128 * KiB;
@@ -48,16 +51,18 @@ const { signal } = new AbortController();
 class Violation extends Error {}
 
 export async function simulateShareRot(seed: number): Promise<StoryResult> {
-  const usualLimits = { ...fileLimits };
+  const usual = { files: { ...fileLimits }, transfer: { ...transferLimits } };
   const directory = mkdtempSync(join(tmpdir(), "coterie-rot-"));
   // The members' timers do not keep the process alive.
   const keepAlive = setInterval(() => undefined, patienceMs);
   using badSectors = new BadSectors();
-  Object.assign(fileLimits, quickLimits);
+  Object.assign(fileLimits, quickFileLimits);
+  Object.assign(transferLimits, quickTransferLimits);
   try {
     return await new ShareRot(new Prng(seed).fork("shares"), directory, badSectors).run();
   } finally {
-    Object.assign(fileLimits, usualLimits);
+    Object.assign(fileLimits, usual.files);
+    Object.assign(transferLimits, usual.transfer);
     clearInterval(keepAlive);
     rmSync(directory, { recursive: true, force: true });
   }
