@@ -3,19 +3,10 @@
 import { fileURLToPath } from "node:url";
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
-const needed = neededNode();
+const needed = 26; // This file is also shipped alone, so it repeats src/host/platform/runtime.ts.
 
-if (needed === undefined) await start();
+if (Number.parseInt(process.versions.node, 10) >= needed) await start();
 else await startUnderPinnedNode();
-
-/** The version to upgrade to, if any. src/host/platform/runtime.ts has the reasons. */
-function neededNode() {
-  const [major, minor, patch] = process.versions.node.split(".").map(Number);
-  if (major < 22 || (major === 22 && minor < 19)) return "22.19";
-  if (process.platform !== "win32") return major === 23 ? "24" : undefined;
-  if (major === 23 || (major === 24 && minor < (patch === 0 ? 14 : 13))) return "24.13.1";
-  return major === 25 && minor < 4 ? "25.4" : undefined;
-}
 
 async function start() {
   const { existsSync } = process.getBuiltinModule("node:fs"); // an import would load its streams too

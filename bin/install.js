@@ -21,8 +21,8 @@ else if (env["npm_lifecycle_event"] === "postinstall" && usesCommand()) provideN
  * @param {Error} error
  */
 function reportMissingNode(error) {
-  const isRecent = Number.parseInt(process.versions.node, 10) >= 24;
-  const next = isRecent ? `Using Node ${process.versions.node}.` : "Try again, or install Node 24.";
+  const isRecent = Number.parseInt(process.versions.node, 10) >= 26;
+  const next = isRecent ? `Using Node ${process.versions.node}.` : "Try again, or install Node 26.";
   process.stderr.write(
     `coterie: cannot install the pinned Node: ${error.message.trim()}\n${next}\n`,
   );
@@ -47,7 +47,7 @@ function prepareGlobalInstall() {
 }
 
 /**
- * A project may want only the library, which needs no newer Node; its first command downloads one. But autostart entries and scheduled
+ * A project may want only the library, which cannot switch to another Node; its first command downloads one. But autostart entries and scheduled
  * backups run the pinned Node by its path, so an upgrade must put it back.
  */
 function usesCommand() {
@@ -91,7 +91,7 @@ function pathsIn(folder, prefix) {
 
 /**
  * The launcher downloads the pinned Node if it needs it, so the first command works offline. A failure does not stop the installation,
- * since the client library needs no newer Node.
+ * since that command tries again.
  */
 function provideNode() {
   spawnSync(process.execPath, ["bin/coterie.js", "version"], { stdio: "inherit" });

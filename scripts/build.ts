@@ -92,7 +92,7 @@ const asciiOnly: Plugin = {
 const forNode = {
   cwd: root,
   platform: "node",
-  transform: { target: "node22" }, // has no `using`
+  transform: { target: "node26" },
   optimization: { inlineConst: false }, // tests of upgrades change versions in the bundle
   plugins: [licences, leanBuiltins, asciiOnly],
   logLevel: "warn",

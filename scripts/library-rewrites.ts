@@ -28,8 +28,8 @@ export function rewrite(file: RegExp, ...replacements: readonly Replacement[]): 
 /** Commander loads `child_process` for external subcommands, which Coterie does not have. */
 export const leanCommander: Plugin = rewrite(
   /commander[\\/]lib[\\/]command\.js$/,
-  [/const childProcess = require\('node:child_process'\);/, ""],
-  [/childProcess\./g, "require('node:child_process')."],
+  [/import childProcess from 'node:child_process';/, ""],
+  [/childProcess\./g, "process.getBuiltinModule('node:child_process')."],
 );
 
 /** Only kad-dht's table refresh reads these numbers, and `skipTableRefresh` turns it off. */

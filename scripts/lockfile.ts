@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { parseFlags } from "./flags.ts";
 
-type Lockfile = { packages: Record<string, { dev?: true; engines?: unknown; libc?: string[] }> };
+type Lockfile = { packages: Record<string, { dev?: true; engines?: unknown }> };
 
 parseFlags({});
 const file = new URL("../package-lock.json", import.meta.url);
@@ -13,6 +13,5 @@ const lockfile = JSON.parse(readFileSync(file, "utf8")) as Lockfile;
 for (const entry of Object.values(lockfile.packages)) {
   if (!entry.dev) continue;
   delete entry.engines; // npm compares it with the user's Node, but the package runs on the pinned one
-  if (entry.libc?.includes("glibc")) delete entry.libc; // the npm of Node 20.0 never detects glibc
 }
 writeFileSync(file, `${JSON.stringify(lockfile, null, 2)}\n`);

@@ -85,7 +85,7 @@ async function work(worker: number, jobs: number): Promise<void> {
     const done = await runSeed(seed, every > 0 && seed % every === 0);
     process.send?.(done);
   }
-  process.disconnect();
+  process.disconnect?.();
 }
 
 function addCounts(sums: Record<string, number>, counts: Readonly<Record<string, number>>): void {

@@ -42,12 +42,11 @@ const firstSyncMs = 15_000;
 
 /**
  * Starts a node in this process, which keeps its signals, exception handlers and output. After joining with a ticket, it first gets the
- * state of the network, unless nobody sends it within 15 seconds. Throws a coded error if it cannot start; `BAD_RUNTIME` before Node
- * 22.19 and on 23.
+ * state of the network, unless nobody sends it within 15 seconds. Throws a coded error if it cannot start; `BAD_RUNTIME` before Node 26.
  */
 export async function openNode(options: NodeOptions): Promise<OpenNode> {
   checkArguments("openNode", functionOptions.openNode, arguments);
-  requireRecentNode("openNode", options.dataDir);
+  requireRecentNode("openNode");
   const daemon = await import("./daemon/daemon.ts"); // programs that only connect need none of it
   const node = await daemon.openNode(options);
   checkMethods(node, openNodeOptions);

@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm audit --package-lock-only --include=dev
         working-directory: ${{ matrix.folder }}
 
@@ -33,6 +33,6 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: curl --fail --silent --show-error --output index.json https://nodejs.org/dist/index.json
       - run: node scripts/node-advisories.ts index.json

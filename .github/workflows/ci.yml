@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v7
         with:
-          node-version: 20 # the oldest that can install Coterie; npm ci adds the pinned one
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run lint

@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 45
     # The script installs Debian's packages, and the tests create namespaces and mount disks.
     container: &debian
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - &checkout

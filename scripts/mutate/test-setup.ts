@@ -1,6 +1,6 @@
 /** Runs before each test file in a sandbox. */
 import { flushCompileCache } from "node:module";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeEach, expect, inject } from "vitest";
 import { beginTestFile } from "./probe.ts";
 

@@ -31,7 +31,7 @@ function controlFile(version: string, architecture: string, installedSize: numbe
 Version: ${version}
 Architecture: ${architecture}
 Maintainer: ${maintainer}
-Depends: libc6 (>= 2.28), libstdc++6 (>= 8), libgcc-s1
+Depends: libc6 (>= 2.28), libstdc++6 (>= 8), libgcc-s1, libatomic1
 Recommends: systemd
 Installed-Size: ${installedSize}
 Section: net

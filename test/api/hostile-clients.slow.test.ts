@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { apiLimits } from "../../src/api/limits.ts";
 import { limits } from "../../src/core/limits.ts";
@@ -212,7 +212,7 @@ test("clients that vanish at any byte hurt nobody", async () => {
     head("GET /v1/export/n HTTP/1.1", host),
   ];
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom(...requests),
       fc.nat(300),
       fc.boolean(),
@@ -234,7 +234,7 @@ test("clients that vanish at any byte hurt nobody", async () => {
 
 test("random bytes are never answered with success", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ minLength: 1, maxLength: 200 }), async (bytes) => {
+    fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), async (bytes) => {
       const request = Buffer.concat([bytes, Buffer.from("\r\n\r\n\r\n\r\n")]);
       const answer = await rawExchange(fixture.socketPath, request, { end: true });
       expect(answer).not.toMatch(/^HTTP\/1\.1 2/);

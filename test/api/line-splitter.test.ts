@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LineSplitter } from "../../src/core/line-splitter.ts";
 
@@ -24,11 +24,11 @@ function split(
   return lines;
 }
 
-test("lines are the same however the stream is cut, and those over the limit are named and forgotten", () => {
+test("lines are the same however the stream is cut, and those over the limit are named and forgotten", async () => {
   const byte = fc.constantFrom(10, 65, 66, 13, 195);
   const bytes = fc.array(byte, { maxLength: 60 }).map((values) => Uint8Array.from(values));
   const cuts = fc.array(fc.nat(60), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, cuts, fc.integer({ min: 1, max: 10 }), (input, at, bytesMax) => {
       const expected = Buffer.from(input).toString("latin1").split("\n");
       if (expected.at(-1) === "") expected.pop();

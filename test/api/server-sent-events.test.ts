@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { eventParser } from "../../src/api/client/events.ts";
 import { formatSseError, formatSseEvent } from "../../src/api/reply.ts";
@@ -14,11 +14,11 @@ function parse(bytes: Uint8Array, size: number, charsMax = 10_000): unknown[] {
 }
 
 describe("server-sent events", () => {
-  test("arrive as they were sent, however the stream is cut", () => {
+  test("arrive as they were sent, however the stream is cut", async () => {
     const sent = fc.array(
       fc.record({ data: fc.json(), id: fc.stringMatching(/^[0-9a-z:]{1,8}$/) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(sent, fc.integer({ min: 1, max: 40 }), (events, size) => {
         const bytes = Buffer.from(events.map(formatSseEvent).join(""));
         expect(parse(bytes, size)).toEqual(events.map(({ data }) => JSON.parse(data)));
@@ -48,14 +48,14 @@ describe("server-sent events", () => {
     }
   });
 
-  test("garbage is refused with a code or ignored", () => {
+  test("garbage is refused with a code or ignored", async () => {
     const garbage = fc.array(
       fc.oneof(
         fc.uint8Array({ maxLength: 20 }),
         fc.constantFrom("data:", "id:", "\n", "event", ":").map((text) => Buffer.from(text)),
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(garbage, fc.integer({ min: 1, max: 9 }), (pieces, size) => {
         try {
           parse(Buffer.concat(pieces), size, 64);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseExactly, StoredJson, stringifyExactly } from "../../src/api/stored-json.ts";
 
@@ -14,11 +14,11 @@ const anyJson = fc.letrec<{ json: string }>((tie) => ({
   ),
 })).json;
 
-test("a reply is printed as it came, with the stored values in it as they were written", () => {
+test("a reply is printed as it came, with the stored values in it as they were written", async () => {
   const item = fc.tuple(fc.string(), anyJson).map(([key, json]) => {
     return `{"key":${JSON.stringify(key)},"value":${json},"stamp":"00"}`;
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(item, { maxLength: 3 }), (items) => {
       const text = `{"items":[${items.join(",")}],"next":null}`;
       expect(stringifyExactly(parseExactly(text))).toBe(text);
@@ -36,8 +36,8 @@ test("only JSON of members stays text", () => {
   expect(() => parseExactly('{"value":')).toThrow(SyntaxError);
 });
 
-test("everything else is printed as JSON.stringify does", () => {
-  fc.assert(
+test("everything else is printed as JSON.stringify does", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.constantFrom("", "  "), (value, indent) => {
       expect(stringifyExactly(value, indent)).toBe(JSON.stringify(value, null, indent));
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bytesAsText, escapeBlock, escapeJson, escapeText } from "../../src/cli/format.ts";
 
@@ -13,11 +13,11 @@ const anyCharacter = fc
   )
   .map((code) => String.fromCodePoint(code));
 
-test("a name from the network cannot move the cursor, retitle the window or reorder a line", () => {
+test("a name from the network cannot move the cursor, retitle the window or reorder a line", async () => {
   expect(escapeText("a\u001b[2Jb\u0007\u009b1m\u007f\u202e\r\n\t")).toBe(
     "a\\x1b[2Jb\\x07\\x9b1m\\x7f\\u{202e}\\r\\n\\t",
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: anyCharacter }), (text) => {
       const characters = Array.from(escapeText(text));
       return characters.every((character) => character.length > 1 || !dangerous.test(character));
@@ -34,8 +34,8 @@ test("a value shown as a block keeps its lines and tabs and nothing else", () =>
   expect(escapeBlock("a\n\tb\r\u001b")).toBe("a\n\tb\\r\\x1b");
 });
 
-test("escaped JSON means the same", () => {
-  fc.assert(
+test("escaped JSON means the same", async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), (value) => {
       const json = JSON.stringify(value);
       expect(JSON.parse(escapeJson(json))).toEqual(JSON.parse(json));

@@ -16,7 +16,11 @@ import { nodePackages } from "../../bin/pinned-node.js";
 import { outcomeOf, temporaryFolder } from "../support/cli-process.ts";
 import { root } from "../support/daemon-process.ts";
 import { isWindows } from "../../src/host/platform/os.ts";
-import { missingSecurityRelease, neededNode } from "../../src/host/platform/runtime.ts";
+import {
+  missingSecurityRelease,
+  neededMajor,
+  requireRecentNode,
+} from "../../src/host/platform/runtime.ts";
 import { writeProgram } from "../support/fake-programs.ts";
 import { needsUnix } from "../support/skipping.ts";
 
@@ -88,28 +92,36 @@ test.each([
   writeProgram(join(folder.path, "npm"), npm);
   const { code, out, err } = await outcomeOf(launch(folder.path, ["--import", old]));
   expect([code, out]).toEqual([1, ""]);
-  expect(err).toContain("coterie: Node 22.19 or newer is needed; this is 20.19.2");
+  expect(err).toContain("coterie: Node 26 or newer is needed; this is 20.19.2");
   expect(err).toContain(reason);
 });
 
 test.each([
-  ["22.18.0", "linux", "22.19"],
-  ["22.19.0", "win32", undefined],
-  ["23.11.1", "linux", "24"],
-  ["23.11.1", "win32", "24.13.1"],
-  ["24.0.0", "linux", undefined],
-  ["24.13.0", "win32", "24.13.1"],
-  ["24.13.1", "win32", undefined],
-  ["25.3.0", "win32", "25.4"],
-  ["25.4.0", "win32", undefined],
-])("launcher and library agree on Node %s for %s", async (version, platform, needed) => {
+  ["24.24.0", true],
+  ["25.9.0", true],
+  ["26.0.0", false],
+  ["100.0.0", false],
+])("launcher and library agree that Node %s is too old: %s", async (version, isOld) => {
   using folder = temporaryFolder();
   checkout(folder.path, echo);
   writeFileSync(join(folder.path, "bin/pinned-node.js"), "throw new Error('offline')");
-  const flags = ["--import", posingAs(version, platform)];
-  const { code, err } = await outcomeOf(launch(folder.path, flags));
-  expect([code, /Node (\S+) or newer/.exec(err)?.[1]]).toEqual([needed ? 1 : 5, needed]);
-  expect(neededNode(version, platform === "win32")).toBe(needed);
+  const { code, err } = await outcomeOf(launch(folder.path, ["--import", posingAs(version)]));
+  expect([code, err.includes(`Node ${neededMajor} or newer`)]).toEqual([isOld ? 1 : 5, isOld]);
+  const refusal = await Promise.try(requireRecentNode, "openNode", version).catch((error) => error);
+  expect(refusal?.code).toBe(isOld ? "BAD_RUNTIME" : undefined);
+});
+
+test("an earlier release's pin does not hand over to itself", async () => {
+  needsUnix("sh");
+  using folder = temporaryFolder();
+  checkout(folder.path, echo);
+  const stale = join(folder.path, "node_modules/node/bin/node");
+  mkdirSync(dirname(stale), { recursive: true });
+  writeProgram(stale, 'console.log("v24.24.0")');
+  writeProgram(join(folder.path, "npm"), "process.exit(1)");
+  const asStale = `${posingAs("24.24.0")};process.execPath='${stale}'`;
+  const { code, err } = await outcomeOf(launch(folder.path, ["--import", asStale]));
+  expect([code, err.includes("downloading Node 26")]).toEqual([1, true]);
 });
 
 test("a pin that lacks a security release is marked, and named in SECURITY.md", () => {
@@ -121,10 +133,10 @@ test("a pin that lacks a security release is marked, and named in SECURITY.md", 
 });
 
 test.each([
-  ["24.100.0", true],
-  ["26.13.1", true],
-  ["24.9.0", false],
-  ["25.9.0", false],
+  ["26.100.0", true],
+  ["28.0.0", true],
+  ["26.9.0", false],
+  ["24.100.0", false],
 ])("an installed Node %s replaces an outdated pin: %s", async (version, isUsed) => {
   needsUnix("sh");
   using folder = temporaryFolder();

@@ -1,5 +1,5 @@
 /** The library's messages, members and followed logs on one node. restarts.ci.test.ts has real daemons. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect as connectPage } from "../../src/browser.ts";
 import { NodeClient } from "../../src/client/node-client.ts";
@@ -32,7 +32,7 @@ describe.each(["a daemon", "an embedded node"])("on %s", (kind) => {
     const marked = new Uint8Array([0xff, ...Buffer.from("bytes"), 1]);
     const tricky = ["", "42", '"a"', "null", "\ufeff1", "你好", null, new Uint8Array(), marked];
     await fc.assert(
-      fc.asyncProperty(values, async (value) => {
+      fc.property(values, async (value) => {
         await on.publish("新闻/a b", value);
         expect((await events.next()).value).toEqual(expect.objectContaining({ value }));
       }),

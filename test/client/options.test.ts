@@ -89,7 +89,9 @@ describe("the table", () => {
     -readonly [Name in keyof Table]: Table[Name]["takes"][number];
   };
   type Last<Given extends unknown[]> =
-    Required<Given> extends [...unknown[], infer End] ? keyof Exclude<End, string | URL> : never;
+    Required<Given> extends [...unknown[], infer End]
+      ? keyof Exclude<End, string | URL | undefined>
+      : never;
 
   test("has every method of a node, and the options of their types", () => {
     const own = Object.getOwnPropertyNames(NodeClient.prototype);

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { valueJson } from "../../src/api/value-json.ts";
 import { connect as connectPage } from "../../src/browser.ts";
@@ -234,9 +234,9 @@ test("a value may be changed as soon as the call returns", async () => {
   }
 });
 
-test("the path leads to a loss wherever it is, also through a shared object", () => {
+test("the path leads to a loss wherever it is, also through a shared object", async () => {
   const steps = fc.array(fc.oneof(fc.nat(3), fc.constantFrom("a", "名", "a b")));
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (path) => {
       const shared = { fine: [1] };
       const around = (inner: unknown, step: string | number): unknown =>

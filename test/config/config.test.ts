@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse } from "smol-toml";
 import { describe, expect, test } from "vitest";
 import {
@@ -175,7 +175,7 @@ describe("a configuration file is refused with path and line for", () => {
     await refusal(() => loadConfig({ file, env: {}, flags }));
   });
 
-  test("and any text is valid or BAD_CONFIG", () => {
+  test("and any text is valid or BAD_CONFIG", async () => {
     const line = fc.oneof(
       fc.string(),
       fc.constantFrom(
@@ -195,7 +195,7 @@ describe("a configuration file is refused with path and line for", () => {
         "x.y.z = 1",
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line, { maxLength: 6 }), (lines) => {
         try {
           load(lines.join("\n"));
@@ -364,7 +364,7 @@ describe("setting a value in the file", () => {
     expect(await refusal(() => set("", "network.connectionsWanted", "500"))).toMatch(/not exceed/);
   });
 
-  test("changes that value and nothing else, in any order of settings", () => {
+  test("changes that value and nothing else, in any order of settings", async () => {
     const settings = fc.constantFrom(
       ["node.name", 'a "quoted" name'],
       ["labels.role", "worker"],
@@ -374,7 +374,7 @@ describe("setting a value in the file", () => {
       ["network.bulkPort", "7"],
     );
     const beginnings = fc.constantFrom("", defaultConfigText(), "[log]\n", "network.mdns = true\n");
-    fc.assert(
+    await fc.assert(
       fc.property(beginnings, fc.array(settings, { maxLength: 8 }), (beginning, changes) => {
         let text = beginning;
         const expected = new Map<string, unknown>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { checkJsonBudget, type JsonBudget } from "../../src/core/json-budget.ts";
 
@@ -11,7 +11,7 @@ function costOf(value: unknown): JsonBudget {
   };
 }
 
-test("JSON passes at exactly its budget, whatever its strings and spacing", () => {
+test("JSON passes at exactly its budget, whatever its strings and spacing", async () => {
   const property = fc.property(fc.jsonValue(), fc.nat(2), (inner, indent) => {
     const value = ['[,"{\\', inner];
     const text = JSON.stringify(value, undefined, indent);
@@ -20,7 +20,7 @@ test("JSON passes at exactly its budget, whatever its strings and spacing", () =
     expect(() => checkJsonBudget(text, { depthMax: depthMax - 1, itemsMax })).toThrow("nesting");
     expect(() => checkJsonBudget(text, { depthMax, itemsMax: itemsMax - 1 })).toThrow("elements");
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.each(["[", '{"a":', "[],", "{},", "0,"])("unfinished JSON of %s is refused", (unit) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseJson, sliceElements, sliceProperties } from "../../src/core/value.ts";
 import { scaled } from "../support/suite.ts";
@@ -35,8 +35,8 @@ const members = fc.uniqueArray(fc.tuple(fc.string({ unit: "binary" }), space, js
 });
 
 describe("sliceMembers", () => {
-  test("finds every member's text exactly as written", () => {
-    fc.assert(
+  test("finds every member's text exactly as written", async () => {
+    await fc.assert(
       fc.property(members, space, (given, around) => {
         const text = `${around}${objectText(given)}${around}`;
         parseJson(text);
@@ -50,9 +50,9 @@ describe("sliceMembers", () => {
     );
   });
 
-  test("agrees with JSON.parse on whatever that accepts", () => {
+  test("agrees with JSON.parse on whatever that accepts", async () => {
     const alphabet = fc.constantFrom(...'{}[]",:\\ \n019.-eE+truefalsn/ué'.split(""));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: alphabet, maxLength: 24 }), (inner) => {
         const text = `{"a":${inner}}`;
         let value: Record<string, unknown>;
@@ -102,8 +102,8 @@ describe("sliceMembers", () => {
   });
 });
 
-test("sliceElements finds every element's text exactly as written", () => {
-  fc.assert(
+test("sliceElements finds every element's text exactly as written", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(space, jsonText, space), { maxLength: 6 }), (items) => {
       const text = `[${items.map((item) => item.join("")).join(",")}]`;
       const found = sliceElements(text).map(({ from, to }) => text.slice(from, to));

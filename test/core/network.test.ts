@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import { CoterieError } from "../../src/core/errors.ts";
@@ -98,7 +98,7 @@ describe("network file", () => {
     }
   });
 
-  test("of any content is parsed or refused", () => {
+  test("of any content is parsed or refused", async () => {
     const fields = fc.record(
       {
         format: fc.constant(1),
@@ -109,9 +109,9 @@ describe("network file", () => {
       },
       { requiredKeys: [] },
     );
-    fc.assert(fc.property(fc.string(), (text) => onlyRefuses(() => parseNetworkFile(text))));
-    fc.assert(fc.property(fc.json(), (text) => onlyRefuses(() => parseNetworkFile(text))));
-    fc.assert(
+    await fc.assert(fc.property(fc.string(), (text) => onlyRefuses(() => parseNetworkFile(text))));
+    await fc.assert(fc.property(fc.json(), (text) => onlyRefuses(() => parseNetworkFile(text))));
+    await fc.assert(
       fc.property(fields, (value) => onlyRefuses(() => parseNetworkFile(JSON.stringify(value)))),
     );
   });
@@ -135,8 +135,8 @@ describe("key file", () => {
     await codedError(() => parseKeyFile("identity", text), "BAD_FORMAT");
   });
 
-  test("of any content is parsed or refused without quoting it", () => {
-    fc.assert(
+  test("of any content is parsed or refused without quoting it", async () => {
+    await fc.assert(
       fc.property(fc.string(), (text) => onlyRefuses(() => parseKeyFile("identity", text))),
     );
   });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits } from "../../src/core/limits.ts";
 import { formatTags, parseTag, tagsProblem, validTags } from "../../src/core/tags.ts";
@@ -51,11 +51,11 @@ describe("tags that others wrote", () => {
     expect(validTags(backwards)).toEqual(validTags(given));
   });
 
-  test("are none in anything else", () => {
+  test("are none in anything else", async () => {
     for (const given of [undefined, null, "role=worker", 1, ["x"]]) {
       expect(validTags(given)).toEqual({});
     }
-    fc.assert(fc.property(fc.jsonValue(), (given) => void validTags(given)));
+    await fc.assert(fc.property(fc.jsonValue(), (given) => void validTags(given)));
   });
 });
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { base32 } from "multiformats/bases/base32";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
@@ -55,8 +55,8 @@ const tickets: fc.Arbitrary<Ticket> = fc.record({
 });
 
 describe("a ticket", () => {
-  test("carries a network and its addresses through one word", () => {
-    fc.assert(
+  test("carries a network and its addresses through one word", async () => {
+    await fc.assert(
       fc.property(tickets, (any) => {
         const word = encodeTicket(any);
         expect(word).toMatch(/^coterie1[a-z2-7]+$/);
@@ -162,7 +162,7 @@ describe("what is not a ticket is refused with the reason:", () => {
     expect(await refusal(wordAround(1, Uint8Array.from(payload)))).toMatch(reason);
   });
 
-  test("and never with anything but BAD_TICKET, whatever the text or the payload", () => {
+  test("and never with anything but BAD_TICKET, whatever the text or the payload", async () => {
     const refuses = (text: string): void => {
       try {
         decodeTicket(text);
@@ -170,9 +170,9 @@ describe("what is not a ticket is refused with the reason:", () => {
         expect(error).toMatchObject({ code: "BAD_TICKET", hint: expect.any(String) });
       }
     };
-    fc.assert(fc.property(fc.string(), refuses));
-    fc.assert(fc.property(fc.stringMatching(/^coterie1[a-z2-7]{0,80}$/), refuses));
-    fc.assert(
+    await fc.assert(fc.property(fc.string(), refuses));
+    await fc.assert(fc.property(fc.stringMatching(/^coterie1[a-z2-7]{0,80}$/), refuses));
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (tail) => {
         refuses(wordAround(1, tail));
         refuses(wordAround(1, Uint8Array.from([...head, ...tail])));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import { liveKeys, liveTypes } from "../../src/state/storage/list-keys.ts";
@@ -18,7 +18,7 @@ import { codedError } from "../support/coded-error.ts";
 import { meet, Node, ns, text, twoNodes } from "./writing-node.ts";
 
 describe("a counter", () => {
-  test("is the sum of what all have added and taken away", () => {
+  test("is the sum of what all have added and taken away", async () => {
     const step = fc.oneof(
       fc.tuple(fc.nat({ max: 2 }), fc.bigInt(-100n, 100n)),
       fc.tuple(fc.nat({ max: 2 }), fc.constant("meet" as const)),
@@ -36,7 +36,7 @@ describe("a counter", () => {
       meet(...nodes);
       for (const node of nodes) expect(node.count()).toBe(sum);
     });
-    fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: 60 });
   });
 
   test("that is deleted begins again, and what was counted meanwhile is gone with it", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { logAppendAll } from "../../src/crdt/log-bulk.ts";
 import { logAppend, logAppends, logCompact, logDelete } from "../../src/crdt/log.ts";
@@ -12,7 +12,7 @@ const writesOf = (lines: readonly string[]) => appendAll(lines).map(({ write }) 
 const numbered = (count: number, name = "") =>
   Array.from({ length: count }, (_, at) => `${name}${at}`);
 
-test("every member reads all lines in their order, whatever their sizes and number", () => {
+test("every member reads all lines in their order, whatever their sizes and number", async () => {
   const sizes = fc.record({
     count: fc.constantFrom(1, 15, 63, 64, 128, 129, 150),
     every: fc.constantFrom(1, 20, 999),
@@ -34,7 +34,7 @@ test("every member reads all lines in their order, whatever their sizes and numb
     bob.take(alice);
     expect([alice.log(), bob.log()]).toEqual([all, all]);
   });
-  fc.assert(property, { numRuns: scaled(25) });
+  await fc.assert(property, { numRuns: scaled(25) });
 });
 
 test("short lines take one entry for each 128, and earlier single items are compacted first", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
@@ -55,7 +55,7 @@ describe("a log", () => {
     expect(a.bundles).toHaveLength(before);
   });
 
-  test("is the same after its writers have put their items into checkpoints, whoever has seen what", () => {
+  test("is the same after its writers have put their items into checkpoints, whoever has seen what", async () => {
     const step = fc.record({
       node: fc.nat({ max: 1 }),
       what: fc.constantFrom("one", "some", "some", "large", "compact", "take"),
@@ -80,7 +80,7 @@ describe("a log", () => {
       for (const node of nodes) expect(node.log().toSorted()).toEqual(all.toSorted());
       expect(nodes[0].log()).toEqual(nodes[1].log());
     });
-    fc.assert(property, { numRuns: scaled(80) });
+    await fc.assert(property, { numRuns: scaled(80) });
   });
 
   test("is compacted into checkpoints that fit a message, in few entries", () => {
@@ -316,7 +316,7 @@ describe("a log", () => {
   });
 });
 
-test("pages of any size have each item once and in order, across writers and checkpoints", () => {
+test("pages of any size have each item once and in order, across writers and checkpoints", async () => {
   const [a, b] = twoNodes();
   for (let count = 0; count < 60; count++) {
     const node = count % 7 < 4 ? a : b;
@@ -332,7 +332,7 @@ test("pages of any size have each item once and in order, across writers and che
   expect([...a.state.live(keyRef, { rows: "checkpoints" })]).toHaveLength(2);
   const all = a.log(1_000);
   expect(all).toHaveLength(120);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 130 }),
       fc.integer({ min: 1, max: 999 }),

@@ -1,5 +1,5 @@
 /** Worked cases of the three-way merge. `npm run sim -- --text` has the generator. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Edit, inBothOrders, jsonRow, merged, rows, tableRow } from "./merged-texts.ts";
 
@@ -10,8 +10,8 @@ const words = fc
   .map((parts) => parts.join(""));
 
 describe("merged", () => {
-  test("with nothing changed since, it is mine; with nothing changed by me, it is theirs", () => {
-    fc.assert(
+  test("with nothing changed since, it is mine; with nothing changed by me, it is theirs", async () => {
+    await fc.assert(
       fc.property(words, words, (base, other) => {
         expect(merged(base, other, base)).toBe(other);
         expect(merged(base, base, other)).toBe(other);
@@ -20,8 +20,8 @@ describe("merged", () => {
     );
   });
 
-  test("a change that both made is taken once", () => {
-    fc.assert(
+  test("a change that both made is taken once", async () => {
+    await fc.assert(
       fc.property(words, words, (base, other) => {
         expect(merged(base, other, other)).toBe(other);
       }),
@@ -29,8 +29,8 @@ describe("merged", () => {
     );
   });
 
-  test("no character is cut, whatever both did, and no insertion of either is lost", () => {
-    fc.assert(
+  test("no character is cut, whatever both did, and no insertion of either is lost", async () => {
+    await fc.assert(
       fc.property(words, words, words, (base, mine, current) => {
         const text = merged(base, mine, current);
         fc.pre(text !== undefined);

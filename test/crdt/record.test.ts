@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -59,7 +59,7 @@ function modelOf(edits: readonly Edit[]): { epoch: number; current: Edit[]; fiel
 }
 
 describe("a record", () => {
-  test("has the latest write of each field since its last deletion, whatever a node has heard of", () => {
+  test("has the latest write of each field since its last deletion, whatever a node has heard of", async () => {
     const step = fc.record({
       node: fc.nat({ max: 2 }),
       name: fc.constantFrom("a", "b"),
@@ -98,7 +98,7 @@ describe("a record", () => {
       for (const node of nodes) expect(read(node) ?? {}).toEqual(fields);
       expect(new Set(nodes.map(({ state }) => stateHash(state).digest)).size).toBe(1);
     });
-    fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 20 });
   });
 
   test("that is deleted loses what others edited meanwhile, and begins again without the old fields", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
 import { keyProblem } from "../../src/core/ids.ts";
@@ -18,12 +18,12 @@ function open(): State {
 const kind = fc.constantFrom("bytes" as const, "text" as const, "json" as const);
 
 describe("a value", () => {
-  test("comes back with its kind and bytes", () => {
+  test("comes back with its kind and bytes", async () => {
     const property = fc.property(kind, fc.uint8Array({ maxLength: 50 }), (name, bytes) => {
       const value = decodeValue(encodeValue({ kind: name, bytes }));
       expect([value.kind, [...value.bytes]]).toEqual([name, [...bytes]]);
     });
-    fc.assert(property, { numRuns: 100 });
+    await fc.assert(property, { numRuns: 100 });
   });
 
   test("of a kind of tomorrow, or of none, is bytes", () => {
@@ -86,7 +86,7 @@ const key = fc
   .filter((text) => keyProblem(text) === undefined);
 
 describe("a listing", () => {
-  test("gives the keys that live, in bytewise order, by prefix and after a key, page by page", () => {
+  test("gives the keys that live, in bytewise order, by prefix and after a key, page by page", async () => {
     const state = open();
     let runs = 0;
     const property = fc.property(
@@ -127,7 +127,7 @@ describe("a listing", () => {
         expect(found).toEqual(wanted);
       },
     );
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
   });
 
   test("gets past thousands of deleted keys in its first page", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { getElement, listElements, listSets, setAdd, setRemove } from "../../src/crdt/set.ts";
 import { testWriter } from "../state/fixture.ts";
@@ -18,7 +18,7 @@ describe("a set", () => {
     expect(getElement(a.state, ns, "s", "y")).toBeUndefined();
   });
 
-  test("is what a set of tags per element is, whoever meets whom", () => {
+  test("is what a set of tags per element is, whoever meets whom", async () => {
     // the textbook's OR-set: an addition makes a tag, a removal kills the tags it sees
     const step = fc.record({
       node: fc.nat({ max: 2 }),
@@ -65,7 +65,7 @@ describe("a set", () => {
         expect(node.members()).toEqual([...expected].toSorted());
       }
     });
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
   });
 
   test("is listed by name and in pages, apart from sets whose names begin alike", () => {

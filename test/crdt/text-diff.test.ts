@@ -1,5 +1,5 @@
 import { diffArrays } from "diff";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { align } from "../../src/crdt/diff/align.ts";
 import { hunksBetween } from "../../src/crdt/diff/text-diff.ts";
@@ -36,7 +36,7 @@ test.each([
   expect(marked(base!, other!)).toBe(expected);
 });
 
-test("the hunks give the other text, ascend, and do not touch", () => {
+test("the hunks give the other text, ascend, and do not touch", async () => {
   const pieces = [
     "one",
     "two",
@@ -61,7 +61,7 @@ test("the hunks give the other text, ascend, and do not touch", () => {
     }
     expect(result + base.slice(Math.max(next, 0))).toBe(other);
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });
 
 /** Returns the number of matches, after checking that they are matches and ascend. */
@@ -73,13 +73,13 @@ function matchCount(before: number[], after: number[], workload?: number): numbe
   return ys.length;
 }
 
-test("an alignment of few differences has as many matches as that of the package diff", () => {
+test("an alignment of few differences has as many matches as that of the package diff", async () => {
   const tokens = fc.array(fc.nat(2), { maxLength: 8, size: "max" });
   const property = fc.property(tokens, tokens, (before, after) => {
     const kept = diffArrays(before, after).filter(({ added, removed }) => !added && !removed);
     expect(matchCount(before, after)).toBe(kept.flatMap(({ value }) => value).length);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 test.each([

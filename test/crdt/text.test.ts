@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import * as Y from "yjs";
 import { encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
@@ -120,8 +120,8 @@ test("shared text is taken from any writer, but only under the client id of just
   expect(view.toString()).toBe("firstnext");
 });
 
-test("random bytes are refused or read, and never more", () => {
-  fc.assert(
+test("random bytes are refused or read, and never more", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), fc.boolean(), (bytes, led) => {
       const view = new YjsText();
       const head = led ? [1, 2, ...new BinaryWriter().varint(client).finish(), 0] : [];
@@ -151,13 +151,13 @@ describe("joined", () => {
     expect(decodeDocUpdate(joinDocUpdates([a!, b!]), client).structs).toHaveLength(2);
   });
 
-  test("updates do what they did apart, however they were grouped", () => {
+  test("updates do what they did apart, however they were grouped", async () => {
     const splice = fc.record({
       at: fc.nat(60),
       remove: fc.nat(6),
       insert: fc.string({ unit: "grapheme", maxLength: 8 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(splice, { maxLength: 40 }), fc.nat(40), (splices, cut) => {
         const view = new YjsText();
         const updates = splices.flatMap(({ at, remove, insert }) => {

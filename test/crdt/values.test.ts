@@ -1,5 +1,5 @@
 /** What keys hold, whoever wrote what: equal live entries give equal values, however they came and whatever is in them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { concatBytes, encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
 import { toHex } from "../../src/core/hex.ts";
@@ -169,7 +169,7 @@ function apply(state: State, batch: Batch, part?: readonly number[]): void {
 }
 
 describe.each(Object.entries(cases))("a %s", (name, one) => {
-  test("has one value, whatever its entries say and however they came", () => {
+  test("has one value, whatever its entries say and however they came", async () => {
     const entry = fc
       .tuple(someEntry(one.class, [one.key]), one.body, fc.boolean())
       .map(([given, bytes, plain]): Entry => {
@@ -192,7 +192,7 @@ describe.each(Object.entries(cases))("a %s", (name, one) => {
       expect(one.valueOf(second)).toEqual(one.valueOf(first));
       expect(one.valueOf(first)).toEqual(modelValue(name, one, batches));
     });
-    fc.assert(property, { numRuns: scaled(100) });
+    await fc.assert(property, { numRuns: scaled(100) });
   });
 });
 

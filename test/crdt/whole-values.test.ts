@@ -1,5 +1,5 @@
 /** What a reader takes for one value or one line survives a merge whole. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { simulateText } from "../../sim/text/simulation.ts";
 import { editsOfCopy } from "../../src/crdt/copy-edits.ts";
@@ -293,7 +293,7 @@ test.each([
   expect(marked(base, editsOfCopy(base, other))).toBe(expected);
 });
 
-test("the edits of a copy make exactly that copy", () => {
+test("the edits of a copy make exactly that copy", async () => {
   const pieces = [
     "a",
     "Tim",
@@ -318,7 +318,7 @@ test("the edits of a copy make exactly that copy", () => {
     Array.from(mergeCopy(document, docClientsMax, { base, text: copy }));
     expect(document.toString()).toBe(copy);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../sim/engine/prng.ts";
 import { decodeLack, encodeLack } from "../../src/durability/messages.ts";
@@ -82,7 +82,7 @@ test("a damaged question gets an answer or BAD_FORMAT", async () => {
   await new StateSnapshot(ann, systemClock).audit(
     (asked) => (questions.push(asked), answerBy(open("bob"))(asked)),
   );
-  const damage = fc.asyncProperty(
+  const damage = fc.property(
     fc.constantFrom(...questions),
     fc.nat(),
     fc.nat(255),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { limits } from "../../src/core/limits.ts";
@@ -44,7 +44,7 @@ test("a member is found by its name also while it is offline, unless another one
 });
 
 describe("member metadata", () => {
-  test("survives encoding and decoding", () => {
+  test("survives encoding and decoding", async () => {
     const text = fc.string({ maxLength: 40, unit: "binary" }).filter((name) => name.isWellFormed());
     const property = fc.property(text, text, fc.boolean(), (name, version, offline) => {
       expect(decodeMetadata(encodeMetadata({ name, version, offline }))).toEqual({
@@ -53,7 +53,7 @@ describe("member metadata", () => {
         offline,
       });
     });
-    fc.assert(property, { numRuns: scaled(100) });
+    await fc.assert(property, { numRuns: scaled(100) });
   });
 
   test("may have unknown fields, and long texts are truncated", () => {
@@ -82,15 +82,15 @@ describe("member metadata", () => {
     expect(encodeMetadata(metadata, encodeUtf8("no card"))).toEqual(encodeMetadata(metadata));
   });
 
-  test("is undefined for any other bytes, and decoding never throws", () => {
+  test("is undefined for any other bytes, and decoding never throws", async () => {
     for (const text of ["", "null", "[]", "1", '"card"', "{}", '{"name":1,"version":"x"}', "{"]) {
       expect(decodeMetadata(encodeUtf8(text))).toBeUndefined();
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => void decodeMetadata(bytes)),
       { numRuns: scaled(500) },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.json(), (text) => void decodeMetadata(encodeUtf8(text))),
       { numRuns: scaled(300) },
     );

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
@@ -59,8 +59,8 @@ const reencodeUpdate = (bytes: Uint8Array): Uint8Array =>
 const reencodeFrame = (bytes: Uint8Array): Uint8Array => encodeProbeFrame(decodeProbeFrame(bytes));
 
 describe("member updates and probe frames", () => {
-  test("survive encoding and decoding, with a signature that is valid in their network only", () => {
-    fc.assert(
+  test("survive encoding and decoding, with a signature that is valid in their network only", async () => {
+    await fc.assert(
       fc.property(updates, (one) => {
         const decoded = decodeMemberUpdate(encodeMemberUpdate(one));
         expect(decoded).toEqual(one);
@@ -69,7 +69,7 @@ describe("member updates and probe frames", () => {
       }),
       { numRuns: 50 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(frame, (one) => {
         expect(decodeProbeFrame(encodeProbeFrame(one))).toEqual(one);
       }),
@@ -77,8 +77,8 @@ describe("member updates and probe frames", () => {
     );
   });
 
-  test("are refused with BAD_FORMAT for any other bytes", () => {
-    fc.assert(
+  test("are refused with BAD_FORMAT for any other bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         expectStableOrRefused(bytes, reencodeUpdate);
         expectStableOrRefused(bytes, reencodeFrame);
@@ -86,7 +86,7 @@ describe("member updates and probe frames", () => {
       { numRuns: 1_000 },
     );
     const bent = fc.tuple(frame, fc.nat(), fc.integer({ min: 1, max: 255 }));
-    fc.assert(
+    await fc.assert(
       fc.property(bent, ([one, at, by]) => {
         const bytes = encodeProbeFrame(one);
         bytes[at % bytes.length]! ^= by;

@@ -1,5 +1,5 @@
 /** Rules of the failure detector that no test of its results covers. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import {
@@ -35,12 +35,12 @@ function probingPair(cluster: Cluster): readonly [prober: ClusterNode, target: C
 const failures = (cluster: Cluster): string[] =>
   cluster.all.flatMap(({ history }) => history.filter((line) => line.endsWith("failed")));
 
-test("a member is probed by the three whose keys are closest to its own by XOR", () => {
+test("a member is probed by the three whose keys are closest to its own by XOR", async () => {
   const key = fc.uint8Array({ minLength: 32, maxLength: 32 });
   const keys = fc.uniqueArray(key, { minLength: 1, maxLength: 12, selector: toHex });
   const far = (a: Uint8Array, b: Uint8Array): bigint =>
     BigInt(`0x${toHex(a)}`) ^ BigInt(`0x${toHex(b)}`);
-  fc.assert(
+  await fc.assert(
     fc.property(keys, (all) => {
       const [self, ...others] = all.map((one) => ({ publicKey: one }));
       const expected = others.filter((target) => {

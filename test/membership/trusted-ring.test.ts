@@ -1,8 +1,8 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bridgesOf } from "../../src/membership/trusted-ring.ts";
 
-test("with the ring's own links, the bridges join each trusted member to the next, at both ends", () => {
+test("with the ring's own links, the bridges join each trusted member to the next, at both ends", async () => {
   const property = fc.property(fc.array(fc.boolean(), { minLength: 2, maxLength: 16 }), (marks) => {
     const ring = marks.map((_, at) => `peer ${at.toString(16)}`);
     const isUntrusted = (peer: string) => marks[ring.indexOf(peer)]!;
@@ -19,5 +19,5 @@ test("with the ring's own links, the bridges join each trusted member to the nex
       expect(new Set(bridges)).toEqual(new Set(needed));
     }
   });
-  fc.assert(property, { seed: 135 });
+  await fc.assert(property, { seed: 135 });
 });

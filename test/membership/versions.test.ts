@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { runsVersionBefore } from "../../src/membership/versions.ts";
 
@@ -7,10 +7,10 @@ function isBefore(version: string | undefined, since: string): boolean {
   return runsVersionBefore({ metadata: () => metadata }, "peer", since);
 }
 
-test("versions are ordered as by ICU's numeric collation", () => {
+test("versions are ordered as by ICU's numeric collation", async () => {
   const part = fc.constantFrom(0, 1, 2, 9, 10, 100);
   const release = fc.tuple(part, part, part).map((parts) => parts.join("."));
-  fc.assert(
+  await fc.assert(
     fc.property(release, fc.constantFrom("", "-rc.1", "+build"), release, (base, suffix, since) => {
       const expected = (base + suffix).localeCompare(since, "en", { numeric: true }) < 0;
       expect(isBefore(base + suffix, since)).toBe(expected);

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { loadConfig, setConfigValue } from "../../src/config/config.ts";
 import { readConfig, saveMigratedSettings } from "../../src/daemon/setup.ts";
@@ -41,7 +41,7 @@ function textOf(chosen: readonly Line[], layouts: readonly Layout[], eol: string
   return [...top, ...tables].join(eol);
 }
 
-test("a file in any layout means what it meant, keeps all its lines, and is migrated once", () => {
+test("a file in any layout means what it meant, keeps all its lines, and is migrated once", async () => {
   const layouts = fc.array(fc.constantFrom<Layout>("header", "dotted", "inline"), { minLength: 6 });
   const files = fc.tuple(fc.shuffledSubarray([...lines]), layouts, fc.constantFrom("\n", "\r\n"));
   const property = fc.property(files, ([chosen, layout, eol]) => {
@@ -68,7 +68,7 @@ test("a file in any layout means what it meant, keeps all its lines, and is migr
     for (const line of text.split(eol)) expect(migrated(text)).toContain(line);
     expect(migrated(migrated(text))).toBe(migrated(text));
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
 test("empty outdated tables go, and a current file stays as it is", () => {

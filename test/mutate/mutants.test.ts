@@ -1,5 +1,5 @@
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { instrument, keyOf } from "../../scripts/mutate/mutants.ts";
 import { inTargets, sample } from "../../scripts/mutate/selection.ts";
@@ -32,7 +32,7 @@ test.each([
   expect(found).toEqual(names.map((name) => `f: ${name}`));
 });
 
-test("a mutant equals its condition replaced in the text, and without one nothing changes", () => {
+test("a mutant equals its condition replaced in the text, and without one nothing changes", async () => {
   type Tree = number | { operator: string; parts: Tree[] };
   const { tree } = fc.letrec<{ tree: Tree }>((tie) => ({
     tree: fc.oneof(
@@ -46,7 +46,7 @@ test("a mutant equals its condition replaced in the text, and without one nothin
   }));
   const values = fc.array(fc.boolean(), { minLength: 8, maxLength: 8 });
   let compared = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(tree, values, (shape, v) => {
       let leaves = 0;
       const textOf = (node: Tree): string => {

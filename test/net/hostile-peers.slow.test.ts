@@ -42,9 +42,8 @@ test("strangers that send garbage at any point of the handshake", async () => {
   };
   const hello = concatBytes(line("/multistream/1.0.0"), line(encryptionProtocol(1)));
   const openings = [new Uint8Array(0), hello.subarray(0, 9), hello];
-  const talks = openings.flatMap((opening) =>
-    fc.sample(bytes, 10).map((nonsense) => ({ opening, nonsense })),
-  );
+  const samples = await fc.sample(bytes, { numRuns: 10 });
+  const talks = openings.flatMap((opening) => samples.map((nonsense) => ({ opening, nonsense })));
   await Promise.all(
     talks.map(async ({ opening, nonsense }, index) => {
       const socket = connect(Number(port), host);
@@ -64,7 +63,7 @@ test("strangers that send garbage at any point of the handshake", async () => {
 
 test("a member that sends garbage inside its connection", async () => {
   const [victim, rude] = await pair("frames");
-  for (const nonsense of fc.sample(bytes, 15)) {
+  for (const nonsense of await fc.sample(bytes, { numRuns: 15 })) {
     await until("they are connected", () => rude.connected().length === 1);
     for (const connection of insideOf(rude).getConnections()) wire(connection).send(nonsense);
   }
@@ -87,7 +86,7 @@ test("a member that sends garbage on every protocol", async () => {
   const protocols = insideOf(victim).getProtocols();
   expect(protocols.length).toBeGreaterThan(5);
   for (const protocol of protocols) {
-    for (const [index, nonsense] of fc.sample(bytes, 6).entries()) {
+    for (const [index, nonsense] of (await fc.sample(bytes, { numRuns: 6 })).entries()) {
       await until("they are connected", () => rude.connected().length === 1);
       const [connection] = insideOf(rude).getConnections();
       const stream = await connection!

@@ -31,7 +31,7 @@ async function bundle(shared: string) {
       "main.js",
       ...["code-cache", "late-files"].map((name) => join(root, `src/host/process/${name}.ts`)),
     ],
-    transform: { target: "node22" },
+    transform: { target: "node26" },
     plugins: [daemonScript(/daemon\.js$/, /main\.js$/, lateFiles)],
   });
   writeLateArchive(join(cwd, "dist"), lateFiles);

@@ -1,7 +1,7 @@
 /** A program that uses every entry point of the installed package, with the daemon in `a` and its web port. */
 export const entryPointsProgram = `
 import assert from "node:assert/strict";
-import { connect, openNode, runDaemon } from "coterie";
+import { connect, openNode } from "coterie";
 import * as browser from "coterie/browser";
 import { defineRoute, jsonReply, Type } from "coterie/plugin";
 import { testnet } from "coterie/testnet";
@@ -36,12 +36,7 @@ for (const node of [local, browser.connect({ url, token })]) {
 const response = { as: "json", schema: Type.Object({}) };
 assert.ok(defineRoute("GET /v1/own", { summary: "", response, handle: () => jsonReply({}) }));
 
-if (process.version.startsWith("v20.")) {
-  for (const start of [openNode, runDaemon])
-    await assert.rejects(start({ dataDir: "c" }), { code: "BAD_RUNTIME", message: /needs Node.js 22.19/ });
-} else {
-  await (await openNode({ dataDir: "c" })).stop();
-}
+await (await openNode({ dataDir: "c" })).stop();
 
 const net = await testnet({ nodes: 2 });
 await net.client(0).put("default", "key", "value");

@@ -10,19 +10,20 @@ import { expectFirstStepsToWork } from "../support/first-steps.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { entryPointsProgram } from "./entry-points.ts";
 
-const [node20, node22, node24] = ["20.0.0", "22.19.0", process.versions.node];
-const npmOf = { [node20]: "9.6.4", [node22]: "10", [node24]: "12" }; // 9.6.4 came with Node 20.0
-const all = [node20, node22, node24].flatMap((node) =>
+/** On a Node that is too old, only the command works, through the pinned one. */
+const [tooOld, oldest, pinned] = ["20.20.2", "26.0.0", process.versions.node];
+const npmOf = { [tooOld]: "10", [oldest]: "11", [pinned]: "12" };
+const all = [tooOld, oldest, pinned].flatMap((node) =>
   ["a tarball", "git"].flatMap((source) => [
     [node, source, "locally"],
     [node, source, "globally"],
   ]),
 );
 const some = [
-  [node20, "a tarball", "locally"],
-  [node20, "git", "globally"],
-  [node22, "a tarball", "globally"],
-  [node24, "git", "locally"],
+  [tooOld, "git", "globally"],
+  [oldest, "a tarball", "locally"],
+  [pinned, "a tarball", "globally"],
+  [pinned, "git", "locally"],
 ];
 
 test.each(process.env["COTERIE_INSTALL_ALL"] === "1" ? all : some)(
@@ -53,7 +54,8 @@ test.each(process.env["COTERIE_INSTALL_ALL"] === "1" ? all : some)(
       from,
     ];
     const { stderr } = await promisify(execFile)("npm", words, { cwd: home, env });
-    expect(stderr).not.toMatch(/TAR_ENTRY_ERROR|EBADENGINE/);
+    expect(stderr).not.toContain("TAR_ENTRY_ERROR");
+    expect(stderr.includes("EBADENGINE")).toBe(node === tooOld);
 
     const commands = join(home, isGlobal ? "bin" : "node_modules/.bin");
     expect(existsSync(join(commands, "node")), "the user's own Node stays in use").toBe(false);
@@ -65,7 +67,7 @@ test.each(process.env["COTERIE_INSTALL_ALL"] === "1" ? all : some)(
     }
     const program = join(home, "program.mjs");
     writeFileSync(program, entryPointsProgram);
-    const also = isGlobal ? [] : ["node", program];
+    const also = isGlobal || node === tooOld ? [] : ["node", program];
     await expectFirstStepsToWork(join(commands, "coterie"), PATH, ...also);
   },
 );

@@ -13,11 +13,11 @@ const release = (version: string, security = true): object => ({
 const known = securityReleases.map((version) => release(version));
 
 test.each([
-  ["the known releases", known, 0, /darwin-x64 \(known to be outdated\): \S+ lacks 24/],
-  ["an ordinary release", [release("24.100.0", false), ...known], 0, /linux-x64: \S+ lacks no/],
-  ["a security release", [release("24.100.0"), ...known], 1, /linux-x64: \S+ lacks 24.100.0/],
-  ["one of another line", [release("22.100.0"), ...known], 1, /runtime.ts: \S+ lacks 22.100.0/],
-  ["an empty list", [], 1, /has no security release of Node 24/],
+  ["the known releases", known, 0, /darwin-x64 \(known to be outdated\): \S+ lacks 26/],
+  ["an ordinary release", [release("26.100.0", false), ...known], 0, /linux-x64: \S+ lacks no/],
+  ["a security release", [release("26.100.0"), ...known], 1, /linux-x64: \S+ lacks 26.100.0/],
+  ["one that doctor lacks", [release("26.14.0"), ...known], 1, /runtime.ts: \S+ lacks 26.14.0/],
+  ["an empty list", [], 1, /has no security release of Node 26/],
 ])("the pins are compared with %s", (_case, releases, code, text) => {
   const file = join(temporaryFolder(), "index.json");
   writeFileSync(file, JSON.stringify(releases));

@@ -176,17 +176,10 @@ test("installed into an empty folder, it runs without what only developers need"
 test("installed, it runs on the oldest Node that it does not replace", async (context) => {
   const home = await installOnce(context);
   const runtime = join(folder, "runtime");
-  expect(await install("node@22.19.0", runtime)).toBe(true);
+  expect(await install("node@26.0.0", runtime)).toBe(true);
   const path = [join(runtime, "node_modules/.bin"), process.env["PATH"]].join(delimiter);
   const command = join(home, "node_modules/.bin/coterie");
-  await expectFirstStepsToWork(
-    command,
-    path,
-    "sh",
-    "-c",
-    `"$0" version | grep -F 22.19.0`,
-    command,
-  );
+  await expectFirstStepsToWork(command, path, "sh", "-c", `"$0" version | grep -F 26.0.0`, command);
 });
 
 test("installed, it lets two homes meet through a DHT, as the guide says", async (context) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { foundingGrant, network, nodeIdentity } from "../../sim/trust.ts";
 import { decodeScopeFrame, encodeScopeFrame } from "../../src/private-namespaces/frames.ts";
@@ -115,7 +115,7 @@ test.each<[string, Rule[], string | undefined, Access]>([
   expect(policyOf(rules).accessOf(peer!)).toBe(access);
 });
 
-test("the order in which registers arrive does not matter", () => {
+test("the order in which registers arrive does not matter", async () => {
   const peers = [owner, admin, creator, bob, former];
   const rule = fc.tuple(
     fc.constantFrom(...peers),
@@ -125,7 +125,7 @@ test("the order in which registers arrive does not matter", () => {
   );
   const rules = fc.uniqueArray(rule, { selector: ([author, who]) => `${author} ${who}` });
   const accessOf = (some: Rule[]) => peers.map((peer) => policyOf(some).accessOf(peer!));
-  fc.assert(
+  await fc.assert(
     fc.property(rules, (some) => accessOf(some.toReversed()).join() === accessOf(some).join()),
   );
 });
@@ -143,7 +143,7 @@ test("an id fits one genesis in one network", () => {
   }
 });
 
-test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
+test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", async () => {
   const greeting = {
     kind: "greeting",
     scope: id,
@@ -171,7 +171,7 @@ test("frames round-trip, and any other bytes are a frame or BAD_FORMAT", () => {
     }
   };
   const anyFrame = fc.tuple(fc.nat(6), fc.uint8Array({ maxLength: 80, size: "max" }));
-  fc.assert(
+  await fc.assert(
     fc.property(anyFrame, ([kind, rest]) =>
       /^(?:greeting|push|denial|handover|receipt|historyRequest|history|BAD_FORMAT)$/.test(
         codeOf(Uint8Array.of(kind, ...rest)),

@@ -1,5 +1,5 @@
 /** Frames and messages drawn at random, all of them well-formed. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareBytes, encodeUtf8 } from "../../src/core/codec.ts";
 import type { Bound } from "../../src/core/ports.ts";
 import type { Digest } from "../../src/reconciliation/digests.ts";

@@ -1,5 +1,5 @@
 /** What reconciliation is given of a state: positions, entries in bundles, and streams that can be broken off. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import { CoterieError } from "../../src/core/errors.ts";
@@ -109,7 +109,7 @@ describe("items", () => {
 });
 
 describe("bundles", () => {
-  test("hold any items asked for, wherever the rest of their batches went, and nothing else", () => {
+  test("hold any items asked for, wherever the rest of their batches went, and nothing else", async () => {
     const node = filled();
     const items = itemsOf(node);
     const property = fc.property(fc.subarray(items), (wanted) => {
@@ -117,7 +117,7 @@ describe("bundles", () => {
       expect(sent).toBe(wanted.length);
       expect(hashesOf(bundles).toSorted()).toEqual(names(wanted).toSorted());
     });
-    fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 
   test("stop at so many bytes and say how many items were handled with, those that are gone included", () => {
@@ -264,7 +264,7 @@ test("entries that the store refuses count as refused, and the error is reported
   expect(replica.summary(all.shard, startBound, endBound).count).toBe(2);
 });
 
-test("what is no sound bundle is refused, whatever it is, and changes nothing", () => {
+test("what is no sound bundle is refused, whatever it is, and changes nothing", async () => {
   const node = open();
   const sound = makeBatch({ writer: testWriter("alice"), entries: [register("a"), register("b")] });
   const damaged = fc
@@ -280,6 +280,6 @@ test("what is no sound bundle is refused, whatever it is, and changes nothing", 
     expect(result).toMatchObject({ applied: 0, quarantined: 0, refused: 1, invalid: true });
     expect(result?.reason).not.toBe("");
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
   expect(dump(node.store)).toEqual(before);
 });

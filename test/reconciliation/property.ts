@@ -1,5 +1,5 @@
 /** fast-check properties as tests; a failure prints its seed and the smallest example. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test as plain } from "vitest";
 
 export { fc };
@@ -10,7 +10,10 @@ export function test<Values extends [unknown, ...unknown[]]>(
   options: { numRuns?: number },
   predicate: (...values: Values) => void,
 ): void {
-  plain(name, () => {
-    fc.assert(fc.property(...arbitraries, predicate), options);
+  plain(name, async () => {
+    await fc.assert(
+      fc.property(fc.tuple<Values>(...arbitraries), (values) => predicate(...values)),
+      options,
+    );
   });
 }

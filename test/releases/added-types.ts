@@ -1,7 +1,7 @@
 /** Finds what the public types have gained, by walking them beside those of a release. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";
-import * as ts from "typescript/unstable/sync";
+import * as ts from "typescript/sync";
 
 /** The steps that lead on from a type, such as `.name`, `(0)` or `()`, and the types behind them. */
 type Step = readonly [name: string, type?: ts.Type | undefined];
@@ -13,7 +13,7 @@ export function addedTypes(release: string, current: string): string[] {
   writeFileSync(config, JSON.stringify({ files, compilerOptions: { module: "nodenext" } }));
   const api = new ts.API({ cwd: release });
   try {
-    const project = api.updateSnapshot({ openProjects: [config] }).getProjects()[0]!;
+    const project = api.createSnapshot({ openProjects: [config] }).getProjects()[0]!;
     return compare(project.checker, exportsOf(project, release), exportsOf(project, current));
   } finally {
     api.close();

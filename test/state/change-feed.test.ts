@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { Store } from "../../src/core/ports.ts";
@@ -77,7 +77,7 @@ const step = fc.oneof(
 );
 
 describe("the change feed", () => {
-  test("tells a reader that resumes anywhere each later change's final state once, and nothing else", () => {
+  test("tells a reader that resumes anywhere each later change's final state once, and nothing else", async () => {
     const property = fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const store = memoryStore();
       let state = openState(store);
@@ -124,7 +124,7 @@ describe("the change feed", () => {
         for (const key of keys) if (then.get(key) !== now.get(key)) expect(changed).toContain(key);
       }
     });
-    fc.assert(property, { numRuns: 80 });
+    await fc.assert(property, { numRuns: 80 });
   });
 
   test("holds one row a live entry, in the order of the last changes", () => {

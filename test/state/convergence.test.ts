@@ -3,7 +3,7 @@
  * order and parts and with whatever restarts, the same entries come to live everywhere, and every table agrees.
  */
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { toHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
@@ -228,11 +228,11 @@ async function run(
 }
 
 const plans = fc.array(somePlan, { minLength: 10, maxLength: 10 });
-const draws = fc.infiniteStream(fc.nat());
+const draws = fc.iterator(fc.nat());
 
 test("all nodes come to the same live set, values and sums, and it is the model's", async () => {
   const opener: Opener = async (_index, before) => before ?? memoryStore();
-  const property = fc.asyncProperty(plans, steps, draws, (hostile, schedule, drawn) =>
+  const property = fc.property(plans, steps, draws, (hostile, schedule, drawn) =>
     run(opener, hostile, schedule, () => drawn.next().value!),
   );
   await fc.assert(property, { numRuns: scaled(40) });
@@ -241,7 +241,7 @@ test("all nodes come to the same live set, values and sums, and it is the model'
 test("over real stores too, whose files are closed and opened in between", async () => {
   const folder = temporaryFolder();
   let runs = 0;
-  const property = fc.asyncProperty(plans, steps, draws, (hostile, schedule, drawn) => {
+  const property = fc.property(plans, steps, draws, (hostile, schedule, drawn) => {
     const here = join(folder, String(runs++));
     const opener: Opener = async (index, before) => {
       await before?.close();

@@ -1,5 +1,5 @@
 /** Arbitrary entries and batches as hostile members could write them: few keys and stamps, so that much collides. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";

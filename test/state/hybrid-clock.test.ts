@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { openStore } from "../../src/host/store/store.ts";
 import { mergeClasses } from "../../src/state/format/entry.ts";
@@ -25,7 +25,7 @@ import { stateHash } from "../../src/state/storage/fingerprints.ts";
 const minute = 60_000;
 
 describe("the clock of stamps", () => {
-  test("draws each stamp larger than all drawn and seen before, and near the wall when that moves on", () => {
+  test("draws each stamp larger than all drawn and seen before, and near the wall when that moves on", async () => {
     const input = fc.oneof(
       fc.record({ wall: fc.integer({ min: -5_000, max: 5_000 }) }),
       fc.record({
@@ -55,7 +55,7 @@ describe("the clock of stamps", () => {
         expect(clock.last).toBe(largest);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   test("goes on after its last stamp when the wall is set back", () => {

@@ -1,5 +1,5 @@
 /** The design's table by example, each rule at its edge, and that the laws (laws.test.ts) meet what they are about. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { mergeClasses, type Entry } from "../../src/state/format/entry.ts";
 import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
@@ -204,10 +204,10 @@ test.each([
   ["appendOnly", 4, [...everywhere, "equal ranges", "item at the end", "ranges with one end"]],
 ] as const)(
   "a thousand drawn pairs of class %s meet each of its edges",
-  (_name, entryClass, wanted) => {
+  async (_name, entryClass, wanted) => {
     const one = standing(entryClass);
     // The seed is fixed, since a sample may miss a rare edge by chance.
-    const pairs = fc.sample(fc.tuple(one, one), { numRuns: 1_000, seed: 1 });
+    const pairs = await fc.sample(fc.tuple(one, one), { numRuns: 1_000, seed: 1 });
     const met = new Set(pairs.flatMap(([x, y]) => edgesOf(x, y)));
     expect([...met].toSorted()).toEqual([...wanted].toSorted());
   },

@@ -1,5 +1,5 @@
 /** Quotas of the replicated state: what a node may write, and what others accept from a node that ignores its quota. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { refusalName } from "../../src/state/quota.ts";
@@ -145,7 +145,7 @@ test("short-lived keys stop new values first, and the values that are left can s
   expect(getRegister(bob, "default", "kept")).toBeUndefined();
 });
 
-test("peers accept whatever a member has acknowledged, and no deletion of a value is refused", () => {
+test("peers accept whatever a member has acknowledged, and no deletion of a value is refused", async () => {
   const step = fc.record({
     member: fc.nat({ max: 2 }),
     kind: fc.constantFrom("put", "put", "delete all", "delete absent", "sync"),
@@ -181,7 +181,7 @@ test("peers accept whatever a member has acknowledged, and no deletion of a valu
     expect(members.flatMap(syncFrom)).toEqual(Array(9).fill(0));
     expect(new Set(members.map((state) => stateHash(state).digest)).size).toBe(1);
   });
-  fc.assert(property, { numRuns: scaled(15) });
+  await fc.assert(property, { numRuns: scaled(15) });
   expect(refusals).toBeGreaterThan(0);
 });
 

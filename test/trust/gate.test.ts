@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { BinaryWriter, encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
@@ -243,8 +243,8 @@ describe("refuses", () => {
     expect(takeViolations()).toEqual(["an admitted peer has a grant for its own key"]);
   });
 
-  test("frames of any bytes, with a coded error", () => {
-    fc.assert(
+  test("frames of any bytes, with a coded error", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 64 }), { maxLength: 4 }), (frames) => {
         const session = open(side("ann", founding), keyOf("dan"));
         session.start();

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert";
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { bytesKey } from "../../src/core/codec.ts";
 import { sha256 } from "../../src/core/identity.ts";
@@ -324,13 +324,13 @@ function statementsOf(steps: readonly Step[]): Statement[] {
 }
 
 describe("any statements", () => {
-  test("give the standings and invitations that the rules describe", () => {
+  test("give the standings and invitations that the rules describe", async () => {
     // A fixed seed reaches the rare rules at every commit; the long variant tries further ones.
     const options = bySuite<fc.Parameters<[Step[]]>>(
       { numRuns: 400, seed: 1 },
       { numRuns: 10_000 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30, size: "max" }), (steps) => {
         const statements = statementsOf(steps);
         const { byKey, invitations } = evaluate(statements);
@@ -344,8 +344,8 @@ describe("any statements", () => {
     );
   });
 
-  test("give the same standings in any order and repeated", () => {
-    fc.assert(
+  test("give the same standings in any order and repeated", async () => {
+    await fc.assert(
       fc.property(
         fc.array(step, { maxLength: 14 }),
         fc.array(fc.nat(), { maxLength: 20 }),
@@ -365,8 +365,8 @@ describe("any statements", () => {
     );
   });
 
-  test("by members, or by admins about higher ranks, change nothing", () => {
-    fc.assert(
+  test("by members, or by admins about higher ranks, change nothing", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 10 }), (steps) => {
         const before = statementsOf(steps);
         const { byKey } = evaluate([...founding, ...before]);
@@ -389,8 +389,8 @@ describe("a roster", () => {
     { maxLength: 20, size: "max" },
   );
 
-  test("equals the full evaluation after every change, and reports who changed", () => {
-    fc.assert(
+  test("equals the full evaluation after every change, and reports who changed", async () => {
+    await fc.assert(
       fc.property(steps, (given) => {
         const statements = statementsOf(given);
         const roster = new Roster(network);

@@ -1,5 +1,5 @@
 /** Who is untrusted, and which of its entries a state accepts. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Tags } from "../../src/core/tags.ts";
 import { getRegister } from "../../src/crdt/register.ts";
@@ -133,14 +133,14 @@ function keysAccepted(bundles: readonly Uint8Array[]): string[] {
   );
 }
 
-test("what is accepted from an untrusted member does not depend on the order of arrival", () => {
+test("what is accepted from an untrusted member does not depend on the order of arrival", async () => {
   const further = [unmarked, markedAgain, adminRemoved, removalOf(subject)];
   const stories = fc.subarray(further).chain((some) => {
     const bundles = [...[marked, ...some].map(bundleOf), ...writes];
     const order = fc.shuffledSubarray(bundles, { minLength: bundles.length });
     return fc.tuple(fc.constant(some.includes(unmarked)), order);
   });
-  fc.assert(
+  await fc.assert(
     fc.property(stories, ([hasUnmarkedGrant, bundles]) => {
       const expected = hasUnmarkedGrant ? Object.values(written).flat() : ownRecords;
       expect(keysAccepted(bundles)).toEqual(expected);

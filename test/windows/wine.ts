@@ -5,13 +5,15 @@ import { join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
 import { program } from "../support/daemon-process.ts";
 import { skipAllFor } from "../support/skipping.ts";
-import { oldestNode } from "./windows-programs.ts";
+import { pinnedNode } from "./windows-programs.ts";
 import { inCheckout, WinePrefix } from "./wine-prefix.ts";
 
 export function useWine() {
-  const isInstalled = spawnSync("wine", ["--version"]).error === undefined;
-  skipAllFor(isInstalled ? undefined : "wine is not installed");
-  const prefix = new WinePrefix(oldestNode);
+  const isInstalled = /^wine-\d\d/.test(
+    spawnSync("wine", ["--version"], { encoding: "utf8" }).stdout,
+  );
+  skipAllFor(isInstalled ? undefined : "Wine 10 or newer is not installed");
+  const prefix = new WinePrefix(pinnedNode);
   beforeAll(() => (isInstalled ? prefix.start() : undefined), 180_000);
   afterAll(() => (isInstalled ? prefix.remove() : rmdirSync(prefix.folder)));
 

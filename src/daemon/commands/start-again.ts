@@ -62,7 +62,7 @@ async function checkInNewProcess(words: readonly string[]): Promise<void> {
     });
   } catch (cause) {
     const { stderr = "", killed } = cause as ExecFileException;
-    const error = lastErrorIn(stderr);
+    const error = lastErrorIn(stderr.toString());
     const reason = error?.message ?? `its checks ${killed ? "timed out" : "did not finish"}`;
     throw new CoterieError(error?.code ?? "BAD_RUNTIME", `the daemon keeps running: ${reason}`, {
       hint: error?.hint ?? "correct what this reports, then restart again: coterie up --check",

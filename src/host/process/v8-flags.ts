@@ -1,8 +1,8 @@
 /** Changes V8's flags at run time. They are global, so only the daemon's own process does that, never a node inside another program. */
 import { setFlagsFromString } from "node:v8";
 
-/** The version in Node 24. Others have other defaults, and print an error for a flag that they lack. */
-const tunedVersion = "13.6.";
+/** The version in Node 26. Others have other defaults, and print an error for a flag that they lack. */
+const tunedVersion = "14.6.";
 
 /** The flags in force, by the defaults that they replace. */
 const changed = new Map<string, string>();

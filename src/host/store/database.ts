@@ -43,10 +43,7 @@ const rowsFromKey = (direction: "ASC" | "DESC", limit: string): string => `
   SELECT ${joinedRows}
   FROM (SELECT key, coalesce(value, (SELECT iif(length(value) BETWEEN 1 AND ${smallRowBytesMax}, value, x'') FROM large WHERE key = rows.key), x'00') AS value FROM rows
     WHERE key ${direction === "ASC" ? ">=" : "<"} ? ORDER BY key ${direction} LIMIT ${limit})`;
-/**
- * The rows on both sides of a key: those of a page and one more, and two in the other direction. The key is bound twice, since Node 22.19
- * cannot bind numbered parameters.
- */
+/** The rows on both sides of a key: those of a page and one more, and two in the other direction. The key is bound twice. */
 const pageQuery = (ahead: "ASC" | "DESC", behind: "ASC" | "DESC"): string =>
   `SELECT (${rowsFromKey(ahead, "? + 1")}) AS bytes, (${rowsFromKey(behind, "2")}) AS behind`;
 const lengthDigits = 5;

@@ -2,7 +2,7 @@
  * Whatever happens to members, keys, topics and disks, and however the readers stall or are away, each stream adds up to its listing.
  * `STREAM_MINUTES` runs fresh cases for that long.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test, vi } from "vitest";
 import { eventLimits } from "../../../src/features/network/events/limits.ts";
 import { type HookEvent, HookSettings } from "../../../src/features/programs/hooks/routes.ts";
@@ -165,11 +165,8 @@ test(
   async () => {
     const length =
       minutes > 0
-        ? { numRuns: Infinity, interruptAfterTimeLimit: minutes * 60_000 }
+        ? { numRuns: Infinity, plugins: [fc.interruptAfterTimeLimit(minutes * 60_000)] }
         : { numRuns: bySuite(4, 200) };
-    const result = await fc.check(fc.asyncProperty(cases, run), length);
-    if (result.failed)
-      throw new Error(fc.defaultReportMessage(result), { cause: result.errorInstance });
-    if (minutes > 0) console.log(`${result.numRuns} cases passed`);
+    await fc.assert(fc.property(cases, run), length);
   },
 );

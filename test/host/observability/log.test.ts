@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { LogLevel } from "../../../src/core/ports.ts";
 import { hostLimits } from "../../../src/host/limits.ts";
@@ -215,7 +215,7 @@ describe("lines", () => {
     ]);
   });
 
-  test("never contain line breaks or control a terminal", () => {
+  test("never contain line breaks or control a terminal", async () => {
     const text = fc.oneof(
       fc.string({ unit: "binary" }),
       fc.constantFrom(
@@ -229,7 +229,7 @@ describe("lines", () => {
         "\u007f",
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         text,
         text,

@@ -1,12 +1,12 @@
 /** Makes 1 GiB of buffers that die at once, beside a heap as large as a daemon's, and says how often V8 collected all of it. */
-import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from "node:perf_hooks";
+import { constants, PerformanceObserver } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { collectBuffersEarly } from "../../../src/host/process/heap.ts";
 
 if (process.argv[2] === "early") collectBuffersEarly();
 let collections = 0;
 new PerformanceObserver((list) => {
-  const entries = list.getEntries() as unknown as { detail: NodeGCPerformanceDetail }[];
+  const entries = list.getEntries() as unknown as { detail: { kind: number } }[];
   collections += entries.filter(({ detail }) => {
     return detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
   }).length;

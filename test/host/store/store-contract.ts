@@ -2,7 +2,7 @@
  * What every `Store` must do, as a suite that a backend passes or not: the daemon's on disk, the simulator's in
  * memory. A value is right when it is what a sorted list says.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { Row, Store, StoreReader } from "../../../src/core/ports.ts";
@@ -133,7 +133,7 @@ export function describeStore(backend: string, fixture: StoreFixture): void {
           }
         },
       );
-      fc.assert(property, { numRuns: 60 });
+      await fc.assert(property, { numRuns: 60 });
       await store.close();
     });
 
@@ -158,7 +158,7 @@ export function describeStore(backend: string, fixture: StoreFixture): void {
         });
         expect(all(store)).toEqual(sorted(model));
       });
-      fc.assert(property, { numRuns: 60 });
+      await fc.assert(property, { numRuns: 60 });
       await store.close();
     });
 
@@ -184,7 +184,7 @@ export function describeStore(backend: string, fixture: StoreFixture): void {
         store.transaction((tx) => tx.put(Uint8Array.of(9), Uint8Array.of(9)));
         expect(hex(store.get(Uint8Array.of(9))!)).toBe("09");
       });
-      fc.assert(property, { numRuns: 40 });
+      await fc.assert(property, { numRuns: 40 });
       await store.close();
     });
 
@@ -304,7 +304,7 @@ export function describeStore(backend: string, fixture: StoreFixture): void {
       let store = fixture.open();
       const model = new Map<string, string>();
       await fc.assert(
-        fc.asyncProperty(changes, async (list) => {
+        fc.property(changes, async (list) => {
           write(store, list);
           applyTo(model, list);
           store = await reopen(store);

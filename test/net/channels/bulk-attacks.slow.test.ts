@@ -65,7 +65,7 @@ async function present(port: number, psk?: PresharedKey): Promise<Buffer> {
     ...(psk && { ...tlsOptions, pskCallback: () => ({ psk: psk.key, identity: psk.identity }) }),
   });
   const chunks: Buffer[] = [];
-  socket.on("data", (chunk) => chunks.push(chunk)).on("error", () => undefined);
+  socket.on("data", (chunk: Buffer) => chunks.push(chunk)).on("error", () => undefined);
   socket.on("secureConnect", () => socket.write(Uint8Array.of(1)));
   const closed = new Promise((resolve) => socket.on("close", resolve));
   const answered = new Promise((resolve) => socket.once("data", resolve));
@@ -236,7 +236,7 @@ async function misled(name: string, port: number) {
 test("a server that has a certificate but not the key gets no data, and is not tried again soon", async () => {
   const received: Buffer[] = [];
   const middle = createTlsServer({ cert: certificate, key: certificateKey }, (socket) => {
-    socket.on("data", (chunk) => received.push(chunk)).on("error", () => undefined);
+    socket.on("data", (chunk: Buffer) => received.push(chunk)).on("error", () => undefined);
   });
   middle.on("tlsClientError", () => undefined).listen(0, "127.0.0.1");
   onTestFinished(() => void middle.close());

@@ -25,8 +25,8 @@ function parseInPieces(bytes: Uint8Array, sizes: readonly number[], max: number)
   return frames;
 }
 
-test("frames are restored from any chunks of the stream", () => {
-  fc.assert(
+test("frames are restored from any chunks of the stream", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 20 }),
       fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1, maxLength: 10 }),
@@ -37,16 +37,16 @@ test("frames are restored from any chunks of the stream", () => {
   );
 });
 
-test("lengths are encoded like varints of the codec", () => {
-  fc.assert(
+test("lengths are encoded like varints of the codec", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (length) => {
       expect(encodeFrameLength(length)).toEqual(new BinaryWriter().varint(length).finish());
     }),
   );
 });
 
-test("arbitrary bytes result in frames within the limit or in BAD_FORMAT", () => {
-  fc.assert(
+test("arbitrary bytes result in frames within the limit or in BAD_FORMAT", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 600 }), (bytes) => {
       const parser = new FrameParser(200);
       parser.push(bytes);

@@ -100,13 +100,13 @@ test("a failed write loses changes but does not stop the node", async () => {
   expect((await openFile(path)).book.peers()).toEqual([bob, ann]);
 });
 
-test("arbitrary text is a valid address book or BAD_FORMAT", () => {
+test("arbitrary text is a valid address book or BAD_FORMAT", async () => {
   const text = fc.oneof(
     fc.string(),
     fc.json(),
     fc.jsonValue().map((list) => JSON.stringify({ version: 1, peers: list })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (content) => {
       try {
         parseAddressBook(content);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes } from "../../../src/core/codec.ts";
 import { ShapedConnection } from "../../../src/net/faults/shaped-connection.ts";
@@ -148,7 +148,7 @@ test("whatever happens on the link and whenever the reader pauses, all bytes arr
     fc.record({ paused: fc.boolean() }),
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
       const { clock, arrived, seen, connection, shape } = shaped();
       const sent: Uint8Array[] = [];
       for (const each of steps) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   addressesToTry,
@@ -109,7 +109,7 @@ test("only one end closes duplicates", () => {
   );
 });
 
-test("no decision costs the best kind of path or a working tunnel, and every silent path ends", () => {
+test("no decision costs the best kind of path or a working tunnel, and every silent path ends", async () => {
   const time = fc.integer({ min: 0, max: nowMs });
   const anyPath = fc.record<Path>({
     kind: fc.constantFrom("tcp", "web", "relayed"),
@@ -127,7 +127,7 @@ test("no decision costs the best kind of path or a working tunnel, and every sil
   };
   const isWorkingTunnel = (path: Path) =>
     path.carries === "tunnels" && path.silentSinceMs === undefined;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyPath, { maxLength: 5 }), (paths) => {
       const left = remaining(paths, nowMs);
       expect(goalOf(left)).toBe(goalOf(paths));

@@ -1,5 +1,5 @@
 /** What a store vouches for, across restarts and rollbacks. `npm run sim -- --years` has whole groups. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
 import { syncLimits } from "../../../src/reconciliation/limits.ts";
@@ -57,7 +57,7 @@ class Machine {
   }
 }
 
-test("a store vouches for exactly the values of its own past, whichever snapshots it returns to", () => {
+test("a store vouches for exactly the values of its own past, whichever snapshots it returns to", async () => {
   const step = fc.constantFrom(
     "put",
     "put",
@@ -93,7 +93,7 @@ test("a store vouches for exactly the values of its own past, whichever snapshot
       expect(sent(value)).toBe(past.includes(value));
     }
   });
-  fc.assert(property, { numRuns: bySuite(30, 500) });
+  await fc.assert(property, { numRuns: bySuite(30, 500) });
 });
 
 test.for([

@@ -1,5 +1,5 @@
 /** A node that deletes logs in slices must look like one that deletes them at once, at every step and after a crash at any. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { toHex } from "../../../src/core/hex.ts";
@@ -99,7 +99,7 @@ const step = fc.record({
   count: fc.integer({ min: 1, max: 20 }),
 });
 
-test("reads, history and holds are those of a deletion at once, whatever happens between slices", () => {
+test("reads, history and holds are those of a deletion at once, whatever happens between slices", async () => {
   let swept = 0;
   const property = fc.property(fc.array(step, { minLength: 20, maxLength: 40 }), (steps) => {
     const twins = [ann(), ann({ entries: 3 })] as const;
@@ -136,7 +136,7 @@ test("reads, history and holds are those of a deletion at once, whatever happens
       [],
     );
   });
-  fc.assert(property, { numRuns: scaled(75) });
+  await fc.assert(property, { numRuns: scaled(75) });
   expect(swept).toBeGreaterThan(0);
 });
 

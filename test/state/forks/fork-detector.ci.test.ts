@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";
@@ -197,7 +197,7 @@ describe("clones that run at the same time", () => {
     expect(new Set([one.writer, other.writer, ...other.closed]).size).toBe(3);
   });
 
-  test("never end as equivocators, and keep what neither overwrote, however they meet", () => {
+  test("never end as equivocators, and keep what neither overwrote, however they meet", async () => {
     const step = fc.record({
       who: fc.nat(2),
       what: fc.constantFrom("add", "append", "meet", "remove", "record"),
@@ -226,7 +226,7 @@ describe("clones that run at the same time", () => {
         expect(node.fork("b")).toBeUndefined();
       }
     });
-    fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: 60 });
   });
 });
 

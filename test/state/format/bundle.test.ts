@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { concatBytes, encodeUtf8, BinaryWriter } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
@@ -24,7 +24,7 @@ function refusal(bytes: Uint8Array): Promise<Error> {
 }
 
 describe("a bundle", () => {
-  test("of any leaves of a batch of any size is accepted, and gives their entries and places", () => {
+  test("of any leaves of a batch of any size is accepted, and gives their entries and places", async () => {
     const some = fc
       .integer({ min: 1, max: 128 })
       .chain((count) =>
@@ -44,7 +44,7 @@ describe("a bundle", () => {
         expect(entry.key).toBe(`key ${index}`);
       }
     });
-    fc.assert(property, { numRuns: 60 });
+    await fc.assert(property, { numRuns: 60 });
   });
 
   test("with any one bit changed is refused", async () => {
@@ -65,7 +65,7 @@ describe("a bundle", () => {
     await refusal(concatBytes(bundle, Uint8Array.of(0)));
     const garbage = fc.uint8Array({ maxLength: 600 });
     const prefix = fc.nat({ max: bundle.length });
-    const property = fc.asyncProperty(garbage, prefix, async (tail, kept) => {
+    const property = fc.property(garbage, prefix, async (tail, kept) => {
       fc.pre(kept < bundle.length || tail.length > 0);
       const bytes = concatBytes(bundle.subarray(0, kept), tail);
       fc.pre(toHex(bytes) !== toHex(bundle));
@@ -187,7 +187,7 @@ describe("an entry is judged alone:", () => {
     expect(alone.refusals).toEqual(whole.refusals);
   });
 
-  test("the same entries are accepted whole and one by one by path, whatever is in the batch", () => {
+  test("the same entries are accepted whole and one by one by path, whatever is in the batch", async () => {
     const property = fc.property(somePlan, (plan) => {
       const batch = batchOf(plan);
       const whole = verifyBundle(batch.bundle(), network);
@@ -197,7 +197,7 @@ describe("an entry is judged alone:", () => {
       expect(oneByOne.flatMap(({ entries }) => entries)).toEqual(whole.entries);
       expect(oneByOne.flatMap(({ refusals }) => refusals)).toEqual(whole.refusals);
     });
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
   });
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeUtf8, BinaryWriter } from "../../../src/core/codec.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
@@ -25,7 +25,7 @@ function decoded(bytes: Uint8Array): Entry | undefined {
 
 /** That decoding gives back what was encoded, and one form only, is among the laws: format-laws.ts. */
 describe("the encoding of entries", () => {
-  test("keeps whatever bytes are thrown at the decoder from doing more than being refused", () => {
+  test("keeps whatever bytes are thrown at the decoder from doing more than being refused", async () => {
     const fields = fc.array(
       fc.tuple(fc.integer({ min: 0, max: 14 }), fc.uint8Array({ maxLength: 60 })),
     );
@@ -38,7 +38,7 @@ describe("the encoding of entries", () => {
       const entry = decoded(bytes);
       if (entry !== undefined) expect(encodeEntry(entry)).toEqual(Uint8Array.from(bytes));
     });
-    fc.assert(property, { numRuns: 2_000 });
+    await fc.assert(property, { numRuns: 2_000 });
   });
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../../src/core/hex.ts";
 import { verifyBundle } from "../../../src/state/format/bundle.ts";
@@ -107,7 +107,7 @@ describe("what looks like a proof", () => {
     expect(forkProofEntry(one!.writer, [other!, one!])).toEqual(proof);
   });
 
-  test("is refused otherwise, and nobody overwrites or deletes a proof", () => {
+  test("is refused otherwise, and nobody overwrites or deletes a proof", async () => {
     const later = makeBatch({
       writer: alice,
       seq: 2n,
@@ -146,7 +146,7 @@ describe("what looks like a proof", () => {
     const half = body.length / 2 - 0.5;
     const swapped = [0, ...body.subarray(1 + half), ...body.subarray(1, 1 + half)];
     expect(refusals({ ...proof, body: Uint8Array.from(swapped) })).toHaveLength(1);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(body.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
         const changed = body.slice();
         changed[at]! ^= change;

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { LeafSet, PrunedTree } from "../../../src/state/format/merkle.ts";
@@ -58,7 +58,7 @@ describe("the root", () => {
 });
 
 describe("a pruned tree", () => {
-  test("has the root of the whole one, and knows the chosen leaves and those that stand alone", () => {
+  test("has the root of the whole one, and knows the chosen leaves and those that stand alone", async () => {
     const property = fc.property(chosen, ([count, indexes]) => {
       const leaves = leavesOf(count);
       const known = leafSet(count, indexes);
@@ -70,30 +70,26 @@ describe("a pruned tree", () => {
         if (leaf !== undefined) expect(Buffer.from(leaf)).toEqual(Buffer.from(leaves[index]!));
       }
     });
-    fc.assert(property, { numRuns: scaled(120) });
+    await fc.assert(property, { numRuns: scaled(120) });
   });
 
-  test("can be pruned again to fewer leaves", () => {
-    const property = fc.property(
-      chosen,
-      fc.infiniteStream(fc.boolean()),
-      ([count, indexes], keep) => {
-        const leaves = leavesOf(count);
-        const known = leafSet(count, indexes);
-        const tree = rebuilt(known, leaves, whole(leaves).prune(known));
-        expect(Buffer.from(tree.root)).toEqual(naiveRoot(leaves));
-        const fewer = leafSet(
-          count,
-          indexes.filter(() => keep.next().value!),
-        );
-        if (fewer.size === 0) return;
-        expect(tree.prune(fewer).map(hex)).toEqual(whole(leaves).prune(fewer).map(hex));
-      },
-    );
-    fc.assert(property, { numRuns: scaled(200) });
+  test("can be pruned again to fewer leaves", async () => {
+    const property = fc.property(chosen, fc.iterator(fc.boolean()), ([count, indexes], keep) => {
+      const leaves = leavesOf(count);
+      const known = leafSet(count, indexes);
+      const tree = rebuilt(known, leaves, whole(leaves).prune(known));
+      expect(Buffer.from(tree.root)).toEqual(naiveRoot(leaves));
+      const fewer = leafSet(
+        count,
+        indexes.filter(() => keep.next().value!),
+      );
+      if (fewer.size === 0) return;
+      expect(tree.prune(fewer).map(hex)).toEqual(whole(leaves).prune(fewer).map(hex));
+    });
+    await fc.assert(property, { numRuns: scaled(200) });
   });
 
-  test("never has the root when one of its hashes or leaves is wrong, or has changed places", () => {
+  test("never has the root when one of its hashes or leaves is wrong, or has changed places", async () => {
     const property = fc.property(
       chosen,
       fc.nat(),
@@ -120,12 +116,12 @@ describe("a pruned tree", () => {
         expect(build()).not.toEqual(naiveRoot(leaves));
       },
     );
-    fc.assert(property, { numRuns: scaled(200) });
+    await fc.assert(property, { numRuns: scaled(200) });
   });
 });
 
 describe("a set of leaves", () => {
-  test("holds what was added and not removed, and comes back from its bytes", () => {
+  test("holds what was added and not removed, and comes back from its bytes", async () => {
     const property = fc.property(chosen, fc.nat(), ([count, indexes], drop) => {
       const set = leafSet(count, indexes);
       const dropped = indexes[drop % indexes.length]!;
@@ -136,7 +132,7 @@ describe("a set of leaves", () => {
       expect([...LeafSet.decode(count, set.bits)]).toEqual(expected);
       expect(set.bits.length).toBe(Math.ceil(count / 8));
     });
-    fc.assert(property, { numRuns: scaled(200) });
+    await fc.assert(property, { numRuns: scaled(200) });
   });
 
   test("does not share its bytes with what it was read from", () => {

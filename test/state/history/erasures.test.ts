@@ -1,5 +1,5 @@
 /** What the history keeps of erased values, and when it holds them. `npm run sim -- --careless` tries whole lives. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { peerIdOf } from "../../../src/core/ids.ts";
 import {
@@ -397,9 +397,9 @@ describe("a deleted counter", () => {
     },
   );
 
-  test("that was restored and deleted again returns once, whatever is undone in which order", () => {
+  test("that was restored and deleted again returns once, whatever is undone in which order", async () => {
     const step = fc.tuple(fc.nat(2), fc.constantFrom("add", "delete", "undo"), fc.nat(5));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 16, size: "max" }), (steps) => {
         const all = members();
         // Each addition is one digit in base 4, so that one that returns twice shows.

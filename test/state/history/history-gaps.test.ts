@@ -1,5 +1,5 @@
 /** Undo on members that have missed writes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { BinaryWriter } from "../../../src/core/codec.ts";
 import { peerIdOf } from "../../../src/core/ids.ts";
@@ -74,7 +74,7 @@ describe.each([true, false])("the writer keeps a history: %s", (hasHistory) => {
   });
 });
 
-test("under any schedule, undo is right, and refuses only if a version that matters was missed", () => {
+test("under any schedule, undo is right, and refuses only if a version that matters was missed", async () => {
   const step = fc.record({
     writer: fc.nat(1),
     key: fc.constantFrom("a", "ab"),
@@ -101,7 +101,7 @@ test("under any schedule, undo is right, and refuses only if a version that matt
       expect(mayRefuse ? [had?.text, "unknown"] : [had?.text]).toContain(bob.undo(key, at));
     }
   });
-  fc.assert(law, { numRuns: 30 });
+  await fc.assert(law, { numRuns: 30 });
 });
 
 test("a value from the other side of a partition counts, although it arrives replaced", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { planUndo } from "../../../src/features/data/kv/history/history.ts";
@@ -34,10 +34,10 @@ function open(limits: typeof roomy, store = memoryStore(), nowMs = startMs) {
   return { store, state, put, undo, storedBytes };
 }
 
-test("an undo gives the value that a key had at the time, or says that it cannot tell", () => {
+test("an undo gives the value that a key had at the time, or says that it cannot tell", async () => {
   const write = fc.tuple(fc.constantFrom("a", "ab", "b"), fc.constantFrom("1", "2", undefined));
   const bytes = fc.constantFrom(roomy.bytes, 300, 1_000);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(write, { maxLength: 30 }), bytes, fc.nat(30), (writes, max, restartAt) => {
       const limits = { ...roomy, bytes: max };
       let node = open(limits);

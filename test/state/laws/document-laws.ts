@@ -3,7 +3,7 @@
  * on and pass off others' updates as their own; and among honest writers nothing is lost.
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import * as Y from "yjs";
 import { BinaryWriter } from "../../../src/core/codec.ts";
 import { CoterieError } from "../../../src/core/errors.ts";

@@ -1,6 +1,6 @@
 /** What is encoded comes back, in one form only, and what this version does not know goes on as it came. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import { CoterieError } from "../../../src/core/errors.ts";

@@ -1,5 +1,5 @@
 /** Each law of order and formats, with a thousand cases. `LAW_CASES` sets another number. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfFormats, lawsOfOrder } from "./laws.ts";
 import { countFrom } from "../../support/counts.ts";

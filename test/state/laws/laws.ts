@@ -1,5 +1,5 @@
 /** The laws of the state as properties. See test/README.md. */
-import type { IRawProperty } from "fast-check";
+import type { Property } from "fast-check";
 import type { MergeClass } from "../../../src/state/format/entry.ts";
 import { docLaws } from "./document-laws.ts";
 import { formatLaws } from "./format-laws.ts";
@@ -7,7 +7,7 @@ import { crowdLaws, mergeLaws } from "./merge-laws.ts";
 import { orderLaws } from "./order-laws.ts";
 import { valueLaws } from "./value-laws.ts";
 
-export type Law = { readonly name: string; readonly property: IRawProperty<unknown, false> };
+export type Law = { readonly name: string; readonly property: Property<unknown> };
 
 const classNames: Readonly<Record<MergeClass, string>> = {
   1: "lastWriterWins",

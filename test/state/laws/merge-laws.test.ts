@@ -1,5 +1,5 @@
 /** Up to a hundred cases of each law of merging. `LAW_CASES` sets another number. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfCrowds, lawsOfMerge } from "./laws.ts";
 import { countFrom } from "../../support/counts.ts";

@@ -3,7 +3,7 @@
  * with restarts in between, and what lives, its bytes and its digest are those of the model in reference-merge.ts.
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { type VerifiedBundle, verifyBundle } from "../../../src/state/format/bundle.ts";

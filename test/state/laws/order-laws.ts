@@ -1,6 +1,6 @@
 /** Supersession is a strict partial order in every class, and that of the design's table, whatever entries say. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
 import { encodeEntry, type MergeClass, entryProblem } from "../../../src/state/format/entry.ts";

@@ -1,5 +1,5 @@
 /** The laws of values and documents. `LAW_CASES` sets the number of cases of each. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfDocuments, lawsOfValues } from "./laws.ts";
 import { countFrom } from "../../support/counts.ts";

@@ -1,6 +1,6 @@
 /** Values follow from the live set alone: equal ones have equal values, read in whatever order, and as in reference-values.ts. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { BinaryWriter, encodeUtf8 } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
 import {

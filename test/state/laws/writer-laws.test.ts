@@ -3,7 +3,7 @@
  * a wall clock that jumps, data directories that are copied to other machines. What was acknowledged stays, no position is
  * used twice, and each writer's headers count and chain.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { toHex } from "../../../src/core/hex.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
@@ -271,7 +271,7 @@ function checkChains(published: readonly VerifiedBundle[]): void {
 
 slowTest(
   "through crashes, refusals, jumps of the clock and copies of the store no position is used twice and nothing acknowledged is lost",
-  () => {
+  async () => {
     let copies = 0;
     const property = fc.property(fc.array(step, { maxLength: 25, size: "max" }), (schedule) => {
       const machines = [new Machine("machine 0", memoryStore())];
@@ -288,7 +288,7 @@ slowTest(
       expect(new Set(machines.map((here) => here.sums().join())).size).toBe(1);
       copies += machines.length - 1;
     });
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
     expect(copies).toBeGreaterThan(50);
   },
 );

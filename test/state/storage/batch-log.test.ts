@@ -1,5 +1,5 @@
 /** The arrivals, passed one by one while others come, make another state equal to what this one is at the end. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { openStore } from "../../../src/host/store/store.ts";
 import { stateHash } from "../../../src/state/storage/fingerprints.ts";
@@ -39,14 +39,14 @@ function restored(bundles: readonly Uint8Array[]): State {
   return state;
 }
 
-test("whatever comes between the steps, of whatever class and however hostile", () => {
+test("whatever comes between the steps, of whatever class and however hostile", async () => {
   const steps = fc.array(fc.nat({ max: 3 }), { minLength: 30, maxLength: 30 });
   const anyPlans = fc.oneof(
     ...([1, 2, 3, 4] as const).map((entryClass) =>
       plansOf(someEntry(entryClass, ["k", "l"]), { plansMax: 30, entriesMax: 6 }),
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(anyPlans, steps, (plans, passes) => {
       const state = openState(memoryStore());
       const taken: Uint8Array[] = [];

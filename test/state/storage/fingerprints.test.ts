@@ -1,5 +1,5 @@
 /** Range fingerprints over a real store against counting by hand, with items enough for nodes on all three levels. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
 import { toHex } from "../../../src/core/hex.ts";
@@ -121,28 +121,28 @@ test("any range of thousands of items sums as by hand, while they come and go", 
     .map((item) => ({ item, at: random.float() }))
     .toSorted((a, b) => a.at - b.at)
     .map(({ item }) => item);
-  const check = (numRuns: number): void => {
+  const check = async (numRuns: number) => {
     const property = fc.property(arbitraryBound, arbitraryBound, (a, b) => {
       expectSummary(store, model, a, b);
       expectSummary(store, model, startBound, a);
       expectSummary(store, model, b, endBound);
     });
-    fc.assert(property, { numRuns: scaled(numRuns) });
+    await fc.assert(property, { numRuns: scaled(numRuns) });
     expectSummary(store, model, startBound, endBound);
     expectPlaces(store, model, 97);
   };
   for (let at = 0; at < shuffled.length; at += 500) {
     change(store, model, shuffled.slice(at, at + 500), []);
-    check(5);
+    await check(5);
   }
-  check(25);
+  await check(25);
   const begins = shuffled.filter((item) => boundaries.heightOf(item.id) > 0);
   const gone = begins.filter((_, index) => index % 2 === 0);
   change(store, model, [], gone);
-  check(15);
+  await check(15);
   const others = model.items.filter((item) => boundaries.heightOf(item.id) === 0);
   change(store, model, gone.slice(0, 10), others.slice(0, 1_500));
-  check(15);
+  await check(15);
   change(store, model, [], [...model.items]);
   expectSummary(store, model, startBound, endBound);
   await store.close();
@@ -174,6 +174,6 @@ test("short lists with boundaries in every place sum as by hand after every chan
     change(store, model, [], [...model.items]);
     expectSummary(store, model, startBound, endBound);
   });
-  fc.assert(property, { numRuns: scaled(25) });
+  await fc.assert(property, { numRuns: scaled(25) });
   await store.close();
 });

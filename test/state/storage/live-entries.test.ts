@@ -1,5 +1,5 @@
 /** One key on which everything falls: a store looks at a few of the rows that are there, the model at all of them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../../src/core/hex.ts";
 import { openStore } from "../../../src/host/store/store.ts";
@@ -47,7 +47,7 @@ describe.each([
   ["perWriter", 3],
   ["appendOnly", 4],
 ] as const)("of class %s", (_name, entryClass) => {
-  test("what lives is what nothing supersedes, whatever came and in whatever order", () => {
+  test("what lives is what nothing supersedes, whatever came and in whatever order", async () => {
     const property = fc.property(plansOf(entryClass), (plans) => {
       const store = memoryStore();
       const state = openState(store);
@@ -90,7 +90,7 @@ describe.each([
       }
       checkTables(store, []);
     });
-    fc.assert(property, { numRuns: scaled(30) });
+    await fc.assert(property, { numRuns: scaled(30) });
   });
 });
 

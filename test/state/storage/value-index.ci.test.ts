@@ -1,5 +1,5 @@
 /** Listings cost what they return, however many keys were deleted, and return what they would without the index. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
 import { counterAdd, counterDelete, listCounters } from "../../../src/crdt/counter.ts";
@@ -164,7 +164,7 @@ describe("the index", () => {
     checkTables(store, ownWriters(state));
   });
 
-  test("has exactly the keys with a value, whatever hostile writers send and whatever is removed", () => {
+  test("has exactly the keys with a value, whatever hostile writers send and whatever is removed", async () => {
     const original = memoryStore();
     churnedState(original);
     const rows = [...original.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff) })];
@@ -182,6 +182,6 @@ describe("the index", () => {
       expect(hasValueIndex(store)).toBe(true);
       checkTables(store, ownWriters(state));
     });
-    fc.assert(property, { numRuns: scaled(100) });
+    await fc.assert(property, { numRuns: scaled(100) });
   });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits } from "../../../src/core/limits.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
@@ -60,7 +60,7 @@ function flushAll(queue: WriteBatcher<Named>): FlushResult<Named>[] {
 }
 
 describe("the queue of writes", () => {
-  test("gives out every entry of every request once, in order, in batches that keep the rules", () => {
+  test("gives out every entry of every request once, in order, in batches that keep the rules", async () => {
     const property = fc.property(fc.array(plan, { minLength: 1, maxLength: 20 }), (plans) => {
       const queue = filled(plans);
       expect(queue.bytes).toBe(bytesOf(plans));
@@ -87,10 +87,10 @@ describe("the queue of writes", () => {
         if (entries.length > 1) expect(bytes).toBeLessThanOrEqual(batchBytes);
       }
     });
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
   });
 
-  test("says of each flush which requests it touches and which it completes", () => {
+  test("says of each flush which requests it touches and which it completes", async () => {
     const property = fc.property(fc.array(plan, { minLength: 1, maxLength: 20 }), (plans) => {
       const queue = filled(plans);
       const left = new Map(plans.map(({ entries }, id) => [id, entries.length]));
@@ -108,10 +108,10 @@ describe("the queue of writes", () => {
         }
       }
     });
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
   });
 
-  test("fills batches: no two neighbours could have been one", () => {
+  test("fills batches: no two neighbours could have been one", async () => {
     const property = fc.property(fc.array(plan, { minLength: 1, maxLength: 20 }), (plans) => {
       const batches = flushAll(filled(plans)).flatMap((flush) => flush.batches);
       for (const [index, next] of batches.entries()) {
@@ -126,10 +126,10 @@ describe("the queue of writes", () => {
         expect(clash || full).toBe(true);
       }
     });
-    fc.assert(property, { numRuns: 150 });
+    await fc.assert(property, { numRuns: 150 });
   });
 
-  test("gives back what was cancelled before any of it went out, and drops what is left of what failed", () => {
+  test("gives back what was cancelled before any of it went out, and drops what is left of what failed", async () => {
     const act = fc.oneof(
       fc.record({ kind: fc.constant("add" as const), plan }),
       fc.record({ kind: fc.constant("cancel" as const), at: fc.nat() }),
@@ -176,7 +176,7 @@ describe("the queue of writes", () => {
       );
       expect(rest.length).toBe([...left.values()].flat().length);
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
   test("gives out an atomic request as one batch of its own, between what came before and after", () => {

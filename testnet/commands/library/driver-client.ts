@@ -1,4 +1,4 @@
-/** Calls `driver.ts` from a test. This side must run on Node 20, and use no timers. */
+/** Calls `driver.ts` from a test. This side must use no timers, which the test may have faked. */
 import { spawn, spawnSync } from "node:child_process";
 import type { Socket } from "node:net";
 import { CoterieError } from "../../../src/core/errors.ts";

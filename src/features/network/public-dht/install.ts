@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import crossSpawn from "cross-spawn";
+import { spawnSync } from "cross-spawn";
 import { CoterieError } from "../../../core/errors.ts";
 import { DhtError } from "../../../net/public-dht/causes.ts";
 import { installationIn } from "../../../net/public-dht/package.ts";
@@ -51,7 +51,7 @@ function runNpm(cwd: string, env: Env): void {
     "--prefer-offline",
     "--loglevel=error",
   ];
-  const { error, status, stderr } = crossSpawn.sync("npm", words, { cwd, env, encoding: "utf8" });
+  const { error, status, stderr } = spawnSync("npm", words, { cwd, env, encoding: "utf8" });
   if (error) {
     throw new CoterieError("BAD_RUNTIME", `cannot run npm: ${error.message}`, {
       hint: "install npm, which comes with Node.js, and try again",

@@ -25,7 +25,7 @@ import {
   isNetworkMount,
   networkMountWarning,
 } from "../../../host/platform/files/network-mounts.ts";
-import { missingSecurityRelease, neededNodeFor } from "../../../host/platform/runtime.ts";
+import { missingSecurityRelease } from "../../../host/platform/runtime.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { quotaFix } from "./quota.ts";
 
@@ -113,7 +113,7 @@ export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
       ? { verdict: "skip", detail: "needs the daemon", remedy: null }
       : check(daemon);
   return Promise.all([
-    runCheck("runtime", () => checkRuntime(dataDir, facts.nodeVersion ?? process.versions.node)),
+    runCheck("runtime", () => checkRuntime(facts.nodeVersion ?? process.versions.node)),
     runCheck("data-dir", () => checkWritable(dataDir)),
     runCheck("lock", async () => {
       const holder = daemon && (await lockHolder(dataDir));
@@ -154,10 +154,7 @@ export async function runCheck(
   }
 }
 
-function checkRuntime(dataDir: string, version: string): CheckResult {
-  const needed = neededNodeFor(dataDir, version);
-  if (needed !== undefined)
-    return fail(`Node ${version} is too old`, `install Node ${needed} or later`);
+function checkRuntime(version: string): CheckResult {
   const release = missingSecurityRelease(version);
   if (release === undefined) return ok(`Node ${version}`);
   return warn(

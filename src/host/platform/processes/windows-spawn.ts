@@ -1,7 +1,7 @@
 /** Starts process trees and their watchdogs on Windows. Node's children are killed with it there, unless they are detached. */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import crossSpawn from "cross-spawn";
+import { spawn as crossSpawn } from "cross-spawn";
 import { CoterieError } from "../../../core/errors.ts";
 import type { GatedTree, TreeOptions } from "./processes.ts";
 import { identityOf } from "./windows-processes.ts";

@@ -1,9 +1,8 @@
 /**
  * Decides when a stream of yamux gives its sender more credit, and how much.
  *
- * yamux answers every frame with an update, which costs encryption and a system call: twice as many
- * frames for gossip and probes, and an eighth of a receiver's time in transfers. Here an update
- * waits until half of the window is used, as in Go's yamux, or a quarter for a bulk stream.
+ * yamux waits until half of a window is used, which would leave a long link idle. A bulk stream therefore gets its update after a
+ * quarter. An outbound stream sends no update of its own to open, since its first data does that.
  */
 import type { Stream } from "@libp2p/interface";
 import type { Clock } from "../../../core/ports.ts";
@@ -17,13 +16,16 @@ import { netLimits } from "../../limits.ts";
 type YamuxStream = Stream & {
   /** The size of the receive window, and what is left of it. */
   recvWindow: number;
-  readonly recvWindowCapacity: number;
-  /** yamux doubles a busy window up to this size. */
-  maxStreamWindowSize: number;
+  recvWindowCapacity: number;
+  readonly streamId: number;
+  getRTT(): number;
+  sendFrame(header: { type: number; flag: number; streamID: number; length: number }): void;
   /** yamux calls this after each frame of data, and when the reader resumes. */
   sendWindowUpdate(): void;
   updates?: WindowUpdates;
 };
+
+const windowUpdateFrame = 1;
 
 export function manageWindow(stream: Stream, budget: WindowBudget, clock: Clock): void {
   const inside = stream as YamuxStream;
@@ -50,11 +52,13 @@ class WindowUpdates {
   #budgetedBytes = initialWindowBytes;
   /** The offset up to which the peer may send. */
   #credit = initialWindowBytes;
+  #grantedAtMs: number;
 
   constructor(stream: YamuxStream, budget: WindowBudget, clock: Clock) {
     this.#stream = stream;
     this.#budget = budget;
     this.#clock = clock;
+    this.#grantedAtMs = clock.monotonicMs();
     this.#send = stream.sendWindowUpdate.bind(stream);
     let isAccepted = stream.direction === "outbound";
     stream.sendWindowUpdate = () => {
@@ -87,13 +91,23 @@ class WindowUpdates {
     if (size - left < size / 4 || stream.readStatus !== "readable") return;
     const limit = Math.max(left, this.#budget.limitFor(this.#budgetedBytes));
     const wanted = Math.max(size, estimate.wantedBytes);
-    stream.recvWindow = Math.min(limit, wanted);
-    stream.maxStreamWindowSize = Math.min(limit, Math.max(wanted, netLimits.streamWindowBytesMax));
-    this.#send();
+    // As in yamux, a small window doubles if it was used within four round trips.
+    const isBusy = nowMs - this.#grantedAtMs <= 4 * stream.getRTT();
+    const doubled = isBusy ? Math.min(2 * wanted, netLimits.streamWindowBytesMax) : 0;
+    this.#grantedAtMs = nowMs;
+    this.#grant(Math.min(limit, Math.max(wanted, doubled)));
     if (this.#estimate === undefined) return; // A failed write has closed the stream.
     estimate.extended(this.#credit, nowMs);
     this.#credit += stream.recvWindowCapacity - left;
     this.#account(stream.recvWindow);
+  }
+
+  #grant(windowBytes: number): void {
+    const stream = this.#stream;
+    const length = windowBytes - stream.recvWindowCapacity;
+    stream.recvWindow = stream.recvWindowCapacity = windowBytes;
+    if (length > 0)
+      stream.sendFrame({ type: windowUpdateFrame, flag: 0, streamID: stream.streamId, length });
   }
 
   #account(bytes: number): void {

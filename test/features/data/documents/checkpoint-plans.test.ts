@@ -1,5 +1,5 @@
 /** The ranges and runs of a document's checkpoints, with updates that have only a client id and a size. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BinaryWriter } from "../../../../src/core/codec.ts";
 import { clientOfUpdate, type DocPiece } from "../../../../src/crdt/text.ts";
@@ -32,7 +32,7 @@ const step = fc.record({
   bytes: fc.constantFrom(8, 8, 50_000),
 });
 
-test("checkpoints hold exactly the updates in their ranges, and join only neighbours of one client", () => {
+test("checkpoints hold exactly the updates in their ranges, and join only neighbours of one client", async () => {
   const property = fc.property(
     fc.array(step, { minLength: 5, maxLength: 40, size: "max" }),
     (steps) => {
@@ -62,7 +62,7 @@ test("checkpoints hold exactly the updates in their ranges, and join only neighb
       }
     },
   );
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });
 
 test("the updates of one client in a row are joined, with the deletions among them", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { toHex } from "../../../../src/core/hex.ts";
 import { equals } from "uint8arrays/equals";
@@ -96,8 +96,8 @@ describe("checkpoints", () => {
     { minLength: 330, maxLength: 400 },
   );
 
-  test("of two who type at once hold the same text as their items, in fewer entries", () => {
-    fc.assert(
+  test("of two who type at once hold the same text as their items, in fewer entries", async () => {
+    await fc.assert(
       fc.property(steps, fc.nat(300), (edits, early) => {
         const nodes = [new DocNode("a"), new DocNode("b")] as const;
         let rows: Row[] = [];

@@ -1,6 +1,6 @@
 /** A document that follows the store change by change must equal one that is read whole, and must not pay for its past. */
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as Y from "yjs";
 import { readDoc } from "../../../../sim/workload.ts";
@@ -174,7 +174,7 @@ test("a document and its editor equal a whole read after late, missing and repla
   const { thread } = newWorld();
   const steps = fc.array(step, { minLength: 30, maxLength: 90, size: "max" });
   const recent = fc.constantFrom(2, 8, 100);
-  const property = fc.asyncProperty(steps, recent, async (story, docRecentUpdatesMax) => {
+  const property = fc.property(steps, recent, async (story, docRecentUpdatesMax) => {
     setLimits({ docItemsKept: 3, docRecentUpdatesMax });
     const world = { thread, nowMs: wallMs };
     const members = [0, 1, 2].map((index) => new Member(`member ${index}`, world));
@@ -262,7 +262,7 @@ const arrival = fc.record({
 test("a log has the last updates of a whole read, even if entries arrive while it reads", async () => {
   const groups = fc.array(fc.array(arrival, { maxLength: 6 }), { minLength: 8, maxLength: 16 });
   const limits = fc.constantFrom([4, 1_000], [1_000, 4]);
-  const property = fc.asyncProperty(groups, limits, async (story, [updatesMax, bytesMax]) => {
+  const property = fc.property(groups, limits, async (story, [updatesMax, bytesMax]) => {
     setLimits({ docRecentUpdatesMax: updatesMax, docRecentBytesMax: bytesMax });
     const state = openState(memoryStore());
     let [day, nowMs] = [20, 0];

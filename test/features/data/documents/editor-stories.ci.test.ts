@@ -5,7 +5,7 @@
  * A story is first played with characters that are all different, so the final text must have exactly those that nobody deleted, in an
  * order that all have seen. It is then played with a few repeated characters in their place, and must end with the same text in those.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as Y from "yjs";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
@@ -334,7 +334,7 @@ test(
       );
     };
     const plans = fc.array(steps, { maxLength: 60, size: "max" });
-    const property = fc.asyncProperty(plans, fc.boolean(), fc.constantFrom(...alphabets), check);
+    const property = fc.property(plans, fc.boolean(), fc.constantFrom(...alphabets), check);
     await fc.assert(property, { numRuns });
   },
 );

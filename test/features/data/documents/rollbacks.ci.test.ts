@@ -1,5 +1,5 @@
 /** Members edit a document while they restart, go back to snapshots, and meet. `ROLLBACK_STORIES` sets the number of stories. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
 import type { Clock, Store } from "../../../../src/core/ports.ts";
@@ -222,7 +222,7 @@ test(
     const world = newWorld();
     const stories = fc.array(steps, { maxLength: 40, size: "max" });
     await fc.assert(
-      fc.asyncProperty(stories, (story) => checkStory({ ...world }, story)),
+      fc.property(stories, (story) => checkStory({ ...world }, story)),
       { numRuns },
     );
   },

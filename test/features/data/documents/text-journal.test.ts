@@ -1,5 +1,5 @@
 /** A text that undoes updates must not be told from one that never had them, even if their writers forge all they can. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as Y from "yjs";
 import { encodeDocUpdate } from "../../../../src/crdt/text.ts";
@@ -47,7 +47,7 @@ function applyAll(text: YjsText, all: readonly Draft[]): Update[] {
   });
 }
 
-test("after a rewind, later updates have the same effect as in a new text", () => {
+test("after a rewind, later updates have the same effect as in a new text", async () => {
   const numRuns = scaled(500);
   let rewinds = 0;
   const property = fc.property(drafts, drafts, drafts, (kept, undone, later) => {
@@ -64,7 +64,7 @@ test("after a rewind, later updates have the same effect as in a new text", () =
     fresh.apply(applyAll(rewound, later));
     expect(factsOf(rewound)).toEqual(factsOf(fresh));
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
   expect(rewinds).toBeGreaterThan(numRuns / 2);
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limits } from "../../../../src/core/limits.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
@@ -28,8 +28,8 @@ function honest(
   return [...new Set(nodes.flatMap(({ seen }) => seen))];
 }
 
-test("with all updates in their order nothing of honest writers is left out", () => {
-  fc.assert(
+test("with all updates in their order nothing of honest writers is left out", async () => {
+  await fc.assert(
     fc.property(fc.array(act, { maxLength: 30 }), (acts) => {
       const outcomes = new YjsText().apply(inOrder(honest(acts)));
       expect(outcomes.every((outcome) => outcome === "applied")).toBe(true);
@@ -68,12 +68,12 @@ function hostilePieces(): fc.Arbitrary<DocPiece[]> {
 }
 
 describe("hostile updates", () => {
-  test("give one text in whatever order they came", () => {
-    fc.assert(
-      fc.property(hostilePieces(), fc.infiniteStream(fc.nat()), (pieces, draws) => {
+  test("give one text in whatever order they came", async () => {
+    await fc.assert(
+      fc.property(hostilePieces(), fc.iterator(fc.nat()), (pieces, draws) => {
         const shuffled = [...pieces];
         for (let index = shuffled.length - 1; index > 0; index--) {
-          const other = draws.next().value % (index + 1);
+          const other = draws.next().value! % (index + 1);
           [shuffled[index], shuffled[other]] = [shuffled[other]!, shuffled[index]!];
         }
         expect(viewOf(shuffled).toString()).toBe(viewOf(pieces).toString());
@@ -82,8 +82,8 @@ describe("hostile updates", () => {
     );
   });
 
-  test("give one text whether they were applied at once, or as each came last", () => {
-    fc.assert(
+  test("give one text whether they were applied at once, or as each came last", async () => {
+    await fc.assert(
       fc.property(hostilePieces(), (pieces) => {
         const slowly = new YjsText();
         for (const each of inOrder(pieces)) slowly.apply([each]);
@@ -163,13 +163,13 @@ describe("an edit", () => {
     expect(made.toString()).toBe("a\u{1f680}b");
   });
 
-  test("is refused exactly if a character is cut in the text as the edits before left it", () => {
+  test("is refused exactly if a character is cut in the text as the edits before left it", async () => {
     const splice = fc.record({
       at: fc.nat(8),
       remove: fc.nat(3),
       insert: fc.constantFrom("", "a", "\u{1f600}", "b\u{1f680}"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(splice, { minLength: 1, maxLength: 5 }), (splices) => {
         let text = "\u{1f600}a\u{1f680}";
         const made = view(text);

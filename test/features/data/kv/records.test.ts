@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { limits } from "../../../../src/core/limits.ts";
 import { decodeValue, type Value } from "../../../../src/core/value.ts";
@@ -16,7 +16,7 @@ const anyValue: fc.Arbitrary<Value> = fc.record({
   bytes: fc.oneof(
     fc.uint8Array({ maxLength: 32 }),
     fc.string({ unit: "grapheme" }).map((text) => new Uint8Array(Buffer.from(text))),
-    fc.json({ noUnicodeString: false }).map((text) => new Uint8Array(Buffer.from(text))),
+    fc.json({ stringUnit: "binary" }).map((text) => new Uint8Array(Buffer.from(text))),
     fc.json().map((text) => new Uint8Array(Buffer.from(` \n${text}\r\n`))),
     fc.constantFrom('{\n"a": 1\r\n}', '"a","key":"b"', "1}", "").map((text) => Buffer.from(text)),
   ),
@@ -31,8 +31,8 @@ const anyRecord: fc.Arbitrary<RegisterRecord> = fc.record({
   stamp: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
 });
 
-test("whatever bytes a member stored under whatever kind, an item is one JSON object on one line", () => {
-  fc.assert(
+test("whatever bytes a member stored under whatever kind, an item is one JSON object on one line", async () => {
+  await fc.assert(
     fc.property(anyRecord, (record) => {
       const text = kvItemText(record);
       expect(text).not.toMatch(/[\r\n]/);
@@ -47,8 +47,8 @@ test("whatever bytes a member stored under whatever kind, an item is one JSON ob
   );
 });
 
-test("an export line is one line that an import takes back, and exports to the same bytes again", () => {
-  fc.assert(
+test("an export line is one line that an import takes back, and exports to the same bytes again", async () => {
+  await fc.assert(
     fc.property(anyRecord, (record) => {
       const line = exportLine(record);
       expect(line.indexOf("\n")).toBe(line.length - 1);

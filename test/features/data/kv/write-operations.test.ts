@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import { limits } from "../../../../src/core/limits.ts";
@@ -98,7 +98,7 @@ describe("an import line", () => {
     expect(refusal(line(limits.valueBytesMax))).toBe("taken");
   });
 
-  test("is refused with a code, whatever its bytes are", () => {
+  test("is refused with a code, whatever its bytes are", async () => {
     const piece = fc.constantFrom(
       '{"key":',
       '"value":',
@@ -115,7 +115,7 @@ describe("an import line", () => {
       fc.uint8Array({ maxLength: 64 }),
       fc.array(piece, { maxLength: 12 }).map((pieces) => Buffer.from(pieces.join(""))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(line, (bytes) => {
         expect(refusal(bytes)).toMatch(/^(?:taken|BAD_FORMAT: .+|BAD_KEY: .+|BAD_VALUE: .+)$/);
       }),

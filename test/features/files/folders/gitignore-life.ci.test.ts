@@ -1,5 +1,5 @@
 /** Which files leave a machine as `.gitignore` files come and go. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Machine, MachineOptions } from "../../../../sim/folders/machine.ts";
 import { move, remove, save, type Tree, treeOf } from "../../../../sim/folders/user.ts";
@@ -211,7 +211,7 @@ test("whatever happens to them, a file that was once ignored is not sent unasked
     waitMs: fc.constantFrom(0, 150, 400, 3_000, 30_000),
     crashes: fc.boolean(),
   });
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 8 }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 8 }), async (steps) => {
     const [secrets, notes] = ["s", "note"].map((name) => places.map((place) => place + name));
     const { world, ann, bob, settle } = await repository({
       ".gitignore": "s",

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeTextFile } from "../../../../src/core/text-file.ts";
 import { Gitignore } from "../../../../src/features/files/folders/model/gitignore.ts";
@@ -43,7 +43,7 @@ const text = fc
   )
   .map(([mark, lines, end, isEnded]) => mark + lines.join(end) + (isEnded ? end : ""));
 
-test("nested files, also with a byte order mark and CRLF, ignore what git check-ignore does", () => {
+test("nested files, also with a byte order mark and CRLF, ignore what git check-ignore does", async () => {
   const root = temporaryFolder();
   const env = { PATH: process.env["PATH"], HOME: root, GIT_CONFIG_NOSYSTEM: "1" };
   const git = (words: string, input = "") =>
@@ -65,7 +65,7 @@ test("nested files, also with a byte order mark and CRLF, ignore what git check-
       answer.stdout.split("\0").slice(0, -1),
     );
   });
-  fc.assert(property, { numRuns: scaled(200) });
+  await fc.assert(property, { numRuns: scaled(200) });
 });
 
 test("the folder's own patterns overrule git's, and git lifts none of them", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import ignore from "ignore";
 import { describe, expect, test } from "vitest";
 import { chunkBytes } from "../../../../sim/folders/machine.ts";
@@ -12,7 +12,7 @@ import { scaled } from "../../../support/suite.ts";
 const joined = (part: fc.Arbitrary<string>, maxLength: number, separator = "") =>
   fc.array(part, { minLength: 1, maxLength }).map((parts) => parts.join(separator));
 
-test("patterns match as in the package that earlier releases use", () => {
+test("patterns match as in the package that earlier releases use", async () => {
   const parts = [
     ..."aab//*?![]- #^".split(""),
     "**",
@@ -31,7 +31,7 @@ test("patterns match as in the package that earlier releases use", () => {
       asked.map((path) => [theirs.ignores(path), theirs.ignores(`${path}/`)]),
     );
   });
-  fc.assert(property, { numRuns: scaled(3_000) });
+  await fc.assert(property, { numRuns: scaled(3_000) });
 });
 
 test.each([

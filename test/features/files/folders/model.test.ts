@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parsePastTime } from "../../../../src/cli/options.ts";
 import {
@@ -49,7 +49,7 @@ describe("merging", () => {
     expect(contendersOf([edit, deletion])).toEqual([edit]);
   });
 
-  test("keeps both sides' changes above and below a line that neither changed", () => {
+  test("keeps both sides' changes above and below a line that neither changed", async () => {
     const linesOf = (letters: string) =>
       fc
         .array(fc.stringMatching(new RegExp(`^[${letters}]{1,3}( [${letters}]{1,3})?\n$`)), {
@@ -62,7 +62,7 @@ describe("merging", () => {
       const merged = mergeLines(text(top, end), text(newTop, end), text(top, newEnd));
       expect(merged).toBe(text(newTop, newEnd));
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   test("merges 100 rewritten paragraphs", () => {
@@ -120,7 +120,7 @@ describe("paths", () => {
     expect(linkProblem(path, target, false) === undefined).toBe(isInside);
   });
 
-  test("a conflict copy has a valid name beside its file, however long that is", () => {
+  test("a conflict copy has a valid name beside its file, however long that is", async () => {
     const name = fc.string({ unit: "grapheme", minLength: 1, maxLength: 120 });
     const property = fc.property(name, fc.constantFrom("", ".md"), (stem, extension) => {
       const path = `d/${stem.normalize().replaceAll(/[/\0]/g, "_")}${extension}`;
@@ -129,7 +129,7 @@ describe("paths", () => {
       expect(Buffer.byteLength(copy)).toBeLessThanOrEqual(2 + 255);
       expect(copy.endsWith(extension)).toBe(true);
     });
-    fc.assert(property, { numRuns: 300, examples: [["\u2028", ".md"]] });
+    await fc.assert(property, { numRuns: 300, examples: [["\u2028", ".md"]] });
   });
 });
 

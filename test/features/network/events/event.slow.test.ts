@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { concatBytes, encodeUtf8, BinaryWriter } from "../../../../src/core/codec.ts";
 import { identityFromSeed, sha256 } from "../../../../src/core/identity.ts";
@@ -24,7 +24,7 @@ function verdictOf(bytes: Uint8Array, wallMs = nowMs, on = network): string {
 }
 
 describe("an event", () => {
-  test("is accepted with its topic, author, time and data, whatever they are", () => {
+  test("is accepted with its topic, author, time and data, whatever they are", async () => {
     const topic = fc
       .string({ unit: "binary", minLength: 1, maxLength: 30 })
       .filter((text) => topicProblem(text) === undefined);
@@ -33,7 +33,7 @@ describe("an event", () => {
         event: { topic: name, author: alice.peer, sentAtMs: nowMs, data },
       });
     });
-    fc.assert(property, { numRuns: 100 });
+    await fc.assert(property, { numRuns: 100 });
   });
 
   test("may have the largest topic and data", () => {
@@ -57,7 +57,7 @@ describe("an event", () => {
     expect(verdictOf(concatBytes(bytes, Uint8Array.of(0)))).toBe("reject");
   });
 
-  test("of garbage is rejected and nothing worse", () => {
+  test("of garbage is rejected and nothing worse", async () => {
     const property = fc.property(
       fc.uint8Array({ maxLength: 300 }),
       fc.boolean(),
@@ -66,7 +66,7 @@ describe("an event", () => {
         expect(verdictOf(bytes)).toBe("reject");
       },
     );
-    fc.assert(property, { numRuns: 1_000 });
+    await fc.assert(property, { numRuns: 1_000 });
   });
 
   test("of another network, or signed by another, is rejected", () => {

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { matchesPattern, tagFilter } from "../../../../src/features/network/members/filter.ts";
 
 const textOf = (...units: string[]) => fc.string({ unit: fc.constantFrom(...units), maxLength: 6 });
 
-test("a pattern matches what its regular expression does", () => {
-  fc.assert(
+test("a pattern matches what its regular expression does", async () => {
+  await fc.assert(
     fc.property(textOf("a", "数"), textOf("a", "数", "*"), (text, pattern) => {
       const expression = new RegExp(`^${pattern.replaceAll("*", ".*")}$`);
       expect(matchesPattern(text, pattern)).toBe(expression.test(text));

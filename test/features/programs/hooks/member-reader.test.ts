@@ -1,6 +1,6 @@
 /** Which event each change of a member yields. `../../streams` checks that the events add up to the listing. */
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemberReader } from "../../../../src/features/programs/hooks/member-reader.ts";
 import type { HookEvent } from "../../../../src/features/programs/hooks/routes.ts";
@@ -57,7 +57,7 @@ function take({ admission, members, membership }: TestContext, [change, index, r
 
 /** Calls `begin` on a new node, and the check that it returns after each absence. */
 function checkAfterAbsences(begin: (context: TestContext) => () => Promise<void>): Promise<void> {
-  const property = fc.asyncProperty(absences, async (all) => {
+  const property = fc.property(absences, async (all) => {
     const context = await createFeatureContext();
     vi.spyOn(context.node, "outOfSyncForMs").mockReturnValue(0);
     try {

@@ -1,6 +1,6 @@
 /** Where a name leads, on every road, over the life of its providers. */
 import { readFileSync, writeFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../../src/core/codec.ts";
 import { findTraps } from "../../../../src/daemon/commands/downgrade-traps.ts";
@@ -284,10 +284,10 @@ test("a weight in a record or a file of 0.8.0 stands for the pool, unless it is 
   await codedError(() => services.expose("w", { tcp: "1", weight: 2, pool: false }), "BAD_REQUEST");
 });
 
-test("a name never leads to a provider outside the pool beside others that have not joined it", () => {
+test("a name never leads to a provider outside the pool beside others that have not joined it", async () => {
   const peers = ["a", "b", "c", "d"];
   const pools = fc.array(fc.option(fc.subarray(peers), { nil: undefined }), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(pools, (all) => {
       const claims = all.map((pool, at) => ({ peer: peers[at]!, pool }));
       const binding = bindingFor(claims);

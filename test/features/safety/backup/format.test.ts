@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../../../src/core/codec.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
@@ -109,7 +109,7 @@ test("any records come back as they were, in pieces of any size", async () => {
   });
   const pieces = fc.array(fc.nat({ max: 4_000 }), { maxLength: 40 });
   const records = fc.array(fc.oneof(file, bundles), { maxLength: 6 });
-  const property = fc.asyncProperty(records, pieces, async (between, cuts) => {
+  const property = fc.property(records, pieces, async (between, cuts) => {
     const { all, bytes } = await backupOf(between);
     const found = read(
       bytes,
@@ -142,9 +142,9 @@ describe("damage is found:", () => {
     }
   });
 
-  test("bytes taken out, put in and exchanged", () => {
+  test("bytes taken out, put in and exchanged", async () => {
     const place = fc.nat({ max: small.bytes.length });
-    fc.assert(
+    await fc.assert(
       fc.property(place, place, fc.uint8Array({ maxLength: 40 }), (from, to, given) => {
         const [low, high] = [Math.min(from, to), Math.max(from, to)];
         const parts = [small.bytes.subarray(0, low), given, small.bytes.subarray(high)];

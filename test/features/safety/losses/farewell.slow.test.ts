@@ -81,7 +81,7 @@ test("nothing is named while both have everything", async () => {
   await ok(nas, "kv put -n @both k v");
   await eventually(ann, "namespace join @both");
   await ok(nas, "sync");
-  await expect.poll(preview, soon).toEqual([]);
+  await expect.poll(() => preview(), soon).toEqual([]);
   expect(await nas.client.request("GET /v1/losses")).toEqual({ losses: [] });
 });
 
@@ -146,7 +146,7 @@ test("an edit in a paused folder is named on both sides", async () => {
   await ok(nas, "folder pause notes");
   directoryWith("notes", "new.txt");
   expect(await declined(nas, "namespace purge notes")).toMatch(/only this machine has .*new\.txt/);
-  await expect.poll(preview, soon).toContain("notes unconfirmed");
+  await expect.poll(() => preview(), soon).toContain("notes unconfirmed");
   await ok(nas, "folder resume notes");
   await ok(nas, "sync --folder notes");
 });

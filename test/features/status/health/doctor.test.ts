@@ -236,9 +236,7 @@ describe("a fault on the machine is found:", () => {
     (facts: DoctorInput) => Partial<DoctorInput> | void,
     RegExp,
   ][] = [
-    ["an old runtime", "runtime", "fail", () => ({ nodeVersion: "22.18.0" }), /install Node 22.19/],
-    ["an unpatched runtime", "runtime", "warn", () => ({ nodeVersion: "24.18.1" }), /Node 24/],
-    ["an unmaintained runtime", "runtime", "warn", () => ({ nodeVersion: "25.9.0" }), /Node 26/],
+    ["an unpatched runtime", "runtime", "warn", () => ({ nodeVersion: "26.10.0" }), /Node 26/],
     [
       "a data directory open to others",
       "data-dir",

@@ -36,9 +36,10 @@ async function connect() {
     for (const data of near.sent.splice(0)) far.onData(data);
     for (const data of far.sent.splice(0)) near.onData(data);
   }, 1);
+  const [nearParts, farParts] = [await componentsOf(near), await componentsOf(far)];
   const [patched, stock] = await Promise.all([
-    ours!(await componentsOf(near)).secureOutbound(near),
-    theirs(await componentsOf(far)).secureInbound(far),
+    ours!(nearParts).secureOutbound(near),
+    theirs(farParts).secureInbound(far),
   ]).finally(() => clearInterval(delivery));
   return { patched: { ...patched, line: near }, stock: { ...stock, line: far } };
 }

@@ -1,7 +1,7 @@
 import type { Connection, Libp2p, Peer, PeerData, PeerId } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createLibp2p } from "libp2p";
 import { describe, expect, it } from "vitest";
 import { encodeUtf8 } from "../../../../src/core/codec.ts";
@@ -48,7 +48,7 @@ describe("peer records", () => {
     };
     const data: fc.Arbitrary<PeerData> = fc.record(fields, { requiredKeys: [] });
     const writes = fc.array(fc.tuple(fc.constantFrom("save", "patch", "merge"), data));
-    const property = fc.asyncProperty(writes, async (all) => {
+    const property = fc.property(writes, async (all) => {
       const results = nodes.map(async ({ peerStore }) => {
         await peerStore.delete(id);
         for (const [method, given] of all) await peerStore[method](id, given);

@@ -9,18 +9,18 @@ import { expect, test } from "vitest";
 import { root } from "../../../support/daemon-process.ts";
 
 const reviewed = [
-  ["yamux.ts", "@libp2p/yamux", "muxer.js", "efca13dc3737"],
-  ["yamux.ts", "@libp2p/yamux", "stream.js", "6cf5de4a7178"],
+  ["yamux.ts", "@libp2p/yamux", "muxer.js", "c98157bf08fb"],
+  ["yamux.ts", "@libp2p/yamux", "stream.js", "6277df786f76"],
   ["yamux.ts", "@libp2p/utils", "abstract-stream-muxer.js", "3e1ca913ed6a"],
-  ["window-updates.ts", "@libp2p/yamux", "stream.js", "6cf5de4a7178"],
-  ["joined-frames.ts", "@libp2p/yamux", "muxer.js", "efca13dc3737"],
+  ["window-updates.ts", "@libp2p/yamux", "stream.js", "6277df786f76"],
+  ["joined-frames.ts", "@libp2p/yamux", "muxer.js", "c98157bf08fb"],
   ["library-streams.ts", "@libp2p/utils", "abstract-message-stream.js", "eee5dea6c4c2"],
   ["library-streams.ts", "libp2p", "registrar.js", "b77a2a34a948"],
   ["protocol-request.ts", "libp2p", "connection.js", "22a68560caa9"],
   ["peer-records.ts", "libp2p", "libp2p.js", "69055e2220da"],
   ["peer-records.ts", "@libp2p/peer-store", "index.js", "740aa83df1fd"],
-  ["peer-tagger.ts", "@libp2p/kad-dht", "routing-table/index.js", "bd230f4ca252"],
-  ["sparse-table.ts", "@libp2p/kad-dht", "peer-routing/index.js", "d10762245b4a"],
+  ["peer-tagger.ts", "@libp2p/kad-dht", "routing-table/index.js", "f333cd2ca968"],
+  ["sparse-table.ts", "@libp2p/kad-dht", "peer-routing/index.js", "177e1b7ab7a3"],
   ["table-refresh.ts", "@libp2p/kad-dht", "routing-table/refresh.js", "81ed5f461b83"],
   ["intercept-reads.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
   ["intercept-reads.ts", "@libp2p/utils", "abstract-multiaddr-connection.js", "f379b445c7ef"],
@@ -32,7 +32,7 @@ const reviewed = [
   ["responding-upgrader.ts", "libp2p", "upgrader.js", "6b30d30ffc8e"],
   ["tcp.ts", "@libp2p/tcp", "tcp.js", "ba287da9bcab"],
   ["tcp.ts", "@libp2p/tcp", "listener.js", "9025b07e44ff"],
-  ["noise-messages.ts", "@libp2p/noise", "utils.js", "202c6ccd163e"],
+  ["noise-messages.ts", "@libp2p/noise", "utils.js", "1923c37987f5"],
   ["noise-messages.ts", "@libp2p/utils", "length-prefixed-decoder.js", "c608cbb3c4d8"],
 ] as const;
 

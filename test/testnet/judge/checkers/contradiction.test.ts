@@ -1,5 +1,5 @@
 /** Compares the operations that a problem cites with a search through all orders. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { checkHistory, type ModelName } from "../../../../testnet/judge/checkers/check.ts";
 import { citedLines } from "../../../../testnet/judge/checkers/contradiction.ts";
@@ -79,7 +79,7 @@ function isPossible(model: ModelName, all: Operation[], required: Operation[]): 
 
 test.each(["register", "set", "log"] as const)(
   "the cited operations of a %s contradict each other, whatever became of the rest",
-  (model) => {
+  async (model) => {
     const property = fc.property(histories(model), (history) => {
       const all = parseHistory(history);
       const [problem] = checkHistory(history, model).problems;
@@ -89,7 +89,7 @@ test.each(["register", "set", "log"] as const)(
       expect(problem.split("\n")).toHaveLength(cited.length + 1);
       expect(isPossible(model, all, cited), problem).toBe(false);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   },
 );
 

@@ -1,5 +1,5 @@
 /** A record that a client wrote wrongly is an error that names its line, and never a verdict on the program. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import {
@@ -72,11 +72,11 @@ function outcomeOf(model: ModelName, events: readonly Event[], independent = fal
   }
 }
 
-test.each(modelNames)("a correct %s is not blamed for fields that are left out", (model) => {
+test.each(modelNames)("a correct %s is not blamed for fields that are left out", async (model) => {
   const events = eventsOf(correct[model]);
   expect(outcomeOf(model, events)).toBe("passed");
   const omission = fc.tuple(fc.nat(events.length - 1), fc.constantFrom("value", "key"));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(omission, { minLength: 1, maxLength: 2 }), (omissions) => {
       // An operation with no key in either event is one on another key.
       fc.pre(omissions.filter(([, field]) => field === "key").length < 2);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { untriedKinds, usualFaultKinds } from "../../../../testnet/lab/faults/fault-kinds.ts";
 import { planFaults } from "../../../../testnet/lab/faults/fault-plan.ts";
@@ -15,7 +15,7 @@ const textsOf = (options: Parameters<typeof planFaults>[0], seed = 1) =>
     .faultsOf(seed)
     .map(({ atMs, command }) => `${atMs / 1_000} ${faultCommandText(command)}`);
 
-test("every seed leaves each node without a majority for the whole time, while the others have one", () => {
+test("every seed leaves each node without a majority for the whole time, while the others have one", async () => {
   const lengths = fc.constantFrom(undefined, 60_000);
   const property = fc.property(
     seeds,
@@ -33,11 +33,11 @@ test("every seed leaves each node without a majority for the whole time, while t
       expect(new Set(isolated).size).toBe(nodes);
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });
 
-test("a duration or rate gives the seed's random faults alone, and the defaults end with the same ones", () => {
-  fc.assert(
+test("a duration or rate gives the seed's random faults alone, and the defaults end with the same ones", async () => {
+  await fc.assert(
     fc.property(seeds, (seed) => {
       const random = randomFaults({
         seed,

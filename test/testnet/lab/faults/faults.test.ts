@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseProbability } from "../../../../testnet/lab/faults/faults.ts";
 import {
@@ -10,9 +10,9 @@ import {
 import { formatNodeSet, parseNodeSet } from "../../../../testnet/lab/record/node-set.ts";
 import { codedError } from "../../../support/coded-error.ts";
 
-test("a cut holds in both directions, between nodes that share no group alone", () => {
+test("a cut holds in both directions, between nodes that share no group alone", async () => {
   const groupsOf = fc.array(fc.subarray([0, 1, 2, 3]), { minLength: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(groupsOf, (groups) => {
       const nodes = [...groups.keys()];
       const partition = [0, 1, 2, 3].map((group) =>
@@ -118,8 +118,8 @@ test("a probability is a number or a percentage", async () => {
   }
 });
 
-test("every set is read back from its shortest spelling", () => {
-  fc.assert(
+test("every set is read back from its shortest spelling", async () => {
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.nat(253), { minLength: 1 }), (drawn) => {
       const nodes = drawn.toSorted((a, b) => a - b);
       expect(parseNodeSet(formatNodeSet(nodes), 254)).toEqual(nodes);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseDirections } from "../../../../testnet/lab/faults/faults.ts";
 import { parsePartition } from "../../../../testnet/lab/record/partition.ts";
@@ -37,8 +37,8 @@ test("there are as many faults as the rate says, of every kind", () => {
   expect(drawn.some(({ command: { args } }) => args[0]?.includes(">"))).toBe(true);
 });
 
-test("every fault can be done: only what is there is killed or paused, only what is not is brought back", () => {
-  fc.assert(
+test("every fault can be done: only what is there is killed or paused, only what is not is brought back", async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.integer({ min: 2, max: 12 }), (seed, nodes) => {
       const state = new Map<string, string>();
       for (const { command } of randomFaults({

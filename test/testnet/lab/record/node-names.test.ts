@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { untriedKinds } from "../../../../testnet/lab/faults/fault-kinds.ts";
 import { parseDirections } from "../../../../testnet/lab/faults/faults.ts";
@@ -32,8 +32,8 @@ function readings(set: string): unknown[] {
   ];
 }
 
-test("any mix of names, numbers and ranges means the same nodes everywhere", () => {
-  fc.assert(
+test("any mix of names, numbers and ranges means the same nodes everywhere", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(single, range), { minLength: 1, maxLength: 4 }), (parts) => {
       const texts = parts.map(({ text }) => text);
       const set = texts.join(",");

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { text } from "node:stream/consumers";
 import mime from "mime";
-import parseRange from "range-parser";
+import { combineRanges, parse as parseRange, type Range } from "range-parser";
 import { raceSignal } from "../../../../core/concurrency.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import { escapeHtml } from "../../../../core/html.ts";
@@ -101,21 +101,22 @@ async function sendFile(
   response.end();
 }
 
+/** The code of `range-parser` for well-formed ranges that lie beyond the end. */
+const onlyUnsatisfiable = 2;
+
 /** Undefined for the whole file, which is also a valid answer to several ranges. */
 function rangeOf(
   { request, response }: Exchange,
   size: number,
-): parseRange.Range | "unsatisfiable" | undefined {
+): Range | "unsatisfiable" | undefined {
   const etag = response.getHeader("etag");
   const { range = "", "if-range": condition = etag } = request.headers;
   if (request.method !== "GET" || !/^bytes=[\d\s,-]+$/i.test(range) || condition !== etag)
     return undefined;
-  // the library takes a suffix that is longer than the file for unsatisfiable
-  if (Number(/=-(\d+)$/.exec(range)?.[1]) > size)
-    return size === 0 ? undefined : { start: 0, end: size - 1 };
-  const ranges = parseRange(size, range, { combine: true });
-  if (ranges === -1) return "unsatisfiable";
-  return ranges === -2 || ranges.length > 1 ? undefined : ranges[0];
+  const { code, ranges } = parseRange(size, range);
+  if (ranges.length === 0) return code === onlyUnsatisfiable ? "unsatisfiable" : undefined;
+  const [first, ...others] = combineRanges(ranges);
+  return others.length === 0 ? first : undefined;
 }
 
 /** Reports whether a page or style sheet names its encoding, which our header would override. */

@@ -1,5 +1,5 @@
 import { valueBody } from "../../../../../src/api/client/client.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Compile } from "typebox/schema";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { CoterieError } from "../../../../../src/core/errors.ts";
@@ -66,13 +66,13 @@ describe("round trip", () => {
     const key = fc
       .string({ unit: "binary", minLength: 1, maxLength: 20 })
       .filter((text) => text.isWellFormed() && !text.includes("\0"));
-    const pairs = fc.uniqueArray(fc.tuple(key, fc.jsonValue({ noUnicodeString: false })), {
+    const pairs = fc.uniqueArray(fc.tuple(key, fc.jsonValue({ stringUnit: "binary" })), {
       selector: ([name]) => name,
       maxLength: 12,
     });
     let run = 0;
     await fc.assert(
-      fc.asyncProperty(pairs, async (given) => {
+      fc.property(pairs, async (given) => {
         const ns = `n-${++run}`;
         const sorted = given.toSorted(([a], [b]) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
         const lines = sorted

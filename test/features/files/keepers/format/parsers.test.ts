@@ -1,5 +1,5 @@
 /** Laws of the keepers' formats: what is encoded decodes, and no other bytes do harm. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BinaryWriter, concatBytes } from "../../../../../src/core/codec.ts";
 import { fromHex, toHex } from "../../../../../src/core/hex.ts";
@@ -130,15 +130,15 @@ function lawsOf<T>(
   encode: (value: T) => Uint8Array,
   decode: (encoded: Uint8Array) => unknown,
 ): void {
-  test(`${name} decode as they were encoded`, () => {
-    fc.assert(
+  test(`${name} decode as they were encoded`, async () => {
+    await fc.assert(
       fc.property(values, (value) => {
         expect(decode(encode(value))).toEqual(value);
       }),
     );
   });
 
-  test(`damaged or random ${name} fail only with BAD_FORMAT`, () => {
+  test(`damaged or random ${name} fail only with BAD_FORMAT`, async () => {
     const damaged = fc.tuple(values, damages).map(([value, damage]) => damage(encode(value)));
     let refused = 0;
     const check = (input: Uint8Array): void => {
@@ -149,7 +149,7 @@ function lawsOf<T>(
         refused++;
       }
     };
-    fc.assert(fc.property(fc.oneof(damaged, bytes), check), { numRuns: 500 });
+    await fc.assert(fc.property(fc.oneof(damaged, bytes), check), { numRuns: 500 });
     expect(refused).toBeGreaterThan(50);
   });
 }
@@ -175,8 +175,8 @@ lawsOf(
   decodeRequest,
 );
 
-test("a commit verifies only whole, and only for its namespace and keeper", () => {
-  fc.assert(
+test("a commit verifies only whole, and only for its namespace and keeper", async () => {
+  await fc.assert(
     fc.property(commits, damages, bytes, (commit, damage, random) => {
       const encoded = encodeCommit(writer, place, commit);
       expect(decodeCommit(place, encoded)).toEqual({ ...commit, signer: writer.peer });
@@ -196,8 +196,8 @@ function signed(body: Uint8Array): Uint8Array {
   return concatBytes(writer.publicKey, writer.sign(message), body);
 }
 
-test("a signed commit is damaged if its fields are cut short, and left alone if its version is later", () => {
-  fc.assert(
+test("a signed commit is damaged if its fields are cut short, and left alone if its version is later", async () => {
+  await fc.assert(
     fc.property(commits, fc.nat(), (commit, where) => {
       const body = encodeCommit(writer, place, commit).subarray(96);
       const cut = body.subarray(0, where % (body.length - commit.sealed.length));
@@ -211,9 +211,9 @@ test("a signed commit is damaged if its fields are cut short, and left alone if 
   );
 });
 
-test("a block opens only whole and with its key, and looks different each time", () => {
+test("a block opens only whole and with its key, and looks different each time", async () => {
   const random = seededRandom(1);
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, damages, (plain, damage) => {
       const [block, again] = [sealBlock(random, plain), sealBlock(random, plain)];
       expect(openBlock(block)).toEqual(plain);
@@ -229,7 +229,7 @@ test("a damaged envelope does not open", async () => {
   const sealed = await ageEnvelopes.seal([writer.publicKey], plain);
   expect(await ageEnvelopes.open([other.seed, writer.seed], sealed)).toEqual(plain);
   await fc.assert(
-    fc.asyncProperty(damages, async (damage) => {
+    fc.property(damages, async (damage) => {
       expect(await ageEnvelopes.open([writer.seed], damage(sealed))).toBeUndefined();
     }),
     { numRuns: 30 },
@@ -243,7 +243,7 @@ test("zeros after the last record are padding", () => {
 
 const get = (some: readonly Range[]) => () =>
   decodeRequest(encodeRequest(scope, { kind: "get", object: scope, ranges: some }));
-const [state] = fc.sample(states, 1);
+const [state] = await fc.sample(states, { numRuns: 1 });
 const numbered = (...numbers: number[]): Uint8Array =>
   encodeCommits(numbers.map((number) => ({ number, bytes: new Uint8Array(0) })));
 const outside = {

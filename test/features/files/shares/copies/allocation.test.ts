@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type AllocationCandidate,
@@ -100,8 +100,8 @@ test("a little more or less room changes nothing", () => {
   expect(weightOf(1_000)).toBe(0);
 });
 
-test("when a member goes, what others hold stays where it is", () => {
-  fc.assert(
+test("when a member goes, what others hold stays where it is", async () => {
+  await fc.assert(
     fc.property(members, copies, fc.nat(), (all, [min, spare], which) => {
       const before = rankCandidates(share(min, min + spare), all);
       const gone = before[which % Math.max(1, before.length)];
@@ -115,8 +115,8 @@ test("when a member goes, what others hold stays where it is", () => {
 });
 
 describe("copies", () => {
-  test("come to what is wanted in one round, where so many can take them, and stay there", () => {
-    fc.assert(
+  test("come to what is wanted in one round, where so many can take them, and stay there", async () => {
+    await fc.assert(
       fc.property(
         members,
         copies,
