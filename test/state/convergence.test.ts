@@ -228,7 +228,7 @@ async function run(
 }
 
 const plans = fc.array(somePlan, { minLength: 10, maxLength: 10 });
-const draws = fc.iterator(fc.nat());
+const draws = fc.iterator(fc.nat(), { minLength: Infinity });
 
 test("all nodes come to the same live set, values and sums, and it is the model's", async () => {
   const opener: Opener = async (_index, before) => before ?? memoryStore();

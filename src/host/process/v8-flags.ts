@@ -31,7 +31,7 @@ export function tuneForLightWork(version: string = process.versions.v8): void {
   if (!version.startsWith(tunedVersion)) return;
   setFlag("--invocation-count-for-maglev=2000", "--invocation-count-for-maglev=400");
   // `--v8-options` says 3,000, but Maglev implies this default.
-  setFlag("--invocation-count-for-turbofan=30000", "--invocation-count-for-turbofan=10000");
+  setFlag("--invocation-count-for-turbofan=30000", "--invocation-count-for-turbofan=16000");
   setFlag("--memory-reducer-gc-count=1", "--memory-reducer-gc-count=2");
   // Changing concurrent marking or sweeping at run time would make V8 abort.
   setFlag("--no-parallel-scavenge", "--parallel-scavenge");

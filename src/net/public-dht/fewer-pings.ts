@@ -6,7 +6,7 @@ const answerValidMs = 8_000;
 const answersMax = 16;
 
 /**
- * HyperDHT 6.34 pings its brokers every 3 s, which is half of its idle traffic, and has no option
+ * HyperDHT 6.37 pings its brokers every 3 s, which is half of its idle traffic, and has no option
  * for that. This repeats a recent answer instead. A ping with options is always sent.
  */
 export function thinOutPings(dht: HyperDht): void {

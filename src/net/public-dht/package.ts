@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { canRunHyperDht } from "../../host/platform/native-code.ts";
 import { DhtError } from "./causes.ts";
 
-export const hyperDhtVersion = "6.34.0";
+export const hyperDhtVersion = "6.37.0";
 
 /** Each version has its own folder, so that a rollback finds the one that it was tested with. */
 export function installationIn(folder: string): string {

@@ -74,18 +74,22 @@ describe("a pruned tree", () => {
   });
 
   test("can be pruned again to fewer leaves", async () => {
-    const property = fc.property(chosen, fc.iterator(fc.boolean()), ([count, indexes], keep) => {
-      const leaves = leavesOf(count);
-      const known = leafSet(count, indexes);
-      const tree = rebuilt(known, leaves, whole(leaves).prune(known));
-      expect(Buffer.from(tree.root)).toEqual(naiveRoot(leaves));
-      const fewer = leafSet(
-        count,
-        indexes.filter(() => keep.next().value!),
-      );
-      if (fewer.size === 0) return;
-      expect(tree.prune(fewer).map(hex)).toEqual(whole(leaves).prune(fewer).map(hex));
-    });
+    const property = fc.property(
+      chosen,
+      fc.iterator(fc.boolean(), { minLength: Infinity }),
+      ([count, indexes], keep) => {
+        const leaves = leavesOf(count);
+        const known = leafSet(count, indexes);
+        const tree = rebuilt(known, leaves, whole(leaves).prune(known));
+        expect(Buffer.from(tree.root)).toEqual(naiveRoot(leaves));
+        const fewer = leafSet(
+          count,
+          indexes.filter(() => keep.next().value!),
+        );
+        if (fewer.size === 0) return;
+        expect(tree.prune(fewer).map(hex)).toEqual(whole(leaves).prune(fewer).map(hex));
+      },
+    );
     await fc.assert(property, { numRuns: scaled(200) });
   });
 

@@ -70,14 +70,18 @@ function hostilePieces(): fc.Arbitrary<DocPiece[]> {
 describe("hostile updates", () => {
   test("give one text in whatever order they came", async () => {
     await fc.assert(
-      fc.property(hostilePieces(), fc.iterator(fc.nat()), (pieces, draws) => {
-        const shuffled = [...pieces];
-        for (let index = shuffled.length - 1; index > 0; index--) {
-          const other = draws.next().value! % (index + 1);
-          [shuffled[index], shuffled[other]] = [shuffled[other]!, shuffled[index]!];
-        }
-        expect(viewOf(shuffled).toString()).toBe(viewOf(pieces).toString());
-      }),
+      fc.property(
+        hostilePieces(),
+        fc.iterator(fc.nat(), { minLength: Infinity }),
+        (pieces, draws) => {
+          const shuffled = [...pieces];
+          for (let index = shuffled.length - 1; index > 0; index--) {
+            const other = draws.next().value! % (index + 1);
+            [shuffled[index], shuffled[other]] = [shuffled[other]!, shuffled[index]!];
+          }
+          expect(viewOf(shuffled).toString()).toBe(viewOf(pieces).toString());
+        },
+      ),
       { numRuns: scaled(300) },
     );
   });
