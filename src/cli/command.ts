@@ -71,6 +71,8 @@ export class Command extends Commander {
         this.optionTexts.set(option, [...(this.optionTexts.get(option) ?? []), text]),
       );
     }
+    // Commander sets this default before it parses, when a lazy command has no options yet.
+    if (option.negate) this.setOptionValueWithSource(option.attributeName(), true, "default");
     return super.addOption(option);
   }
 
@@ -179,8 +181,10 @@ export class Command extends Commander {
   override error(message: string): never {
     const [, full = message, meant] =
       /^error: (.*?)\.?(?:\n\(Did you mean (.*)\?\))?$/s.exec(message) ?? [];
-    // The value of a mistyped option may be a secret, such as a ticket or a proxy's password.
-    const text = full.replace(/^(unknown option '[^=:]+[=:]).+/s, "$1…'");
+    // A surplus argument or the value of a mistyped option may be a secret, such as a ticket or a proxy's password.
+    const text = full
+      .replace(/^(unknown option '[^=:]+[=:]).+/s, "$1…'")
+      .replace(/^(too many arguments.*? but got \d+):.*/s, "$1");
     const hint = this.unknownOptionHints.get(/^unknown option '([^=']+)/.exec(text)?.[1] ?? "");
     if (hint !== undefined) return this.#refuse(text, hint);
     if (meant !== undefined) return this.#refuse(text, `did you mean "${meant}"?`);

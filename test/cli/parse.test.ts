@@ -34,6 +34,15 @@ test.each([
   expect((await accepted(...line.split(" "))).options).toMatchObject(options);
 });
 
+test.each([
+  ["up", { create: true, mdns: true }],
+  ["up --no-mdns", { create: true, mdns: false }],
+  ["ui", { open: true }],
+  ["folder add x", { gitignore: true }],
+])("what --no-… turns off is otherwise on, as in %s", async (line, options) => {
+  expect((await accepted(...line.split(" "))).options).toMatchObject(options);
+});
+
 describe("words that are not understood say what was probably meant", () => {
   test.each([
     [["sttaus"], 'unknown command "sttaus"; did you mean "status"?'],
@@ -55,6 +64,7 @@ describe("words that are not understood say what was probably meant", () => {
     [["kv", "put", "k", "-5°C"], "see: coterie help kv put"],
     [["kv", "get"], "missing required argument 'key'; see: coterie help kv get"],
     [["kv", "get", "a", "b"], "too many arguments for 'get'"],
+    [["kv", "get", "a", "secret"], "but got 2; see"],
     [["status", "--json=yes"], "unknown option '--json=…'"],
     [["up", "--prxy=http://ann:secret@proxy"], "unknown option '--prxy=…';"],
     [["logs", "--tail"], "option '--tail <n>' argument missing"],

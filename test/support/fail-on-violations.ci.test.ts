@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
@@ -11,7 +11,9 @@ const urlOf = (path: string): string => JSON.stringify(pathToFileURL(join(root, 
 test("a violation that is caught fails its test, also in a process that the test starts", () => {
   const cwd = temporaryFolder();
   const setupFiles = [join(import.meta.dirname, "fail-on-violations.ts")];
-  const config = { test: { globals: true, setupFiles, reporters: ["json"] } };
+  const config = {
+    test: { globals: true, setupFiles, reporters: ["json"], outputFile: "results.json" },
+  };
   writeFileSync(join(cwd, "vitest.config.mjs"), `export default ${JSON.stringify(config)};`);
   writeFileSync(
     join(cwd, "command.mjs"),
@@ -30,8 +32,9 @@ test("a violation that is caught fails its test, also in a process that the test
      test("nowhere", () => invariant(true, "that holds"));`,
   );
   const vitest = join(root, "node_modules/vitest/vitest.mjs");
-  const { stdout } = spawnSync(process.execPath, [vitest, "run"], { cwd, encoding: "utf8" });
-  expect(JSON.parse(stdout).testResults[0].assertionResults).toMatchObject([
+  spawnSync(process.execPath, [vitest, "run"], { cwd });
+  const { testResults } = JSON.parse(readFileSync(join(cwd, "results.json"), "utf8"));
+  expect(testResults[0].assertionResults).toMatchObject([
     { status: "failed", failureMessages: [expect.stringContaining("invariants: of this process")] },
     { status: "failed", failureMessages: [expect.stringContaining("invariants: of a command")] },
     { status: "passed" },

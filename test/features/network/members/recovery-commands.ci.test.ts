@@ -1,5 +1,6 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { PassThrough, Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { jsonReply } from "../../../../src/api/reply.ts";
 import { main } from "../../../../src/cli/main.ts";
@@ -32,13 +33,13 @@ test.for<[string, flags: string[], typed: string, piped: string, isDeleted: bool
   const stderr = new PassThrough();
   const io = { stdin, stdout, stderr, env, script: "" } as unknown as Io;
   expect(await main(["network", "root-key", ...flags], commands, io)).toBe(0);
-  const shown = String(stdout.read());
+  const shown = await text(stdout.end());
   const key = formatRootKey(rootKey);
   if (flags.includes("--json")) expect(JSON.parse(shown)).toEqual({ rootKey: key });
   else expect(shown).toBe(`${key}\n`);
   expect(existsSync(path)).toBe(!isDeleted);
   const isUnasked = !isDeleted && flags.length === 0;
-  expect(String(stderr.read()).includes("stays on this machine")).toBe(isUnasked);
+  expect((await text(stderr.end())).includes("stays on this machine")).toBe(isUnasked);
 });
 
 test("a root key that came while the question was open is not deleted", async () => {
