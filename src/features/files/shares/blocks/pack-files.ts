@@ -39,6 +39,8 @@ export class PackFiles {
   readonly #held: HeldPacks;
   /** The pack that is being written, and its size so far. */
   #active: { readonly id: number; readonly file: FileHandle; size: number } | undefined;
+  /** The pack that was last written before that. */
+  #closed: { readonly id: number; readonly size: number } | undefined;
   /** A flush that has not begun yet, for all that wait for one. */
   #nextSync: Promise<void> | undefined;
   #lastSync: Promise<void> = Promise.resolve();
@@ -106,6 +108,12 @@ export class PackFiles {
 
   get active(): { readonly id: number; readonly size: number } | undefined {
     return this.#active;
+  }
+
+  /** @internal The size of the pack that is being written, or of the one before, which may still be closing. */
+  writtenBytes(id: number): number | undefined {
+    if (id === this.#active?.id) return this.#active.size;
+    return id === this.#closed?.id ? this.#closed.size : undefined;
   }
 
   /**
@@ -241,6 +249,7 @@ export class PackFiles {
   async #closeActive(): Promise<void> {
     const active = this.#active;
     if (active === undefined) return;
+    this.#closed = active;
     this.#active = undefined;
     this.#held.active = undefined;
     // a file system may report here that an earlier write failed; the flush has reported that as well

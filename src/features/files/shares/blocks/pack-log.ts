@@ -132,8 +132,7 @@ export class PackLog {
   findOnDisk(key: Uint8Array): BlockLocation | undefined {
     const place = this.index.block(key)?.place;
     if (place === undefined) return undefined;
-    const { active } = this.#files;
-    const size = place.pack === active?.id ? active.size : (this.#sizes.get(place.pack) ?? 0);
+    const size = this.#sizes.get(place.pack) ?? this.#files.writtenBytes(place.pack) ?? 0;
     return place.at + recordBytes(place.length) <= size ? place : undefined;
   }
 

@@ -1,6 +1,7 @@
 /** What must survive when blocks are collected, and packs are continued, truncated or removed. */
 import { readdirSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { keyFromCid, linkedKeys } from "../../../../../src/features/files/transfer/cid.ts";
 import { GarbageCollector } from "../../../../../src/features/files/shares/blocks/garbage-collector.ts";
@@ -211,4 +212,21 @@ describe("a start", () => {
     const { packs } = await openPacks({ ...first.disk, store: memoryStore() });
     expect([...packs.index.roots()].map(({ key }) => key)).toEqual([c, parent].map(keyOf));
   });
+});
+
+test("a committed block counts as on disk while its pack is sealed or closed", async () => {
+  const { packs, write, sizes, close } = await openPacks();
+  await write([a, b, c, d]);
+  await packs.commit();
+  const seen = new Set<boolean>();
+  const watch = async (block: Block, work: Promise<void>): Promise<void> => {
+    const ended = work.then(() => true);
+    do seen.add(packs.findOnDisk(keyOf(block)) !== undefined);
+    while (!(await Promise.race([ended, nextTurn(false)])));
+  };
+  await watch(a, write([e]));
+  await packs.commit();
+  expect(sizes()).toEqual([4, 1]);
+  await watch(e, close());
+  expect([...seen]).toEqual([true]);
 });
