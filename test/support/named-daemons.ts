@@ -26,7 +26,7 @@ export async function namedDaemons(
     runPiped([...line.split(" "), ...paths], join(folder, name));
   const run = async (name: string, line: string, ...paths: string[]): Promise<string> => {
     const { code, out, err } = await attempt(name, line, ...paths);
-    expect(code, `${line}: ${err}`).toBe(0);
+    expect(code, `${line}: ${out}${err}`).toBe(0);
     return out;
   };
   /** All that a command prints, whether or not it fails. */

@@ -191,7 +191,7 @@ function dialErrorMessage(error: unknown): string {
   const [, code = "", address] = /connect (E[A-Z]+) (\S+)/.exec(message) ?? [];
   const meaning = socketErrors[code];
   if (meaning !== undefined) return `${meaning} at ${address}`;
-  const [, other] = /Payload identity key (\w+) does not match/.exec(message) ?? [];
+  const [, other] = /Payload peer id (\w+) does not match/.exec(message) ?? [];
   if (other !== undefined) return `${other} answers there instead`;
   if (earlyClose.test(message))
     return "the other end closed the connection before the handshake, as a tunnel without a daemon does";
