@@ -73,6 +73,7 @@ export type DataSyncDeps = DurabilityDeps & {
 type Exchange = {
   /** See `DataSet.holders`. */
   readonly copy: string;
+  readonly audience: string | undefined;
   lacks?: Lack | undefined;
   offers?: Lack | undefined;
   stallThere?: Reason | undefined;
@@ -132,8 +133,9 @@ export class DataSync {
       this.#retryWithheld(data, nowMs);
     if (this.#snapshot === undefined && this.#snapshotMs <= nowMs) void this.#takeSnapshot(data);
     const holders = data.holders();
-    for (const [peer, { copy }] of this.#exchanges)
-      if (holders.get(peer) !== copy) this.#exchanges.delete(peer);
+    for (const [peer, { copy, audience }] of this.#exchanges)
+      if (holders.get(peer) !== copy || data.audienceOf?.(peer) !== audience)
+        this.#exchanges.delete(peer);
     const progress = this.#progress(data);
     if (progress.phase === "scanning") this.advancedMs = nowMs;
     if (progress.phase === "done") {
@@ -156,6 +158,7 @@ export class DataSync {
     for (const peer of chosen.filter((each) => holders.has(each))) {
       const exchange = this.#exchanges.get(peer) ?? {
         copy: holders.get(peer)!,
+        audience: data.audienceOf?.(peer),
         nextMs: nowMs,
         rounds: 0,
       };

@@ -390,3 +390,20 @@ test("a sync with a keeper ends if a deletion is held only after the keeper's fi
   ann!.more = [folder];
   expect(await ann!.sync({ members: [vps!.peer] })).toMatchObject({ isBlocked: true });
 });
+
+test("sync asks a holder again if its copy must open for other members by now", async () => {
+  const { group, ann, bob, cat } = trio();
+  let audience = "ann";
+  ann.data.audienceOf = (peer) => (peer === bob.peer ? audience : undefined);
+  ann.put("a");
+  ann.sendTo(bob);
+  const { answer } = bob.data;
+  group.time.after(1_000, () => {
+    audience = "ann and a newcomer";
+    bob.data.answer = () => Promise.reject(new Obstacle("filling"));
+    ann.sendTo(cat);
+  });
+  group.time.after(6_000, () => (bob.data.answer = answer));
+  expect(await ann.sync({ copies: 2, timeoutMs: 20_000 })).toMatchObject({ outcome: "synced" });
+  expect(group.time.nowMs).toBeGreaterThan(6_000);
+});

@@ -1,7 +1,6 @@
 /** Makes keepers count as holders in `sync` and in all verdicts. A keeper cannot answer an audit, so this node does, by running a round. */
 import { settledWithin } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import type { PeerId } from "../../../core/ports.ts";
 import { isSettled, type Lack, nothing, sumOf } from "../../../durability/amount.ts";
 import { type Ask, type DataSet, Obstacle, type Snapshot } from "../../../durability/data-set.ts";
 import { scopeData } from "../../../durability/scope-data.ts";
@@ -28,6 +27,7 @@ export function withKeepers(deps: Deps, keepers: Keepers, data: DataSet): DataSe
     ...data,
     ...(exchanges.size > 0 && { keepers: [...exchanges.keys()] }),
     holders: () => new Map([...data.holders(), ...copies]),
+    audienceOf: (peer) => exchanges.get(peer)?.audience,
     offersOf: (peer, token) => {
       const exchange = exchanges.get(peer);
       return exchange && offersOf(deps, exchange, data, token);
@@ -40,15 +40,16 @@ export function withKeepers(deps: Deps, keepers: Keepers, data: DataSet): DataSe
       const snapshot = await data
         .snapshot(options)
         .catch((error: unknown) => Promise.reject(whyUnfilled(exchanges.values()) ?? error));
-      const pending = new Map<PeerId, Promise<Lack>>();
+      const pending = new Map<string, Promise<Lack>>();
       const audit: Snapshot["audit"] = async (ask, peer) => {
         // A `sync` keeps its snapshot while keepers are added or replaced.
         const exchange = keepers.exchanges(scope).find(({ place }) => place.keeper === peer);
         if (exchange === undefined) return snapshot.audit(ask, peer);
-        const work = pending.get(peer!) ?? confirm(deps, exchange, data, snapshot, options);
-        pending.set(peer!, work);
+        const key = `${peer} ${exchange.audience}`;
+        const work = pending.get(key) ?? confirm(deps, exchange, data, snapshot, options);
+        pending.set(key, work);
         if (!(await settledWithin(deps.clock, answerMs, work))) return progressOf(exchange);
-        pending.delete(peer!);
+        pending.delete(key);
         return work;
       };
       return { ...snapshot, audit };

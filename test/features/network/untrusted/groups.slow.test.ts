@@ -28,7 +28,7 @@ test(
     await stop("ann");
     // Even the join passes through the keeper.
     await start("bob", ["--name", "bob", "--join", ticket]);
-    await untilPrints("bob", "status", /admin|waiting/);
+    await untilPrints("vps", "kv ls -n sys", "/requests/");
     await stop("bob");
     await start("ann");
     await untilPrints("ann", "members", /vps.*alive/);

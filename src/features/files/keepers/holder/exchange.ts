@@ -149,6 +149,11 @@ export class Exchange {
     };
   }
 
+  /** Changes when any member's access does. */
+  get audience(): string {
+    return this.#log.audience;
+  }
+
   /** True if all commits are sealed to the members that have access now. */
   get isResealed(): boolean {
     return this.#log.isResealed;
