@@ -78,6 +78,17 @@ test("a window grows to its limit on a long, fast line", async () => {
   expect(peak).toBeLessThanOrEqual(netLimits.bulkWindowBytesMax);
 });
 
+test("a window grows from its first update if a ping has timed the line", async () => {
+  const readEarly = async (roundTripMs: number) => {
+    const { download, roundTrips } = line();
+    const { stream, bytes } = await download();
+    Object.assign(stream, { getRTT: () => roundTripMs });
+    await roundTrips(2);
+    return bytes.queue.read;
+  };
+  expect(await readEarly(50)).toBeGreaterThan(1.5 * (await readEarly(-1)));
+});
+
 test("a window stays small where the line is the limit", async () => {
   const { download, roundTrips } = line({ framesPerTrip: 8 });
   const { held } = await download(10 * MiB);
