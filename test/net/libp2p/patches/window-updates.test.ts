@@ -83,7 +83,7 @@ test("a window grows from its first update if a ping has timed the line", async 
     const { download, roundTrips } = line();
     const { stream, bytes } = await download();
     Object.assign(stream, { getRTT: () => roundTripMs });
-    await roundTrips(2);
+    await roundTrips(3);
     return bytes.queue.read;
   };
   expect(await readEarly(50)).toBeGreaterThan(1.5 * (await readEarly(-1)));
