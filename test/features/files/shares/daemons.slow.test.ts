@@ -196,11 +196,13 @@ test("a pin whose node is killed in the middle, twice, goes on where it was", as
   await connected(at("one"), at("four"));
   await pinAt("four", "long");
   await copyAt("four", "long", join(folder, "long.got"));
-  await at("four").client.request("DELETE /v1/files/{what}/pin", { what: "long" });
   expect(hashOf(join(folder, "long.got"))).toBe(hashOf(join(folder, "long")));
   const { counters } = await at("four").client.request("GET /v1/status");
+  // Copies of other shares can arrive meanwhile, so the bytes received are compared with those that are newly stored.
+  const { liveBytes } = await at("four").client.request("GET /v1/blocks");
   // under load, some blocks are requested from a second member as well
-  expect(counters["files.bytes_in"]).toBeLessThan(20 * MiB - before + 5 * MiB);
+  expect(counters["files.bytes_in"]).toBeLessThan(liveBytes - others - before + 5 * MiB);
+  await at("four").client.request("DELETE /v1/files/{what}/pin", { what: "long" });
 });
 
 test("a holder whose disk has spoiled gives no wrong byte; another does, and it is mended", async () => {
