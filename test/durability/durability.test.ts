@@ -391,7 +391,7 @@ test("a sync with a keeper ends if a deletion is held only after the keeper's fi
   expect(await ann!.sync({ members: [vps!.peer] })).toMatchObject({ isBlocked: true });
 });
 
-test("sync asks a holder again if its copy must open for other members by now", async () => {
+test("sync audits a holder again if the recipients of its copy have changed", async () => {
   const { group, ann, bob, cat } = trio();
   let audience = "ann";
   ann.data.audienceOf = (peer) => (peer === bob.peer ? audience : undefined);

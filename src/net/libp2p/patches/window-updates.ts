@@ -2,7 +2,7 @@
  * Decides when a stream of yamux gives its sender more credit, and how much.
  *
  * yamux waits until half of a window is used, which would leave a long link idle. A bulk stream therefore gets its update after a
- * quarter. An outbound stream sends no update of its own to open, since its first data does that.
+ * quarter. An outbound stream opens with its first data frame instead of a separate window update.
  */
 import type { Stream } from "@libp2p/interface";
 import type { Clock } from "../../../core/ports.ts";

@@ -149,7 +149,7 @@ export class Exchange {
     };
   }
 
-  /** Changes when any member's access does. */
+  /** A hash of all members' access, see `audienceOf`. */
   get audience(): string {
     return this.#log.audience;
   }

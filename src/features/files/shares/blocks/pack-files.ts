@@ -39,7 +39,7 @@ export class PackFiles {
   readonly #held: HeldPacks;
   /** The pack that is being written, and its size so far. */
   #active: { readonly id: number; readonly file: FileHandle; size: number } | undefined;
-  /** The pack that was last written before that. */
+  /** The previous active pack, with its final size. */
   #closed: { readonly id: number; readonly size: number } | undefined;
   /** A flush that has not begun yet, for all that wait for one. */
   #nextSync: Promise<void> | undefined;
