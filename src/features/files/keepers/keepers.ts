@@ -9,7 +9,6 @@ import type { KeepersDeps } from "./deps.ts";
 import { audienceOf } from "./format/commit.ts";
 import { Exchange } from "./holder/exchange.ts";
 import { historyMsOf } from "./holder/parts.ts";
-import { keeperLimits } from "./limits.ts";
 import { decodeRequest, encodeResponse } from "./protocol.ts";
 import { KeeperServer } from "./server/keeper-server.ts";
 
@@ -127,9 +126,7 @@ export class Keepers implements SealedSource {
 
   #begin(key: string, exchange: Exchange): void {
     void this.#end(key);
-    const stopListening = exchange.sync.copy.onChange(() =>
-      exchange.wake(keeperLimits.afterChangeMs),
-    );
+    const stopListening = exchange.sync.copy.onChange(() => exchange.onChange());
     this.#running.set(key, { exchange, stopListening, view: "" });
   }
 

@@ -51,6 +51,8 @@ export class Backlog {
   readonly #blocks: BlockReader;
   readonly #waiting = new Map<number, Waiting>();
   #scanned = 0;
+  /** True if the feed may have batches after `#scanned`. */
+  #isBehind = true;
   #epoch = -1;
   /** True if the log may have entries without their blocks. */
   #checksBlocks = false;
@@ -64,6 +66,11 @@ export class Backlog {
 
   get size(): number {
     return this.#waiting.size;
+  }
+
+  /** True if the log has all of the feed, up to its latest change. */
+  get isSent(): boolean {
+    return !this.#isBehind && this.size === 0;
   }
 
   get lack(): Lack {
@@ -126,7 +133,13 @@ export class Backlog {
     }
     this.#checksBlocks =
       ledger.position.damage !== "none" || ledger.hadLost || this.#recheckedEpoch === ledger.epoch;
-    return sync.copy.state.batchRecordsAfter(this.#scanned, sliceBytes);
+    const slice = sync.copy.state.batchRecordsAfter(this.#scanned, sliceBytes);
+    this.#isBehind = slice.length > 0;
+    return slice;
+  }
+
+  onFeedChanged(): void {
+    this.#isBehind = true;
   }
 
   async add(slice: readonly RawBatchRecord[]): Promise<void> {

@@ -120,8 +120,7 @@ export class Exchange {
     const backlog = this.#backlog;
     const direction = this.#activity === "reading" ? "receivedBytes" : "sentBytes";
     const { failure } = this.#outcome ?? {};
-    const isSettled =
-      this.#outcome !== undefined && !failure && this.#backlog.size === 0 && !this.#task.isBusy;
+    const isSettled = !failure && backlog.isSent && !this.#task.isBusy;
     return {
       phase: this.#activity ?? (isSettled ? "settled" : "waiting"),
       get lack() {
@@ -168,6 +167,12 @@ export class Exchange {
   wake(delayMs = 0, retries = false): void {
     if (retries) [this.#fruitlessRounds, this.#retryAtMs, this.#freeAtMs] = [0, 0, 0];
     this.#task.within(delayMs);
+  }
+
+  /** Call it when this node's copy has changed. */
+  onChange(): void {
+    this.#backlog.onFeedChanged();
+    this.wake(keeperLimits.afterChangeMs);
   }
 
   /** Resolves after a round that began after this call. Never rejects. */

@@ -20,6 +20,16 @@ story("a round without changes appends nothing, and a rename uploads no block", 
   ]);
 });
 
+story("a copy is not settled while a write waits for its round", async (world) => {
+  const { ann, exchange, keys, put, vps, wait } = world;
+  const seen = () => [exchange(ann).status.phase, keys(vps)];
+  expect(seen()).toEqual(["settled", []]);
+  await put(ann, { key: "value" }, 0);
+  expect(seen()).toEqual(["waiting", []]);
+  await wait(1_000);
+  expect(seen()).toEqual(["settled", ["key"]]);
+});
+
 story(
   "small files go first, and a long backlog goes in several commits of which only the last ends it",
   async (world) => {
