@@ -79,7 +79,8 @@ test("it refuses reads with the reason, and gets neither jobs nor a private name
 
 test("it learns only of the services whose rules name it, also after a restart", async () => {
   const { output, run, start, stop, untilPrints } = await keeperGroup(["ann"]);
-  const server = createServer((socket) => socket.end("greeting"));
+  // A health check closes its connection without reading, which resets it.
+  const server = createServer((socket) => socket.on("error", () => undefined).end("greeting"));
   onTestFinished(() => void server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const expose = `--tcp ${(server.address() as AddressInfo).port} --allow`;
