@@ -2,31 +2,38 @@
  * npm's `prepare`, `postinstall` and `dependencies` scripts. They run on the user's Node, possibly before any dependency is installed.
  * The last one restores a checkout's Node, which npm removes whenever it changes `node_modules`.
  */
-import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, unlinkSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { npm } from "./npm.js";
-import { pinCheckout } from "./pinned-node.js";
+import { pinCheckout, pinnedNode } from "./pinned-node.js";
 
 const { env } = process;
 const isGlobal = env["npm_config_global"] === "true" || env["npm_config_location"] === "global";
+const isRecent = Number.parseInt(process.versions.node, 10) >= 26;
 
 if (env["npm_lifecycle_event"] === "prepare") prepareGlobalInstall();
 if (existsSync("src")) await pinCheckout().catch(reportMissingNode);
-else if (env["npm_lifecycle_event"] === "postinstall" && usesCommand()) provideNode();
+else if (env["npm_lifecycle_event"] === "postinstall") await provideNode();
 
 /**
  * Without the pinned Node, a checkout needs the user's own to be as recent.
  * @param {Error} error
  */
 function reportMissingNode(error) {
-  const isRecent = Number.parseInt(process.versions.node, 10) >= 26;
   const next = isRecent ? `Using Node ${process.versions.node}.` : "Try again, or install Node 26.";
+  warnOfMissingNode(error, next);
+  if (!isRecent) process.exitCode = 1;
+}
+
+/**
+ * @param {Error} error
+ * @param {string} next
+ */
+function warnOfMissingNode(error, next) {
   process.stderr.write(
     `coterie: cannot install the pinned Node: ${error.message.trim()}\n${next}\n`,
   );
-  if (!isRecent) process.exitCode = 1;
 }
 
 /**
@@ -46,14 +53,11 @@ function prepareGlobalInstall() {
   npm("install --global --install-links --ignore-scripts .", ".");
 }
 
-/**
- * A project may want only the library, which cannot switch to another Node; its first command downloads one. But autostart entries and scheduled
- * backups run the pinned Node by its path, so an upgrade must put it back.
- */
-function usesCommand() {
+/** True if autostart entries or scheduled backups may run the pinned Node by its path, so that an upgrade must put it back. */
+function hadPinnedNode() {
   // npm keeps the previous installation under a hidden name until the scripts have run.
   const previous = pathsIn("..", `.${basename(resolve("."))}-`);
-  return isGlobal || previous.some((path) => existsSync(join(path, "runtime"))) || startsAtLogin();
+  return previous.some((path) => existsSync(join(path, "runtime"))) || startsAtLogin();
 }
 
 /** True if an autostart entry runs the pinned Node of this installation. `npm ci` leaves no other trace of that. */
@@ -90,9 +94,13 @@ function pathsIn(folder, prefix) {
 }
 
 /**
- * The launcher downloads the pinned Node if it needs it, so the first command works offline. A failure does not stop the installation,
- * since that command tries again.
+ * On an old Node, a global installation downloads the pinned one now, so that the first command works offline. A project may want only the
+ * library, which cannot switch to another Node. A failure does not stop the installation.
  */
-function provideNode() {
-  spawnSync(process.execPath, ["bin/coterie.js", "version"], { stdio: "inherit" });
+async function provideNode() {
+  if (!hadPinnedNode() && (isRecent || !isGlobal)) return;
+  const next = isRecent
+    ? "If you use autostart or scheduled backups, repeat coterie autostart on and coterie backup --every, so that they use this Node."
+    : "The first command tries again.";
+  await pinnedNode().catch((error) => warnOfMissingNode(error, next));
 }

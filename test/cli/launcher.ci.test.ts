@@ -157,38 +157,46 @@ test.each([
 });
 
 test.each([
-  ["a project", false, {}, {}],
-  ["the global directory", true, { npm_config_global: "true" }, {}],
-  ["a project that had it", true, {}, { "node_modules/.coterie-Ab3dEf9h/runtime/node": "" }],
+  ["a project", [], {}, {}],
+  ["the global directory", ["20.19.2"], { npm_config_global: "true" }, {}],
+  [
+    "a project that had it",
+    ["20.19.2", "26.0.0"],
+    {},
+    { "node_modules/.coterie-Ab3dEf9h/runtime/node": "" },
+  ],
   [
     "a project that autostart runs",
-    true,
+    ["20.19.2", "26.0.0"],
     {},
     { "Library/LaunchAgents/coterie.plist": "PACKAGE/runtime/node" },
   ],
   [
     "a project beside another autostart",
-    false,
+    [],
     {},
     { ".config/systemd/user/coterie.service": "/opt/runtime/node" },
   ],
 ])(
-  "installing into %s provides the pinned Node: %s",
-  async (_place, isProvided, variables, files) => {
-    using folder = temporaryFolder();
-    const cwd = join(realpathSync(folder.path), "node_modules/coterie");
-    checkout(cwd, undefined);
-    writeFileSync(join(cwd, "bin/coterie.js"), 'console.log("the launcher ran")');
-    for (const [path, text] of Object.entries<string>(files)) {
-      mkdirSync(dirname(join(folder.path, path)), { recursive: true });
-      writeFileSync(join(folder.path, path), join(text.replace("PACKAGE", cwd)));
+  "installing into %s downloads the pinned Node on %j",
+  async (_place, versions: string[], variables, files) => {
+    for (const version of ["20.19.2", "26.0.0"]) {
+      using folder = temporaryFolder();
+      const cwd = join(realpathSync(folder.path), "node_modules/coterie");
+      checkout(cwd, undefined);
+      for (const [path, text] of Object.entries<string>(files)) {
+        mkdirSync(dirname(join(folder.path, path)), { recursive: true });
+        writeFileSync(join(folder.path, path), join(text.replace("PACKAGE", cwd)));
+      }
+      // Without npm on the PATH, the download fails.
+      const home = { HOME: folder.path, USERPROFILE: folder.path, PATH: folder.path };
+      const env = { ...home, npm_lifecycle_event: "postinstall", ...variables };
+      const { code, err } = await outcomeOf(
+        spawn(process.execPath, ["--import", posingAs(version), "bin/install.js"], { cwd, env }),
+      );
+      const hasTried = /downloading Node[^]*cannot install the pinned Node/.test(err);
+      expect([code, hasTried], version).toEqual([0, versions.includes(version)]);
     }
-    const home = { HOME: folder.path, USERPROFILE: folder.path };
-    const env = { ...home, npm_lifecycle_event: "postinstall", ...variables };
-    const { code, out } = await outcomeOf(
-      spawn(process.execPath, ["bin/install.js"], { cwd, env }),
-    );
-    expect([code, out]).toEqual([0, isProvided ? "the launcher ran\n" : ""]);
   },
 );
 
