@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { coterieJson } from "../../../test/support/coterie-command.ts";
 import { connected } from "../../../test/support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon } from "../../../test/support/daemon-process.ts";
+import { type DaemonProcess, launchDaemon, root } from "../../../test/support/daemon-process.ts";
 import { until } from "../parts/folder-pairs.ts";
 import { type Counters, folderName as name, type Machines } from "./machines.ts";
 
@@ -75,7 +75,10 @@ export async function coterieMachines(
       return folders.every(({ state }) => state === "idle") && isSettled();
     },
     async upload(directory) {
-      await onLaptop("folder", "add", directory, "--name", name, "--write", "laptop,new-laptop");
+      const flags = ["--name", name, "--write", "laptop,new-laptop"];
+      // Syncthing and the last release send what `.gitignore` names.
+      if (build === root) flags.push("--no-gitignore");
+      await onLaptop("folder", "add", directory, ...flags);
       await onLaptop("keeper", "add", name, "server");
       await sync();
     },

@@ -59,7 +59,9 @@ export async function coteriePair(
   return {
     pids: () => [one.pid, other.pid],
     async share(from, to) {
-      await one.client.request("POST /v1/folders/{name}", { name, json: { path: from } });
+      // Syncthing sends what `.gitignore` names, which in Debian's `linux-source` is everything.
+      const json = { path: from, gitignore: false };
+      await one.client.request("POST /v1/folders/{name}", { name, json });
       await until(
         "it is known",
         async () => (await other.client.request("GET /v1/folders")).others.length > 0,
