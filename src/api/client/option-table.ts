@@ -1,5 +1,5 @@
 /**
- * The arguments of everything that the library offers. Whatever is not listed here is refused. test/client/options.test.ts compares
+ * The arguments of everything that the library offers. Whatever is not listed here is refused. test/client/options.ci.test.ts compares
  * these tables with the types, the methods and the routes.
  */
 import type { RouteName } from "../route.ts";
