@@ -41,7 +41,7 @@ export const openNode: typeof daemon.openNode = async (options) => {
   if (how === "slow") {
     using _ = recordProgress(dataDir, () => undefined);
     reportProgress("verifying", join(dataDir, "store"), "900 MiB", lifetimeMs);
-    await new Promise((resolve) => setTimeout(resolve, 5_000));
+    await new Promise((resolve) => setTimeout(resolve, 10_000));
   }
   const { state, stop } = await startFake(dataDir);
   writeFileSync(join(dataDir, "asked.json"), JSON.stringify(asked));

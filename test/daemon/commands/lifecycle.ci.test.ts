@@ -127,7 +127,7 @@ test("up --detach stops a daemon that does not get ready in time", async () => {
 test("up --detach waits beyond its timeout for a start that makes progress, and shows it", async () => {
   using folder = temporaryFolder();
   const options = { dataDir: folder.path, env: { COTERIE_FAKE: "slow" } };
-  const { code, err } = await run(["up", "-d", "--timeout", "5s"], options);
+  const { code, err } = await run(["up", "-d", "--timeout", "10s"], options);
   await run(["down"], options);
   expect({ code, err }).toEqual({
     code: 0,
