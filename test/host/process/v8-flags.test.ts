@@ -7,27 +7,19 @@ import { openNode } from "../../../src/index.ts";
 import { root } from "../../support/daemon-process.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
-/** Tunes a new process, and tells from V8's hash of its flags when they differ from the defaults. */
-function tune(version = "") {
-  const module = JSON.stringify(pathToFileURL(join(root, "src/host/process/v8-flags.ts")));
+test("the daemon changes V8's flags without a complaint, and caches code under the defaults", () => {
+  const urlOf = (file) => JSON.stringify(pathToFileURL(join(root, "src/host/process", file)));
   const program = `
     import { cachedDataVersionTag } from "node:v8";
-    import { tuneForLightWork, withDefaultFlags } from ${module};
+    import { collectBuffersEarly } from ${urlOf("heap.ts")};
+    import { withDefaultFlags } from ${urlOf("v8-flags.ts")};
     const usual = cachedDataVersionTag();
     const isChanged = () => cachedDataVersionTag() !== usual;
-    tuneForLightWork(${version});
+    collectBuffersEarly();
     console.log(isChanged(), withDefaultFlags(isChanged), isChanged());`;
   const words = ["--input-type=module", "-e", program];
   const { stdout, stderr } = spawnSync(process.execPath, words, { encoding: "utf8" });
-  return stdout.trim() + stderr;
-}
-
-test("the pinned Node is tuned without a complaint, and caches code under its default flags", () => {
-  expect(tune()).toBe("true false true");
-});
-
-test("another version of V8 keeps its flags", () => {
-  expect(tune('"12.4.254.21-node.33"')).toBe("false false false");
+  expect(stdout.trim() + stderr).toBe("true false true");
 });
 
 test("a node inside another program leaves V8's flags alone", async () => {
