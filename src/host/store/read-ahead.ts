@@ -15,12 +15,16 @@ type Stretch = {
   readonly rows: readonly PageRow[];
   /** The number of stretches that were read before it. */
   readonly serial: number;
+  /** How many single rows are to follow it before the next longer stretch. */
+  readonly pause: number;
   isReadToEnd: boolean;
 };
 
 const stretchRows = { growth: 4, max: 128, backwards: 16 };
 /** A read continues a stretch only if few others were read since, which is unlikely for random keys. */
 const interleavedMax = 8;
+/** Keys can ascend in steps that are longer than a stretch. So one that was read in vain is followed by this many single rows. */
+const pauseRows = 16;
 /** Rows and stretches together. */
 const keptMax = 4_096;
 
@@ -48,8 +52,10 @@ export class ReadAhead {
       return row && (row.value ? copyOf(row.value) : this.#database.get(key));
     }
     const value = this.#database.get(key);
-    if (value !== undefined && value.length < largeRowBytes)
-      this.#keep(name, `${name}\0`, [{ name, key: keyBytes(name), value: copyOf(value) }]);
+    if (value !== undefined && value.length < largeRowBytes) {
+      const row = { name, key: keyBytes(name), value: copyOf(value) };
+      this.#keep(name, `${name}\0`, [row], this.#pauseAt(name));
+    }
     return value;
   }
 
@@ -96,9 +102,16 @@ export class ReadAhead {
   #stretchAt(name: string): Stretch | undefined {
     const last = this.#stretches[this.#indexAfter(name) - 1];
     if (last === undefined || name < last.to) return last;
-    const continues = last.isReadToEnd && this.#isRecent(last, name);
+    const continues = last.isReadToEnd && last.pause === 0 && this.#isRecent(last, name);
     const limit = Math.min(stretchRows.growth * Math.max(1, last.rows.length), stretchRows.max);
     return continues ? this.#read(name, `${name}\0`, limit) : undefined;
+  }
+
+  /** Returns the pause of a single row, for which `#stretchAt` has read nothing. */
+  #pauseAt(name: string): number {
+    const last = this.#stretches[this.#indexAfter(name) - 1];
+    if (last === undefined || !this.#isRecent(last, name)) return 0;
+    return last.isReadToEnd ? last.pause - 1 : pauseRows;
   }
 
   /** True if a stretch is in the table of a name, and among the last that were read. */
@@ -114,9 +127,10 @@ export class ReadAhead {
     return this.#keep(from, rows.length < limit ? end : `${rows.at(-1)!.name}\0`, rows);
   }
 
-  #keep(from: string, to: string, rows: readonly PageRow[]): Stretch {
+  #keep(from: string, to: string, rows: readonly PageRow[], pause = 0): Stretch {
     if (this.#kept > keptMax) this.clear();
-    const stretch = { from, to, rows, serial: this.#serial++, isReadToEnd: rows.length === 1 };
+    const serial = this.#serial++;
+    const stretch = { from, to, rows, serial, pause, isReadToEnd: rows.length === 1 };
     this.#stretches.splice(this.#indexAfter(from), 0, stretch);
     this.#kept += 1 + rows.length;
     return stretch;

@@ -191,6 +191,15 @@ test.for(["get", "remove", "range"] as const)("keys in order take few queries fo
   expect(queries.flatMap(({ mock }) => mock.calls as unknown[]).length).toBeLessThan(20);
 });
 
+test("keys that ascend in long steps seldom read ahead, until they follow one another again", () => {
+  const { database, layers } = layersOver(numbered(3_000));
+  const keys = numbered(3_000).map(([name]) => keyBytes(name));
+  for (let index = 0; index < 2_000; index += 20) layers.get(keys[index]);
+  expect(database.pages.length).toBeLessThanOrEqual(10);
+  for (const key of keys.slice(2_000)) layers.get(key);
+  expect(database.pages.at(-1)).toBe(128);
+});
+
 test("a range counts the tombstones that it steps over", () => {
   const { layers } = layersOver(numbered(5));
   for (const name of ["1001", "1003"]) layers.remove(keyBytes(name));
