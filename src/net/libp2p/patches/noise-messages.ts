@@ -1,7 +1,7 @@
 /**
  * Removes two costs of each message in `@libp2p/noise` 17.0. The bytes on the wire stay the same.
  *
- * 1. The length and each piece of the ciphertext are written separately, so each takes a system call and a TCP packet.
+ * 1. The length and each piece of the ciphertext are written separately, so each takes a frame of a WebSocket.
  * 2. The decoder finds the end of every read by throwing a `RangeError`, which captures a stack trace.
  */
 import type { MessageStream } from "@libp2p/interface";
