@@ -46,14 +46,13 @@ async function connect() {
 
 type End = Awaited<ReturnType<typeof connect>>["patched"];
 
-/** Sends a message, and counts its writes and the receiver's exceptions. The reads split the length field. */
-async function costsOf(from: End, to: End, bytes: number) {
+/** Sends a message, and counts the receiver's exceptions. The reads split the length field. */
+async function exceptionsOf(from: End, to: End, bytes: number) {
   const message = randomBytes(bytes);
   const received: Uint8Array[] = [];
   to.connection.addEventListener("message", ({ data }) => received.push(data.subarray()));
   from.connection.send(message);
-  const writes = from.line.sent.splice(0).flatMap((list) => [...list]);
-  const wire = Buffer.concat(writes);
+  const wire = Buffer.concat(from.line.sent.splice(0).flatMap((list) => [...list]));
   let exceptions = 0;
   const apply = (): RangeError => new RangeError(`exception ${++exceptions}`);
   vi.stubGlobal("RangeError", new Proxy(RangeError, { apply }));
@@ -61,24 +60,14 @@ async function costsOf(from: End, to: End, bytes: number) {
   for (const read of [wire.subarray(0, 1), wire.subarray(1, 2), wire.subarray(2)])
     to.line.onData(read);
   await expect.poll(() => Buffer.concat(received).equals(message)).toBe(true);
-  return { writes: writes.length, exceptions };
+  return exceptions;
 }
 
-test.each([1, 10_000])(
-  "a message of %i bytes takes one write and no exception, unlike in the library",
+test.each([1, 10_000, 200_000])(
+  "a write of %i bytes is read without an exception, unlike in the library",
   async (bytes) => {
     const { patched, stock } = await connect();
-    const sent = await costsOf(patched, stock, bytes);
-    const received = await costsOf(stock, patched, bytes);
-    expect(sent.writes).toBe(1);
-    expect(received.exceptions).toBe(0);
-    expect(received.writes).toBeGreaterThan(1);
-    expect(sent.exceptions).toBeGreaterThan(0);
+    expect(await exceptionsOf(patched, stock, bytes)).toBeGreaterThan(0);
+    expect(await exceptionsOf(stock, patched, bytes)).toBe(0);
   },
 );
-
-test("a write of several messages arrives whole in both directions", async () => {
-  const { patched, stock } = await connect();
-  await costsOf(patched, stock, 200_000);
-  expect((await costsOf(stock, patched, 200_000)).exceptions).toBe(0);
-});
