@@ -1,6 +1,7 @@
 /** Changes the interfaces under mDNS as the argument says. Runs in a network namespace of its own, and throws if mDNS misses one. */
 import { deepStrictEqual } from "node:assert";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -30,7 +31,7 @@ function createMdns(): Mdns {
     log: silentLog,
     addresses: () => [],
     onPeer: (peer) => found.add(peer.id.toString()),
-    shouldQueryMdns: () => scenario !== "quiet" && scenario !== "notified",
+    shouldQueryMdns: () => !["quiet", "notified", "merged"].includes(scenario),
   });
 }
 
@@ -105,10 +106,10 @@ const scenarios: Record<string, () => Promise<void>> = {
       });
       reflector.respond([{ ...printer, data: "ready" }, ...answers]);
     });
-    await until("both members are found", () => {
-      runTimer();
-      return found.size === 2;
-    });
+    await once(reflector, "ready");
+    // The node asks only once. If it asked again before its first question came back, it would answer that too.
+    mdns.onNetworkChanged();
+    await until("both members are found", () => found.size === 2);
     // The second packet repeats the questions of the first, as when it arrives on two interfaces.
     for (const asked of [names.slice(0, 2), names])
       reflector.query([printer, ...asked.map((name) => ({ ...printer, name }))]);
