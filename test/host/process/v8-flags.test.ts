@@ -8,7 +8,8 @@ import { root } from "../../support/daemon-process.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 test("the daemon changes V8's flags without a complaint, and caches code under the defaults", () => {
-  const urlOf = (file) => JSON.stringify(pathToFileURL(join(root, "src/host/process", file)));
+  const urlOf = (file: string) =>
+    JSON.stringify(pathToFileURL(join(root, "src/host/process", file)));
   const program = `
     import { cachedDataVersionTag } from "node:v8";
     import { collectBuffersEarly } from ${urlOf("heap.ts")};

@@ -194,7 +194,7 @@ test.for(["get", "remove", "range"] as const)("keys in order take few queries fo
 test("keys that ascend in long steps seldom read ahead, until they follow one another again", () => {
   const { database, layers } = layersOver(numbered(1_000));
   const keys = numbered(1_000).map(([name]) => keyBytes(name));
-  for (let index = 0; index < 700; index += 7) layers.get(keys[index]);
+  for (let index = 0; index < 700; index += 7) layers.get(keys[index]!);
   expect(database.pages.length).toBeLessThanOrEqual(10);
   for (const key of keys.slice(700)) layers.get(key);
   expect(database.pages.at(-1)).toBe(128);
