@@ -44,6 +44,9 @@ const retryMs = 1_000;
 /** Opening a store may verify all of it. */
 const failedOpenRetryMs = 30_000;
 
+const isDiskFull = (error: unknown): error is CoterieError =>
+  error instanceof CoterieError && error.code === "STORE_FULL";
+
 const joinedRegister = (keep: boolean): Omit<PolicyWrite, "scope"> => ({
   name: "joined",
   fields: { on: true, keep },
@@ -119,9 +122,9 @@ export class Scopes {
     this.#streams = new ScopeStreams({ ...deps, endpointOf: (id) => this.#held.get(id)?.sync });
   }
 
-  /** Throws errors of the stores, except that it opens an unreadable one later. */
+  /** Throws errors of the stores, except that it opens one later if it is unreadable or its disk is full. */
   start(): void {
-    const { log, stores, members } = this.#deps;
+    const { stores, members } = this.#deps;
     this.#stops = [
       this.policies.start(),
       members.onChange((peers) => {
@@ -131,13 +134,15 @@ export class Scopes {
     ];
     this.downtimes.start();
     this.#streams.start();
-    for (const [id, error] of stores.unreadable?.() ?? []) {
-      log.error("a private namespace cannot be read; will retry", { id, reason: error.message });
-      this.#unreadable.set(id, error);
-      this.#reopening.within(retryMs);
+    for (const [id, error] of stores.unreadable?.() ?? []) this.#openLater(id, error);
+    for (const [id, found] of Map.groupBy(stores.list(this.#unreadable), ({ scope }) => scope)) {
+      try {
+        this.#holdStored(id, found);
+      } catch (error) {
+        if (!isDiskFull(error)) throw error;
+        this.#openLater(id, error);
+      }
     }
-    for (const [id, found] of Map.groupBy(stores.list(this.#unreadable), ({ scope }) => scope))
-      this.#holdStored(id, found);
     this.#updateSoon();
   }
 
@@ -359,6 +364,13 @@ export class Scopes {
     ).mayBeInBackup = true;
   }
 
+  #openLater(id: ScopeId, error: Error): void {
+    const { log } = this.#deps;
+    log.error("a private namespace cannot be read; will retry", { id, reason: error.message });
+    this.#unreadable.set(id, error);
+    this.#reopening.within(retryMs);
+  }
+
   #reopen(): void {
     const { log, stores } = this.#deps;
     this.#reopening.backOff(retryMs);
@@ -376,7 +388,7 @@ export class Scopes {
         this.#holdStored(id, found);
       } catch (error) {
         this.#unreadable.set(id, error);
-        this.#reopening.backOff(failedOpenRetryMs);
+        this.#reopening.backOff(isDiskFull(error) ? retryMs : failedOpenRetryMs);
         continue;
       }
       this.#unreadable.delete(id);
