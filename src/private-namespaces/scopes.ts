@@ -198,10 +198,11 @@ export class Scopes {
     const name = this.policies.get(id)?.genesis.name;
     const { code, message } = toCoterieError(this.#unreadable.get(id));
     const shown = name === undefined ? `the private namespace ${id.slice(0, 8)}` : `@${name}`;
+    const remedy = code === "STORE_FULL" ? "free disk space" : "make it readable again";
     const hint =
       code === "STORE_DAMAGED"
         ? "restart the daemon, which then repairs it"
-        : "make it readable again; the daemon then opens it without a restart";
+        : `${remedy}; the daemon then opens it without a restart`;
     return new CoterieError(
       "BAD_DATA_DIR",
       `this node's copy of ${shown} is not open: ${message}`,
