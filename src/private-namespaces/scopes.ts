@@ -41,11 +41,8 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
 
 /** After an error of a store. */
 const retryMs = 1_000;
-/** Opening a store may verify all of it. */
-const failedOpenRetryMs = 30_000;
-
-const isDiskFull = (error: unknown): error is CoterieError =>
-  error instanceof CoterieError && error.code === "STORE_FULL";
+/** Opening a store may verify all of it, so the pause after a failure grows with the time that it took. */
+const failedOpenPauseMs = (tookMs: number): number => Math.min(30 * tookMs, 30_000);
 
 const joinedRegister = (keep: boolean): Omit<PolicyWrite, "scope"> => ({
   name: "joined",
@@ -68,6 +65,8 @@ export class Scopes {
   readonly #held = new Map<ScopeId, HeldScope>();
   /** The copies that could not be opened since the start, with the reasons. They are not held, but must not pass for absent. */
   readonly #unreadable = new Map<ScopeId, unknown>();
+  /** The monotonic time before which each of those copies is not opened again. */
+  readonly #nextOpenMs = new Map<ScopeId, number>();
   readonly #openListeners = new Set<() => void>();
   readonly #purging = new Set<ScopeId>();
   readonly #updates: BackgroundTask;
@@ -139,8 +138,9 @@ export class Scopes {
       try {
         this.#holdStored(id, found);
       } catch (error) {
-        if (!isDiskFull(error)) throw error;
-        this.#openLater(id, error);
+        const failure = toCoterieError(error);
+        if (failure.code !== "STORE_FULL") throw error;
+        this.#openLater(id, failure);
       }
     }
     this.#updateSoon();
@@ -373,9 +373,9 @@ export class Scopes {
   }
 
   #reopen(): void {
-    const { log, stores } = this.#deps;
+    const { clock, log, stores } = this.#deps;
     this.#reopening.backOff(retryMs);
-    const still = stores.unreadable!();
+    const still = stores.unreadable?.() ?? new Map<ScopeId, Error>();
     const stored = Map.groupBy(stores.list(still), ({ scope }) => scope);
     for (const id of this.unreadable()) {
       const found = stored.get(id);
@@ -385,11 +385,14 @@ export class Scopes {
         this.#unreadable.set(id, still.get(id) ?? new Error(gone));
         continue;
       }
+      const beganMs = clock.monotonicMs();
+      if (beganMs < (this.#nextOpenMs.get(id) ?? beganMs)) continue;
       try {
         this.#holdStored(id, found);
       } catch (error) {
+        const nowMs = clock.monotonicMs();
         this.#unreadable.set(id, error);
-        this.#reopening.backOff(isDiskFull(error) ? retryMs : failedOpenRetryMs);
+        this.#nextOpenMs.set(id, nowMs + failedOpenPauseMs(nowMs - beganMs));
         continue;
       }
       this.#unreadable.delete(id);

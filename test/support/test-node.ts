@@ -112,7 +112,7 @@ export type TestNode = {
 /** A started driver that ends with the test. */
 export function startNode(
   name: string,
-  { wrongByMs = 0, quotaBytes = Number.POSITIVE_INFINITY } = {},
+  { wrongByMs = 0, quotaBytes = Number.POSITIVE_INFINITY, scopeStores = memoryScopeStores() } = {},
 ): TestNode {
   const { identity } = testWriter(name);
   const clock = new TestClock();
@@ -141,12 +141,12 @@ export function startNode(
     identity,
     network,
   };
-  const node = new Node({ ...parts, scopeStores: memoryScopeStores() });
-  node.start();
+  const node = new Node({ ...parts, scopeStores });
   onTestFinished(async () => {
     node.stop();
     await store.close();
   });
+  node.start();
   return {
     identity,
     clock,

@@ -406,8 +406,9 @@ export const problemRegistry = {
   },
   NAMESPACE_UNREADABLE: {
     severity: "error",
-    meaning: "The files of this node's copy of a namespace or folder cannot be read.",
-    fix: "Make the path that the message names readable. The daemon then opens the copy without a restart.",
+    meaning:
+      "This node's copy of a namespace or folder cannot be opened: its files are unreadable, or the disk is full.",
+    fix: "Make the path that the message names readable, or free disk space. The daemon then opens the copy without a restart.",
   },
   NAMESPACE_UNSHARDED: {
     severity: "warning",
