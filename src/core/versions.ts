@@ -1,5 +1,5 @@
 /** The oldest release that this one talks to, and can return to. */
-export const oldestRelease = "0.8.0";
+export const oldestRelease = "0.9.0";
 
 /** `localeCompare` would compare numbers too, but loads ICU's data, which takes 3 MiB. */
 export function isVersionBefore(version: string, other: string): boolean {

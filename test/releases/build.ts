@@ -6,7 +6,7 @@ import { npm } from "../../bin/npm.js";
 import { root } from "../support/daemon-process.ts";
 
 /** The only release that tests build, and the default baseline of benchmarks. */
-export const lastRelease = "fb7b96ea";
+export const lastRelease = "5048234f";
 
 /** What `npm run release -- add` recorded of a release. */
 export const fixtureOf = (release: string, ...path: string[]): string =>
