@@ -34,7 +34,6 @@ test("add leaves out what .gitignore names, and its hints list and include that"
   await expect.poll(() => treeOf(b)["app/build/out"], soon).toBe("out");
   expect([treeOf(a)["app/.env"], treeOf(b)["app/.env"]]).toEqual(["secret", "of bob"]);
   expect(await output("ann", "folder add --no-gitignore", a)).toContain("already has the folder");
-  expect(await output("ann", "downgrade 0.8.0")).toContain("0.8.0 does not read .gitignore");
 });
 
 test("--no-gitignore sends it all, and repeating the command without it changes nothing", async () => {

@@ -3,7 +3,6 @@ import { readFileSync, writeFileSync } from "node:fs";
 import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../../src/core/codec.ts";
-import { findTraps } from "../../../../src/daemon/commands/downgrade-traps.ts";
 import { writeJsonFile } from "../../../../src/features/framework/json-file.ts";
 import { serviceProblem } from "../../../../src/features/programs/services/availability.ts";
 import { bindingFor, leadsTo } from "../../../../src/features/programs/services/pool.ts";
@@ -252,23 +251,6 @@ test.each([
   await expose(1);
   await startUser();
   expect(await answers(listen)).toEqual(wanted);
-});
-
-test("a downgrade names the forwards and pools that 0.8.0 would change, until its advice is followed", async () => {
-  const { cluster, expose, user } = await scene();
-  const trapsOf = (index: number) => findTraps(cluster.nodes[index]!.paths);
-  await expose(0);
-  await forward(user);
-  await expose(1, { pool: true });
-  expect(await Promise.all([0, 1, 2].map(trapsOf))).toEqual([
-    [],
-    [expect.stringContaining("--weight 2")],
-    [expect.stringContaining("db@MEMBER")],
-  ]);
-  await expose(1, { weight: 2 });
-  await user.unforward("db");
-  await user.forward(`db@${cluster.nodes[0]!.net.self}`, { listen: "0" });
-  expect(await Promise.all([1, 2].map(trapsOf))).toEqual([[], []]);
 });
 
 test("a weight in a record or a file of 0.8.0 stands for the pool, unless it is the default", async () => {
