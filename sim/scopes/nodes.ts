@@ -11,14 +11,13 @@ type NodesOptions = {
   readonly connectionsWanted: number;
   readonly flushesEarly: boolean;
   readonly historyMs?: number;
-  readonly versionOf?: (index: number) => string;
 };
 
 export function createNodes(
   wires: Wires,
   model: Model,
   prng: Prng,
-  { nodes: length, connectionsWanted, flushesEarly, historyMs = 0, versionOf }: NodesOptions,
+  { nodes: length, connectionsWanted, flushesEarly, historyMs = 0 }: NodesOptions,
 ): SimNode[] {
   const internet = { wires, listening: new Map() };
   const nodes = Array.from({ length }, (_, index) => {
@@ -31,7 +30,7 @@ export function createNodes(
       disk: { flushesEarly },
       recorder: model,
       historyLimits: { ageMs: historyMs, bytes: 2 ** 20 },
-      version: versionOf?.(index) ?? "0.1.0",
+      version: "0.1.0",
       banned: () => model.violation(`6: n${index} banned a node`),
       gracePeriodMs: () => limits.gracePeriodMs,
     });

@@ -6,7 +6,6 @@
  *  2. A put reaches other nodes as one entry, and a key never returns to an earlier value.
  *  3. In the end, each key has the last acknowledged value or a later one.
  *  4. A put that fails after its batch has left reports `UNKNOWN`.
- *  5. A member on 0.8.0 gets no delivery.
  */
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
@@ -14,8 +13,6 @@ import { toHex } from "../../src/core/hex.ts";
 import { multiValueKeyRef, multiValueWrite } from "../../src/crdt/multi-value.ts";
 import { recordOf, registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { writeWithCopies } from "../../src/durability/copied-write.ts";
-import type { Answerer } from "../../src/durability/data-set.ts";
-import { deliveriesSince, deliveryId } from "../../src/durability/deliveries.ts";
 import { decodeEntry } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";
@@ -58,23 +55,16 @@ class EarlySendSimulation extends World<Outcome> {
     super(seed, print, 1);
     const { prng, wires } = this;
     const nodes = prng.pick([2, 3, 3, 4]);
-    const isOld = (index: number): boolean => index === 2 && seed % 3 === 0;
-    const versionOf = (index: number): string => (isOld(index) ? "0.8.0" : deliveriesSince);
-    const options = { nodes, connectionsWanted: 3, flushesEarly, versionOf, historyMs: 60_000 };
+    const options = { nodes, connectionsWanted: 3, flushesEarly, historyMs: 60_000 };
     this.#nodes = createNodes(wires, this.model, prng, options);
     const calls = new SimCalls((from, to) => wires.latency(wires.direction(from, to)));
-    const refusing: Answerer = {
-      id: deliveryId,
-      mayAsk: () => (this.report("5: a member on 0.8.0 got a delivery"), false),
-      answer: () => Promise.reject(new Error("nobody may ask")),
-    };
     for (const machine of this.#nodes) {
       machine.onStart = (process) => {
         const { clock, node } = process;
         node.durability.start({
           ...calls.of(machine.peer, clock),
           dataSets: () => [node.publicData],
-          answerers: () => [isOld(machine.index) ? refusing : node.deliveries],
+          answerers: () => [node.deliveries],
         });
         this.#watch(machine, process);
         const clients = machine.index < 2 ? 1 + ((seed >> (1 + machine.index)) & 1) : 0;

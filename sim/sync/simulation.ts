@@ -7,7 +7,6 @@
  */
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { SyncGoal } from "../../src/durability/data-sync.ts";
-import { deliveriesSince } from "../../src/durability/deliveries.ts";
 import { scopeDataId, scopeDataSets } from "../../src/durability/scope-data.ts";
 import type { SyncProgress } from "../../src/durability/sync-run.ts";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
@@ -54,8 +53,7 @@ class SyncSimulation extends World<Outcome> {
     this.#command = copies ? "put --copies" : "sync";
     const { prng, wires } = this;
     const options = { nodes: prng.pick([2, 3, 3, 4]), connectionsWanted: 3, flushesEarly };
-    const versionOf = (): string => deliveriesSince;
-    this.#nodes = createNodes(wires, this.model, prng, { ...options, versionOf });
+    this.#nodes = createNodes(wires, this.model, prng, options);
     const calls = new SimCalls((from, to) => {
       const way = wires.direction(from, to);
       return way.blocks > 0 || prng.chance(way.resets) ? undefined : wires.latency(way);

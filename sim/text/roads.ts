@@ -87,10 +87,10 @@ function inEditor(prng: Prng, edit: (story: Story, author: number, text: Y.Text)
       onEdit: () => undefined,
       onOtherProvider: () => undefined,
     });
-    copy.receive({ client: clientOf(author) + 1, ...document.changesSince(undefined) });
+    copy.receive({ client: clientOf(author) + 1, epoch: "0", ...document.changesSince(undefined) });
     edit(story, author, text);
     const client = clientOf(author, prng.below(2));
-    copy.receive({ client: client + 1, ...document.changesSince(undefined) });
+    copy.receive({ client: client + 1, epoch: "0", ...document.changesSince(undefined) });
     const written: Written[] = [];
     for (let next = copy.nextUpdate(); next !== undefined; next = copy.nextUpdate()) {
       document.applyOwn(client, next.update);

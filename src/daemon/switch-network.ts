@@ -100,7 +100,7 @@ export async function admitSuccessor(
       const { problems } = await client.request("GET /v1/health");
       const isAdmitted = membership.rank !== null && connections > 0;
       reason = isAdmitted ? undefined : (problems[0]?.message ?? "no member has answered");
-      pathHint = addresses.some(isWeb) || config.network.publicDht ? problems[0]?.hint : undefined;
+      pathHint = addresses.some(isWeb) || config.network.publicDht ? problems[0]?.fix : undefined;
       return reason === undefined || isFinalRefusal(reason);
     };
     await waitUntil(isDecided, { timeoutMs, everyMs: pollMs, signal });

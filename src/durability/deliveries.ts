@@ -8,8 +8,6 @@ import type { Answerer } from "./data-set.ts";
 import { durabilityLimits } from "./limits.ts";
 
 export const deliveryId = "state/delivery";
-/** The first release that takes deliveries. */
-export const deliveriesSince = "0.9.0";
 
 /** Leaves out the bundles that do not fit. Gossip brings those. */
 export function encodeDelivery(question: Uint8Array, bundles: Iterable<Uint8Array>): Uint8Array {

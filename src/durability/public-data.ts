@@ -2,11 +2,9 @@
 import { systemNamespaces } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
-import { runsVersionBefore } from "../membership/versions.ts";
 import type { State } from "../state/state.ts";
 import { type Lack, nothing } from "./amount.ts";
 import type { DataSet, Snapshot } from "./data-set.ts";
-import { deliveriesSince } from "./deliveries.ts";
 import { durabilityLimits } from "./limits.ts";
 import { publicDataId, stateData, type StateDataDeps } from "./state-data.ts";
 
@@ -44,7 +42,7 @@ export function publicData(deps: PublicDataDeps): DataSet {
       return new Map(others.map(({ peer }) => [peer, isClear(peer) ? "" : "directory"]));
     },
     mayAsk: isClear,
-    takesDeliveries: (peer) => isClear(peer) && !runsVersionBefore(members, peer, deliveriesSince),
+    takesDeliveries: isClear,
     hurry,
   };
 }

@@ -1,7 +1,4 @@
-/**
- * The question why a member does not take what it lacks. It has an id of its own, so that a member
- * of version 0.3.0 answers as for any data that it does not have.
- */
+/** The question why a member does not take what it lacks. It is asked of a data set with an id of its own. */
 import { nothing } from "./amount.ts";
 import type { Answerer, DataSet } from "./data-set.ts";
 import { decodeLack, encodeLack } from "./messages.ts";

@@ -130,12 +130,8 @@ export type ProbeFrame =
   | { readonly kind: "indirectPing"; readonly number: number; readonly target: Uint8Array }
   /** The target of an indirect ping did not answer. */
   | { readonly kind: "nack"; readonly number: number }
-  /** What the sender knows about members. Only refused releases set `isRequest`, which is ignored. */
-  | {
-      readonly kind: "pushPull";
-      readonly isRequest?: true;
-      readonly updates: readonly MemberUpdate[];
-    };
+  /** What the sender knows about members. */
+  | { readonly kind: "pushPull"; readonly updates: readonly MemberUpdate[] };
 
 const frameKinds = {
   ping: 1,
@@ -146,7 +142,7 @@ const frameKinds = {
   digests: 6,
   mutualPing: 7,
 } as const;
-/** 0.8.0 knows a hello only as an indirect ping of a key that nobody has. */
+/** A hello is encoded as an indirect ping of a key that nobody has. */
 const helloNumber = 0;
 const helloPrefix = encodeUtf8("coterie/probe/hello/v1.0");
 const sequenceNumberMax = 2 ** 32 - 1;
@@ -158,7 +154,7 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   }
   const out = new BinaryWriter().u8(frameKinds[frame.kind]);
   if (frame.kind === "pushPull") {
-    out.u8(Number(frame.isRequest === true));
+    out.u8(0); // flags
     for (const update of frame.updates) writeMemberUpdate(out, update);
   } else if (frame.kind === "digests") {
     for (const [bucket, digest] of frame.digests) out.varint(bucket).u64(digest);
@@ -229,14 +225,13 @@ function readDigests(reader: BinaryReader): ProbeFrame {
 }
 
 function readPushPull(reader: BinaryReader): ProbeFrame {
-  const flags = reader.u8();
-  if (flags > 1) badFormat("unknown flags");
+  if (reader.u8() !== 0) badFormat("unknown flags");
   const updates: MemberUpdate[] = [];
   while (reader.remaining > 0) {
     if (updates.length === membershipLimits.memberUpdatesPerFrameMax) badFormat("too many updates");
     updates.push(readMemberUpdate(reader));
   }
-  return { kind: "pushPull", ...(flags === 1 && { isRequest: true }), updates };
+  return { kind: "pushPull", updates };
 }
 
 function readSequenceNumber(reader: BinaryReader): number {

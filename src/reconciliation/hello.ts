@@ -20,8 +20,6 @@ export type HelloFrame = Extract<Frame, { kind: "hello" }>;
 
 /** Asks for the whole version vector. Released nodes refuse a hello with a new field, but ignore a refusal of nobody. */
 const vectorRequest: Refusal = { author: new Uint8Array(authorBytes), deletions: false };
-/** 0.8.0 sends it with the flag `outdated`. */
-const judgingMark: Refusal = { author: new Uint8Array(authorBytes), deletions: true };
 /** Says that the sender has not finished its first sync, so being equal to it proves nothing. */
 const fillingMark: Refusal = { author: new Uint8Array(authorBytes).fill(0xff), deletions: false };
 
@@ -75,14 +73,6 @@ function lists({ refusals }: HelloFrame, mark: Refusal): boolean {
   return refusals.some((refusal) => refusalName(refusal) === refusalName(mark));
 }
 
-/**
- * True for a hello of 0.4.0 or earlier, whose sender would erase whatever this node's version vector covers. Such a member is connected
- * until its metadata has arrived.
- */
-export function isFromOldRelease(theirs: HelloFrame): boolean {
-  return theirs.recency.outdated && !lists(theirs, judgingMark);
-}
-
 export function receiveVersions(
   { versionPages }: Session,
   { versions }: Extract<Frame, { kind: "versions" }>,
@@ -129,7 +119,7 @@ export function applyHello(
 ): void {
   const { peer } = session;
   const refusals = new Set(frame.refusals.map(refusalName));
-  for (const mark of [vectorRequest, judgingMark]) refusals.delete(refusalName(mark));
+  refusals.delete(refusalName(vectorRequest));
   session.isPeerFilling = refusals.delete(refusalName(fillingMark));
   session.refusals = refusals;
   session.receivedEntries.sieve = recency?.sieve(peer, frame.recency);

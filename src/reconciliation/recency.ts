@@ -34,7 +34,7 @@ import { VersionExchange } from "./version-exchange.ts";
 export type StateRecency = {
   /** When the state was last equal to that of the network: a `LastSync`, as it is sent. */
   readonly equalMs: number;
-  /** This release never sets it; see `isFromOldRelease` in hello.ts. */
+  /** Always sent as false. A hello with it is refused, since a sender on 0.4.0 would erase whatever the version vector covers. */
   readonly outdated: boolean;
   /** Deletions before this timestamp were collected. */
   readonly horizon: bigint;

@@ -53,7 +53,7 @@ test("every flag is read by its command", () => {
     const inRouter = command.path === "maelstrom test" ? namesOf("testnet router") : [];
     return unreadFlags(command, new Set([...names, ...inRouter]));
   });
-  expect(unread).toEqual(["invite --yes"]); // Scripts for 0.8.0 may give it, and there is no question left to skip.
+  expect(unread).toEqual([]);
 });
 
 test("a flag that only a neighbouring command reads is found", () => {

@@ -81,8 +81,8 @@ test("the advice removes the faulty plugin and keeps the others", slow, async ()
   const { client, dataDir, run } = await withPlugins({ good, bad: faulty.badName });
   onTestFinished(async () => void (await run("down")));
   const { problems } = await client.request("GET /v1/health");
-  const { hint } = problems.find(({ code }) => code === "PLUGIN_FAULTY")!;
-  for (const command of hint.split("run: ")[1]!.split("; ")) {
+  const { fix } = problems.find(({ code }) => code === "PLUGIN_FAULTY")!;
+  for (const command of fix.split("run: ")[1]!.split("; ")) {
     const words = command.split(" ").slice(1);
     expect(await coterie(words, { dataDir, endsWithinMs: 120_000 })).toMatchObject({ code: 0 });
   }

@@ -149,7 +149,7 @@ test("status and doctor name what is installed, until a restart", async () => {
   const problems = async (): Promise<string[]> =>
     (await client.request("GET /v1/health")).problems
       .filter(({ code }) => code === "RESTART_NEEDED")
-      .map(({ message, hint }) => `${message.split(",")[0]}; ${hint}`);
+      .map(({ message, fix }) => `${message.split(",")[0]}; ${fix}`);
   installCopy(build, { version: "90.1.0" });
   expect(await problems()).toEqual([]);
 

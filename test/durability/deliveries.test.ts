@@ -192,14 +192,6 @@ test("an untrusted member gets no delivery, and can make none", async () => {
   expect(server.process!.node.deliveries.mayAsk(ann.peer)).toBe(false);
 });
 
-test("a member on 0.8.0 gets no delivery, and confirms what gossip has brought", async () => {
-  const trio = await Trio.start();
-  void trio.bob.process!.node.membership.join("bob", "0.8.0", {});
-  await trio.pass(1_000);
-  expect([await trio.confirm("a"), await trio.confirm("b")]).toEqual(["copied", "copied"]);
-  expect(trio.asked.filter(({ isDelivery }) => isDelivery)).toEqual([]);
-});
-
 test("a flood of deliveries is throttled", async () => {
   const { ann, bob } = await Trio.start();
   const entries = Array.from({ length: 128 }, (_, at) => register(`${at}`, ""));

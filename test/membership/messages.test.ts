@@ -127,4 +127,9 @@ describe("member updates and probe frames", () => {
     const over = encodeProbeFrame({ ...full, updates: [...full.updates, item] });
     expect(() => decodeProbeFrame(over)).toThrow("too many updates");
   });
+
+  test("a push/pull frame has no flags", () => {
+    expect(encodeProbeFrame({ kind: "pushPull", updates: [] })).toEqual(Uint8Array.of(5, 0));
+    expect(() => decodeProbeFrame(Uint8Array.of(5, 1))).toThrow("unknown flags");
+  });
 });

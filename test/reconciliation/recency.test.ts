@@ -203,17 +203,14 @@ function unknownTo({ store }: Peer, some = writers): number {
 }
 
 test.each([
-  ["0.4.0", "refused", true],
-  ["0.8.0", "answered", false],
-])("the hello of an outdated node on %s is %s", (_release, _outcome, isBare) => {
+  [true, "refused"],
+  [false, "answered"],
+])("a hello whose flag outdated is %s is %s", (outdated) => {
   const { stayed, away } = afterAbsence(20);
-  const mark = { author: new Uint8Array(32), deletions: true };
   const alter = (frame: Frame): Frame =>
-    frame.kind === "hello"
-      ? { ...frame, refusals: isBare ? [] : [mark], recency: { ...frame.recency, outdated: true } }
-      : frame;
+    frame.kind === "hello" ? { ...frame, recency: { ...frame.recency, outdated } } : frame;
   const frames = session(away, stayed, { alter });
-  expect(frames.filter(({ kind }) => kind === "hello")).toHaveLength(isBare ? 1 : 2);
+  expect(frames.filter(({ kind }) => kind === "hello")).toHaveLength(outdated ? 1 : 2);
 });
 
 test("a value is not dropped while its successor is on the way", async () => {

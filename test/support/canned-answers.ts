@@ -32,7 +32,6 @@ export const fakeHealth: Health = {
       severity: "warning",
       message: "lena has failed",
       fix: "start it again",
-      hint: "start it again",
     },
   ],
 };

@@ -15,7 +15,7 @@ export type CallContext = Pick<FeatureContext, "clock" | "members" | "net" | "no
 
 export type CallProtocol = {
   readonly purpose: string;
-  /** The first release that answers it, if 0.8.0 does not. */
+  /** The first release that answers it, if `oldestRelease` does not. */
   readonly since?: string;
   readonly framing?: Partial<Framing>;
   /** Lets the next call use the same channel, since opening one costs more than a small call. `callLimits.rate` then does not apply. */

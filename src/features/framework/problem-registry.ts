@@ -257,8 +257,8 @@ export const problemRegistry = {
   KEEPER_HISTORY_CUT: {
     severity: "warning",
     meaning:
-      "A keeper has dropped earlier versions of a folder's files to make room for current ones, or a writer on 0.8.0 may drop them.",
-    fix: "Give the keeper room for twice what it stores, shorten the history with `coterie keeper add NAME MEMBER --history TIME`, or upgrade that writer.",
+      "A keeper has dropped earlier versions of a folder's files to make room for current ones.",
+    fix: "Give the keeper room for twice what it stores, or shorten the history with `coterie keeper add NAME MEMBER --history TIME`.",
   },
   KEEPER_FORMER_WRITER: {
     severity: "warning",
@@ -304,7 +304,7 @@ export const problemRegistry = {
   MEMBER_INCOMPATIBLE: {
     severity: "either",
     meaning:
-      "A member runs a release before 0.8.0, or another that cannot work with this node's. Both keep their data, and merge it after the upgrade. It is an error if no member is connected.",
+      "A member runs a release before 0.9.0, or another that cannot work with this node's. Both keep their data, and merge it after the upgrade. It is an error if no member is connected.",
     fix: "Install this node's version on that member, and restart its daemon. Do not remove it, or let it join again.",
   },
   MEMBER_OUT_OF_SYNC: {
@@ -630,12 +630,6 @@ export const problemRegistry = {
     meaning: "The tokens of web applications cannot be read.",
     fix: "Repair or remove `tokens.json` in the data directory.",
   },
-  UNTRUSTED_CAN_READ: {
-    severity: "warning",
-    meaning:
-      "A trusted member runs a release before 0.9.0, which gives untrusted members all public keys, shares and events.",
-    fix: "Upgrade that member, or remove it if it is gone for good.",
-  },
   UNTRUSTED_CAN_WRITE: {
     severity: "warning",
     meaning:
@@ -645,8 +639,8 @@ export const problemRegistry = {
   UNTRUSTED_HAS_DATA: {
     severity: "warning",
     meaning:
-      "An untrusted member still has user data from 0.8.0. It erases its public keys once it is upgraded and a trusted member has taken them.",
-    fix: "Upgrade it, and start a trusted member. `coterie network erase-leftovers` there gives the keys up at once, and `coterie namespace purge` a private copy.",
+      "An untrusted member still has user data from 0.8.0. It erases its public keys once a trusted member has taken them.",
+    fix: "Start a trusted member. `coterie network erase-leftovers` on the untrusted one gives the keys up at once, and `coterie namespace purge` a private copy.",
   },
   UNTRUSTED_RULE: {
     severity: "warning",

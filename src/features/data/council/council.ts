@@ -100,7 +100,10 @@ export class Council {
     const ask = async (voter: Voter, epoch: number): Promise<VoterPage> => {
       const question = { ...this.#assumed(voter, epoch), ...range };
       const asked = this.links.ask(voter.peer, "list", question);
-      return { voter, answer: await this.#observe(voter, true, asked) };
+      const answer = await this.#observe(voter, true, asked);
+      if (Array.isArray(answer))
+        throw new CoterieError("REFUSED", "the voter sent no valid answer");
+      return { voter, answer };
     };
     if (isStale) return stalePage(await this.#askNearest(ask));
     const voters = this.#voters;

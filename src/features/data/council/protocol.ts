@@ -24,7 +24,7 @@ export const questions = {
     question: Type.Object({ ...assumed, key: Key, action: VoterAction }),
     answer: VoterState,
   },
-  /** Asks for the keys of registers that begin with `prefix`, in order, or for up to so many `registers`. 0.8.0 always sends keys. */
+  /** Asks for the keys of registers that begin with `prefix`, in order, or for up to so many `registers`. */
   list: {
     question: Type.Object({
       ...assumed,

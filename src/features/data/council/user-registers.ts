@@ -72,7 +72,7 @@ export async function listRegisters(
   for (const batch of batchesOf(registers.slice(0, limit))) {
     if (bytes > councilLimits.listedBytesMax) break; // A voter's page does not bound single reads.
     const viewing = batch.map(async ({ key, read }) =>
-      viewOf(key.slice(namesStart), read ?? (await readSingly(council, key, isStale))),
+      viewOf(key.slice(namesStart), read ?? (await council.proposer.read(key))),
     );
     for (const view of await Promise.all(viewing)) {
       views.push(view);

@@ -31,8 +31,8 @@ export type RemoteChange = {
   readonly client: number;
   readonly isWhole: boolean;
   readonly update: Uint8Array;
-  /** Changes when the document is deleted. Daemons up to 0.7.0 do not send it. */
-  readonly epoch?: string | undefined;
+  /** Changes when the document is deleted. */
+  readonly epoch: string;
 };
 
 /** A run of a copy, and what a whole document of the daemon has under its ids. */
@@ -54,7 +54,7 @@ export class DocumentCopy {
   readonly text: Y.Text;
   /** Deleted text is kept, since a merge needs what the user has deleted. */
   readonly #doc = new Y.Doc({ gc: false });
-  readonly #epoch: string | undefined;
+  readonly #epoch: string;
   /** Runs that the daemon lacks, and that must be deleted if they return. */
   #unwanted: Run[] = [];
 
@@ -126,9 +126,7 @@ export class DocumentCopy {
     if (found.has("different")) return "other";
     if (!found.has("missing"))
       return whole.client === this.client && this.accepts(whole) ? "continued" : "same";
-    // Without epochs, a rollback that has forgotten all text looks like a deletion.
-    const hasEpochs = whole.epoch !== undefined && this.#epoch !== undefined;
-    return (hasEpochs ? whole.epoch === this.#epoch : found.has("shared")) ? "same" : "other";
+    return whole.epoch === this.#epoch ? "same" : "other";
   }
 
   /** Repeats the unsent edits of an earlier copy in this new one. Returns the text that the earlier copy had, with the ids that it has here. */

@@ -64,11 +64,9 @@ export const DocChange = Type.Object(
       description:
         "true if the update is the whole document: at first, after a deletion, and if a writer has taken an edit back",
     }),
-    epoch: Type.Optional(
-      Type.String({
-        description: "changes when the document is deleted, after which its Yjs ids are used again",
-      }),
-    ),
+    epoch: Type.String({
+      description: "changes when the document is deleted, after which its Yjs ids are used again",
+    }),
   },
   { title: "DocChange" },
 );

@@ -48,8 +48,7 @@ function uncounted({ holders }: NamespaceRemoval): NamespaceRemoval["holders"] {
 }
 
 function isUndoable({ isFolder, values, retentionMs, holders }: NamespaceRemoval): boolean {
-  if (isFolder || values === 0 || !retentionMs) return false;
-  return holders.some(({ retainsNothing }) => !retainsNothing);
+  return !isFolder && values !== 0 && Boolean(retentionMs) && holders.length > 0;
 }
 
 function printConsequences(call: CommandContext, removal: NamespaceRemoval): void {
@@ -59,11 +58,8 @@ function printConsequences(call: CommandContext, removal: NamespaceRemoval): voi
 
 function* wayBack(call: CommandContext, removal: NamespaceRemoval): Generator<string> {
   if (!isUndoable(removal)) return;
-  const { name, holders, retentionMs = 0 } = removal;
-  const older = holders.filter((each) => each.retainsNothing);
+  const { name, retentionMs = 0 } = removal;
   const days = plural(Math.round(retentionMs / 86_400_000), "day");
-  if (older.length > 0)
-    yield `  versions before 0.9.0 delete at once what this node has seen: ${older.map((each) => each.name).join(", ")}`;
   yield `  each holder keeps its copy for ${days}, or as its state.historyDays says`;
   yield `  to bring it back, run on a holder: ${call.commandLine(`namespace undo ${quote(name)}`)}`;
 }

@@ -4,7 +4,6 @@ import { CoterieError } from "../../../core/errors.ts";
 import type { PrivateName } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { waitUntil } from "../../../host/wait.ts";
-import { runsVersionBefore } from "../../../membership/versions.ts";
 import { scopeNamespace } from "../../../private-namespaces/genesis.ts";
 import { scopeLimits } from "../../../private-namespaces/limits.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
@@ -17,7 +16,6 @@ import type { NamespaceRemoval } from "./schema.ts";
 
 export type RemoveContext = ResolverContext & Pick<FeatureContext, "net">;
 
-const retainsSince = "0.9.0";
 /** For this node's own copy to go. */
 const waitLimits = { timeoutMs: 10_000, everyMs: 20 };
 
@@ -85,7 +83,7 @@ function describe(
   online: readonly PeerId[],
   present: readonly PeerId[],
 ): NamespaceRemoval {
-  const { members, scopes } = context.node;
+  const { scopes } = context.node;
   const state = countedCopy(scopes.get(policy.id))?.state;
   const keepers = [...policy.keepers(), ...policy.lapsedKeepers()].map((peer) =>
     memberName(context, peer),
@@ -102,8 +100,6 @@ function describe(
       name: memberName(context, peerId),
       online: peerId === scopes.self || online.includes(peerId),
       isCounted: present.includes(peerId),
-      needsUpgrade: false,
-      retainsNothing: peerId !== scopes.self && runsVersionBefore(members, peerId, retainsSince),
     })),
     retentionMs: scopes.remover.retentionMs,
     ...(keepers.length > 0 && { keepers }),

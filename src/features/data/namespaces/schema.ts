@@ -109,10 +109,6 @@ export const NamespaceRemoval = Type.Object(
         isCounted: Type.Optional(
           Type.Boolean({ description: "false if `values` leaves out what only it has" }),
         ),
-        needsUpgrade: Type.Boolean({ description: "deprecated: always false", deprecated: true }),
-        retainsNothing: Type.Optional(
-          Type.Boolean({ description: "its version keeps no copy for the days of history" }),
-        ),
       }),
     ),
     keepers: Type.Optional(

@@ -50,7 +50,7 @@ function unsealedText({ keepers = [] }: JoinedFolder): string | undefined {
 
 function unconnectedText(folder: JoinedFolder): string {
   const { keepers = [], otherMembers } = folder;
-  // A daemon before 0.7.0 does not say why.
+  // The folder has no policy on this node yet.
   if (otherMembers === undefined) return "not connected to another copy";
   if (keepers.length === 0) return unconnectedTexts[otherMembers];
   const others = unconnectedTexts[otherMembers === "none" ? "notYet" : otherMembers];

@@ -3,7 +3,6 @@ import { humanAgo, humanBytes } from "../../../cli/format.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { KeeperReasonCode } from "../../../durability/reasons.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import { runsVersionBefore } from "../../../membership/versions.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
 import { distinctName, keptName } from "../../framework/namespace-errors.ts";
 import {
@@ -14,7 +13,7 @@ import {
   type WarningCode,
 } from "../../framework/problem.ts";
 import { keeperFixes, quotaFix, repairFix } from "../../safety/sync/keeper-fixes.ts";
-import { namesText, onThisMachine } from "../../safety/sync/text.ts";
+import { onThisMachine } from "../../safety/sync/text.ts";
 import { activityOf, fullText } from "./status-text.ts";
 import type { Exchange } from "./holder/exchange.ts";
 import type { ExchangeStatus } from "./holder/exchange-status.ts";
@@ -104,19 +103,6 @@ function* historyProblems(
     const message = `its history is cut short for lack of room: it lacks versions that were replaced up to ${humanAgo(cut.atMs, nowMs)}`;
     yield warning("KEEPER_HISTORY_CUT", message, roomFix);
   }
-  const old = policy
-    .holders()
-    .filter(
-      (peer) =>
-        policy.accessOf(peer) === "write" && runsVersionBefore(context.node.members, peer, "0.9.0"),
-    );
-  if (old.length === 0) return;
-  const names = namesText(old.map((peer) => distinctName(context, peer)));
-  yield warning(
-    "KEEPER_HISTORY_CUT",
-    `its history is cut short whenever a writer on 0.8.0 compacts it: ${names}`,
-    `on ${names}, upgrade Coterie`,
-  );
 }
 
 /** Those of this node as a keeper. With `only`, those that concern that copy. */

@@ -148,9 +148,8 @@ export function decodeState(bytes: Uint8Array): KeeperState {
     freeBytes: reader.u48(),
     repackBytes: reader.u48(),
     damaged: readIds(reader),
-    // A keeper on 0.8.0 ends here.
-    wantedBytes: reader.remaining > 0 ? reader.u48() : 0,
-    isDiskBound: reader.remaining > 0 && reader.u8() === 1,
+    wantedBytes: reader.u48(),
+    isDiskBound: reader.u8() === 1,
   };
 }
 

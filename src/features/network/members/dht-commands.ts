@@ -18,7 +18,7 @@ const columns: readonly Column<DhtPeer>[] = [
 
 const distanceColumn: Column<DhtPeer> = {
   title: "DISTANCE",
-  plain: ({ distanceBits }) => String(distanceBits ?? "-"),
+  plain: ({ distanceBits }) => String(distanceBits),
   right: true,
 };
 
@@ -89,7 +89,7 @@ function linesOf(lookup: Lookup): string[] {
   const lines = steps.map((step) =>
     stepText(step, step.addresses && (step.addresses.join(", ") || "no address")),
   );
-  if (steps.length > 0 && lookup.distanceBits !== undefined)
+  if (steps.length > 0)
     lines.unshift(`looking for ${nameOf(lookup)} at distance ${lookup.distanceBits}`);
   if (rateLimited) lines.push("the search has reached its rate limit; try again in 10 s");
   else if (steps.length === 0 && !wasConnected) lines.push(nobodyToAsk);
@@ -98,12 +98,11 @@ function linesOf(lookup: Lookup): string[] {
   return lines;
 }
 
-/** `found` is null if no answer came. Release 0.8.0 reports neither hops nor distances. */
+/** `found` is null if no answer came. */
 function stepText(step: Omit<LookupStep, "addresses">, found: string | null, how = ""): string {
   const { hop, namedBy, distanceBits, otherPeers, tookMs } = step;
   const who = nameOf(step) + (namedBy ? `, named by ${nameOf(namedBy)}` : how);
-  const distance = distanceBits === undefined ? "" : `distance ${distanceBits}, `;
-  const asked = `asked ${who} (${distance}${tookMs.toFixed(1)} ms)`;
+  const asked = `asked ${who} (distance ${distanceBits}, ${tookMs.toFixed(1)} ms)`;
   const answer = found === null ? "no answer" : `${found}, and ${plural(otherPeers, "other peer")}`;
-  return `${hop === undefined ? "" : `hop ${hop}: `}${asked}: ${answer}`;
+  return `hop ${hop}: ${asked}: ${answer}`;
 }

@@ -13,9 +13,8 @@ import { MemberRequest } from "./routes.ts";
 
 const named = { peerId: Type.String(), name: Type.Union([Type.String(), Type.Null()]) };
 
-// Release 0.8.0 sends none of the optional fields below.
 const distance = (between: string) =>
-  Type.Optional(Type.Integer({ description: `length in bits of the XOR distance ${between}` }));
+  Type.Integer({ description: `length in bits of the XOR distance ${between}` });
 
 const DhtPeer = Type.Object(
   {
@@ -36,12 +35,10 @@ const LookupStep = Type.Object(
     addresses: Type.Union([Type.Array(Type.String()), Type.Null()], {
       description: "of the member that is sought; null if this peer did not answer",
     }),
-    hop: Type.Optional(Type.Integer({ description: "1, or one more than the hop of `namedBy`" })),
-    namedBy: Type.Optional(
-      Type.Union([Type.Object(named), Type.Null()], {
-        description: "the first peer whose answer named it; null at hop 1",
-      }),
-    ),
+    hop: Type.Integer({ description: "1, or one more than the hop of `namedBy`" }),
+    namedBy: Type.Union([Type.Object(named), Type.Null()], {
+      description: "the first peer whose answer named it; null at hop 1",
+    }),
     distanceBits: distance("to what is sought"),
     otherPeers: Type.Integer({ description: "how many other peers its answer named" }),
     tookMs: Type.Number(),
@@ -58,7 +55,7 @@ const Lookup = Type.Object(
     rateLimited: Type.Boolean({ description: "true if a rate limit ended the search" }),
     addresses: Type.Array(Type.String(), { description: "from the answers, or known before" }),
     connected: Type.Boolean({ description: "true if it answered a ping afterwards" }),
-    wasConnected: Type.Optional(Type.Boolean({ description: "before the search" })),
+    wasConnected: Type.Boolean({ description: "before the search" }),
     tookMs: Type.Number(),
   },
   { title: "Lookup" },

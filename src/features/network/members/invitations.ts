@@ -43,12 +43,6 @@ const InviteQuery = Type.Object(
     untrusted: Type.Optional(
       Type.Boolean({ description: "those who join relay and store, but cannot write; permanent" }),
     ),
-    allowOlder: Type.Optional(
-      Type.Boolean({
-        description: "deprecated: it has no effect",
-        deprecated: true,
-      }),
-    ),
     tag: Type.Optional(
       Type.Array(Type.String({ description: "NAME=VALUE" }), {
         maxItems: limits.tagsMax,

@@ -27,7 +27,6 @@ export function inviteCommand(command: Command): void {
       collectOption,
     )
     .option("--untrusted", "those who join relay and keep, but see no data; this is permanent")
-    .option("-y, --yes", "deprecated: it has no effect")
     .option("--recovery", "print a ticket that admits only the holder of the root key, as an owner")
     .option("--qr", "print the QR code even if the terminal is too small for it")
     .examples(

@@ -6,13 +6,9 @@ import { handoverBytesMax } from "../../../reconciliation/directory/handover.ts"
 import { leftoversOf } from "../../../reconciliation/directory/leftovers.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { memberCalls } from "../../framework/member-calls.ts";
-import { runsVersionBefore } from "../../../membership/versions.ts";
 
 /** What a member holds that this node has not taken, and why the last attempt failed. */
 export type Untaken = { readonly entries: number; readonly reason?: string };
-
-/** Earlier releases send an untrusted member everything. */
-export const enforcedSince = "0.9.0";
 
 const protocol = {
   purpose: "/coterie/handover/1.0.0",
@@ -71,10 +67,7 @@ export class Handovers {
 
   async #askAll(signal: AbortSignal): Promise<void> {
     const { members, net, state } = this.#context;
-    const isOpen = (peer: PeerId): boolean =>
-      members.isUntrusted(peer) &&
-      !runsVersionBefore(members, peer, enforcedSince) &&
-      !this.#settled.has(peer);
+    const isOpen = (peer: PeerId): boolean => members.isUntrusted(peer) && !this.#settled.has(peer);
     for (const peer of state.isUntrusted ? [] : net.connected().filter(isOpen)) {
       try {
         await this.#takeFrom(peer, signal);

@@ -4,19 +4,18 @@ import { publicKeyOf } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { userValues } from "../../../durability/public-data.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import { runsVersionBefore } from "../../../membership/versions.ts";
 import { leftoversOf } from "../../../reconciliation/directory/leftovers.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { type Problem, published, warning } from "../../framework/problem.ts";
 import { namesText } from "../../safety/sync/text.ts";
-import { enforcedSince, type Handovers } from "./handovers.ts";
+import type { Handovers } from "./handovers.ts";
 
 export function untrustedProblems(context: FeatureContext, handovers: Handovers): Problem[] {
   const untrusted = context.admission.roster.untrustedMembers();
   if (untrusted.length === 0) return [];
   const ofMembers = context.state.isUntrusted
     ? ownLeftovers(context)
-    : [...untrusted.flatMap((peer) => leftoversOn(context, peer, handovers)), ...senders(context)];
+    : untrusted.flatMap((peer) => leftoversOn(context, peer, handovers));
   return [
     ...[...ofMembers, ...untrusted.flatMap((peer) => plainGrant(context, peer))].map(published),
     ...untrusted.flatMap((peer) => privateAccess(context, peer)),
@@ -48,17 +47,12 @@ function ownLeftovers({ state, store }: FeatureContext): Problem[] {
   const fix =
     stage === "released"
       ? "they are no longer needed here; erase them with: coterie restart"
-      : `start a trusted member that runs ${enforcedSince}, which takes them; if none is left, let a new machine join with: coterie invite --recovery; or ${eraseFix}`;
+      : `start a trusted member, which takes them; if none is left, let a new machine join with: coterie invite --recovery; or ${eraseFix}`;
   return [warning("UNTRUSTED_HAS_DATA", message, fix)];
 }
 
 function leftoversOn(context: FeatureContext, peer: PeerId, { untaken }: Handovers): Problem[] {
   const name = nameOf(context, peer);
-  if (runsVersionBefore(context.members, peer, enforcedSince)) {
-    const message = `${name} is untrusted, but runs a release before ${enforcedSince}, and so keeps the public data that it has received`;
-    const fix = `on ${name}, upgrade Coterie; until then, sync may not end`;
-    return [warning("UNTRUSTED_HAS_DATA", message, fix)];
-  }
   const { entries, reason } = untaken.get(peer) ?? {};
   if (entries === undefined) return [];
   const message = `${name} is untrusted, but still has ${entriesText(entries)} of user data from 0.8.0`;
@@ -70,23 +64,6 @@ function leftoversOn(context: FeatureContext, peer: PeerId, { untaken }: Handove
           `${message}, which this node has not taken: ${reason}`,
           `this is retried, also by other members; or on ${name}, ${eraseFix}`,
         ),
-  ];
-}
-
-function senders(context: FeatureContext): Problem[] {
-  const { admission, members } = context;
-  const old = members
-    .all()
-    .filter((peer) => runsVersionBefore(members, peer, enforcedSince))
-    .filter((peer) => admission.roster.isMember(peer) && !members.isUntrusted(peer));
-  if (old.length === 0) return [];
-  const who = `${namesText(old.map((peer) => nameOf(context, peer)))} ${old.length === 1 ? "runs" : "run"}`;
-  return [
-    warning(
-      "UNTRUSTED_CAN_READ",
-      `${who} a release before ${enforcedSince}, which gives untrusted members all public keys, shares and events`,
-      "upgrade Coterie there; or remove a member that is gone for good with: coterie members remove NAME",
-    ),
   ];
 }
 

@@ -129,8 +129,6 @@ export type SubmitterLine = Static<typeof SubmitterLine>;
 export const WorkerLine = Type.Object({
   /** The answer to `list`: all attempts of this submitter. A line for each of them follows, and then the first offer. */
   attempts: Type.Optional(Type.Array(Id)),
-  /** Beside `attempts`. Without it, 0.8.0 gives up the output of a cancelled job. */
-  canKeepOutput: Type.Optional(Type.Boolean()),
   attempt: Type.Optional(AttemptReport),
   offer: Type.Optional(Offer),
 });

@@ -197,16 +197,6 @@ export class Connector {
     }
   }
 
-  /** Opens a tunnel only to note the answer. Rejects if there is none. */
-  async tryTunnel({ name, peer }: Provided, signal: AbortSignal): Promise<void> {
-    try {
-      const channel = await this.openTunnel(name, peer, signal);
-      channel.abort(new CoterieError("ABORTED", "the tunnel was only a check"));
-    } catch (error) {
-      if (!(error instanceof TunnelRefusedError)) throw error;
-    }
-  }
-
   obstacle({ name, peer }: Provided): Obstacle | undefined {
     return this.#obstacles.get(name)?.get(peer);
   }

@@ -15,7 +15,7 @@ import { serviceLimits } from "./limits.ts";
 import type { TunnelServer } from "./provider.ts";
 import type { Provided } from "./selection.ts";
 
-const protocol = { purpose: "/coterie/services/1.0.0", since: "0.9.0" };
+const protocol = { purpose: "/coterie/services/1.0.0" };
 
 const Inquiry = Type.Object({
   names: Type.Array(Type.String(), { maxItems: serviceLimits.servicesPerNodeMax }),
@@ -64,18 +64,11 @@ export class Inquiries {
 
   async #ask(peer: PeerId, names: string[], connect: boolean, signal: AbortSignal): Promise<void> {
     const { connector, net, provider } = this.#deps;
-    try {
-      const answers =
-        peer === net.self
-          ? await provider.answers(peer, names, connect)
-          : await this.#call(peer, encodeUtf8(JSON.stringify({ names, connect })), signal);
-      for (const [at, name] of names.entries()) connector.noteAnswer({ name, peer }, answers[at]);
-    } catch (error) {
-      if (toCoterieError(error).code !== "NO_ROUTE") throw error;
-      // An older release answers only to a tunnel, which its program notices.
-      const tried = names.filter((name) => connect || connector.obstacle({ name, peer }));
-      await Promise.all(tried.map((name) => connector.tryTunnel({ name, peer }, signal)));
-    }
+    const answers =
+      peer === net.self
+        ? await provider.answers(peer, names, connect)
+        : await this.#call(peer, encodeUtf8(JSON.stringify({ names, connect })), signal);
+    for (const [at, name] of names.entries()) connector.noteAnswer({ name, peer }, answers[at]);
   }
 
   async #call(peer: PeerId, request: Uint8Array, signal: AbortSignal): Promise<string[]> {

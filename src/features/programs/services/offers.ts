@@ -10,7 +10,6 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import { memberCalls } from "../../framework/member-calls.ts";
 import { serviceLimits } from "./limits.ts";
 import { parseServiceRecord, type ServiceRecord, type ServiceRegistry } from "./registry.ts";
-import { runsVersionBefore } from "../../../membership/versions.ts";
 
 type OffersDeps = FeatureContext & {
   readonly registry: ServiceRegistry;
@@ -18,7 +17,7 @@ type OffersDeps = FeatureContext & {
   readonly providedTo: (peer: PeerId) => ReadonlyMap<string, ServiceRecord>;
 };
 
-const protocol = { purpose: "/coterie/service-offers/1.0.0", since: "0.9.0" };
+const protocol = { purpose: "/coterie/service-offers/1.0.0" };
 const retryMs = 1_000;
 
 export class ServiceOffers {
@@ -62,7 +61,6 @@ export class ServiceOffers {
     const users = untrusted.filter((peer) => providedTo(peer).size > 0);
     net.keepConnected(users, "services");
     for (const peer of untrusted.filter((each) => members.isConnected(each))) {
-      if (runsVersionBefore(members, peer, protocol.since)) continue;
       const text = JSON.stringify(Object.fromEntries(providedTo(peer)));
       if (this.#told.get(peer) === text) continue;
       this.#told.set(peer, text);

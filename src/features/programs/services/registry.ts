@@ -267,7 +267,7 @@ export function parseServiceRecord(bytes: Uint8Array): ServiceRecord | undefined
   const record = parseJsonFields(bytes);
   if (record === undefined) return undefined;
   const { http, weight, up, found, hostHeader } = record;
-  // A weight has a meaning only in a pool, and is how releases before 0.9.0 can say so.
+  // A record that 0.8.0 wrote has only a weight, which implies the pool. An upgraded provider does not rewrite it.
   const { pool = isWeight(weight) && weight > 1 ? [] : undefined } = record;
   return {
     http: http === true,

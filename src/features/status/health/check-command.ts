@@ -16,10 +16,10 @@ export async function checkHealth(call: CommandContext): Promise<number> {
   if (out.json) await out.printJson(health);
   else {
     await out.printWrapped(escapeText(health.summary));
-    for (const { message, hint } of withoutFaultMode(health.problems)) {
+    for (const { message, fix } of withoutFaultMode(health.problems)) {
       const lead = sentence(message) === health.summary ? "" : `${message}; `;
       await out.printWrapped(
-        `- ${escapeText(lead + runnableFix(hint, (text) => call.runnable(text)))}`,
+        `- ${escapeText(lead + runnableFix(fix, (text) => call.runnable(text)))}`,
       );
     }
     for (const line of copyLines(health.copies)) await out.printWrapped(escapeText(line));
@@ -35,7 +35,7 @@ async function requestHealth(call: CommandContext): Promise<Health> {
     return {
       healthy: false,
       summary: "The daemon does not answer.",
-      problems: [{ code, severity: "error", message, fix: hint, hint }],
+      problems: [{ code, severity: "error", message, fix: hint }],
     };
   }
 }

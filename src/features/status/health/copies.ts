@@ -29,7 +29,6 @@ export function summarizeCopies(
   );
   return {
     onlyHere: reports.flatMap((data) => partOf(data, data.onlyHere)),
-    unconfirmed: [],
     incoming: reports.flatMap((data) => partOf(data, data.incoming)),
     members: members.map((member) => {
       const held = holdings.get(member.peer) ?? [];

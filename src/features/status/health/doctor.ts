@@ -41,7 +41,7 @@ export type DaemonDiagnostics = {
   /** True if this node has dialled a member over a WebSocket, as it does where TCP fails. */
   readonly dialsWeb?: boolean;
   /** Why no member admits this node; undefined if one does. */
-  readonly refusal: Pick<HealthProblem, "message" | "hint"> | undefined;
+  readonly refusal: Pick<HealthProblem, "message" | "fix"> | undefined;
   /** Peers besides this node that it has heard of: members, or addresses from a ticket. */
   readonly othersKnown: number;
   readonly routingTableSize: number;
@@ -319,7 +319,7 @@ function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): C
   if (connections > 0) return ok(`${connections} connected`);
   const alone = (detail: string, remedy: string): CheckResult =>
     warn(detail, localNetworkAdvice === undefined ? remedy : `${localNetworkAdvice}; ${remedy}`);
-  if (refusal !== undefined) return alone(`none connected: ${refusal.message}`, refusal.hint);
+  if (refusal !== undefined) return alone(`none connected: ${refusal.message}`, refusal.fix);
   return othersKnown > 0
     ? alone(`none connected, of ${othersKnown} known`, `${webAdvice}; ${unreachableRemedy}`)
     : ok("none yet: this node is alone in its network", "let others in: coterie invite");
@@ -328,7 +328,7 @@ function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): C
 function checkVersions({ incompatible: [problem] }: DaemonDiagnostics): CheckResult {
   return problem === undefined
     ? ok("all members seen since the start can work with this node")
-    : fail(problem.message, problem.hint);
+    : fail(problem.message, problem.fix);
 }
 
 function checkHandshake({ counters }: DaemonDiagnostics): CheckResult {
@@ -346,7 +346,7 @@ function checkDht(daemon: DaemonDiagnostics): CheckResult {
   const { routingTableSize, connections, othersKnown, refusal } = daemon;
   if (routingTableSize > 0) return ok(`${plural(routingTableSize, "peer")} in the routing table`);
   return connections > 0 || othersKnown > 0
-    ? warn("the routing table is empty", refusal?.hint ?? unreachableRemedy)
+    ? warn("the routing table is empty", refusal?.fix ?? unreachableRemedy)
     : ok("empty: this node is alone in its network", "let others in: coterie invite");
 }
 

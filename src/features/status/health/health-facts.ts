@@ -136,35 +136,41 @@ export function refusalOf({
   daemon,
   net,
 }: Pick<FeatureContext, "admission" | "daemon" | "net">):
-  | Pick<HealthProblem, "message" | "hint">
+  | Pick<HealthProblem, "message" | "fix">
   | undefined {
   if (admission.isAdmitted) return undefined;
   const { refusal } = admission;
-  if (refusal !== undefined) return { message: refusal.message, hint: refusal.hint ?? "" };
+  if (refusal !== undefined) return { message: refusal.message, fix: refusal.hint ?? "" };
   const ofTicket = daemon.bootstrap.slice(0, limits.ticketAddressesMax);
   if (ofTicket.length > 0 && net.peers().length === 0) {
+    if (ticketPeers(ofTicket).some((peer) => net.wasRefusedAsTooOld(peer))) {
+      return {
+        message: `a member that the ticket names runs a release before ${oldestRelease}`,
+        fix: "upgrade Coterie there, and restart its daemon",
+      };
+    }
     const failed = ticketPeers(ofTicket).flatMap((peer) => net.failedPaths(peer));
     const explained = failed.find(({ hint }) => hint !== undefined);
     if (explained?.hint !== undefined) {
-      return { message: `no member has answered yet: ${explained.reason}`, hint: explained.hint };
+      return { message: `no member has answered yet: ${explained.reason}`, fix: explained.hint };
     }
     const advice = net.publicDht === undefined ? `${publicDhtAdvice}; ` : "";
     const tried = new Set(ofTicket.map((address) => address.replace(/\/p2p\/.*/, "")));
     const general = `a member that the ticket names must be online: check whether this machine can reach one of these; ${advice}if all are behind a router, forward a port, set network.announce there, and use a new ticket: coterie join`;
     return {
       message: `no member has answered yet at ${[...tried].join(", ")}`,
-      hint: withDialBack(general, net.self, net.addresses()),
+      fix: withDialBack(general, net.self, net.addresses()),
     };
   }
   if (admission.roster.isMember(net.self)) {
     return {
       message: "this node has not received the list of members yet",
-      hint: "leave it running while a member that the ticket names is online, or use a new ticket: coterie join",
+      fix: "leave it running while a member that the ticket names is online, or use a new ticket: coterie join",
     };
   }
   return {
     message: "no member has admitted this node yet",
-    hint: "start a node of an admin, or ask for a new ticket",
+    fix: "start a node of an admin, or ask for a new ticket",
   };
 }
 
@@ -181,12 +187,16 @@ export function memberFacts({
   const own = net.protocolVersion(net.self);
   const { seen, reportedBy } = net.duplicates();
   const faults = net.linkFaults();
-  // A laptop in a drawer is no problem until it is started.
-  const isRefused = ({ peer, status, connected }: MemberView): boolean =>
-    !connected &&
-    runsVersionBefore(members, peer, oldestRelease) &&
-    (status !== "offline" || net.wasRefusedAsTooOld(peer));
-  const refused = new Map(listed.filter(isRefused).map(({ peer, version }) => [peer, version]));
+  const oldReleaseOf = ({ peer, status, connected, version }: MemberView): string | undefined => {
+    if (connected) return undefined;
+    const wasRefused = net.wasRefusedAsTooOld(peer);
+    // A member that was downgraded could not send its new metadata.
+    if (!runsVersionBefore(members, peer, oldestRelease))
+      return wasRefused ? `a release before ${oldestRelease}` : undefined;
+    // A laptop in a drawer is no problem until it is started.
+    return wasRefused || status !== "offline" ? version : undefined;
+  };
+  const refused = new Map(listed.map((member) => [member.peer, oldReleaseOf(member)]));
   const others = listed.map(({ peer, status, connected }) => ({
     peer,
     name: nameOf(peer),
@@ -195,7 +205,7 @@ export function memberFacts({
     linkFault: linkFaultOf(faults, peer),
     outOfSyncForMs: node.outOfSyncForMs(peer),
     stuckForMs: node.stuckForMs(peer),
-    isIncompatible: refused.has(peer) || (net.protocolVersion(peer) ?? own) !== own,
+    isIncompatible: refused.get(peer) !== undefined || (net.protocolVersion(peer) ?? own) !== own,
     oldRelease: refused.get(peer),
     runsTwice: seen.includes(peer),
     seesUsTwice: reportedBy.includes(peer),

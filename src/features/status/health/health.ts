@@ -49,7 +49,7 @@ export type OtherMember = {
 
 export type NodeFacts = {
   /** Why this node is not a member; undefined if it is one. */
-  readonly refusal: Pick<HealthProblem, "message" | "hint"> | undefined;
+  readonly refusal: Pick<HealthProblem, "message" | "fix"> | undefined;
   readonly writable: boolean;
   readonly isUntrusted?: boolean;
   readonly clock: { readonly offsetMs: number | null; readonly neighbours: number };
@@ -111,7 +111,7 @@ export const isError = ({ severity }: Problem): boolean => severity === "error";
 function ownProblems(facts: NodeFacts): Problem[] {
   const { refusal, writable, others, offline, stalledForMs, unsyncedForMs } = facts;
   const found: Problem[] = [];
-  if (refusal !== undefined) found.push(failure("NOT_ADMITTED", refusal.message, refusal.hint));
+  if (refusal !== undefined) found.push(failure("NOT_ADMITTED", refusal.message, refusal.fix));
   if (!writable) {
     found.push(
       failure(

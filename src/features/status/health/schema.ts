@@ -27,7 +27,6 @@ export const HealthProblem = Type.Object(
     severity: Severity,
     message: Type.String(),
     fix: Type.String({ description: "what to do about it" }),
-    hint: Type.String({ description: "deprecated: use fix", deprecated: true }),
   },
   { title: "HealthProblem" },
 );
@@ -58,10 +57,6 @@ export type MemberStanding = Static<typeof MemberStanding>;
 const CopiesSummary = Type.Object(
   {
     onlyHere: Type.Array(DataPart),
-    unconfirmed: Type.Array(DataPart, {
-      description: "deprecated: always empty",
-      deprecated: true,
-    }),
     incoming: Type.Array(DataPart, { description: "what this node has yet to fetch" }),
     members: Type.Array(MemberStanding, { description: "all others" }),
   },

@@ -218,7 +218,7 @@ export function statusPage(
   );
   const joinable = joinableText(status.folders?.joinable);
   const deleted = deletedDirectoryText(status.folders?.list ?? [], look.now);
-  const admission = health.problems.find(({ code }) => code === "NOT_ADMITTED")?.hint;
+  const admission = health.problems.find(({ code }) => code === "NOT_ADMITTED")?.fix;
   const lines = [
     ...withoutFaultMode(health.problems).map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),

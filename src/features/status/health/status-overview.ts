@@ -232,9 +232,9 @@ function problemLines({ health }: Overview, look: Layout): string[] {
   if (all.length === 0) return [];
   const lines = all
     .slice(0, problemsMax)
-    .flatMap(({ message, hint }) => [
+    .flatMap(({ message, fix }) => [
       ...wrap(escapeText(runnable(message)), columns).map((line) => paint("yellow", line)),
-      ...(hint === "" ? [] : wrap(escapeText(runnableFix(hint, runnable)), columns - 2)).map(
+      ...(fix === "" ? [] : wrap(escapeText(runnableFix(fix, runnable)), columns - 2)).map(
         (line) => `  ${line}`,
       ),
     ]);

@@ -18,7 +18,7 @@ type Figures = {
 };
 
 export function problemView({ code, severity, message, fix }: Problem): HealthProblem {
-  return { code, severity, message, fix, hint: fix };
+  return { code, severity, message, fix };
 }
 
 /** `members` are the names of those whose writers forked, as far as they are known. */

@@ -8,8 +8,8 @@ import {
 } from "../../../../src/features/data/council/user-registers.ts";
 import { type Machine, Machines } from "./machines.ts";
 
-/** The first `oldVoters` ignore the request for registers, as 0.8.0 does. */
-async function startCouncil(oldVoters = 0) {
+/** The first `keysOnly` voters ignore the request for registers. */
+async function startCouncil(keysOnly = 0) {
   const machines = new Machines(4, 1, undefined);
   await machines.createCouncil(3);
   const guest = machines.find("3");
@@ -17,7 +17,7 @@ async function startCouncil(oldVoters = 0) {
   const ask = machines.ask.bind(machines);
   machines.ask = (from, peer, council, kind, question) => {
     if (from === guest) asked.push(kind);
-    const sent = Number(peer) < oldVoters ? { ...question, registers: undefined } : question;
+    const sent = Number(peer) < keysOnly ? { ...question, registers: undefined } : question;
     return ask(from, peer, council, kind, sent);
   };
   const put = (key: string, value: string | null) =>
@@ -47,45 +47,48 @@ test.each([false, true])("a page takes one question to each voter; stale: %s", a
   expect(asked).toEqual(Array(6).fill("list"));
 });
 
-test.each([0, 1, 2, 3])(
-  "any majority lists the latest values, although each voter has missed some; %i on 0.8.0",
-  async (oldVoters) => {
-    for (const absent of ["0", "1", "2"]) {
-      const { machines, put, pages } = await startCouncil(oldVoters);
-      const without = async (machine: Machine, work: () => Promise<unknown>): Promise<void> => {
-        machine.shutDown();
-        await work();
-        machines.start(machine);
-      };
-      const voters = machines.all.slice(0, 3);
-      for (const voter of voters) {
-        const { peer } = voter;
-        for (const key of ["changed", "deleted"]) await put(`${key}${peer}`, "old");
-        await without(voter, async () => {
-          await put(`changed${peer}`, "new");
-          await put(`deleted${peer}`, null);
-          await put(`added${peer}`, "new");
-        });
-      }
-      const expected = ["added", "changed"].flatMap((key) =>
-        voters.map(({ peer }) => `${key}${peer}=new`),
-      );
-      await without(machines.find(absent), async () => {
-        expect(textOf(await pages(2))).toEqual(expected);
+test("any majority lists the latest values, although each voter has missed some", async () => {
+  for (const absent of ["0", "1", "2"]) {
+    const { machines, put, pages } = await startCouncil();
+    const without = async (machine: Machine, work: () => Promise<unknown>): Promise<void> => {
+      machine.shutDown();
+      await work();
+      machines.start(machine);
+    };
+    const voters = machines.all.slice(0, 3);
+    for (const voter of voters) {
+      const { peer } = voter;
+      for (const key of ["changed", "deleted"]) await put(`${key}${peer}`, "old");
+      await without(voter, async () => {
+        await put(`changed${peer}`, "new");
+        await put(`deleted${peer}`, null);
+        await put(`added${peer}`, "new");
       });
     }
-  },
-);
+    const expected = ["added", "changed"].flatMap((key) =>
+      voters.map(({ peer }) => `${key}${peer}=new`),
+    );
+    await without(machines.find(absent), async () => {
+      expect(textOf(await pages(2))).toEqual(expected);
+    });
+  }
+});
 
-test.each([0, 3])("bytes bound a page, and no register is left out; %i on 0.8.0", async (old) => {
-  const { put, pages } = await startCouncil(old);
-  const { listedBytesMax, registersAtOnce, valueBytesMax } = councilLimits;
+test("a voter that sends only keys does not count", async () => {
+  const { put, pages } = await startCouncil(2);
+  await put("k", "v");
+  await expect(pages()).rejects.toMatchObject({ code: "NO_QUORUM" });
+});
+
+test("bytes bound a page, and no register is left out", async () => {
+  const { put, pages } = await startCouncil();
+  const { listedBytesMax, valueBytesMax } = councilLimits;
   const keys = Array.from({ length: 40 }, (_, at) => `k${100 + at}`);
   for (const key of keys) await put(key, "v".repeat(valueBytesMax));
   for (const isStale of [false, true]) {
     const all = await pages(1_000, isStale);
     expect(all.flat().map(({ key }) => key)).toEqual(keys);
-    const most = old === 0 ? listedBytesMax / valueBytesMax : registersAtOnce;
+    const most = listedBytesMax / valueBytesMax;
     expect(Math.max(...all.map(({ length }) => length))).toBeLessThanOrEqual(most);
   }
 });

@@ -36,14 +36,13 @@ function copyRows(from: Store, to: Store): Store {
   return to;
 }
 
-/** `hasEpochs` is false for daemons that answer as 0.7.0 does. */
-export type World = { readonly thread: WorkerThread; hasEpochs: boolean; nowMs: number };
+export type World = { readonly thread: WorkerThread; nowMs: number };
 
 /** Returns a function that makes worlds. Those of a test file share one thread, which is slow to start. */
-export function worldsOfFile(): (hasEpochs?: boolean) => World {
+export function worldsOfFile(): () => World {
   const thread = createDocWorker();
   afterAll(() => thread.stop());
-  return (hasEpochs = true) => ({ thread, hasEpochs, nowMs: wallMs });
+  return () => ({ thread, nowMs: wallMs });
 }
 
 export class Machine {
@@ -141,12 +140,11 @@ export class Machine {
     await this.#documents.delete(ns, key);
   }
 
-  async changes(
+  changes(
     client: number | undefined,
     known: Uint8Array | undefined,
   ): Promise<RemoteChange & { vector: Uint8Array }> {
-    const changes = await this.#documents.state(ns, key, client, known);
-    return this.#world.hasEpochs ? changes : { ...changes, epoch: undefined };
+    return this.#documents.state(ns, key, client, known);
   }
 }
 

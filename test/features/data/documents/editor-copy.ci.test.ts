@@ -9,8 +9,8 @@ import { Editor, Machine, worldsOfFile } from "./editing-machines.ts";
 const newWorld = worldsOfFile();
 
 /** Two members with an editor each. Ann has a snapshot from before the document. */
-async function twoMembers(initial: string, hasEpochs = true) {
-  const world = newWorld(hasEpochs);
+async function twoMembers(initial: string) {
+  const world = newWorld();
   const [ann, bob] = [new Machine("ann", world), new Machine("bob", world)];
   const [hers, his] = [new Editor(ann), new Editor(bob)];
   /** Returns the text that all then have. */
@@ -159,21 +159,17 @@ test("deletions of forgotten text apply to each part as it returns", async () =>
   }
 });
 
-test.each([true, false])(
-  "edits keep their positions in a rollback that also changes the release (epochs: %s)",
-  async (hasEpochs) => {
-    const { world, ann, hers, meet } = await twoMembers("old.", hasEpochs);
-    ann.snapshot();
-    await ann.splice(0, 3, "new");
-    ann.restart();
-    await meet();
-    hers.text.insert(4, "+1");
-    ann.rollBack();
-    await ann.splice(4, 0, "+1");
-    world.hasEpochs = !hasEpochs;
-    expect(await meet()).toBe("new.+1+1");
-  },
-);
+test("edits keep their positions in a rollback", async () => {
+  const { ann, hers, meet } = await twoMembers("old.");
+  ann.snapshot();
+  await ann.splice(0, 3, "new");
+  ann.restart();
+  await meet();
+  hers.text.insert(4, "+1");
+  ann.rollBack();
+  await ann.splice(4, 0, "+1");
+  expect(await meet()).toBe("new.+1+1");
+});
 
 test("a rollback to before the document is not taken for its deletion", async () => {
   const { ann, hers, meet } = await twoMembers("the plan");
@@ -301,29 +297,23 @@ test.each([
   },
 );
 
-test.each([true, false])(
-  "an unsent edit creates a deleted document again with its whole text (epochs: %s)",
-  async (hasEpochs) => {
-    const { ann, hers, meet } = await twoMembers("a plan", hasEpochs);
-    hers.text.insert(6, "!");
-    await ann.delete();
-    expect(await meet()).toBe("a plan!");
-  },
-);
+test("an unsent edit creates a deleted document again with its whole text", async () => {
+  const { ann, hers, meet } = await twoMembers("a plan");
+  hers.text.insert(6, "!");
+  await ann.delete();
+  expect(await meet()).toBe("a plan!");
+});
 
-test.each([true, false])(
-  "a document that was written again under its old ids is merged as text (epochs: %s)",
-  async (hasEpochs) => {
-    const { ann, hers, meet } = await twoMembers("first\none\ntwo\nthree\n", hasEpochs);
-    await ann.splice(0, 6, "");
-    await hers.sync();
-    hers.text.delete(8, 6);
-    hers.text.insert(4, "mine\n");
-    await ann.delete();
-    await ann.splice(0, 0, "again\nfirst\none\ntwo\nthree\n");
-    expect(await meet()).toBe("again\nfirst\none\nmine\ntwo\n");
-  },
-);
+test("a document that was written again under its old ids is merged as text", async () => {
+  const { ann, hers, meet } = await twoMembers("first\none\ntwo\nthree\n");
+  await ann.splice(0, 6, "");
+  await hers.sync();
+  hers.text.delete(8, 6);
+  hers.text.insert(4, "mine\n");
+  await ann.delete();
+  await ann.splice(0, 0, "again\nfirst\none\ntwo\nthree\n");
+  expect(await meet()).toBe("again\nfirst\none\nmine\ntwo\n");
+});
 
 test("an editor hides returns, and removes them from the document with its first edit", async () => {
   const ann = new Machine("ann", newWorld());

@@ -65,7 +65,6 @@ class Story {
   lineFeeds = 0;
   readonly #accepted = new Set<string>();
   readonly #requests: { author: Author; start: string; isLost: boolean }[] = [];
-  readonly #world: World;
   readonly #machines: Machine[];
   /** Gets every write at once, so what a rollback forgets comes back. */
   readonly #nas: Machine;
@@ -73,7 +72,6 @@ class Story {
   #count = 0;
 
   constructor(world: World, spell: (number: number) => string) {
-    this.#world = world;
     this.#spell = spell;
     this.#machines = [new Machine("ann", world), new Machine("bob", world)];
     this.#nas = new Machine("nas", world);
@@ -94,7 +92,6 @@ class Story {
   async play(story: readonly Step[]): Promise<string> {
     await this.#machines[0]!.splice(0, 0, this.#newText(6));
     await this.#settle();
-    if (!this.#world.hasEpochs) for (const machine of this.#machines) machine.snapshot();
     for (const step of story) {
       const author = this.authors[step.who]!;
       await this.#step(author, step);
@@ -258,10 +255,7 @@ class Story {
   async #delete(author: Author, step: Step): Promise<void> {
     const { machine } = author.editor;
     await this.#settle();
-    for (const each of this.authors) {
-      if (!this.#world.hasEpochs) this.#cutOff(each);
-      each.views = [];
-    }
+    for (const each of this.authors) each.views = [];
     const rewritten = new Set(this.rewritten);
     await machine.delete();
     if (step.removed === 0) this.#edit(author, step, this.#newText(1, author));
@@ -321,9 +315,9 @@ test(
   "editors lose, double and move nothing, whatever happens to their daemons",
   { timeout: numRuns * 20_000 },
   async () => {
-    const check = async (plan: Step[], hasEpochs: boolean, alphabet: readonly string[]) => {
+    const check = async (plan: Step[], alphabet: readonly string[]) => {
       const spell = (number: number): string => alphabet[number % alphabet.length]!;
-      const stories = [distinct, spell].map((each) => new Story(newWorld(hasEpochs), each));
+      const stories = [distinct, spell].map((each) => new Story(newWorld(), each));
       const [text, spelled] = [await stories[0]!.play(plan), await stories[1]!.play(plan)];
       fc.pre(!stories.some(({ isAmbiguous }) => isAmbiguous));
       checkCharacters(stories[0]!, text);
@@ -334,7 +328,7 @@ test(
       );
     };
     const plans = fc.array(steps, { maxLength: 60, size: "max" });
-    const property = fc.property(plans, fc.boolean(), fc.constantFrom(...alphabets), check);
+    const property = fc.property(plans, fc.constantFrom(...alphabets), check);
     await fc.assert(property, { numRuns });
   },
 );

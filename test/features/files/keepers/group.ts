@@ -19,7 +19,7 @@ export async function keeperGroup(
   const rootKey = await run(laptops[0]!, "network root-key");
   const { ticket } = await daemons
     .get(laptops[0]!)!
-    .client.request("POST /v1/invite", { query: { untrusted: true, allowOlder: true } });
+    .client.request("POST /v1/invite", { query: { untrusted: true } });
   await run("vps", "config set keeper.quota 1GiB");
   await start("vps", ["--name", "vps", "--join", ticket]);
   await Promise.all(laptops.map((name) => untilPrints(name, "--json members", '"name":"vps"')));

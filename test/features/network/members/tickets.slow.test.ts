@@ -89,7 +89,7 @@ test("a node that cannot join names the failing step of the ticket's web address
   const { client } = await start(join(temporaryFolder(), "laptop"), ticket);
   const problem = async () => (await client.request("GET /v1/health")).problems[0];
   await until("it names the status", async () => /HTTP 502/.test((await problem())?.message ?? ""));
-  expect((await problem())?.hint).toContain("behind the reverse proxy");
+  expect((await problem())?.fix).toContain("behind the reverse proxy");
 });
 
 test("a machine that was removed learns that a new ticket is not enough", async () => {

@@ -16,7 +16,7 @@ async function withUntrusted(names: string[], builds?: Record<string, string>) {
   const vps = new RealNode(join(net.folder, "vps"));
   onTestFinished(() => vps.stop());
   await vps.run("config set node.name vps");
-  await vps.start((await net.run("ann", "invite --untrusted --yes")).trim());
+  await vps.start((await net.run("ann", "invite --untrusted")).trim());
   for (const name of names) await net.untilPrints(name, "members", "vps");
   await net.untilPrints("vps", "members", /vps.*untrusted/);
   return { ...net, vps };

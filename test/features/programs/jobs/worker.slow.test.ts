@@ -53,7 +53,7 @@ test("a submitter hears nothing before the list of its jobs", async () => {
   await time.runUntil(5_000);
   expect(lines).toEqual([]);
   send({ list: true });
-  expect(lines[0]).toEqual({ attempts: [], canKeepOutput: true });
+  expect(lines[0]).toEqual({ attempts: [] });
 });
 
 test("a submitter that fetches no results gets no more jobs run", async () => {

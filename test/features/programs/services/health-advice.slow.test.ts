@@ -24,7 +24,7 @@ async function homelab(names = ["nas"]) {
   };
   const followAdvice = async (found: string): Promise<void> => {
     await expect.poll(async () => (await problem())?.message, soon).toContain(found);
-    const [, command = ""] = /run: coterie (.*)/.exec((await problem())!.hint) ?? [];
+    const [, command = ""] = /run: coterie (.*)/.exec((await problem())!.fix) ?? [];
     expect(await net.output("nas", "status")).toContain(found);
     expect(await net.output("nas", "service status notes")).toContain(command);
     await net.run("nas", command);

@@ -181,7 +181,7 @@ describe("a fault that the daemon knows is found:", () => {
       "a member with another protocol",
       "versions",
       "fail",
-      { incompatible: [{ ...fakeHealth.problems[0]!, hint: "update it" }] },
+      { incompatible: [{ ...fakeHealth.problems[0]!, fix: "update it" }] },
       /lena/,
       /update it/,
     ],

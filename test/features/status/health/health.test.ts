@@ -24,7 +24,7 @@ function judge(others: readonly OtherMember[], facts: Partial<HealthFacts> = {})
     return { peerId: peer, name, state, lacks: [] };
   });
   return judgeHealth({
-    copies: { onlyHere: [], unconfirmed: [], incoming: [], members },
+    copies: { onlyHere: [], incoming: [], members },
     problems: [],
     refusal: undefined,
     writable: true,
@@ -87,7 +87,7 @@ describe("the summary of a healthy node", () => {
 });
 
 describe("a node is not healthy", () => {
-  const refusal = { message: "this node was removed", hint: "ask for a new ticket" };
+  const refusal = { message: "this node was removed", fix: "ask for a new ticket" };
   test.each<[string, readonly OtherMember[], Partial<HealthFacts>]>([
     ["This node was removed.", six, { refusal }],
     ["Writes are refused: the disk is full or read-only.", six, { writable: false }],
@@ -121,7 +121,7 @@ describe("a node is not healthy", () => {
     const health = judge(others, facts);
     expect(health).toMatchObject({ healthy: false, summary });
     expect(health.problems).toHaveLength(1);
-    expect(health.problems[0]!.hint).not.toBe("");
+    expect(health.problems[0]!.fix).not.toBe("");
   });
 });
 

@@ -45,7 +45,7 @@ function audited(lacking: DataPart[][], onlyHere: DataPart[] = []): Health {
   return {
     ...fakeHealth,
     problems: [],
-    copies: { onlyHere, unconfirmed: [], incoming: [], members },
+    copies: { onlyHere, incoming: [], members },
   };
 }
 
@@ -133,8 +133,8 @@ test("50 members with long and hostile names fit 80x24, with the failed one and 
 });
 
 test("a long fix is wrapped, but not within its command", () => {
-  const hint = `${"try this ".repeat(7)}or run: coterie members remove NAME`;
-  const health = { ...fakeHealth, problems: [{ ...fakeHealth.problems[0]!, hint }] };
+  const fix = `${"try this ".repeat(7)}or run: coterie members remove NAME`;
+  const health = { ...fakeHealth, problems: [{ ...fakeHealth.problems[0]!, fix }] };
   expect(page([member(0, "a")], [], { health }).at(-1)).toBe("  coterie members remove NAME");
 });
 

@@ -3,9 +3,8 @@
  * read. Any other is left to a single read, which repairs it.
  */
 import { compareBytes, encodeUtf8 } from "../../../../core/codec.ts";
-import type { Answer } from "../protocol.ts";
 import type { Voter, VoterSet } from "../voters.ts";
-import type { VoterState } from "../voting/acceptor.ts";
+import type { ListedRegisters, VoterState } from "../voting/acceptor.ts";
 import { Proposal } from "./proposal.ts";
 
 export type ReadRegister = Pick<VoterState, "register" | "ageMs">;
@@ -16,13 +15,11 @@ export type RegisterPage = {
   readonly isLast: boolean;
 };
 
-export type VoterPage = { readonly voter: Voter; readonly answer: Answer<"list"> };
+export type VoterPage = { readonly voter: Voter; readonly answer: ListedRegisters };
 
 type Holdings = {
   readonly voter: Voter;
-  readonly keys: readonly string[];
-  /** Undefined if the voter has sent only keys, as 0.8.0 does. */
-  readonly states: ReadonlyMap<string, VoterState> | undefined;
+  readonly states: ReadonlyMap<string, VoterState>;
   readonly isLast: boolean;
 };
 
@@ -36,8 +33,10 @@ const neverWritten: VoterState = {
 /** Merges the pages of a majority. The result ends where the shortest one does, since that voter has said nothing about later keys. */
 export function majorityPage(voters: VoterSet, pages: readonly VoterPage[]): RegisterPage {
   const all = pages.map(holdingsOf);
-  const keys = sortedByBytes(new Set(all.flatMap((holdings) => holdings.keys)));
-  const ends = new Set(all.flatMap((holdings) => (holdings.isLast ? [] : holdings.keys.at(-1)!)));
+  const keys = sortedByBytes(new Set(all.flatMap(({ states }) => [...states.keys()])));
+  const ends = new Set(
+    all.flatMap(({ states, isLast }) => (isLast ? [] : [...states.keys()].at(-1)!)),
+  );
   const end = keys.findIndex((key) => ends.has(key));
   const covered = end < 0 ? keys : keys.slice(0, end + 1);
   return {
@@ -48,15 +47,13 @@ export function majorityPage(voters: VoterSet, pages: readonly VoterPage[]): Reg
 
 /** What one voter holds, which may be stale. */
 export function stalePage(page: VoterPage): RegisterPage {
-  const { keys, states, isLast } = holdingsOf(page);
-  return { registers: keys.map((key) => ({ key, read: states?.get(key) })), isLast };
+  const { states, isLast } = holdingsOf(page);
+  return { registers: Array.from(states, ([key, read]) => ({ key, read })), isLast };
 }
 
 function holdingsOf({ voter, answer }: VoterPage): Holdings {
-  if (Array.isArray(answer))
-    return { voter, keys: answer, states: undefined, isLast: answer.length === 0 };
   const states = new Map(answer.registers.map((state) => [state.key, state]));
-  return { voter, keys: [...states.keys()], states, isLast: answer.isLast || states.size === 0 };
+  return { voter, states, isLast: answer.isLast || states.size === 0 };
 }
 
 function agreedRead(
@@ -66,7 +63,7 @@ function agreedRead(
 ): ReadRegister | undefined {
   const read = new Proposal({ id: "", voters, change: undefined, prepared: undefined, ballot: "" });
   for (const { voter, states } of all) {
-    if (states !== undefined) read.receive(voter, states.get(key) ?? neverWritten);
+    read.receive(voter, states.get(key) ?? neverWritten);
     if (read.result !== undefined) break;
   }
   return read.result;

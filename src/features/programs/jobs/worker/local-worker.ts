@@ -200,7 +200,7 @@ export class LocalWorker {
         ({ submitter }) => submitter === session.peer,
       );
       this.#sessions.add(session);
-      session.send({ attempts: own.map(({ report }) => report.id), canKeepOutput: true });
+      session.send({ attempts: own.map(({ report }) => report.id) });
       for (const { report } of own) session.send({ attempt: report });
       session.send({ offer: this.#offer(session) });
     } else if ("forget" in line) {

@@ -11,7 +11,7 @@ type Props = {
   readonly connection: Connection;
 };
 
-type Problem = Omit<HealthView["problems"][number], "hint">;
+type Problem = HealthView["problems"][number];
 
 const problemsShownMax = 3;
 

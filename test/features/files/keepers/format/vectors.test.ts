@@ -218,12 +218,9 @@ test("responses have the recorded bytes", () => {
   );
   expect(toHex(encodeState(state))).toBe(`${stateBytes}00000000000701`);
   expect(decodeState(encodeState(state))).toEqual(state);
-  // 0.8.0 ends before the last two fields.
-  expect(decodeState(fromHex(stateBytes))).toEqual({
-    ...state,
-    wantedBytes: 0,
-    isDiskBound: false,
-  });
+  expect(() => decodeState(fromHex(stateBytes))).toThrow(
+    expect.objectContaining({ code: "BAD_FORMAT" }),
+  );
 
   const page = [
     { number: 7, bytes: fromHex("abcd") },
