@@ -137,7 +137,6 @@ export class Machine {
     const net = this.net!;
     const { overlay } = net;
     reportPresence(node.members, admission.roster, {
-      setTooOld: () => undefined,
       setPresence: (peer, presence) => overlay.neighbours.setPresence(peer, presence),
       setPublished: (peer, addresses) => overlay.setPublished(peer, addresses),
     });

@@ -2,7 +2,9 @@
 import { raceSignal } from "../../src/core/concurrency.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { PeerId } from "../../src/core/ports.ts";
+import { oldestRelease } from "../../src/core/versions.ts";
 import { bareAddress, isRelayed, isWeb, relayedAddress, relayOf } from "../../src/net/addresses.ts";
+import { userAgent } from "../../src/net/connections/old-releases.ts";
 import { netLimits } from "../../src/net/limits.ts";
 import type { RelayQuestion } from "../../src/net/nat/messages.ts";
 import { partProtocol, syncProtocol } from "../../src/net/protocol-ids.ts";
@@ -226,7 +228,9 @@ export class SimSwarm implements Swarm<SwarmConnection> {
     this.#claimed.delete(connection.remotePeer);
     const observedAddress = bareAddress(connection.other.remoteAddr);
     const protocols = [syncProtocol, partProtocol];
-    for (const handler of this.#onIdentify) handler({ connection, protocols, observedAddress });
+    const agent = userAgent(oldestRelease, "sim");
+    for (const handler of this.#onIdentify)
+      handler({ connection, protocols, agent, observedAddress });
   }
 
   #dialable(peer: PeerId): string[] {

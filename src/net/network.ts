@@ -227,14 +227,12 @@ class Libp2pNet implements RunningNet {
 
   setPresence(peer: PeerId, presence: Presence | undefined): void {
     this.#overlay.neighbours.setPresence(peer, presence);
+    // An upgraded member may connect only to others.
+    if (presence === "live") this.#overlay.peers.oldReleases.forget(peer);
   }
 
   setPublished(peer: PeerId, addresses: readonly string[]): void {
     this.#overlay.setPublished(peer, addresses);
-  }
-
-  setTooOld(peer: PeerId, isTooOld: boolean): void {
-    this.#overlay.peers.oldReleases.set(peer, isTooOld);
   }
 
   wasRefusedAsTooOld(peer: PeerId): boolean {

@@ -237,9 +237,7 @@ export interface RunningNet extends Net {
   linkFaults(): LinkFaults;
   /** The version of the sync protocol that a peer spoke when it was last connected; undefined if it has not been. */
   protocolVersion(peer: PeerId): string | undefined;
-  /** @internal Says whether the member's metadata has a release before `oldestRelease`. */
-  setTooOld(peer: PeerId, isTooOld: boolean): void;
-  /** @internal True if such a member has connected since this node started. */
+  /** @internal True if the peer has connected with a release before `oldestRelease`, and has not been heard of since. */
   wasRefusedAsTooOld(peer: PeerId): boolean;
   reachability(): {
     /** Whether others can reach this node from where they are; undefined until it is known. */

@@ -150,7 +150,6 @@ function isolatedNet(net: TestNet): ContextNet {
   const { self } = net;
   return Object.assign(net, {
     onFlood: () => undefined,
-    setTooOld: () => undefined,
     wasRefusedAsTooOld: () => false,
     setPresence: () => undefined,
     setPublished: () => undefined,

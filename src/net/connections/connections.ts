@@ -42,7 +42,7 @@ export class ConnectedPeers<Connection extends PeerConnection = PeerConnection> 
   constructor(swarm: Swarm<Connection>, log: Log) {
     this.#swarm = swarm;
     this.#log = log;
-    this.oldReleases = new OldReleases(swarm, log);
+    this.oldReleases = new OldReleases(log);
     swarm.onIdentify((identification) => this.#onIdentify(identification));
     swarm.onDisconnect((peer) => this.#onDisconnect(peer));
     swarm.onClose((connection) => this.#notifyPathChange(connection));
