@@ -3,7 +3,7 @@ import { CoterieError } from "../../core/errors.ts";
 import type { OutputFile } from "../output-file.ts";
 import { askNewPassphrase, checkNewPassphrase } from "../passphrase.ts";
 import { type AgeOptions, asksToEncrypt, readPassphraseFile, type Terminal } from "./options.ts";
-import { addRecipients } from "./recipients.ts";
+import { addRecipients, isPostQuantum } from "./recipients.ts";
 import type { Unwrap } from "./decrypt.ts";
 
 export type Encryption = {
@@ -37,13 +37,11 @@ export async function encryptionOf(
     encrypter.setPassphrase(passphrase);
     decrypter.addPassphrase(passphrase);
   } else {
-    // adds nothing to the file
-    encrypter.addRecipient({
-      wrapFileKey: (fileKey) => {
-        decrypter.addIdentity({ unwrapFileKey: () => fileKey });
-        return [];
-      },
-    });
+    // The library does not reveal the file's key, so a further recipient opens it. That must be of the same kind, and is never saved.
+    const isHybrid = recipients.some(isPostQuantum);
+    const identity = await (isHybrid ? age.generateHybridIdentity() : age.generateX25519Identity());
+    encrypter.addRecipient(await age.identityToRecipient(identity));
+    decrypter.addIdentity(identity);
   }
   return {
     recipients,

@@ -35,7 +35,7 @@ export async function addRecipients(
   return keys;
 }
 
-function isPostQuantum(key: string): boolean {
+export function isPostQuantum(key: string): boolean {
   return /^age1(?:tag)?pq1/.test(key);
 }
 

@@ -1,7 +1,11 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { generateX25519Identity, identityToRecipient } from "age-encryption";
+import {
+  generateHybridIdentity,
+  generateX25519Identity,
+  identityToRecipient,
+} from "age-encryption";
 import { expect, test } from "vitest";
 import { coterie, coterieJson } from "../../../support/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
@@ -62,6 +66,14 @@ test("an encrypted backup is read with its key; a wrong key or a cut file restor
     out: expect.stringContaining("salary"),
     err: expect.stringContaining("in clear text"),
   });
+});
+
+test("a backup to a post-quantum key is verified, and has no classic recipient", async () => {
+  const { at, here } = await setUp();
+  const recipient = await identityToRecipient(await generateHybridIdentity());
+  const words = ["backup", "--to", at(""), "--recipient", recipient];
+  const { file } = await coterieJson<{ file: string }>(words, here);
+  expect(readFileSync(file, "latin1")).not.toContain("-> X25519");
 });
 
 test("an encrypted export is imported whole or not at all", async () => {
