@@ -1,4 +1,5 @@
 /** Recognises scheduled backups, exports and imports, which other members cannot answer. */
+import { launcher } from "../../../host/process/launcher.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
 import { refersTo, type ResolverContext } from "../../framework/namespace-resolver.ts";
 
@@ -17,8 +18,9 @@ export function needsCopy(
   policy: Policy,
 ): boolean {
   const mayBeInBackup = context.node.scopes.get(policy.id)?.mayBeInBackup === true;
-  // `backup --every` writes this form, whatever the program's file is called.
-  if (command[2] === "backup" && command[3] === "--to") return mayBeInBackup;
+  // `backup --every` writes this form. Its folder may have a name that looks like options.
+  if (command[0] === launcher && command[1] === "backup" && command[2] === "--to")
+    return mayBeInBackup;
   return [...command.join(" ").matchAll(invocation)].some(([, verb, rest = ""]) => {
     if (/ --(?:verify|from-backup)\b/.test(rest)) return false;
     const names = [...rest.matchAll(namespaceOption)].flatMap(([, list]) => list!.split(/[,"']/));

@@ -2,6 +2,7 @@ import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { freeingSpace } from "../../../core/headroom.ts";
 import type { Semaphore } from "../../../core/semaphore.ts";
+import { onThisNode } from "../../../host/process/launcher.ts";
 import { runLoggedCommand } from "../../../host/process/logged-command.ts";
 import { metaKey } from "../../../state/storage/tables.ts";
 import { feature as councilFeature } from "../../data/council/index.ts";
@@ -151,7 +152,8 @@ export class ScheduleRunner {
 
   async #runCommand(tick: number): Promise<void> {
     const { clock, log, paths } = this.#context;
-    const { command, folder, path, timeoutMs = scheduleLimits.timeoutMs } = this.settings;
+    const { folder, path, timeoutMs = scheduleLimits.timeoutMs } = this.settings;
+    const command = onThisNode(this.settings.command);
     const schedule = this.name;
     const began = { startedAt: Math.round(clock.wallMs()), monotonicMs: clock.monotonicMs() };
     const record = async (ms: number | null, problem: string | null): Promise<void> => {

@@ -2,9 +2,11 @@ import { isDeepStrictEqual } from "node:util";
 import { type Static, Type } from "typebox";
 import { CommandName } from "../../../api/command-settings.ts";
 import { validate } from "../../../api/validate.ts";
-import { CoterieError } from "../../../core/errors.ts";
+import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
+import { launcher, onThisNode } from "../../../host/process/launcher.ts";
 import { checkProgram } from "../../../host/process/run-command.ts";
+import { migrateBackupSchedule } from "../../../migrations/backup-schedule.ts";
 import type { CopyNeed } from "../../../private-namespaces/copy-needs.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
 import { CommandFile } from "../../framework/command-file.ts";
@@ -50,8 +52,21 @@ export class Schedules {
   }
 
   /** Never rejects. */
-  start(): Promise<void> {
-    return this.#file.load(({ name, ...settings }) => this.#start(name, settings));
+  async start(): Promise<void> {
+    let isOutdated = false;
+    await this.#file.load(({ name, ...stored }) => {
+      const settings = migrateBackupSchedule(name, stored, launcher);
+      isOutdated ||= settings !== stored;
+      return this.#start(name, settings);
+    });
+    if (!isOutdated) return;
+    try {
+      await this.#file.change(() => this.#file.write(this.#runners.values()));
+    } catch (error) {
+      // The backups run all the same, and the next start tries again.
+      const reason = toCoterieError(error).message;
+      this.#context.log.warn("could not save the migrated backup schedule", { reason });
+    }
   }
 
   async stop(): Promise<void> {
@@ -102,7 +117,7 @@ export class Schedules {
       validate(CommandName, name, "the name");
       const { command, folder, path = process.env["PATH"] ?? "", when } = settings;
       await openTicks(when);
-      await checkProgram(command[0]!, folder, path);
+      await checkProgram(onThisNode(command)[0]!, folder, path);
       const known = this.#runners.get(name);
       const isUnchanged = known !== undefined && isDeepStrictEqual(known.settings, settings);
       if (isUnchanged && this.#file.isSaved) return known.view();

@@ -29,8 +29,8 @@ import { limits } from "../../../core/limits.ts";
 import { dataDirPaths } from "../../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../../host/data-dir/passphrase.ts";
 import type { StateHash } from "../../../state/storage/fingerprints.ts";
-import { lastingPath } from "../../../host/platform/autostart/lasting-path.ts";
 import { quote } from "../../../host/platform/shell.ts";
+import { launcher } from "../../../host/process/launcher.ts";
 import { findLosses, printLosses } from "../losses/farewell.ts";
 import type { Loss } from "../losses/loss-schema.ts";
 import { withLosses } from "../losses/losses.ts";
@@ -272,8 +272,8 @@ async function refuseOtherSchedule(
   const { schedules } = await client.request("GET /v1/schedules");
   const earlier = schedules.find(({ name }) => name === "backup")?.command;
   if (earlier === undefined) return;
-  // The paths of Node and Coterie change with upgrades.
-  const [, , verb, flag, to] = earlier;
+  // The words for the program change with upgrades.
+  const [verb, flag, to] = earlier.slice(earlier.indexOf("backup"));
   const isSame = verb === "backup" && flag === "--to" && to === folder;
   if (isSame && (recipients.length > 0 || !earlier.includes("--recipient"))) return;
   const message = `the schedule backup already runs another command: ${earlier.map(quote).join(" ")}`;
@@ -286,7 +286,7 @@ async function refuseOtherSchedule(
 
 /** Lets the daemon run this command again and again; resolves with the next time. */
 async function repeat(
-  { client, io, options: { timeout } }: CommandContext,
+  { client, options: { timeout } }: CommandContext,
   folder: string,
   { keep, every }: { readonly keep: number | undefined; readonly every: number },
   recipients: readonly string[],
@@ -298,7 +298,7 @@ async function repeat(
     json: {
       when: { everyMs: every },
       catchUp: "last",
-      command: [lastingPath(process.execPath), lastingPath(io.script), "backup", ...words],
+      command: [launcher, "backup", ...words],
       folder,
       ...(timeout === undefined ? {} : { timeoutMs: timeout }),
     },

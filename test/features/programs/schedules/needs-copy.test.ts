@@ -1,9 +1,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import { needsCopy } from "../../../../src/features/programs/schedules/needs-copy.ts";
+import { launcher } from "../../../../src/host/process/launcher.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";
 
 test.for([
-  ["/bin/node /opt/main.js backup --to /mnt", "once backed up"],
+  ["LAUNCHER backup --to /mnt/a -n b", "once backed up"],
+  ["LAUNCHER backup --verify node.backup", "never"],
+  ["LAUNCHER import --to x", "never"],
+  ["restic backup --to /mnt", "never"],
   ["coterie --data-dir /d backup node.backup", "once backed up"],
   ["sh -c cd /mnt && coterie export | gzip -n >all.gz", "once backed up"],
   ["coterie export -n app,@m out", "always"],
@@ -17,7 +21,8 @@ test.for([
   onTestFinished(() => context.stop());
   const { scopes } = context.node;
   const policy = await scopes.create("m", [{ name: "copies", fields: { count: 1 } }]);
-  expect(needsCopy(context, line.split(" "), policy)).toBe(when === "always");
+  const command = line.split(" ").map((word) => (word === "LAUNCHER" ? launcher : word));
+  expect(needsCopy(context, command, policy)).toBe(when === "always");
   scopes.get(policy.id)!.mayBeInBackup = true;
-  expect(needsCopy(context, line.split(" "), policy)).toBe(when !== "never");
+  expect(needsCopy(context, command, policy)).toBe(when !== "never");
 });

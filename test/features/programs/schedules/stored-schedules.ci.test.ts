@@ -1,7 +1,9 @@
-import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { runPiped } from "../../../support/cli-terminal.ts";
+import { root } from "../../../support/daemon-process.ts";
 import { nodeCommand } from "../../../support/fake-programs.ts";
 import { nodeOfTest } from "../../../support/node-of-test.ts";
 
@@ -40,6 +42,33 @@ test("backup --every ends neither another schedule nor its encryption", async ()
     expect(await backUp("first", ...more)).toMatchObject({ code: 0 });
   expect(await backUp("first")).toMatchObject(refused);
   expect(await backUp("second", "--recipient", key)).toMatchObject(refused);
+});
+
+test("a backup that 0.9.0 scheduled runs without its Node, and other schedules stay", async () => {
+  const { node, at } = await nodeOfTest();
+  await node.stop();
+  const [file, folder] = [at("node", "schedules.json"), at("backups")];
+  mkdirSync(folder);
+  const recorded = readFileSync(
+    join(root, "test/migrations/fixtures/schedules-0.9.0.json"),
+    "utf8",
+  );
+  const text = recorded.replaceAll('"/home/ann/backups"', JSON.stringify(folder));
+  writeFileSync(file, text, { mode: 0o600 });
+  vi.stubEnv("PATH", folder); // It has no Node either.
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await node.start();
+
+  const expected = JSON.parse(text);
+  expected.schedules[0].command.splice(0, 2, join(root, "bin/coterie.js"));
+  expect(JSON.parse(readFileSync(file, "utf8"))).toEqual(expected);
+  await node.run("schedule run backup");
+  await expect
+    .poll(() => readdirSync(folder), { timeout: 30_000 })
+    .toEqual([expect.stringMatching(/\.backup$/)]);
+
+  await node.run("backup --every 1d --keep 7 --to", folder);
+  expect(JSON.parse(readFileSync(file, "utf8"))).toEqual(expected);
 });
 
 test("a schedule for an unknown council is refused, and replaces nothing", async () => {
