@@ -55,28 +55,21 @@ function pageFiles(folder: string): Plugin {
 
 /**
  * Importing one of Node's modules reads all its exports, whose getters load further modules: all of `fetch` for `node:http`. This
- * reads only those that are used. The library also runs on versions of Node without `getBuiltinModule`.
+ * reads only those that are used.
  */
 const leanBuiltins: Plugin = {
   name: "lean-builtins",
-  renderChunk(code) {
-    const lean = code
-      .replaceAll("process.getBuiltinModule(", "$builtin(")
-      .replaceAll(
-        /^import (?:([\w$]+),? )?(?:(\{[^}]*\}) )?from ("[\w:/]+");$/gm,
-        (line, whole, names, id) => {
-          if (!isBuiltin(JSON.parse(id))) return line;
-          const targets: (string | undefined)[] = [whole, names?.replaceAll(" as ", ": ")];
-          return targets
-            .flatMap((target) => (target ? `const ${target} = $builtin(${id});` : []))
-            .join(" ");
-        },
-      );
-    if (lean === code) return null;
-    return `import { createRequire as $createRequire } from "node:module";
-const $builtin = process.getBuiltinModule ?? $createRequire(import.meta.url);
-${lean}`;
-  },
+  renderChunk: (code) =>
+    code.replaceAll(
+      /^import (?:([\w$]+),? )?(?:(\{[^}]*\}) )?from ("[\w:/]+");$/gm,
+      (line, whole, names, id) => {
+        if (!isBuiltin(JSON.parse(id))) return line;
+        const targets: (string | undefined)[] = [whole, names?.replaceAll(" as ", ": ")];
+        return targets
+          .flatMap((target) => (target ? `const ${target} = process.getBuiltinModule(${id});` : []))
+          .join(" ");
+      },
+    ),
 };
 
 /** V8 keeps a source with any character beyond Latin-1 in two bytes per character, and decodes it more slowly. */

@@ -4,8 +4,8 @@
  *     node scripts/node-advisories.ts index.json    # a copy of https://nodejs.org/dist/index.json
  */
 import { readFileSync } from "node:fs";
-import { nodePackages } from "../bin/pinned-node.js";
 import { isOlderNode, majorOf, securityReleases } from "../src/host/platform/runtime.ts";
+import { nodePackages } from "./package/node-packages.ts";
 
 type Release = { readonly version: string; readonly security: boolean };
 
@@ -25,9 +25,8 @@ function report(subject: string, version: string): boolean {
   return missing.length === 0;
 }
 
-for (const [platform, { version, isOutdated }] of Object.entries(nodePackages)) {
-  const subject = `bin/pinned-node.js, ${platform}${isOutdated ? " (known to be outdated)" : ""}`;
-  if (!report(subject, version) && !isOutdated) process.exitCode = 1;
+for (const [platform, { version }] of Object.entries(nodePackages)) {
+  if (!report(`scripts/package/node-packages.ts, ${platform}`, version)) process.exitCode = 1;
 }
 for (const version of securityReleases) {
   if (!report("src/host/platform/runtime.ts", version)) process.exitCode = 1;

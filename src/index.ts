@@ -4,7 +4,6 @@ import { checkArguments, checkMethods, withCheckedArguments } from "./api/client
 import { functionOptions, noOptions, openNodeOptions } from "./api/client/option-table.ts";
 import { CoterieError } from "./core/errors.ts";
 import * as dataDirs from "./host/data-dir/data-dir.ts";
-import { requireRecentNode } from "./host/platform/runtime.ts";
 import type { NodeOptions, OpenNode } from "./daemon/node-options.ts";
 
 export { CoterieError };
@@ -42,11 +41,10 @@ const firstSyncMs = 15_000;
 
 /**
  * Starts a node in this process, which keeps its signals, exception handlers and output. After joining with a ticket, it first gets the
- * state of the network, unless nobody sends it within 15 seconds. Throws a coded error if it cannot start; `BAD_RUNTIME` before Node 26.
+ * state of the network, unless nobody sends it within 15 seconds. Throws a coded error if it cannot start.
  */
 export async function openNode(options: NodeOptions): Promise<OpenNode> {
   checkArguments("openNode", functionOptions.openNode, arguments);
-  requireRecentNode("openNode");
   const daemon = await import("./daemon/daemon.ts"); // programs that only connect need none of it
   const node = await daemon.openNode(options);
   checkMethods(node, openNodeOptions);

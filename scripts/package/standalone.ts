@@ -10,10 +10,10 @@
  */
 import { chmodSync, copyFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { downloadPackage } from "../../bin/npm.js";
-import { nodePackages } from "../../bin/pinned-node.js";
 import { licencesOf } from "../licences.ts";
+import { downloadPackage } from "../npm.ts";
 import { type Component, componentOf, sbomFile, sbomOf } from "../sbom.ts";
+import { nodePackages } from "./node-packages.ts";
 import type { Platform } from "./platforms.ts";
 
 /** `%~dp0` is the folder of the batch file. */

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { Component } from "../../scripts/sbom.ts";
 
-type Entry = { dev?: true; engines?: unknown; integrity?: string };
+type Entry = { integrity?: string };
 
 const read = (path: string): string =>
   readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
@@ -14,11 +14,6 @@ const packagesWhere = (matches: (entry: Entry) => boolean): string[] =>
 
 test("the packages of all platforms are locked by hash", () => {
   expect(packagesWhere(({ integrity }) => integrity === undefined)).toEqual([]);
-});
-
-test("no development package depends on the user's Node", () => {
-  const bound = packagesWhere(({ dev, engines }) => dev === true && engines !== undefined);
-  expect(bound, "run: npm run lockfile").toEqual([]);
 });
 
 test("the SBOM lists each package of hyperdht's lockfile", () => {

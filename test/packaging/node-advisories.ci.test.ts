@@ -13,7 +13,7 @@ const release = (version: string, security = true): object => ({
 const known = securityReleases.map((version) => release(version));
 
 test.each([
-  ["the known releases", known, 0, /darwin-x64 \(known to be outdated\): \S+ lacks 26/],
+  ["the known releases", known, 0, /win32-x64: \S+ lacks no/],
   ["an ordinary release", [release("26.100.0", false), ...known], 0, /linux-x64: \S+ lacks no/],
   ["a security release", [release("26.100.0"), ...known], 1, /linux-x64: \S+ lacks 26.100.0/],
   ["one that doctor lacks", [release("26.14.0"), ...known], 1, /runtime.ts: \S+ lacks 26.14.0/],

@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test, type TestContext } from "vitest";
+import { nodePackages } from "../../scripts/package/node-packages.ts";
 import { canRunHyperDht } from "../../src/host/platform/native-code.ts";
 import { root } from "../support/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
@@ -173,13 +174,21 @@ test("installed into an empty folder, it runs without what only developers need"
   expect(stdout).toBe("function\n");
 });
 
-test("installed, it runs on the oldest Node that it does not replace", async (context) => {
+test("installed, it runs on the oldest Node that it admits", async (context) => {
   const home = await installOnce(context);
   const runtime = join(folder, "runtime");
-  expect(await install("node@26.0.0", runtime)).toBe(true);
+  const { name } = nodePackages[`${process.platform}-${process.arch}`]!;
+  expect(await install(`${name}@26.15.0`, runtime)).toBe(true);
   const path = [join(runtime, "node_modules/.bin"), process.env["PATH"]].join(delimiter);
   const command = join(home, "node_modules/.bin/coterie");
-  await expectFirstStepsToWork(command, path, "sh", "-c", `"$0" version | grep -F 26.0.0`, command);
+  await expectFirstStepsToWork(
+    command,
+    path,
+    "sh",
+    "-c",
+    `"$0" version | grep -F 26.15.0`,
+    command,
+  );
 });
 
 test("installed, it lets two homes meet through a DHT, as the guide says", async (context) => {

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { npm } from "../../bin/npm.js";
+import { npm } from "../../scripts/npm.ts";
 import { root } from "../support/daemon-process.ts";
 
 /** The only release that tests build, and the default baseline of benchmarks. */

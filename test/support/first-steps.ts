@@ -47,5 +47,5 @@ export async function expectFirstStepsToWork(
     timeout: 180_000,
   });
   expect(stdout).toContain("it has arrived\n");
-  expect(stdout + stderr).not.toMatch(/ExperimentalWarning|downloading Node/);
+  expect(stdout + stderr).not.toContain("ExperimentalWarning");
 }

@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { downloadPackage, type PinnedPackage } from "../../bin/npm.js";
-import { nodePackages } from "../../bin/pinned-node.js";
+import { downloadPackage, type PinnedPackage } from "../../scripts/npm.ts";
+import { nodePackages } from "../../scripts/package/node-packages.ts";
 import { root } from "../support/daemon-process.ts";
 
 const pinned = nodePackages["win32-x64"]!;

@@ -1,18 +1,4 @@
-/** The versions of Node that Coterie needs, and that have all security fixes. */
-import { CoterieError } from "../../core/errors.ts";
-
-/** `engines` in package.json and the scripts in `bin` have the same number. */
-export const neededMajor = 26;
-
-/** Throws `BAD_RUNTIME` on an older Node, since a library cannot switch to the pinned one. */
-export function requireRecentNode(what: string, version = process.versions.node): void {
-  if (majorOf(version) >= neededMajor) return;
-  throw new CoterieError(
-    "BAD_RUNTIME",
-    `${what} needs Node.js ${neededMajor} or newer, and this is Node.js ${version}`,
-    { hint: "upgrade Node" },
-  );
-}
+/** The versions of Node that have all security fixes. */
 
 /** The last security release of each supported line, oldest first. `scripts/node-advisories.ts` reports when there is a later one. */
 export const securityReleases: readonly string[] = ["26.13.1"];

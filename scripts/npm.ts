@@ -3,30 +3,26 @@ import { execFileSync, execSync } from "node:child_process";
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 
-/** @typedef {{ readonly name: string, readonly version: string, readonly integrity: string }} PinnedPackage */
+export type PinnedPackage = {
+  readonly name: string;
+  readonly version: string;
+  readonly integrity: string;
+};
 
 /**
- * Returns what npm printed; its errors are in the message of the exception.
- * @param {string} words Never a user's text: they pass through a shell, which Windows needs to start npm.
- * @param {string} cwd
- * @returns {string}
+ * Returns what npm printed; its errors are in the message of the exception. `words` is never a user's text, since it passes through a
+ * shell, which Windows needs to start npm.
  */
-export function npm(words, cwd) {
+export function npm(words: string, cwd: string): string {
   const maxBuffer = 64 * 1024 * 1024; // `pack` lists every file
   return execSync(`npm ${words}`, { cwd, encoding: "utf8", stdio: "pipe", maxBuffer });
 }
 
-/**
- * Unpacks the package into a new folder in `parent` and returns its path. Throws if its hash differs.
- * @param {PinnedPackage} wanted
- * @param {string} parent
- * @returns {string}
- */
-export function downloadPackage(wanted, parent) {
+/** Unpacks the package into a new folder in `parent` and returns its path. Throws if its hash differs. */
+export function downloadPackage(wanted: PinnedPackage, parent: string): string {
   const folder = mkdtempSync(join(parent, "download-"));
   const id = `${wanted.name}@${wanted.version}`;
-  /** @type {{ filename: string, integrity: string }[]} */
-  const [packed] = Object.values(
+  const [packed] = Object.values<{ filename: string; integrity: string }>(
     // an array before npm 12, and an object since
     JSON.parse(npm(`pack --json --prefer-offline --pack-destination . ${id}`, folder)),
   );
