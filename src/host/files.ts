@@ -201,17 +201,11 @@ export function resolveLinks(path: string): string {
   }
 }
 
-/** The result of `statfs`. Older versions of Node lack `frsize`. */
-type DiskStats = Pick<fs.StatsFs, "bavail" | "bsize" | "blocks"> & { readonly frsize?: number };
+type DiskStats = Pick<fs.StatsFs, "bavail" | "blocks" | "frsize">;
 
-/** Returns the unit of the block counts. `bsize` is the preferred size of a transfer, which is 256 times as large on virtiofs. */
-export function blockBytesOn({ bsize, frsize = 0 }: DiskStats): number {
-  return frsize > 0 ? frsize : bsize;
-}
-
-/** Returns the free space as the file system reports it. */
+/** Returns the free space as the file system reports it. Blocks are counted in `frsize`; `bsize` is 256 times as large on virtiofs. */
 export function reportedFreeBytesOn(disk: DiskStats): number {
-  return disk.bavail * blockBytesOn(disk);
+  return disk.bavail * disk.frsize;
 }
 
 /** Returns the room for writes, which is unlimited on FUSE systems that report no sizes at all. */

@@ -10,17 +10,14 @@ import { createFeatureContext } from "../support/feature-context.ts";
 
 const MiB = 1024 * 1024;
 
-test.each([
-  ["on virtiofs", { bsize: MiB, frsize: 4_096 }],
-  ["on a Node without frsize", { bsize: 4_096 }],
-])("every check finds the 10 MiB that are free %s", async (_where, sizes) => {
+test("every check finds the 10 MiB that are free on virtiofs", async () => {
   const context = await createFeatureContext();
   onTestFinished(() => {
     vi.restoreAllMocks();
     syncBuiltinESMExports();
     return context.stop();
   });
-  const disk = { ...sizes, blocks: 1_000_000, bavail: 2_560 } as fs.StatsFs;
+  const disk = { bsize: MiB, frsize: 4_096, blocks: 1_000_000, bavail: 2_560 } as fs.StatsFs;
   vi.spyOn(fs, "statfsSync").mockReturnValue(disk);
   vi.spyOn(fs.promises, "statfs").mockResolvedValue(disk);
   syncBuiltinESMExports();

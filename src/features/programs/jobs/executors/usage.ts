@@ -12,13 +12,7 @@ import { opendir } from "node:fs/promises";
 import { join } from "node:path";
 import { humanBytes, humanDuration } from "../../../../cli/format.ts";
 import { CoterieError } from "../../../../core/errors.ts";
-import {
-  blockBytesOn,
-  errnoOf,
-  ifPresent,
-  reportedFreeBytesOn,
-  unlessFailing,
-} from "../../../../host/files.ts";
+import { errnoOf, ifPresent, reportedFreeBytesOn, unlessFailing } from "../../../../host/files.ts";
 import { isLinux } from "../../../../host/platform/os.ts";
 
 /** Processes of a job, as `/proc` of the machine or of a sandbox names them. */
@@ -69,7 +63,7 @@ export const timeReason = (limitMs: number): string =>
 
 function memoryFileBytes(root: string): number {
   const stat = ifPresent(() => statfsSync(join(root, "dev/shm")), undefined);
-  return stat === undefined ? 0 : (stat.blocks - stat.bfree) * blockBytesOn(stat);
+  return stat === undefined ? 0 : (stat.blocks - stat.bfree) * stat.frsize;
 }
 
 export type DiskUse = {
@@ -105,7 +99,7 @@ const reservedDiskBytesMax = 2 ** 30;
 export function roomOnDisk(folder: string): { readonly bytes: number; readonly files: number } {
   const disk = statfsSync(folder);
   const bytes = reportedFreeBytesOn(disk);
-  if (bytes < Math.min(disk.blocks * blockBytesOn(disk) * reservedShare, reservedDiskBytesMax)) {
+  if (bytes < Math.min(disk.blocks * disk.frsize * reservedShare, reservedDiskBytesMax)) {
     throw new CoterieError("OVERLOADED", "the machine is short of disk space");
   }
   return { bytes, files: disk.ffree };
