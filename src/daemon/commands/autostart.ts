@@ -161,13 +161,7 @@ export async function withAutostartChecks(
       { name, verdict: "skip", detail: toCoterieError(error).message, remedy: null },
     ];
   }
-  const drawback = job.isEnabled ? job.manager.drawbackOf?.(job.text) : undefined;
   const problems = [entryProblem(dataDir, job), runProblem(dataDir, job), unreachableProblem(job)];
-  if (drawback !== undefined)
-    problems.push({
-      detail: drawback,
-      remedy: "to replace it, run: coterie down; then: coterie autostart on",
-    });
   const start = isNodeMissing(dataDir)
     ? "mount its disk, or create a new node with: coterie init"
     : "coterie up --detach";

@@ -55,8 +55,7 @@ test("a start that fails is explained, and creates no node", patient, async () =
   await machine.sh(`coterie down; mv -T away ${dataDir}; echo 'nmae = 1' >${dataDir}/config.toml`);
   expect(await machine.coterie("up", "-d")).toMatchObject(says(2, "nmae"));
   expect(await machine.coterie("status")).toMatchObject(says(3, "has given up"));
-  await machine.sh("sed -i /^KillMode/d .config/systemd/user/coterie.service");
-  expect((await machine.coterie("doctor")).out).toMatch(/has given up.*earlier release/s);
+  expect((await machine.coterie("doctor")).out).toContain("has given up");
 });
 
 test(

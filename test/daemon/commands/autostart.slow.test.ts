@@ -36,11 +36,8 @@ test("systemd accepts the unit without a warning", async (context) => {
   expect(stderr).toBe("");
 });
 
-test("the unit implies no user namespace, and an earlier one that does is reported", () => {
-  const unit = systemdUnit(job);
-  expect(unit).not.toMatch(/^(?:Private|Protect|\w+Paths)/m);
-  expect(systemdOf({}).drawbackOf?.(unit)).toBeUndefined();
-  expect(systemdOf({}).drawbackOf?.(`${unit}PrivateUsers=yes\n`)).toContain("groups");
+test("the unit implies no user namespace", () => {
+  expect(systemdUnit(job)).not.toMatch(/^(?:Private|Protect|\w+Paths)/m);
 });
 
 test("launchd's agent has the command and the environment as they are", async (context) => {

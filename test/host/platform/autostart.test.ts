@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { launchdAgent, launchdOf } from "../../../src/host/platform/autostart/launchd.ts";
+import { launchdOf } from "../../../src/host/platform/autostart/launchd.ts";
 import {
   startupFolderOf,
   startupScript,
@@ -83,11 +83,8 @@ test.each([
   const agent = readFileSync(manager.enabledFile(job.name)!, "utf8");
   expect(agent).toContain(`StandardErrorPath</key><string>${log}<`);
   expect(statSync(log).mode & 0o777).toBe(0o600);
-  expect(manager.drawbackOf!(agent)).toBeUndefined();
 
   const isApart = !log.startsWith(dataDir);
-  const earlier = launchdAgent(job, join(dataDir, "daemon.log"));
-  expect(manager.drawbackOf!(earlier) !== undefined).toBe(isApart);
   writeFileSync(log, "one\ntwo\n");
   const tail = await manager.supervisor!.readLog!(job.name);
   expect(tail?.lines).toEqual(isApart ? ["one", "two"] : undefined);

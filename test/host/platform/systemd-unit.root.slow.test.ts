@@ -25,18 +25,13 @@ test("a removed package is skipped, but a program on a late disk is retried", as
   await expect.poll(() => machine.show(), patience).toMatchObject({ ActiveState: "active" });
 });
 
-test("jobs run under the threat model's restrictions, and a unit that stops them is named", async (context) => {
+test("jobs run under the threat model's restrictions", async (context) => {
   needsProgram(context, "bwrap");
   const machine = await startUserSystemd();
   const model = readFileSync(new URL("../../../docs/threat-model.md", import.meta.url), "utf8");
   await machine.write(dropIn, /\[Service\][^`]+/.exec(model)![0]);
   await machine.sh("coterie autostart on; coterie lend --to all --when always");
   expect(await machine.sh("coterie run -- uname -n")).toBe("job");
-
-  await machine.write(dropIn, "[Service]\nRestrictNamespaces=yes\n");
-  await machine.sh("systemctl --user daemon-reload; systemctl --user restart coterie");
-  const { out, err } = await machine.coterie("lend", "--to", "all");
-  expect(out + err).toContain("systemd unit forbids namespaces");
 });
 
 test("the daemon has the umask and PATH of the shell", async () => {

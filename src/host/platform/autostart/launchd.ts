@@ -81,14 +81,6 @@ function environmentIn(agent: string): Record<string, string> {
   return Object.fromEntries(pairs.map(([, key = "", value = ""]) => [key, unescapeXml(value)]));
 }
 
-function drawbackOf(agent: string, dataDir: string): string | undefined {
-  if (!agent.includes("ExitTimeOut"))
-    return "the agent is from an earlier release: launchd may kill the daemon while it drains";
-  if (agent.includes(escapeXml(join(dataDir, "daemon.log"))) && !canLogIn(dataDir))
-    return "the agent logs to the data directory, which launchd may be unable to open";
-  return undefined;
-}
-
 /**
  * launchd opens the log before it starts the program, and gives up with code 78 if it cannot. That happens on other volumes, and in the
  * folders that macOS protects for privacy.
@@ -191,7 +183,6 @@ export function launchdOf(dataDir: string): JobManager {
     },
     disable: async (name) => rmSync(fileOf(name), { force: true }),
     enabledFile,
-    drawbackOf: (agent) => drawbackOf(agent, dataDir),
     commandIn,
     startsAtBoot: () => false,
     advice: localNetworkAdvice && `${localNetworkAdvice}; ${filePrivacyAdvice}`,

@@ -87,8 +87,6 @@ export type JobManager = {
   enabledFile(name: string): string | undefined;
   /** The command in the text of such a file; empty if it has none. */
   commandIn(text: string): string[];
-  /** Why an entry that still starts the daemon should be written again, if so. */
-  drawbackOf?(text: string): string | undefined;
   /** True if jobs start before anyone logs in. */
   startsAtBoot(): boolean;
   /** What the user should know about a job that starts at login. */

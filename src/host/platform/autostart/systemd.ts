@@ -13,14 +13,6 @@ function startsAtBoot(): boolean {
   return existsSync(join("/var/lib/systemd/linger", userInfo().username)); // written by logind
 }
 
-/** Recognizes the units of earlier releases by their options. */
-function drawbackOf(unit: string): string | undefined {
-  if (/^(?:PrivateUsers=yes|ProtectSystem=full)$/m.test(unit))
-    return "the unit can hide groups from the daemon, so that updates in folders lock a file's group out";
-  if (/^KillMode=/m.test(unit)) return undefined;
-  return "the unit is from an earlier release: stopping it kills running hooks and schedules";
-}
-
 const loginHint = "log in as this user, not with su or sudo, so that systemd runs for it";
 const command = (...words: string[]): string[] => ["systemctl", "--user", "--quiet", ...words];
 
@@ -108,7 +100,6 @@ export function systemdOf(env: Env): JobManager {
     },
     enabledFile,
     commandIn,
-    drawbackOf,
     startsAtBoot,
     advice: "to start it at boot, and to keep it when you log out, run: loginctl enable-linger",
   };

@@ -19,14 +19,5 @@ export async function explainSandboxError(message: string): Promise<string> {
     if (value.trim() !== forbids) continue;
     return `the kernel forbids user namespaces; allow them with: sysctl ${name}=${allows}`;
   }
-  if (/namespace/.test(message) && (await isInFilteredUnit())) {
-    return "the daemon's systemd unit forbids namespaces; replace it with: coterie down; then: coterie autostart on";
-  }
   return `bubblewrap does not work here: ${message}`;
-}
-
-/** Releases before 0.7.0 wrote units with a seccomp filter, for which bubblewrap blames the kernel. */
-async function isInFilteredUnit(): Promise<boolean> {
-  if (!process.env["NOTIFY_SOCKET"]) return false;
-  return /^Seccomp:\s+2$/m.test(await readFile("/proc/self/status", "utf8"));
 }
