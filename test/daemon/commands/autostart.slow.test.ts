@@ -1,6 +1,6 @@
 /** What starts the daemon at login, judged by the system's own tools. None of them reaches the session of the user who runs the test. */
 import { execFile } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -26,12 +26,19 @@ const job = {
   environment: { COTERIE_PASSPHRASE_FILE: awkward },
 };
 
-test("systemd accepts the unit without a warning", async (context) => {
+const folderNames = ["50% café", "a$b", "o'brien", 'a="b"', "a\\b"];
+
+test.for(folderNames)("systemd accepts a program under %s", async (name, context) => {
   needsProgram(context, "systemd-analyze");
   const folder = temporaryFolder();
   const file = join(folder, "coterie.service");
   const env = { ...process.env, HOME: folder, XDG_RUNTIME_DIR: folder };
-  writeFileSync(file, systemdUnit(job));
+  const command = job.command.with(0, join(folder, name, "node"));
+  mkdirSync(join(folder, name));
+  symlinkSync(process.execPath, command[0]!);
+  const unit = systemdUnit({ ...job, command });
+  expect(systemdOf({}).commandIn(unit)).toEqual(command);
+  writeFileSync(file, unit);
   const { stderr } = await run("systemd-analyze", ["verify", "--user", file], { env });
   expect(stderr).toBe("");
 });

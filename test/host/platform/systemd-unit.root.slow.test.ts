@@ -34,6 +34,14 @@ test("jobs run under the threat model's restrictions", async (context) => {
   expect(await machine.sh("coterie run -- uname -n")).toBe("job");
 });
 
+test("the daemon starts on a Node whose path systemd cannot name", async () => {
+  const machine = await startUserSystemd();
+  const node = `${home}/o'brien=a$b/node`;
+  await machine.sh('install -D /opt/bin/node "$1"; "$1" /opt/bin/coterie autostart on', node);
+  const { MainPID } = await machine.show();
+  expect(await machine.sh(`readlink /proc/${MainPID}/exe`)).toBe(node);
+});
+
 test("the daemon has the umask and PATH of the shell", async () => {
   const machine = await startUserSystemd();
   await machine.sh("umask 027; PATH=$PATH:/opt/slurm/bin coterie autostart on");

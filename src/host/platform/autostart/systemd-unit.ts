@@ -62,13 +62,18 @@ function quoteWord(word: string): string {
   return /^[\w./@:+,=%$-]+$/.test(text) ? text : `"${text}"`;
 }
 
-/** In `ExecStart`, `$` begins a variable. */
-const quoteCommand = (words: readonly string[]): string =>
-  words.map((word) => quoteWord(word.replaceAll("$", "$$$$"))).join(" ");
+/** Starts a program whose path systemd would refuse or misread. `env` would take a path with `=` for a variable. */
+const throughShell = `/bin/sh -c "exec \\"$$@\\"" sh `;
+
+/** In the arguments of `ExecStart`, `$` begins a variable. The program's path has no escapes for `$`, quotes and backslashes. */
+function quoteCommand(words: readonly string[]): string {
+  const line = words.map((word) => quoteWord(word.replaceAll("$", "$$$$"))).join(" ");
+  return /[$"'\\]/.test(words[0]!) ? throughShell + line : line;
+}
 
 /** Empty for a command that was edited to use specifiers or variables, which only systemd can resolve. */
 export function commandIn(unit: string): string[] {
-  const [, line = ""] = /^ExecStart=(.*)$/m.exec(unit) ?? [];
+  const [, line = ""] = /^ExecStart=(.*)$/m.exec(unit.replace(throughShell, "")) ?? [];
   if (/[%$]/.test(line.replaceAll(/%%|\$\$/g, ""))) return [];
   return Array.from(line.matchAll(/"((?:\\.|[^"\\])*)"|\S+/g), ([word, quoted = word]) =>
     quoted.replaceAll(/[\\%$](.)/g, "$1"),
