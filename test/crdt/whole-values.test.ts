@@ -1,6 +1,6 @@
 /** What a reader takes for one value or one line survives a merge whole. */
 import * as fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { simulateText } from "../../sim/text/simulation.ts";
 import { editsOfCopy } from "../../src/crdt/copy-edits.ts";
 import { valueChangesBetween } from "../../src/crdt/diff/text-diff.ts";
@@ -139,6 +139,23 @@ test.each([
     merged(base, other, one),
     ...mergedOffline(base, one, other),
   ]).toEqual([both, both, both, both]);
+});
+
+test("a Node with small ICU never segments, and keeps both versions of a Chinese clause", () => {
+  const { config } = process;
+  const setConfig = (value: object) => void Object.defineProperty(process, "config", { value });
+  setConfig({ variables: { icu_small: true } });
+  onTestFinished(() => setConfig(config));
+  using segment = vi.spyOn(Intl.Segmenter.prototype, "segment");
+  const texts = [
+    "我们明天在办公室开会。",
+    "我们后天在办公室开会。",
+    "我们明天在办公室见面。",
+  ] as const;
+  expect(mergeLines(...texts)).toBeUndefined();
+  for (const text of [merged(...texts), ...mergedOffline(...texts)])
+    for (const version of texts.slice(1)) expect(text).toContain(version.slice(0, -1));
+  expect(segment).not.toHaveBeenCalled();
 });
 
 test.each([

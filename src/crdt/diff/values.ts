@@ -82,6 +82,8 @@ export class Values {
     while (this.#places[from] === places.unsegmented) from--;
     while (this.#places[to] === places.unsegmented) to++;
     this.#places.fill(places.inside, from + 1, to);
+    // Such a build of Node lacks the dictionary, and crashes in `segment` (nodejs/node#51752). The clause then stays one value.
+    if ("icu_small" in process.config.variables && process.config.variables.icu_small) return;
     segmenter ??= new Intl.Segmenter("und", { granularity: "word" });
     let last = "";
     for (const { index, segment } of segmenter.segment(this.#text.slice(from, to))) {
