@@ -29,9 +29,14 @@ const generationKey = Buffer.alloc(1).subarray(1); // an array without memory wo
 const step = { cacheKiB: 128, logBytes: 384 * 1024, vacuumPages: 96 };
 
 // secure_delete: a repair reads every page, and must not find removed rows on free ones
+// temp_store: SQLite forbids changing the directory of temporary files while another thread may use it, so only a vacuum has such files
 const settings = `PRAGMA busy_timeout = 600000; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON;
-  PRAGMA wal_autocheckpoint = 0; PRAGMA cell_size_check = ON`;
+  PRAGMA wal_autocheckpoint = 0; PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY`;
 
+/**
+ * SQLite joins the rows in the order of the subquery, although it promises an order only for `group_concat(… ORDER BY key)`. That form
+ * would sort the rows again, which takes 1.6 times as long, and would hide the misplaced rows by which `rowsBeyond` finds damage.
+ */
 const joinedRows =
   "CAST(group_concat(concat(10000 + length(key), 10000 + length(value), key, value), '') AS BLOB)";
 /**
@@ -130,7 +135,7 @@ export class Database {
     // The rewrite would erase the traces of lost rows.
     if (!database.isConsistent()) throw damageError("its pages are inconsistent");
     try {
-      db.exec("PRAGMA auto_vacuum = INCREMENTAL");
+      db.exec("PRAGMA auto_vacuum = INCREMENTAL; PRAGMA temp_store = FILE");
       db.exec(`PRAGMA temp_store_directory = '${dirname(path).replaceAll("'", "''")}'; VACUUM`);
     } finally {
       db.exec("PRAGMA temp_store_directory = ''; PRAGMA wal_checkpoint(TRUNCATE)");
