@@ -33,6 +33,9 @@ export const LanPortView = Type.Object(
     service: Type.Optional(Type.String({ description: "of a forward" })),
     domain: Type.Optional(Type.String({ description: "of the gateway" })),
     closed: Type.Optional(Type.String({ description: "why it is closed now; absent while open" })),
+    isTemporary: Type.Optional(
+      Type.Boolean({ description: "the LAN has no router, so a closed port needs new consent" }),
+    ),
   },
   { title: "LanPort" },
 );

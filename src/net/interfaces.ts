@@ -11,6 +11,10 @@ const guestName =
 /** macOS gives these link-local addresses, although they lead to no LAN. */
 const systemName = /^(?:utun|awdl|llw|anpi)/;
 
+export function leadsToGuests(name: string): boolean {
+  return guestName.test(name);
+}
+
 export function isLinkLocal(ip: string): boolean {
   return ip.startsWith("fe80:") || ip.startsWith("169.254.");
 }

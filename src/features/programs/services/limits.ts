@@ -61,6 +61,8 @@ export const serviceLimits = {
   /** Interval between checks that this machine is still on a LAN that it lets in, and how old a check may be to admit a client. */
   lanCheckMs: 3_000,
   lanFreshMs: 500,
+  /** After a longer pause between two checks, as in its sleep, the machine may be on another LAN. */
+  lanUnseenMsMax: 20_000,
   /** Looks for the hardware address of a LAN's router, and the pause between them. */
   lanRouterTries: 10,
   lanRouterRetryMs: 150,

@@ -11,6 +11,7 @@ import { findingText } from "./health-finding.ts";
 import { healthProblem } from "./health-problem.ts";
 import type { HealthChecker } from "./health.ts";
 import type { LanPort } from "./lan/lan-port.ts";
+import { isRecognizable } from "./lan/lans.ts";
 import type { RegisteredProvider } from "./registry.ts";
 import type {
   ForwardView,
@@ -49,8 +50,13 @@ export function lanGatewayView({ lanPort, domain }: Gateway): LanPortView {
   return { ...lanPortView(lanPort!), domain };
 }
 
-function lanPortView({ endpoint, lan: { subnet }, whyClosed: closed }: LanPort): LanPortView {
-  return { listen: endpointText(endpoint), subnet, ...(closed !== undefined && { closed }) };
+function lanPortView({ endpoint, lan, whyClosed: closed }: LanPort): LanPortView {
+  return {
+    listen: endpointText(endpoint),
+    subnet: lan.subnet,
+    ...(closed !== undefined && { closed }),
+    ...(!isRecognizable(lan) && { isTemporary: true }),
+  };
 }
 
 function listItem(services: Services, name: string): ServiceListItem {

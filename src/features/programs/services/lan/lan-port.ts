@@ -4,6 +4,7 @@
  * 1. It listens only while this machine is on that LAN. When the machine leaves, open connections are reset.
  * 2. The machine may have moved since the last check, as in its sleep, so the server asks `admits` before it serves a client.
  * 3. Clients outside the subnet are refused: they may come through another interface, or a port that the router forwards.
+ * 4. Consent to a LAN that cannot be recognized lasts only while every check finds the machine there. It ends with a sleep or a restart.
  */
 import type { Server, Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
@@ -14,7 +15,7 @@ import type { FeatureContext } from "../../../framework/feature.ts";
 import type { TcpEndpoint } from "../endpoint.ts";
 import { serviceLimits } from "../limits.ts";
 import { abortSocket } from "../pipe.ts";
-import { isInSubnet, type Lan, type Lans } from "./lans.ts";
+import { isInSubnet, isRecognizable, type Lan, type Lans } from "./lans.ts";
 
 export type LanPortDeps = Pick<FeatureContext, "clock" | "log" | "metrics"> & {
   readonly lans: Lans;
@@ -31,6 +32,8 @@ export class LanPort extends LocalPort {
   readonly #sockets = new Set<Socket>();
   readonly #watch: BackgroundTask;
   #lan: Lan;
+  /** The last time at which the machine was on the LAN, in Unix ms. Undefined unless it has stayed there since the user's consent. */
+  #stayedUntilMs: number | undefined;
   #closure: Closure | undefined = { reason: "the network has not been checked yet", isAway: true };
 
   constructor(server: Server, endpoint: TcpEndpoint, lan: Lan, deps: LanPortDeps) {
@@ -67,6 +70,7 @@ export class LanPort extends LocalPort {
   override async listen(): Promise<void> {
     await super.listen();
     this.#closure = undefined;
+    this.#stayedUntilMs = this.#deps.clock.wallMs();
     this.#watch.within(serviceLimits.lanCheckMs);
   }
 
@@ -82,6 +86,7 @@ export class LanPort extends LocalPort {
   /** Lets this LAN in, in place of the earlier one. */
   allow(lan: Lan): Promise<void> {
     this.#lan = lan;
+    this.#stayedUntilMs = this.#deps.clock.wallMs();
     return this.#watch.run();
   }
 
@@ -99,6 +104,7 @@ export class LanPort extends LocalPort {
   async #follow(stopped: AbortSignal): Promise<void> {
     let closure = await this.#check();
     if (stopped.aborted) return;
+    this.#stayedUntilMs = closure === undefined ? this.#deps.clock.wallMs() : undefined;
     if (closure !== undefined) {
       if (this.#server.listening) void super.close();
       for (const socket of this.#sockets) abortSocket(socket);
@@ -120,11 +126,15 @@ export class LanPort extends LocalPort {
 
   /** Whatever cannot be checked keeps the port closed. */
   async #check(): Promise<Closure | undefined> {
-    const { lans } = this.#deps;
+    const { clock, lans } = this.#deps;
     try {
       if (lans.machine !== this.#lan.machine)
         return { reason: `it was opened on another machine; ${renewal}` };
-      if (isDeepStrictEqual(await lans.recentlyAt(this.endpoint.host), this.#lan)) return undefined;
+      const lan = await lans.recentlyAt(this.endpoint.host);
+      const unseenMs = Math.abs(clock.wallMs() - (this.#stayedUntilMs ?? -Infinity));
+      if (!isRecognizable(lan) && unseenMs > serviceLimits.lanUnseenMsMax)
+        return { reason: `this network has no router by which to recognize it; ${renewal}` };
+      if (isDeepStrictEqual(lan, this.#lan)) return undefined;
       return { reason: `it was opened for another network or router; ${renewal}` };
     } catch (error) {
       const { code, message: reason } = toCoterieError(error);

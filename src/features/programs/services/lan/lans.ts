@@ -15,7 +15,7 @@ import {
   promptLookup,
   routerOf,
 } from "../../../../host/platform/network/link-router.ts";
-import { interfaceAddresses } from "../../../../net/interfaces.ts";
+import { interfaceAddresses, leadsToGuests } from "../../../../net/interfaces.ts";
 import type { FeatureContext } from "../../../framework/feature.ts";
 import { serviceLimits } from "../limits.ts";
 
@@ -24,10 +24,15 @@ export const Lan = Type.Object({
   machine: Type.String(),
   /** Such as 192.168.1.0/24. */
   subnet: Type.String({ pattern: String.raw`^(\d{1,3}\.){3}\d{1,3}/\d{1,2}$` }),
-  /** The router's hardware address; without a router, as on a bridge for containers, the name of the interface. */
+  /** The router's hardware address; the interface's name for a bridge to this machine's own guests; otherwise empty. */
   link: Type.String(),
 });
 export type Lan = Static<typeof Lan>;
+
+/** False for a LAN without a visible router, which looks like any other with its subnet. */
+export function isRecognizable({ link }: Lan): boolean {
+  return link !== "";
+}
 
 export function isInSubnet(ip: string, subnet: string): boolean {
   const [network = "", bits] = subnet.split("/");
@@ -89,12 +94,14 @@ export class Lans {
     const mask = found.netmask.split(".").map(Number);
     const network = host.split(".").map((byte, at) => Number(byte) & mask[at]!);
     const subnet = found.cidr.replace(host, network.join("."));
-    return { machine: this.machine, subnet, link: await this.#identify(found) };
+    // Linux lists an address with a label as `eth0:1`, but its routes and neighbours under `eth0`.
+    const link = { address: host, name: found.name.replace(/:.*/, "") };
+    return { machine: this.machine, subnet, link: await this.#identify(link) };
   }
 
   async #identify(link: Link): Promise<string> {
     const router = await routerOf(link);
-    if (router === undefined) return link.name;
+    if (router === undefined) return leadsToGuests(link.name) ? link.name : "";
     for (let tries = 0; tries < serviceLimits.lanRouterTries; tries++) {
       const hardware = await hardwareAddressOf(router, link);
       if (hardware !== undefined) return hardware;
