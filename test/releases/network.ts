@@ -5,6 +5,8 @@ import { valueBody } from "../../src/api/client/client.ts";
 import type { Client } from "../../src/client/client.ts";
 import { coterieJson } from "../support/coterie-command.ts";
 import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
+import { writeErasures } from "./erasures.ts";
+import { writeLocalRecords } from "./local-records.ts";
 import { writePrivateData } from "./private-data.ts";
 import { writeSealedCopy } from "./sealed-copy.ts";
 
@@ -36,7 +38,8 @@ export async function writeNetwork(build: string, folder: string): Promise<objec
     return launchDaemon({ build, dataDir, words: [...words, ...joining] });
   };
   try {
-    await writeSealedCopy(build, folder);
+    for (const write of [writeSealedCopy, writeErasures, writeLocalRecords])
+      await write(build, folder);
     for (const [member, name] of memberNames.entries()) {
       for (const setting of Object.entries(settingsOf(name)))
         await run(member, `config set ${setting.join(" ")}`);

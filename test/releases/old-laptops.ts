@@ -17,6 +17,8 @@ type Recording<Names extends readonly string[]> = {
   readonly name: string;
   readonly release: string;
   readonly members: Names;
+  /** How many of the last members `write` admits itself. */
+  readonly latecomers?: number;
   /** The address books keep the ports. */
   readonly firstPort: number;
   write(laptops: Group<Names>): Promise<void>;
@@ -24,13 +26,18 @@ type Recording<Names extends readonly string[]> = {
 
 async function record<Names extends readonly string[]>(
   context: TestContext,
-  { release, members, firstPort, write }: Recording<Names>,
+  { release, members, latecomers = 0, firstPort, write }: Recording<Names>,
   file: string,
 ): Promise<void> {
   if (process.env["COTERIE_TEST_STRICT"]) throw new Error(`${file} is missing`);
   const build = buildRelease(release);
-  const laptops = await foundGroup(context, members, { firstPort, build });
-  await write(laptops);
+  const founders = members.length - latecomers;
+  const laptops = [
+    ...(await foundGroup(context, members.slice(0, founders), { firstPort, build })),
+    ...(await newLaptops(context, members.slice(founders), firstPort + founders)),
+  ];
+  for (const laptop of laptops) laptop.build = build;
+  await write(laptops as Group<Names>);
   await switchOff(...laptops);
   const folder = join(temporaryFolder(), "laptops");
   for (const { dataDir } of laptops)

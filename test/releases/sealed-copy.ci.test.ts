@@ -9,7 +9,7 @@ import { unpack } from "./fixture.ts";
 import { sealedFiles, sealedPartsOf } from "./sealed-copy.ts";
 
 /** Those that have keepers. */
-const releases = ["fb7b96ea"];
+const releases = ["fb7b96ea", "5048234f"];
 
 describe.each(releases)("a sealed copy of %s", (release) => {
   test("is recovered with the root key alone", async () => {
@@ -28,6 +28,16 @@ describe.each(releases)("a sealed copy of %s", (release) => {
     await expect.poll(() => treeOf(notes), soon).toEqual(treeOf(join(folder, "expected")));
     expect(await run("kv get -n @pay salary")).toMatchObject({ value: "second" });
     expect(await run("counter get -n @pay visits")).toMatchObject({ value: "7" });
+    if (release === "fb7b96ea") return; // Its keepers had no history.
+    expect(await run("keeper ls")).toMatchObject({
+      keepers: expect.arrayContaining([expect.objectContaining({ historyMs: 90 * 86_400_000 })]),
+    });
+    // The first of these versions is in a section of the history, and the second still in the log.
+    for (const path of ["gone", "plan.md"])
+      await coterieJson(["folder", "restore", join(notes, path)], { dataDir });
+    await expect
+      .poll(() => treeOf(notes), soon)
+      .toMatchObject({ gone: "gone", "plan.md": "first" });
   });
 
   test("is continued by its writer", async () => {

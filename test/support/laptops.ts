@@ -36,21 +36,24 @@ export class Laptop {
     const { dataDir, build } = this;
     if (!existsSync(dataDir)) await this.run("config set sync.intervalMs 1000");
     this.setClock(day);
-    const through = [
-      ...this.through,
+    this.daemon = await daemonOfTest({
+      dataDir,
+      build,
+      through: [...this.through, ...this.throughClock],
+      words: [...this.#words, ...words],
+    });
+  }
+
+  /** The words before a command that give it this laptop's clock. */
+  get throughClock(): string[] {
+    return [
       "env",
       `LD_PRELOAD=${this.#library}`,
-      `FAKETIME_TIMESTAMP_FILE=${dataDir}.clock`,
+      `FAKETIME_TIMESTAMP_FILE=${this.dataDir}.clock`,
       "FAKETIME_CACHE_DURATION=0",
       "FAKETIME_DONT_FAKE_MONOTONIC=1",
       "FAKETIME_FORCE_MONOTONIC_FIX=0",
     ];
-    this.daemon = await daemonOfTest({
-      dataDir,
-      build,
-      through,
-      words: [...this.#words, ...words],
-    });
   }
 
   setClock(day: number): void {
