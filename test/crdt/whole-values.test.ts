@@ -141,6 +141,15 @@ test.each([
   ]).toEqual([both, both, both, both]);
 });
 
+test.each([undefined, { env: {} }])("a browser whose process is %j divides Chinese", (shim) => {
+  vi.stubGlobal("process", shim);
+  try {
+    expect(mergeLines("明天开会。", "后天开会。", "明天见面。")).toBe("后天见面。");
+  } finally {
+    vi.unstubAllGlobals();
+  }
+});
+
 test("a Node with small ICU never segments, and keeps both versions of a Chinese clause", () => {
   const { config } = process;
   const setConfig = (value: object) => void Object.defineProperty(process, "config", { value });

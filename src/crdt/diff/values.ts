@@ -44,6 +44,9 @@ const unspacedLetter = new RegExp(String.raw`(?=\p{L})[${unspaced}]`, "u");
 
 /** It is created on first use, since that would slow down the start of every command. */
 let segmenter: Intl.Segmenter | undefined;
+/** Node with small ICU crashes in `segment` (nodejs/node#51752). Browsers, which run this code too, have no `process`. */
+const lacksDictionary = (): boolean =>
+  typeof process === "object" && Reflect.get(process.config?.variables ?? {}, "icu_small") === true;
 /** Names are not in the dictionary, and come out as single characters. These characters are words of their own, though. */
 const nameCharacter = /^(?![的之了在和是与與把被给給对對从從到也都就])\p{sc=Han}$/u;
 /** Common surnames, and "last" and "next", belong to the word after them. */
@@ -82,8 +85,7 @@ export class Values {
     while (this.#places[from] === places.unsegmented) from--;
     while (this.#places[to] === places.unsegmented) to++;
     this.#places.fill(places.inside, from + 1, to);
-    // Such a build of Node lacks the dictionary, and crashes in `segment` (nodejs/node#51752). The clause then stays one value.
-    if ("icu_small" in process.config.variables && process.config.variables.icu_small) return;
+    if (lacksDictionary()) return; // The clause stays one value.
     segmenter ??= new Intl.Segmenter("und", { granularity: "word" });
     let last = "";
     for (const { index, segment } of segmenter.segment(this.#text.slice(from, to))) {
