@@ -93,10 +93,10 @@ export class Testnet {
   client(node: number | string): NodeClient {
     checkHasDaemons(this.#record(), "client", "start it with the option daemon: true");
     const { index, dataDir } = this.#node(node);
-    const client =
-      this.#clients.get(index) ?? new NodeClient(daemonClient(dataDir), this.#stopped.signal);
-    this.#clients.set(index, client);
-    return client;
+    return this.#clients.getOrInsertComputed(
+      index,
+      () => new NodeClient(daemonClient(dataDir), this.#stopped.signal),
+    );
   }
 
   /** Waits until the running nodes, or those given, agree on all kinds of data. Throws `TIMEOUT` with what differs, by default after `"30s"`. */

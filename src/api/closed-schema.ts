@@ -7,9 +7,7 @@ const closed = new WeakMap<TSchema, TSchema>();
 
 /** Returns a copy that refuses unknown fields at any depth, except in objects that say what they do with them. */
 export function closedSchema(schema: TSchema): TSchema {
-  const copy = closed.get(schema) ?? (close(schema, false) as TSchema);
-  closed.set(schema, copy);
-  return copy;
+  return closed.getOrInsertComputed(schema, () => close(schema, false) as TSchema);
 }
 
 /** `isPart`: the schema describes only some of an object's fields, as each operand of an intersection does. */

@@ -21,11 +21,7 @@ export function validate(schema: TSchema, value: unknown, where: string): void {
 }
 
 function validatorOf(schema: TSchema): Validator {
-  const known = validators.get(schema);
-  if (known !== undefined) return known;
-  const made = Compile(schema) as Validator;
-  validators.set(schema, made);
-  return made;
+  return validators.getOrInsertComputed(schema, () => Compile(schema) as Validator);
 }
 
 type ValidationErrors = ReturnType<Validator["Errors"]>[1];

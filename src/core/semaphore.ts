@@ -47,8 +47,10 @@ export class Semaphores<Key> {
   }
 
   async run<T>(key: Key, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
-    const entry = this.#byKey.get(key) ?? { turns: new Semaphore(this.#max), users: 0 };
-    this.#byKey.set(key, entry);
+    const entry = this.#byKey.getOrInsertComputed(key, () => ({
+      turns: new Semaphore(this.#max),
+      users: 0,
+    }));
     entry.users++;
     try {
       return await entry.turns.run(work, signal);

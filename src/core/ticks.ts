@@ -18,8 +18,7 @@ const tickers = new WeakMap<Clock, Ticker>();
 
 /** Calls `listener` every second until the returned function is called. All listeners of a clock share one timer. */
 export function onTick(clock: Clock, listener: () => void): () => void {
-  const ticker: Ticker = tickers.get(clock) ?? { listeners: new Set() };
-  tickers.set(clock, ticker);
+  const ticker = tickers.getOrInsert(clock, { listeners: new Set() });
   if (ticker.listeners.size === 0) schedule(clock, ticker);
   ticker.listeners.add(listener);
   return () => {

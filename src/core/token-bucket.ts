@@ -60,12 +60,7 @@ export class TokenBuckets {
   }
 
   #bucketOf(name: string): TokenBucket {
-    let bucket = this.#buckets.get(name);
-    if (bucket === undefined) {
-      bucket = new TokenBucket(this.#rate);
-      this.#buckets.set(name, bucket);
-    }
-    return bucket;
+    return this.#buckets.getOrInsertComputed(name, () => new TokenBucket(this.#rate));
   }
 }
 

@@ -65,8 +65,9 @@ export class Receipts {
       hasOwn: (author: PeerId) => boolean,
     ): Lack => {
       const { version, lack = nothing } = receipt ?? {};
-      if (!changes.has(version)) changes.set(version, data.changesSince(version, isRough));
-      const since = changes.get(version)!.entries();
+      const since = changes
+        .getOrInsertComputed(version, () => data.changesSince(version, isRough))
+        .entries();
       return sumOf([
         lack,
         ...since.flatMap(([author, amount]) => (hasOwn(author) ? [] : [amount])),

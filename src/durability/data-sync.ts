@@ -156,13 +156,12 @@ export class DataSync {
     const isConnected = (peer: PeerId): boolean => this.#deps.members.isConnected(peer);
     const chosen = chooseForSync(progress, isSlowScan ? 0 : nowMs - this.#snapshotMs, isConnected);
     for (const peer of chosen.filter((each) => holders.has(each))) {
-      const exchange = this.#exchanges.get(peer) ?? {
+      const exchange = this.#exchanges.getOrInsertComputed(peer, () => ({
         copy: holders.get(peer)!,
         audience: data.audienceOf?.(peer),
         nextMs: nowMs,
         rounds: 0,
-      };
-      this.#exchanges.set(peer, exchange);
+      }));
       if (exchange.nextMs > nowMs || (isSlowScan && exchange.offers !== undefined)) continue;
       exchange.nextMs = Infinity;
       this.#deps.inTurn(peer, () => this.#runRound(data, peer, exchange));

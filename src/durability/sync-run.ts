@@ -123,8 +123,10 @@ export function memberTurns(
   const all = new Semaphore(durabilityLimits.turnsMax);
   const ofPeers = new Map<PeerId, Semaphore>();
   return (peer, work) => {
-    const ofPeer = ofPeers.get(peer) ?? new Semaphore(durabilityLimits.turnsPerPeerMax);
-    ofPeers.set(peer, ofPeer);
+    const ofPeer = ofPeers.getOrInsertComputed(
+      peer,
+      () => new Semaphore(durabilityLimits.turnsPerPeerMax),
+    );
     const unlessAborted: typeof work = () =>
       signal.aborted ? Promise.reject(signal.reason) : work();
     return ofPeer.run(() => all.run(unlessAborted));

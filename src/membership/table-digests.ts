@@ -43,8 +43,7 @@ export class TableDigests {
     else this.#hashes.set(peer, hash);
     const leaf = firstLeaf + (publicKey[0]! << 4) + (publicKey[1]! >> 4);
     for (let index = leaf; index >= 0; index = Math.floor((index - 1) / fanout)) {
-      const bucket = this.#buckets.get(index) ?? { digest: 0n, peers: new Set() };
-      this.#buckets.set(index, bucket);
+      const bucket = this.#buckets.getOrInsert(index, { digest: 0n, peers: new Set() });
       bucket.digest = BigInt.asUintN(64, bucket.digest + change);
       if (update === undefined) bucket.peers.delete(peer);
       else bucket.peers.add(peer);

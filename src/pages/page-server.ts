@@ -198,8 +198,7 @@ export class PageServer {
 
   /** Throws `REFUSED` for connections of other users. */
   async #checkOwner(socket: Socket): Promise<void> {
-    const isOwned = this.#owned.get(socket) ?? isOwnConnection(socket);
-    this.#owned.set(socket, isOwned);
+    const isOwned = this.#owned.getOrInsertComputed(socket, () => isOwnConnection(socket));
     isOwned.catch(() => this.#owned.delete(socket)); // the next request asks again
     if (await isOwned) return;
     throw new CoterieError("REFUSED", "only the user who runs coterie can open this page");

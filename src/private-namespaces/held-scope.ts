@@ -202,9 +202,10 @@ export class HeldScope {
   }
 
   #open(generation: number): ScopeCopy {
-    const copy = this.#copies.get(generation) ?? new ScopeCopy(this.#deps, generation);
-    this.#copies.set(generation, copy);
-    return copy;
+    return this.#copies.getOrInsertComputed(
+      generation,
+      () => new ScopeCopy(this.#deps, generation),
+    );
   }
 
   #refill(): void {

@@ -148,8 +148,7 @@ export class Remover {
     const nowMs = clock.monotonicMs();
     const isChecked = removal!.author === self || this.retainedUntilMs(id) !== undefined;
     const first: Progress = isChecked ? { step: "due" } : { step: "unchecked", sinceMs: nowMs };
-    const progress = this.#progress.get(id) ?? first;
-    this.#progress.set(id, progress);
+    const progress = this.#progress.getOrInsert(id, first);
     if (progress.step === "kept" && this.retainedUntilMs(id) === undefined) return;
     if (progress.step === "unchecked") {
       fetchRoster();

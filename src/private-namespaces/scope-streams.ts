@@ -127,13 +127,11 @@ export class ScopeStreams {
   }
 
   #streamsOf(peer: PeerId): PeerStreams {
-    const streams = this.#peers.get(peer) ?? {
+    return this.#peers.getOrInsertComputed(peer, () => ({
       sessions: new Semaphore(scopeLimits.sessionsPerPeerMax),
       receipts: new Semaphore(scopeLimits.receiptsPerPeerMax),
       pushes: new PushQueue(peer, this.#deps),
-    };
-    this.#peers.set(peer, streams);
-    return streams;
+    }));
   }
 
   async #greet(stream: FrameChannel, scope: StreamEndpoint): Promise<ScopeChannel> {

@@ -84,7 +84,7 @@ export class Roster {
     this.#authors.add(key);
     if (invitation === undefined) return;
     const name = bytesKey(invitation);
-    this.#invited.set(name, (this.#invited.get(name) ?? new Set<string>()).add(key));
+    this.#invited.getOrInsert(name, new Set()).add(key);
   }
 
   #update(keys: ReadonlySet<string>): void {

@@ -162,8 +162,9 @@ function joinParts(removals: ReadonlyMap<string, readonly Removal[]>): Map<strin
 const keptHashes = new WeakMap<Removal, ReadonlySet<string>>();
 
 function keeps(removal: Removal, hash: Uint8Array): boolean {
-  if (!keptHashes.has(removal)) keptHashes.set(removal, new Set(removal.keeps.map(bytesKey)));
-  return keptHashes.get(removal)!.has(bytesKey(hash));
+  return keptHashes
+    .getOrInsertComputed(removal, () => new Set(removal.keeps.map(bytesKey)))
+    .has(bytesKey(hash));
 }
 
 /** The latest signing time counts, then the smaller hash. */
@@ -173,7 +174,5 @@ function isLater(a: Statement, b: Statement): boolean {
 }
 
 function addTo<K, V>(lists: Map<K, V[]>, name: K, value: V): void {
-  const list = lists.get(name);
-  if (list === undefined) lists.set(name, [value]);
-  else list.push(value);
+  lists.getOrInsert(name, []).push(value);
 }

@@ -13,11 +13,9 @@ export class StatementIndex {
 
   add(statement: Statement): void {
     const subject = bytesKey(statement.subject);
-    const known = this.#bySubject.get(subject);
-    if (known === undefined) this.#bySubject.set(subject, [statement]);
-    else known.push(statement);
+    this.#bySubject.getOrInsert(subject, []).push(statement);
     for (const key of dependenciesOf(statement)) {
-      this.#dependents.set(key, (this.#dependents.get(key) ?? new Set<string>()).add(subject));
+      this.#dependents.getOrInsert(key, new Set()).add(subject);
     }
   }
 

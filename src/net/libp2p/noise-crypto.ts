@@ -15,11 +15,7 @@ const keyObjects = new WeakMap<Uint8Array, KeyObject>();
 
 /** Returns a cached key object. Creating one for each message takes a third of the time of a large one (Node 24). */
 function keyObjectOf(bytes: Uint8Array): Uint8Array {
-  let key = keyObjects.get(bytes);
-  if (key === undefined) {
-    key = createSecretKey(bytes);
-    keyObjects.set(bytes, key);
-  }
+  const key = keyObjects.getOrInsertComputed(bytes, () => createSecretKey(bytes));
   return key as unknown as Uint8Array;
 }
 

@@ -162,11 +162,9 @@ export class Neighbours {
   }
 
   #dial(peer: PeerId): Promise<void> {
-    const dial =
-      this.#dials.get(peer) ??
-      this.#deps.finder.reach(peer).finally(() => this.#dials.delete(peer));
-    this.#dials.set(peer, dial);
-    return dial;
+    return this.#dials.getOrInsertComputed(peer, () =>
+      this.#deps.finder.reach(peer).finally(() => this.#dials.delete(peer)),
+    );
   }
 
   #dialDelayMs(peer: PeerId, yieldMs = this.#deps.redial.yieldMs): number {

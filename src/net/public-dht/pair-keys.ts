@@ -73,8 +73,7 @@ export class PairKeys {
     day: number,
   ): string | undefined {
     const name = `${seed === this.#deps.identity.seed} ${toHex(other)}`;
-    if (!this.#agreements.has(name)) this.#agreements.set(name, agree(seed, other));
-    const agreement = this.#agreements.get(name);
+    const agreement = this.#agreements.getOrInsertComputed(name, () => agree(seed, other));
     if (agreement === undefined) return undefined;
     const hmac = createHmac("sha256", this.#deps.network.secret);
     return hmac.update(tag).update(agreement).update(listener).update(String(day)).digest("hex");

@@ -96,8 +96,7 @@ const parsedRecords = new WeakMap<Uint8Array, BatchRecord>();
 export function readBatchRecord(store: StoreReader, batchNumber: number): BatchRecord | undefined {
   const row = store.get(batchRecordKey(batchNumber));
   if (row === undefined) return undefined;
-  if (!parsedRecords.has(row)) parsedRecords.set(row, new BatchRecord(row));
-  return parsedRecords.get(row);
+  return parsedRecords.getOrInsertComputed(row, () => new BatchRecord(row));
 }
 
 /** Call it when an index names an entry that its batch lacks. A batch that is still being applied has no row yet. */

@@ -291,11 +291,6 @@ export class RangeIndexWriter {
   }
 
   #of(shard: string): ShardIndex {
-    let index = this.#shards.get(shard);
-    if (index === undefined) {
-      index = new ShardIndex(this.#tx, shard);
-      this.#shards.set(shard, index);
-    }
-    return index;
+    return this.#shards.getOrInsertComputed(shard, () => new ShardIndex(this.#tx, shard));
   }
 }

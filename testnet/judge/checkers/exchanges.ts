@@ -44,8 +44,7 @@ function* ofRegister(operations: readonly Operation[], clientOf: ClientOf): Gene
   for (const operation of operations) {
     const { name, outcome } = operation;
     const reader = clientOf(operation);
-    const mine = own.get(reader) ?? { unknown: new Set() };
-    own.set(reader, mine);
+    const mine = own.getOrInsert(reader, { unknown: new Set() });
     if (outcome === "ok" && name !== "write") {
       const seen = seenBy(operation);
       const other = writes.get(seen)?.findLast((write) => clientOf(write) !== reader);

@@ -99,8 +99,7 @@ export function whyLogsUnread(nodes: FinalOperations): string | undefined {
 function logsOf(steps: readonly Step[]): Map<string, Log> {
   const logs = new Map<string, Log>();
   const logOf = (key: string): Log => {
-    if (!logs.has(key)) logs.set(key, { key, sends: new Map(), sightings: [], places: new Map() });
-    return logs.get(key)!;
+    return logs.getOrInsert(key, { key, sends: new Map(), sightings: [], places: new Map() });
   };
   for (const step of steps) {
     const { operation } = step;

@@ -111,8 +111,7 @@ class FixedLoad implements Load {
     // in so small a folder, deletions would soon wait for confirmation
     const deletes = this.kind !== "folder" && this.#random() < 0.1;
     const value = deletes ? undefined : `write ${++this.#count}`;
-    const expected = this.#expected.get(name) ?? { last: undefined, unanswered: new Set() };
-    this.#expected.set(name, expected);
+    const expected = this.#expected.getOrInsert(name, { last: undefined, unanswered: new Set() });
     try {
       await this.#cells.write(live, name, value, signal);
       expected.last = value;

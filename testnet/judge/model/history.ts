@@ -108,9 +108,7 @@ export class History {
     };
     this.#ops.push(op);
     this.#byId.set(id, op);
-    const same = this.#bySubject.get(subject) ?? [];
-    same.push(op);
-    this.#bySubject.set(subject, same);
+    this.#bySubject.getOrInsert(subject, []).push(op);
     return op;
   }
 
@@ -141,16 +139,12 @@ export class History {
   }
 
   #subjects(node: number): Map<string, Set<RecordedOp>> {
-    const found = this.#known.get(node) ?? new Map<string, Set<RecordedOp>>();
-    this.#known.set(node, found);
-    return found;
+    return this.#known.getOrInsert(node, new Map());
   }
 
   #knownTo(node: number, subject: string): Set<RecordedOp> {
     const subjects = this.#subjects(node);
-    const found = subjects.get(subject) ?? new Set();
-    subjects.set(subject, found);
-    return found;
+    return subjects.getOrInsert(subject, new Set());
   }
 }
 

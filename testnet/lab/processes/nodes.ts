@@ -82,8 +82,7 @@ export class LiveTestnet {
   live(): LiveNode[] {
     return liveNodes(this.record().nodes).map(({ node, client }) => {
       const path = node.socketPath ?? "";
-      const kept = this.#clients.get(path) ?? client;
-      this.#clients.set(path, kept);
+      const kept = this.#clients.getOrInsert(path, client);
       return { node, client: kept };
     });
   }

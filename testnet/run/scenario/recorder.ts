@@ -352,9 +352,7 @@ export class Recorder {
   /** One client for as long as the socket stays, so that connections are kept. */
   #connect(node: NodeRecord): LiveNode {
     const path = node.socketPath ?? "";
-    const found = this.#clients.get(path) ?? connect(node);
-    this.#clients.set(path, found);
-    return found;
+    return this.#clients.getOrInsertComputed(path, () => connect(node));
   }
 }
 

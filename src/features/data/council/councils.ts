@@ -154,8 +154,9 @@ export class Councils {
   }
 
   #open(name: string, { id, voters }: CouncilRecord): Council {
-    const council = this.#councils.get(id) ?? this.#newCouncil(name, id, voters);
-    this.#councils.set(id, council);
+    const council = this.#councils.getOrInsertComputed(id, () =>
+      this.#newCouncil(name, id, voters),
+    );
     council.learn(voters);
     return council;
   }

@@ -114,8 +114,7 @@ async function removedBatches(place: TypePlace, name: string): Promise<Erasure[]
     const keys = storedKeys(place, prefix, from).take(elementsAtOnce).toArray();
     if (keys.length === 0) break;
     for (const erasure of keys.flatMap((key) => [...place.state.erasures.of({ ...place, key })])) {
-      if (!batches.has(erasure.stamp)) batches.set(erasure.stamp, []);
-      batches.get(erasure.stamp)!.push(erasure);
+      batches.getOrInsert(erasure.stamp, []).push(erasure);
     }
     from = `${keys.at(-1)}\u0001`;
     await breathe();

@@ -43,8 +43,7 @@ export function addFailure(report: ImportReport, line: number, thrown: unknown):
   const error = toCoterieError(thrown);
   const known = report.errors.find(({ message }) => message === error.message);
   report.failed++;
-  if (!failedLinesOf.has(report)) failedLinesOf.set(report, new FailedLines());
-  failedLinesOf.get(report)!.add(line);
+  failedLinesOf.getOrInsertComputed(report, () => new FailedLines()).add(line);
   if (known !== undefined) known.lines++;
   else if (report.errors.length < exportLimits.errorsReported)
     report.errors.push({ line, lines: 1, ...error.toBody() });

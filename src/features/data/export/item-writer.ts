@@ -116,8 +116,7 @@ export class ItemWriter {
       await breathe(); // Most items read their key.
       const { item } = task;
       if (item.type === "log") {
-        if (!logs.has(item.key)) logs.set(item.key, []);
-        logs.get(item.key)!.push(task as LogTask);
+        logs.getOrInsert(item.key, []).push(task as LogTask);
       } else if (item.type !== "doc") track(pending, [task], itemWrites(open, item, this.#isNewer));
     }
     const appended = new Map<string, BulkWrite[]>();

@@ -27,8 +27,7 @@ export class LogCompactor {
     written: readonly Pick<BulkWrite, "items">[],
   ): void {
     const id = `${open.shownAs} ${key}`;
-    const count = this.#counts.get(id) ?? { left: limits.logCompactionItems, doneTo: 0n };
-    this.#counts.set(id, count);
+    const count = this.#counts.getOrInsert(id, { left: limits.logCompactionItems, doneTo: 0n });
     count.left -= written.filter(({ items }) => items === 1).length;
     if (count.left > 0) return;
     count.left = limits.logCompactionItems;

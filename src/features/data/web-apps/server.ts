@@ -134,12 +134,10 @@ export class WebServer {
         hint: `create one with --origin ${origin}`,
       });
     }
-    let session = this.#sessions.get(token.name);
-    if (session === undefined) {
-      session = new TokenSession(this.#deps, token);
-      this.#sessions.set(token.name, session);
-    }
-    return session;
+    return this.#sessions.getOrInsertComputed(
+      token.name,
+      () => new TokenSession(this.#deps, token),
+    );
   }
 }
 

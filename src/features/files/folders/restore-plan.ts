@@ -30,8 +30,7 @@ export async function pastBelow(
   for (const [path, past] of index.allHistory(top)) {
     await breathe();
     if (!isAtOrBelow(path, top)) continue;
-    if (!byPath.has(path)) byPath.set(path, []);
-    byPath.get(path)!.push(past);
+    byPath.getOrInsert(path, []).push(past);
   }
   return byPath;
 }

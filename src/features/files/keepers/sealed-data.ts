@@ -46,8 +46,9 @@ export function withKeepers(deps: Deps, keepers: Keepers, data: DataSet): DataSe
         const exchange = keepers.exchanges(scope).find(({ place }) => place.keeper === peer);
         if (exchange === undefined) return snapshot.audit(ask, peer);
         const key = `${peer} ${exchange.audience}`;
-        const work = pending.get(key) ?? confirm(deps, exchange, data, snapshot, options);
-        pending.set(key, work);
+        const work = pending.getOrInsertComputed(key, () =>
+          confirm(deps, exchange, data, snapshot, options),
+        );
         if (!(await settledWithin(deps.clock, answerMs, work))) return progressOf(exchange);
         pending.delete(key);
         return work;

@@ -119,7 +119,7 @@ export class ShareCatalog {
       this.#entries.delete(old.root);
     }
     for (const share of versions) {
-      this.#byRoot.set(share.root, (this.#byRoot.get(share.root) ?? new Set<Share>()).add(share));
+      this.#byRoot.getOrInsert(share.root, new Set()).add(share);
       this.#entries.delete(share.root);
     }
     if (versions.length === 0) this.#byName.delete(name);

@@ -125,8 +125,7 @@ export function createShareState({
       if (live.length > 0) return !anyBody(live);
       // A deletion that was collected leaves no entry, so another member has to lack the name too.
       const nowMs = clock.monotonicMs();
-      const sinceMs = missingSinceMs.get(name) ?? nowMs;
-      missingSinceMs.set(name, sinceMs);
+      const sinceMs = missingSinceMs.getOrInsert(name, nowMs);
       return (node.inSyncAgoMs() ?? Infinity) < nowMs - sinceMs;
     },
     holders: (root) => holderReports(state, root).map(({ author }) => author),

@@ -146,9 +146,10 @@ class ChannelQueues {
 
   /** Resolves or rejects with the task, or rejects if the signal is aborted before the task begins. */
   async run(peer: PeerId, signal: AbortSignal, task: () => Promise<void>): Promise<void> {
-    const queue =
-      this.#queues.get(peer) ?? new PQueue({ concurrency: transferLimits.fetchesPerPeerMax });
-    this.#queues.set(peer, queue);
+    const queue = this.#queues.getOrInsertComputed(
+      peer,
+      () => new PQueue({ concurrency: transferLimits.fetchesPerPeerMax }),
+    );
     let running: Promise<void> | undefined;
     try {
       await queue.add(() => (running = task()), { signal });

@@ -30,8 +30,7 @@ export class MemberReturns {
   isPending(peer: PeerId): boolean {
     const { clock, members, node } = this.#context;
     const nowMs = clock.monotonicMs();
-    const sinceMs = this.#sinceMs.get(peer) ?? nowMs;
-    this.#sinceMs.set(peer, sinceMs);
+    const sinceMs = this.#sinceMs.getOrInsert(peer, nowMs);
     const waitMs = members.isConnected(peer) ? neighbourWaitMsMax : gossipWaitMs;
     if (node.outOfSyncForMs(peer) === 0 || nowMs - sinceMs >= waitMs) return false;
     this.#waiting.add(peer);

@@ -173,9 +173,9 @@ export class TunnelServer {
       const allowed = new Map<PeerId, boolean>();
       for (const tunnel of known.open) {
         const { peer } = tunnel;
-        const isStillAllowed =
-          allowed.get(peer) ?? isAllowed(known.service.allow, peer, this.#deps);
-        allowed.set(peer, isStillAllowed);
+        const isStillAllowed = allowed.getOrInsertComputed(peer, () =>
+          isAllowed(known.service.allow, peer, this.#deps),
+        );
         if (!isStillAllowed) this.#abort(known, tunnel, "this member no longer has access");
       }
     }

@@ -15,8 +15,7 @@ export async function addHistory(
   const long = new Map<string, Tally>();
   let readBytes = 0;
   for (const namespace of namespacesIn(state.signed, tables.history)) {
-    const tally = tallies.get(namespace) ?? emptyTally();
-    tallies.set(namespace, tally);
+    const tally = tallies.getOrInsertComputed(namespace, () => emptyTally());
     let rows = 0;
     for (const bytes of history.sizesIn(namespace)) {
       if (++rows > exactRowsMax || tally.history > exactHistoryBytesMax) {

@@ -55,10 +55,9 @@ export function acceptProtocol(stream: Stream, protocol: string): void {
 }
 
 function requestFor(protocol: string): Uint8Array {
-  const request =
-    requests.get(protocol) ?? concatBytes(...["/multistream/1.0.0", protocol].map(encodeLine));
-  requests.set(protocol, request);
-  return request;
+  return requests.getOrInsertComputed(protocol, () =>
+    concatBytes(...["/multistream/1.0.0", protocol].map(encodeLine)),
+  );
 }
 
 function encodeLine(text: string): Uint8Array {

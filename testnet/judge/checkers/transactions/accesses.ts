@@ -100,14 +100,12 @@ export function keyHistories(operations: readonly Operation[], write: WriteName)
   for (const by of operations) {
     for (const [f, key, value] of stepsOf(by, write)) {
       const id = textOf([by.key, key]);
-      if (!keys.has(id))
-        keys.set(id, {
-          name: `key ${abridge(textOf(key))}`,
-          accesses: new Map(),
-          reads: [],
-          writes: new Map(),
-        });
-      const history = keys.get(id)!;
+      const history = keys.getOrInsertComputed(id, () => ({
+        name: `key ${abridge(textOf(key))}`,
+        accesses: new Map(),
+        reads: [],
+        writes: new Map(),
+      }));
       if (!history.accesses.has(by)) history.accesses.set(by, []);
       if (f === "r") addRead(history, readOf(by, value, write));
       else addWrite(history, { by, value: textOf(value) });

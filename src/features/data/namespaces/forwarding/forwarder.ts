@@ -113,8 +113,6 @@ export class Forwarder {
       const channel = await withDeadline(clock, withinMs, undefined, dial, "it does not answer");
       return new TunnelSocket(channel);
     };
-    const agent = this.#agents.get(peer) ?? new ProviderAgent(clock, open);
-    this.#agents.set(peer, agent);
-    return agent;
+    return this.#agents.getOrInsertComputed(peer, () => new ProviderAgent(clock, open));
   }
 }

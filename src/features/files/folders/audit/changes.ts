@@ -35,8 +35,7 @@ export class Changes {
     this.#cachedAt = now;
     const limit = isRough ? folderLimits.roughlyCountedPathsMax : folderLimits.countedPathsMax;
     const key = `${limit} ${version}`;
-    if (!this.#cache.has(key)) this.#cache.set(key, this.#byAuthor(version, limit));
-    return this.#cache.get(key)!;
+    return this.#cache.getOrInsertComputed(key, () => this.#byAuthor(version, limit));
   }
 
   get #mark(): string {

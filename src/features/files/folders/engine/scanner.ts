@@ -194,9 +194,7 @@ export class Scanner {
   async #doubtsByDirectory(breathe: () => Promise<void>): Promise<Map<string, string[]>> {
     const doubts = new Map<string, string[]>();
     for (const path of this.#deps.doubts()) {
-      const paths = doubts.get(parentOf(path)) ?? [];
-      paths.push(path);
-      doubts.set(parentOf(path), paths);
+      doubts.getOrInsert(parentOf(path), []).push(path);
       await breathe();
     }
     return doubts;

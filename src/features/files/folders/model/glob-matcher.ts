@@ -54,8 +54,7 @@ export class GlobMatcher {
     if (tokens === undefined) return;
     let bit = this.#size;
     const mark = (key: Role | number): void => {
-      if (!this.#positions.has(key)) this.#positions.set(key, []);
-      this.#positions.get(key)!.push(bit);
+      this.#positions.getOrInsert(key, []).push(bit);
     };
     mark("start");
     for (const token of tokens) {

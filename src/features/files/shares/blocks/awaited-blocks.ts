@@ -11,8 +11,8 @@ export class AwaitedBlocks {
     if (until.aborted) return undefined;
     const { promise, resolve } = Promise.withResolvers<Uint8Array | undefined>();
     const giveUp = (): void => resolve(undefined);
-    const readers = this.#readers.get(name) ?? new Set();
-    this.#readers.set(name, readers.add(resolve));
+    const readers = this.#readers.getOrInsert(name, new Set());
+    readers.add(resolve);
     until.addEventListener("abort", giveUp);
     const bytes = await promise;
     until.removeEventListener("abort", giveUp);

@@ -112,8 +112,7 @@ export class FreeSpaceCache {
   }
 
   get(peer: PeerId): FreeSpace | undefined {
-    if (!this.#known.has(peer)) this.#known.set(peer, readFreeSpace(this.#state, peer));
-    return this.#known.get(peer);
+    return this.#known.getOrInsertComputed(peer, () => readFreeSpace(this.#state, peer));
   }
 }
 

@@ -69,8 +69,7 @@ export class HeldVersions {
   }
 
   #remember(root: string, name: string, storedAt: number): void {
-    const names: Names = this.#byRoot.get(root) ?? new Map();
-    this.#byRoot.set(root, names.set(name, storedAt));
+    this.#byRoot.getOrInsert(root, new Map()).set(name, storedAt);
   }
 
   #save(root: string, name: string, row: Uint8Array | undefined): void {

@@ -272,8 +272,7 @@ export class Replicator {
     members: ReadonlyMap<PeerId, AllocationCandidate>,
   ): boolean {
     const { clock, shares } = this.#deps;
-    const since = this.#shortSince.get(share.root) ?? clock.wallMs();
-    this.#shortSince.set(share.root, since);
+    const since = this.#shortSince.getOrInsertComputed(share.root, () => clock.wallMs());
     const allowedMs = fileLimits.copyInFlightMs + (copies === 0 ? 0 : transferMs(share.bytes));
     if (Math.abs(clock.wallMs() - since) > allowedMs) return false;
     // The report of an owner's copy can arrive after the share.
@@ -327,8 +326,7 @@ export class Replicator {
       return 0;
     }
     const nowMs = this.#deps.clock.monotonicMs();
-    const sinceMs = this.#missingSinceMs.get(root) ?? nowMs;
-    this.#missingSinceMs.set(root, sinceMs);
+    const sinceMs = this.#missingSinceMs.getOrInsert(root, nowMs);
     const fetchMs = fileLimits.copyFetchMs + transferMs(bytes);
     return Math.floor((nowMs - sinceMs) / fetchMs);
   }

@@ -201,8 +201,7 @@ export class BatchRecord {
     } else if ("removed" in line) {
       this.#placed.delete(line.removed);
     } else if ("placed" in line) {
-      const paths = this.#pathsByName.get(line.name) ?? new Set();
-      this.#pathsByName.set(line.name, paths.add(line.placed));
+      this.#pathsByName.getOrInsert(line.name, new Set()).add(line.placed);
       this.#spellings.set(folded(line.placed), line.placed);
       const other = this.#placed.get(line.placed)?.findLast(({ hash }) => hash !== line.hash);
       this.#placed.set(line.placed, other === undefined ? [line] : [other, line]);

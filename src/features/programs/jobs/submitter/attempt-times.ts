@@ -12,8 +12,7 @@ export class AttemptTimes {
     const { state } = attempt;
     const limitMs = stateMsMax[state];
     if (limitMs === undefined) return false;
-    const spent = this.#spentMs.get(attempt) ?? new Map<string, number>();
-    this.#spentMs.set(attempt, spent);
+    const spent = this.#spentMs.getOrInsert(attempt, new Map());
     const totalMs = (spent.get(state) ?? 0) + ms;
     spent.set(state, totalMs);
     return totalMs > limitMs + (state === "running" ? timeoutMs : 0);

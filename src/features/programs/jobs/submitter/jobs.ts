@@ -379,8 +379,7 @@ export class Jobs {
   async #collect(job: Job, attempt: Attempt, outcome: Outcome): Promise<void> {
     const { uses } = this.#deps;
     const { id, peerId } = attempt;
-    const download = this.#downloads.get(job) ?? new AbortController();
-    this.#downloads.set(job, download);
+    const download = this.#downloads.getOrInsertComputed(job, () => new AbortController());
     const signal = AbortSignal.any([this.#stopping.signal, download.signal]);
     try {
       await this.#fetch(outcome, peerId, signal);

@@ -103,8 +103,7 @@ export async function* submitJobs(
     return content;
   };
   const contentOf = (path: string): Promise<Content> => {
-    if (!stored.has(path)) stored.set(path, store(path));
-    return stored.get(path)!;
+    return stored.getOrInsertComputed(path, () => store(path));
   };
   const inputOf = async (input: Input) => {
     const content =
