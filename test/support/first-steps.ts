@@ -11,6 +11,11 @@ COTERIE_WEB_LISTEN=127.0.0.1:0 "$0" up --detach --data-dir a
 "$0" restart --data-dir b
 "$0" kv put greeting "it has arrived" --data-dir a >/dev/null
 for try in $(seq 100); do "$0" kv get greeting --data-dir b && break; done
+mkdir backups
+"$0" backup --every 1d --to backups --data-dir a
+rm backups/*
+"$0" schedule run backup --data-dir a
+timeout 60 sh -c 'until ls backups/*.backup 2>/dev/null; do sleep 0.1; done'
 "$@"
 "$0" testnet partition-test --rounds 1 --nodes 4 --for 1s --writes 20
 cat a/*.log b/*.log`;
