@@ -53,10 +53,13 @@ export function autostartCommands(autostart: Command): void {
     .run(status);
 }
 
-function jobOf(call: CommandContext): Job {
+function jobOf(call: CommandContext, before: LoginJob): Job {
   const { io, dataDir } = call;
-  const file = io.env["COTERIE_PASSPHRASE_FILE"];
-  if (file === undefined && hasPassphrase(dataDirPaths(dataDir))) {
+  const isProtected = hasPassphrase(dataDirPaths(dataDir));
+  // An entry that is written again, as after its Node has moved, keeps the file that it needs.
+  const kept = isProtected ? before.environment?.["COTERIE_PASSPHRASE_FILE"] : undefined;
+  const file = io.env["COTERIE_PASSPHRASE_FILE"] ?? kept;
+  if (file === undefined && isProtected) {
     throw new CoterieError("BAD_PASSPHRASE", "nobody can enter the node's passphrase at login", {
       hint: "write it to a file that only you can read, and set COTERIE_PASSPHRASE_FILE to its path",
     });
@@ -83,8 +86,8 @@ function jobOf(call: CommandContext): Job {
 
 async function turnOn(call: CommandContext): Promise<void> {
   const { dataDir, out } = call;
-  const job = jobOf(call);
   const before = await loginJob(call);
+  const job = jobOf(call, before);
   if (before.phase === "masked") {
     throw new CoterieError("BAD_RUNTIME", `the unit ${job.name} is masked`, {
       hint: `run: systemctl --user unmask ${job.name}`,

@@ -4,27 +4,55 @@ import { isAbsolute } from "node:path";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
+import type { Health } from "../../features/status/health/schema.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { isLocked, lockHolder } from "../../host/data-dir/lock.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
-import { type LoginJob, supervisedJob } from "./login-job.ts";
+import { availableManager, jobName, type LoginJob, loginJob, supervisedJob } from "./login-job.ts";
 
 export type JobProblem = { readonly detail: string; readonly remedy: string };
 
 export const handOver = "run: coterie down; then: coterie up --detach";
 
-/** Finds what will prevent every start. Version managers such as nvm delete the Node, and with it the Coterie, that the entry names. */
-export function entryProblem(dataDir: string, job: LoginJob): JobProblem | undefined {
-  const { isEnabled, manager, text, environment } = job;
-  if (!isEnabled) return undefined;
-  const programs = manager.commandIn(text).slice(0, 2);
+export const rewriteEntry = "run: coterie down; then: coterie autostart on";
+
+/** Version managers such as nvm delete the Node, and with it the Coterie, that the entry names. */
+function missingProgram(job: LoginJob, isRunning: boolean): JobProblem | undefined {
+  const programs = job.isEnabled ? job.manager.commandIn(job.text).slice(0, 2) : [];
   const missing = programs.find((path) => isAbsolute(path) && !existsSync(path));
-  if (missing !== undefined) {
-    return {
-      detail: `the daemon cannot start at login: ${missing} no longer exists`,
-      remedy: "run: coterie autostart on",
-    };
-  }
+  if (missing === undefined) return undefined;
+  return {
+    detail: `the daemon cannot start at login: ${missing} no longer exists`,
+    remedy: isRunning ? rewriteEntry : "run: coterie autostart on",
+  };
+}
+
+/** For a running daemon. It does not ask the service manager while autostart is off. */
+export async function staleEntry(call: CommandContext): Promise<JobProblem | undefined> {
+  if (availableManager(call)?.enabledFile(jobName(call)) === undefined) return undefined;
+  return missingProgram(await loginJob(call), true);
+}
+
+/** The daemon does not know its entry, so its own advice to restart would leave autostart broken. */
+export async function withStaleEntry(call: CommandContext, health: Health): Promise<Health> {
+  const stale = await staleEntry(call);
+  if (stale === undefined) return health;
+  const [code, fix] = ["RESTART_NEEDED", stale.remedy];
+  const problems = health.problems.map((each) => (each.code === code ? { ...each, fix } : each));
+  if (!problems.some((each) => each.code === code))
+    problems.push({ code, severity: "warning", message: stale.detail, fix });
+  return { ...health, problems };
+}
+
+/** Finds what will prevent every start. */
+export function entryProblem(
+  dataDir: string,
+  job: LoginJob,
+  isRunning = isLocked(dataDir),
+): JobProblem | undefined {
+  const { isEnabled, environment } = job;
+  const missing = missingProgram(job, isRunning);
+  if (!isEnabled || missing !== undefined) return missing;
   if (environment === undefined || !hasPassphrase(dataDirPaths(dataDir))) return undefined;
   if (environment["COTERIE_PASSPHRASE_FILE"] ?? environment["COTERIE_PASSPHRASE"]) return undefined;
   return {

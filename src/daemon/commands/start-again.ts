@@ -37,7 +37,7 @@ export async function checkRestart(
   const missing = [process.execPath, script].find((path) => !existsSync(path));
   if (missing !== undefined) {
     throw new CoterieError("BAD_RUNTIME", `the program has moved: ${missing} no longer exists`, {
-      hint: "run: coterie down; then: coterie up",
+      hint: "run: coterie down; then: coterie up --detach",
     });
   }
   if (hasPassphrase(dataDirPaths(dataDir)) && (await passphraseOfEnvironment()) === undefined) {

@@ -7,7 +7,14 @@ import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.
 import { isLocked, lockHolder, unknownHolderError } from "../../host/data-dir/lock.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
-import { isLockedOut, runProblem, unreachableProblem, warnOf } from "./job-problems.ts";
+import {
+  handOver,
+  isLockedOut,
+  runProblem,
+  staleEntry,
+  unreachableProblem,
+  warnOf,
+} from "./job-problems.ts";
 import { cancelRetries, supervisedJob } from "./login-job.ts";
 import { keptVariables } from "../../features/status/admin/kept-variables.ts";
 import { adminLimits } from "../../features/status/admin/limits.ts";
@@ -215,7 +222,13 @@ async function restart(
   const log = startLogOf(call.dataDir);
   const startedMs = performance.now();
   const drainMs = drainMsOf(options, timeoutMs / 2 + exitMs);
-  const before = await requestStop(call, { drainMs, restart: true });
+  const stale = await staleEntry(call);
+  const before = await requestStop(call, { drainMs, restart: true }).catch((cause: unknown) => {
+    const { code, message } = toCoterieError(cause);
+    if (!message.startsWith("the program has moved")) throw cause;
+    // The daemon does not know its entry.
+    throw new CoterieError(code, message, { hint: stale?.remedy ?? handOver, cause });
+  });
   const deadline = new StartDeadline(call.dataDir, timeoutMs, (text) =>
     out.noteUnlessJson(escapeText(text)),
   );
@@ -223,7 +236,7 @@ async function restart(
   const after = await untilStarted(call, state);
   await passVariables(call);
   const job = await supervisedJob(call);
-  warnOf(call, job && runProblem(call.dataDir, job));
+  warnOf(call, stale ?? (job && runProblem(call.dataDir, job)));
   const { summary } = waitHealthy ? await untilHealthy(call, after, state) : { summary: null };
   const ms = Math.round(performance.now() - startedMs);
   const { name, version: to } = after;

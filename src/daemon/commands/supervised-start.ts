@@ -38,7 +38,8 @@ export async function obstacleTo(
   flags: readonly string[],
 ): Promise<JobProblem | undefined> {
   const { dataDir } = call;
-  const problem = unreachableProblem(job) ?? entryProblem(dataDir, job);
+  // The user reads the remedy when the daemon has started by hand.
+  const problem = unreachableProblem(job) ?? entryProblem(dataDir, job, true);
   if (problem !== undefined) return unsupervised(problem.detail, problem.remedy);
   const lacking = [...flags, ...(await lackingVariables(call, job))];
   if (lacking.length > 0) {

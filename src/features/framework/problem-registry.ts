@@ -500,8 +500,8 @@ export const problemRegistry = {
   RESTART_NEEDED: {
     severity: "warning",
     meaning:
-      "Another version or build is installed, or the daemon's program or its Node was moved or removed. The daemon keeps running the version that it started with.",
-    fix: "Run `coterie restart`. If the program has moved, run `coterie down` and `coterie up --detach`. For a node inside another program, restart that program.",
+      "Another version or build is installed, or a program or Node that the daemon or its autostart entry names was moved or removed. The daemon keeps running the version that it started with.",
+    fix: "Run `coterie restart`. If the program has moved, run `coterie down`, and then `coterie autostart on` if you use autostart, or else `coterie up --detach`. For a node inside another program, restart that program.",
   },
   SCHEDULES_UNREADABLE: {
     severity: "warning",

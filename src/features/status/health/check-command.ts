@@ -10,9 +10,12 @@ import { copyLines } from "./copies-text.ts";
 import { withoutFaultMode } from "./fault-mode.ts";
 import type { Health } from "./schema.ts";
 
-export async function checkHealth(call: CommandContext): Promise<number> {
+/** Adds to the daemon's report what only the command line can see. */
+export type AmendHealth = (call: CommandContext, health: Health) => Promise<Health>;
+
+export async function checkHealth(call: CommandContext, amend: AmendHealth): Promise<number> {
   const { out } = call;
-  const health = await requestHealth(call);
+  const health = await amend(call, await requestHealth(call));
   if (out.json) await out.printJson(health);
   else {
     await out.printWrapped(escapeText(health.summary));

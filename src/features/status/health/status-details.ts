@@ -218,14 +218,16 @@ export function statusPage(
   );
   const joinable = joinableText(status.folders?.joinable);
   const deleted = deletedDirectoryText(status.folders?.list ?? [], look.now);
-  const admission = health.problems.find(({ code }) => code === "NOT_ADMITTED")?.fix;
+  const fixes = health.problems.filter(
+    ({ code }) => code === "NOT_ADMITTED" || code === "RESTART_NEEDED",
+  );
   const lines = [
     ...withoutFaultMode(health.problems).map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),
     ...statusRows(status, lastEqual).map(({ title, text }) =>
       truncate(line(title, text), look.columns),
     ),
-    ...(admission ? [line("next", runnableFix(admission, runnable))] : []),
+    ...fixes.map(({ fix }) => line("next", runnableFix(fix, runnable))),
     ...(step === undefined ? [] : [line("next", step)]),
     ...(deleted === undefined ? [] : [line("undo", runnable(deleted))]),
     ...(joinable === undefined ? [] : [line("next", runnable(joinable))]),

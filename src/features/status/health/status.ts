@@ -4,13 +4,13 @@ import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { parseDurationOption } from "../../../cli/options.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { checkHealth } from "./check-command.ts";
+import { type AmendHealth, checkHealth } from "./check-command.ts";
 import type { Status } from "./schema.ts";
 import { detailLines, statusPage } from "./status-details.ts";
 import { overviewLines } from "./status-overview.ts";
 import { withOlderDaemonProblem } from "./older-daemon-problem.ts";
 
-export function statusCommand(command: Command): void {
+export function statusCommand(command: Command, amend: AmendHealth): void {
   command
     .description(
       "On a terminal, shows the verdict, the members, the folders, and problems with their fixes. Piped output has the verdict and the details of --verbose. With --all, --check fails if a member is unhealthy, silent or has failed; one that is offline or too old to answer fails it only if you name it.",
@@ -28,7 +28,9 @@ export function statusCommand(command: Command): void {
       "coterie status nas",
       "coterie status --watch --interval 1s",
     )
-    .run(showStatus);
+    .run((call, member: string | undefined, options: StatusOptions) =>
+      showStatus(call, member, options, amend),
+    );
 }
 
 type StatusOptions = {
@@ -51,12 +53,13 @@ async function showStatus(
   call: CommandContext,
   member: string | undefined,
   { all, verbose = false, check, watch, interval = 2_000 }: StatusOptions,
+  amend: AmendHealth,
 ): Promise<number | void> {
   if (all && member !== undefined) throw new CoterieError("USAGE", "give either a member or --all");
   const view =
     all || member !== undefined
       ? (await import("./group-command.ts")).groupView(call, member, verbose)
-      : ownView(call, verbose);
+      : ownView(call, verbose, amend);
   if (check) return view.check();
   if (watch) return watchStatus(call, interval, view);
   const { out } = call;
@@ -67,24 +70,28 @@ function requestStatus({ client }: CommandContext): Promise<Status> {
   return client.request("GET /v1/status", { query: { verdict: true } });
 }
 
-function ownView(call: CommandContext, verbose: boolean): StatusView {
+function ownView(call: CommandContext, verbose: boolean, amend: AmendHealth): StatusView {
   return {
     json: () => requestStatus(call),
-    lines: () => pageLines(call, verbose),
-    check: () => checkHealth(call),
+    lines: () => pageLines(call, verbose, amend),
+    check: () => checkHealth(call, amend),
   };
 }
 
 const pageColumnsMax = 100;
 
-async function pageLines(call: CommandContext, verbose: boolean): Promise<string[]> {
+async function pageLines(
+  call: CommandContext,
+  verbose: boolean,
+  amend: AmendHealth,
+): Promise<string[]> {
   const { client, out } = call;
   const [status, lists] = await Promise.all([
     requestStatus(call),
     out.tty && Promise.all([client.request("GET /v1/members"), client.request("GET /v1/peers")]),
   ]);
   const verdict = status.verdict ?? (await client.request("GET /v1/health"));
-  const health = await withOlderDaemonProblem(verdict, status);
+  const health = await amend(call, await withOlderDaemonProblem(verdict, status));
   const look = { columns: 80, rows: 24, now: Date.now(), paint: out.paint };
   const runnable = (text: string): string => call.runnable(text);
   if (lists === false) return statusPage(health, status, look, runnable);
