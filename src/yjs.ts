@@ -8,7 +8,6 @@ import { functionOptions, noOptions } from "./api/client/option-table.ts";
 import { pause } from "./api/client/pause.ts";
 import type { Client } from "./client/client.ts";
 import { type PinnedNamespace, pinNamespace } from "./features/data/pin-namespace.ts";
-import { fromBase64 } from "./core/base64.ts";
 import { CoterieError, toCoterieError } from "./core/errors.ts";
 import { EditorCopy, textOf } from "./features/data/documents/editor-copy.ts";
 
@@ -158,7 +157,7 @@ export class TextBinding {
       input,
     )) {
       this.#connection.signal.throwIfAborted();
-      this.#copy.receive({ ...change, update: fromBase64(change.updateBase64) });
+      this.#copy.receive({ ...change, update: Uint8Array.fromBase64(change.updateBase64) });
       this.#ended.signal.throwIfAborted();
       if (!this.#isConnected) {
         this.#isConnected = true;

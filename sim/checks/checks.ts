@@ -1,6 +1,5 @@
 /** What must hold once everything healed. */
 import { decodeUtf8 } from "../../src/core/codec.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { expiredDeletions, readHorizon } from "../../src/state/storage/deletions.ts";
 import type { State } from "../../src/state/state.ts";
 import { endBound, startBound } from "../../src/state/storage/tables.ts";
@@ -78,7 +77,7 @@ function liveSetOf({ node, process }: Checked, report: Report): LiveSet {
     }
     const items = replica.items(name, startBound, endBound, count + 1);
     for (const { id } of items) {
-      if (!live.has(toHex(id))) report(`${node.name} lists an entry that it does not have`);
+      if (!live.has(id.toHex())) report(`${node.name} lists an entry that it does not have`);
     }
   }
   return live;
@@ -145,7 +144,7 @@ function checkRegisters(state: State, model: Model, report: Report): void {
     if (!isOurs || subject.namespace === "sys") continue;
     const [row] = state.live(registerKeyRef(subject.namespace, subject.key));
     const record = getRegister(state, subject.namespace, subject.key);
-    const source = row && model.written.get(toHex(row.hash));
+    const source = row && model.written.get(row.hash.toHex());
     if (source === undefined) continue; // a hostile member wrote it
     const hides = source.entry.body === undefined;
     const name = subjectName(subject);

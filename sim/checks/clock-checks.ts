@@ -1,5 +1,4 @@
 /** What must hold although the clocks of some nodes are wrong for a while. */
-import { toHex } from "../../src/core/hex.ts";
 import { authorBytes } from "../../src/core/ids.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { State } from "../../src/state/state.ts";
@@ -55,12 +54,12 @@ export class ClockChecks {
     if (this.#wrong.size > 1 || this.#isAttacked || this.#hasRemovals) return;
     if (this.#isCorrectedWhileDown || this.#isOutvoted) return;
     const punctual = this.#nodes.filter(({ index }) => !this.#wrong.has(index));
-    const authors = new Set(punctual.map(({ identity }) => toHex(identity.publicKey)));
+    const authors = new Set(punctual.map(({ identity }) => identity.publicKey.toHex()));
     for (const { subject, writer, atMs = 0 } of this.#model.acknowledged.values()) {
-      const author = toHex(writer.subarray(0, authorBytes));
+      const author = writer.subarray(0, authorBytes).toHex();
       if (subject.type !== "register" || !authors.has(author)) continue;
       const [row] = state.live(subject);
-      const winner = row && this.#model.written.get(toHex(row.hash));
+      const winner = row && this.#model.written.get(row.hash.toHex());
       if (winner?.atMs === undefined || winner.atMs + earlierMsMax >= atMs) continue;
       this.#model.violation(`${subjectName(subject)} was overwritten by an earlier write`);
     }

@@ -1,5 +1,4 @@
 /** What was written and what of it was acknowledged, to hold the nodes to. */
-import { toHex } from "../../src/core/hex.ts";
 import type { SignedHeader } from "../../src/state/format/bundle.ts";
 import type { LocalBatch } from "../../src/state/state.ts";
 import type { Operation } from "../plan.ts";
@@ -37,7 +36,7 @@ export class Model implements Recorder {
   wrote(node: number, { namespace, stamp }: LocalBatch, entries: readonly Written[]): void {
     for (const entry of entries) {
       this.written.set(entry.hash, entry);
-      this.#honestWriters.add(toHex(entry.writer));
+      this.#honestWriters.add(entry.writer.toHex());
       if (this.unsigned.delete(`${node} ${namespace} ${stamp} ${entry.entry.key}`))
         this.acknowledged.set(entry.hash, entry);
     }
@@ -73,11 +72,11 @@ export class Model implements Recorder {
   }
 
   received(node: number, { header, writer, hash }: SignedHeader): void {
-    if (!this.#honestWriters.has(toHex(writer))) return;
-    const position = `${toHex(writer)} ${header.namespace} ${header.seq}`;
-    if ((this.#sent.get(position) ?? toHex(hash)) !== toHex(hash))
+    if (!this.#honestWriters.has(writer.toHex())) return;
+    const position = `${writer.toHex()} ${header.namespace} ${header.seq}`;
+    if ((this.#sent.get(position) ?? hash.toHex()) !== hash.toHex())
       this.violation(`fork: n${node} received a second batch ${header.seq} of ${header.namespace}`);
-    this.#sent.set(position, toHex(hash));
+    this.#sent.set(position, hash.toHex());
   }
 
   /** Operations of a kind, by how they came out. */

@@ -1,5 +1,4 @@
 /** Which entries supersede which, written down once more from docs/reference/formats, without a look at the daemon's own. */
-import { toHex } from "../../src/core/hex.ts";
 import type { Written } from "../machine/recorded-state.ts";
 
 /** Both are of one subject. */
@@ -12,7 +11,7 @@ export function beats(x: Written, y: Written): boolean {
     return placeX === placeY ? later : placeX > placeY;
   }
   if (epochX !== epochY) return epochX > epochY;
-  const isSameWriter = toHex(x.writer) === toHex(y.writer);
+  const isSameWriter = x.writer.toHex() === y.writer.toHex();
   if (x.entry.class === 3) return isSameWriter && later;
   if (x.entry.class === 4) {
     if (!isSameWriter || outer === undefined) return false;
@@ -21,8 +20,8 @@ export function beats(x: Written, y: Written): boolean {
     if (isEqual && range !== undefined) return later;
     return outer.from <= inner.from && inner.to <= outer.to;
   }
-  const seen = new Map(context.map(({ writer, stamp }) => [toHex(writer), stamp]));
+  const seen = new Map(context.map(({ writer, stamp }) => [writer.toHex(), stamp]));
   const covers = (writer: Uint8Array, stamp: bigint): boolean =>
-    (seen.get(toHex(writer)) ?? -1n) >= stamp;
+    (seen.get(writer.toHex()) ?? -1n) >= stamp;
   return covers(y.writer, y.stamp) && contextY.every(({ writer, stamp }) => covers(writer, stamp));
 }

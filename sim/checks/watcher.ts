@@ -2,7 +2,6 @@
  * Somebody who follows the change feed of a node by its cursor, now and then and a few changes at a time, through crashes
  * and restarts; keeps what each key held when its last change was told.
  */
-import { toHex } from "../../src/core/hex.ts";
 import { isCollectable } from "../../src/state/storage/deletions.ts";
 import { decodeEntry } from "../../src/state/format/entry.ts";
 import { liveEntries } from "../../src/state/storage/live-entries.ts";
@@ -63,7 +62,7 @@ export class Watcher {
   }
 
   #read(state: State): Told[] {
-    const storeId = toHex(state.storeId);
+    const storeId = state.storeId.toHex();
     if (storeId !== this.#storeId) {
       this.seen.clear();
       this.#cursor = 0n;
@@ -88,7 +87,7 @@ export class Watcher {
 export function liveHashes(state: State, subject: Parameters<State["live"]>[0]): string {
   return [...liveEntries(state.signed, subject)]
     .filter(({ encoded }) => !isCollectable(decodeEntry(encoded)))
-    .map(({ hash }) => toHex(hash))
+    .map(({ hash }) => hash.toHex())
     .toSorted()
     .join(" ");
 }

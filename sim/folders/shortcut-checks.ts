@@ -4,7 +4,6 @@
  * so a run takes the same course without them.
  */
 import { isDeepStrictEqual } from "node:util";
-import { toHex } from "../../src/core/hex.ts";
 import type { FileStat } from "../../src/features/files/folders/disk/file-system.ts";
 import { type KnownStats, StatReader } from "../../src/features/files/folders/disk/stat-list.ts";
 import { bytesId, stateId } from "../../src/features/files/folders/model/content.ts";
@@ -132,7 +131,7 @@ export class ShortcutChecks {
     const { index, state } = this.#deps;
     const { revision } = index.gaps;
     if (revision === 0n || !state.hasRevision(revision)) return;
-    if (index.meta?.storeId !== toHex(state.storeId)) return;
+    if (index.meta?.storeId !== state.storeId.toHex()) return;
     const marks = new JsonTable<true>(index.store, folderTables.gaps);
     this.#checkGaps("gap rows", revision, (path) => marks.get(path) === true);
   }

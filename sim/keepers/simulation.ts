@@ -5,7 +5,6 @@
  */
 import { toCoterieError } from "../../src/core/errors.ts";
 import { ifFound } from "../../src/core/if-found.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { authorBytes, peerIdOf } from "../../src/core/ids.ts";
 import { hasSameBytes } from "../../src/features/files/folders/model/content.ts";
 import type { Item } from "../../src/features/files/keepers/holder/items.ts";
@@ -420,7 +419,7 @@ class KeeperSimulation extends Recovering {
     );
     const files = Object.entries(treeOf(laptop)).filter(([, data]) => data !== "/");
     return {
-      values: values.map((item) => `${keyOf(item)} ${toHex(item.hash).slice(0, 8)}`),
+      values: values.map((item) => `${keyOf(item)} ${item.hash.toHex().slice(0, 8)}`),
       files: files.map(([path, data]) => `${path} ${tokensOf(data)[0]} ${data.length}`),
     };
   }

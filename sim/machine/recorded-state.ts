@@ -1,7 +1,6 @@
 /** The state of a node that tells what it writes, and looks at each of its writes right after. */
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../../src/core/codec.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { decodeBundle, type SignedHeader } from "../../src/state/format/bundle.ts";
 import {
   mergeClasses,
@@ -51,7 +50,7 @@ export function entriesOf(bundle: Uint8Array): Written[] {
     const entry = decodeEntry(encoded);
     const { namespace, stamp } = header;
     const subject = { namespace, class: entry.class, type: entry.type, key: entry.key };
-    return { subject, entry, writer: writerOf(header), stamp, hash: toHex(tree.leaf(index)!) };
+    return { subject, entry, writer: writerOf(header), stamp, hash: tree.leaf(index)!.toHex() };
   });
 }
 
@@ -76,7 +75,7 @@ function isSameEntry(a: Entry, b: Entry): boolean {
 
 /** An import writes the concurrent values of a key as entries with one causal context, which has neither of them. */
 function isSibling(row: LiveEntry, { entry, hash }: Written): boolean {
-  if (entry.type !== "multi" || entry.body === undefined || toHex(row.hash) === hash) return false;
+  if (entry.type !== "multi" || entry.body === undefined || row.hash.toHex() === hash) return false;
   return isSameEntry({ ...decodeEntry(row.encoded), body: entry.body }, entry);
 }
 
@@ -184,7 +183,7 @@ export class RecordedState extends State {
     if (this.#recorder.repeatsDeletion?.(written) === true) return;
     const { subject, hash, writer } = written;
     const live = [...this.live(subject)];
-    const lives = live.some((row) => toHex(row.hash) === hash);
+    const lives = live.some((row) => row.hash.toHex() === hash);
     const mayHaveOthers = subject.class === mergeClasses.perWriter;
     const others = live.filter((row) => {
       const isSameWriter = bytesKey(row.writer) === bytesKey(writer);

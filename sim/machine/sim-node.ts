@@ -2,7 +2,6 @@
  * One machine of the simulated network: its disk, its wall clock, and the process on it, which comes and goes. The
  * process runs the same `Node` as the daemon; only what is below the ports is simulated.
  */
-import { toHex } from "../../src/core/hex.ts";
 import type { Identity } from "../../src/core/identity.ts";
 import type { Log, Metrics, PeerId, Store } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
@@ -166,7 +165,7 @@ export class SimNode {
     const scopeStores = this.scopeStores.of(clock, this.origin);
     const saveDropped: SaveDropped = async (values) => {
       await clock.sleep(random.between(1, 10));
-      for (const { hash } of values) this.saved.add(toHex(hash));
+      for (const { hash } of values) this.saved.add(hash.toHex());
     };
     // Every other node deletes even short logs and documents in slices.
     if (this.index % 2 === 1) state.sweeper.slice = { entries: 1, bytes: Infinity };

@@ -9,7 +9,6 @@
  */
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { multiValueKeyRef, multiValueWrite } from "../../src/crdt/multi-value.ts";
 import { recordOf, registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { writeWithCopies } from "../../src/durability/copied-write.ts";
@@ -139,7 +138,7 @@ class EarlySendSimulation extends World<Outcome> {
   }
 
   #watch(machine: SimNode, { node, state }: Process): void {
-    const writer = toHex(state.writer);
+    const writer = state.writer.toHex();
     if ((this.#writers.get(machine) ?? writer) !== writer)
       this.report(`1: ${machine.name} has changed its writer`);
     this.#writers.set(machine, writer);
@@ -214,7 +213,7 @@ class EarlySendSimulation extends World<Outcome> {
   #checkEnd(): void {
     for (const machine of this.#nodes) {
       const { state } = machine.process!;
-      if (state.forks > 0 || toHex(state.writer) !== this.#writers.get(machine))
+      if (state.forks > 0 || state.writer.toHex() !== this.#writers.get(machine))
         this.report(`1: ${machine.name} has seen a fork`);
     }
     for (const [name, key] of this.#keys) {
@@ -230,6 +229,6 @@ class EarlySendSimulation extends World<Outcome> {
 function valuesOf(state: State, { ref }: Key): { number: number; hash: string }[] {
   return Array.from(state.live(ref), (row) => {
     const { value } = recordOf(ref.key, decodeEntry(row.encoded), row)!;
-    return { number: Number(decodeUtf8(value.bytes)), hash: toHex(row.hash) };
+    return { number: Number(decodeUtf8(value.bytes)), hash: row.hash.toHex() };
   });
 }

@@ -6,7 +6,6 @@
  *  - `vouches falsely`: the store claims to have taken in a value, which is neither on the disk nor replaced by such a write.
  */
 import { equals } from "uint8arrays/equals";
-import { toHex } from "../../src/core/hex.ts";
 import { eachChangeAfter } from "../../src/state/change-feed.ts";
 import { decodeEntry, mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
@@ -89,7 +88,7 @@ export class DiskOracle {
       this.#isMoving = false;
       // These deletions never left the node, and are earlier now or were superseded already.
       for (const [hash, { stamp, writer }] of this.#deletions) {
-        const isOwn = toHex(writer).startsWith(toHex(state.writer.subarray(0, 32)));
+        const isOwn = writer.toHex().startsWith(state.writer.subarray(0, 32).toHex());
         if (isOwn && moves.some(({ after }) => stamp > after)) this.#deletions.delete(hash);
       }
       this.#noteDeletions(this.live);
@@ -105,7 +104,7 @@ export class DiskOracle {
     for (const [name, subject] of new Map(keys.map((key) => [subjectName(key), key]))) {
       const before = this.#held.get(name) ?? [];
       const now = Array.from(state.live(subject), ({ encoded, writer, stamp, hash }): Written => {
-        return { subject, entry: decodeEntry(encoded), writer, stamp, hash: toHex(hash) };
+        return { subject, entry: decodeEntry(encoded), writer, stamp, hash: hash.toHex() };
       });
       this.#held.set(name, now);
       const [had, has] = [before, now].map((all) => new Set(all.map(({ hash }) => hash)));

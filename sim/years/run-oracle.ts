@@ -7,7 +7,6 @@
  *  - `misread`: a document that is followed change by change differs from one that is read whole.
  */
 import { decodeUtf8 } from "../../src/core/codec.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { authorBytes } from "../../src/core/ids.ts";
 import type { Clock, Row } from "../../src/core/ports.ts";
 import { docCheckpoint, docKeyRef, type DocPiece, docType } from "../../src/crdt/text.ts";
@@ -45,7 +44,7 @@ export class RunOracle {
   onKeyWrite(state: State): void {
     const { periods } = this.#runOf(state);
     const time = Math.floor(timestampMs(state.clock.last) / stateLimits.spanGapMsMax);
-    const period = `${toHex(state.writer)} ${state.unshared.moveCount} ${time}`;
+    const period = `${state.writer.toHex()} ${state.unshared.moveCount} ${time}`;
     if (!periods.has(period)) this.#periods++;
     periods.add(period);
   }
@@ -53,11 +52,11 @@ export class RunOracle {
   checkRows(name: string, state: State): void {
     const { allWrites, report, count } = this.#deps;
     const edits = allWrites.ofUsers.values().filter(({ subject }) => subject.type === docType);
-    const nonces = new Set(edits.map(({ writer }) => toHex(writer.subarray(authorBytes))));
+    const nonces = new Set(edits.map(({ writer }) => writer.subarray(authorBytes).toHex()));
     const spans = namesUnder(state, Uint8Array.of(tables.versions));
     const later = spans.filter((span) => Buffer.from(span).includes("spans/1/")).length;
     if (later === stateLimits.spansMax) count("full version vectors");
-    const names = spans.map((span) => toHex(span)).join();
+    const names = spans.map((span) => span.toHex()).join();
     if (later > this.#periods || nonces.values().some((nonce) => names.includes(nonce)))
       report(`crowded: the version vector of ${name} has rows for edits of documents`);
     const chains = namesUnder(state, metaKey("chain/")).map(
@@ -100,5 +99,5 @@ function namesUnder(state: State, from: Uint8Array): Uint8Array[] {
 }
 
 function namesOf(pieces: readonly DocPiece[]): string {
-  return pieces.map(({ stamp, hash }) => `${stamp} ${toHex(hash)}`).join();
+  return pieces.map(({ stamp, hash }) => `${stamp} ${hash.toHex()}`).join();
 }

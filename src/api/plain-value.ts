@@ -1,5 +1,4 @@
 /** The values of programs (strings, bytes and JSON) in requests and replies. Runs in browsers too. */
-import { fromBase64, toBase64 } from "../core/base64.ts";
 import { CoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { StoredJson } from "./stored-json.ts";
@@ -22,7 +21,7 @@ export function plainValueProperty(value: unknown): { value: unknown } | { value
   if (value === undefined) throw noValueError(value);
   if (typeof value === "string") return { value: requireWellFormed(value) };
   const bytes = bytesOf(value);
-  return bytes === undefined ? { value } : { valueBase64: toBase64(bytes) };
+  return bytes === undefined ? { value } : { valueBase64: bytes.toBase64() };
 }
 
 /** The value in a reply. */
@@ -31,7 +30,7 @@ export function readPlainValue(reply: {
   readonly valueBase64?: string;
 }): unknown {
   const { value, valueBase64 } = reply;
-  return valueBase64 === undefined ? value : fromBase64(valueBase64);
+  return valueBase64 === undefined ? value : Uint8Array.fromBase64(valueBase64);
 }
 
 /** Of a record, by their names. */

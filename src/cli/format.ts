@@ -145,7 +145,7 @@ type ApiValue = { readonly value?: unknown; readonly valueBase64?: string };
 
 /** Text as it is, JSON as JSON, other bytes with `\xNN`; not yet escaped. */
 export function valueText({ value, valueBase64 }: ApiValue): string {
-  if (typeof valueBase64 === "string") return bytesAsText(Buffer.from(valueBase64, "base64"));
+  if (typeof valueBase64 === "string") return bytesAsText(Uint8Array.fromBase64(valueBase64));
   return typeof value === "string" ? value : stringifyExactly(value);
 }
 

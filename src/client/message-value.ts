@@ -9,7 +9,6 @@
  * | Bytes | `bytesMarker`, then those bytes |
  */
 import { plainValueBody, requireWellFormed, valueTypes } from "../api/plain-value.ts";
-import { fromBase64 } from "../core/base64.ts";
 import type { EventMessage } from "../features/network/events/routes.ts";
 
 /** 0xFF, which UTF-8 never contains, and "bytes". */
@@ -35,7 +34,7 @@ export function messageBody(
 
 export function readMessageValue({ data, dataBase64 = "" }: EventMessage): unknown {
   if (data !== undefined) return parseText(data);
-  const bytes = fromBase64(dataBase64);
+  const bytes = Uint8Array.fromBase64(dataBase64);
   const isMarked = bytesMarker.every((byte, at) => bytes[at] === byte);
   return isMarked ? bytes.slice(bytesMarker.length) : bytes;
 }

@@ -16,7 +16,7 @@ import {
 } from "node:crypto";
 import QuickLRU from "quick-lru";
 import { badFormat, bytesKey, concatBytes, encodeUtf8, pooledBytes } from "./codec.ts";
-import { fromHex, toHex } from "./hex.ts";
+import { fromHex } from "./hex.ts";
 import { CoterieError } from "./errors.ts";
 import { hashBytes, peerIdOf } from "./ids.ts";
 import { limits } from "./limits.ts";
@@ -120,7 +120,7 @@ const keyFileLabels = { identity: "coterie-identity-v1", root: "coterie-root-v1"
 export type KeyKind = keyof typeof keyFileLabels;
 
 export function formatKeyFile(kind: KeyKind, seed: Uint8Array): string {
-  return `${keyFileLabels[kind]} ${toHex(seed)}\n`;
+  return `${keyFileLabels[kind]} ${seed.toHex()}\n`;
 }
 
 /** Returns the 32-byte seed. Throws `BAD_FORMAT` without quoting the content. */

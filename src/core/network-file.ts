@@ -1,6 +1,6 @@
 /** `network.json`, in which a node keeps the keys of its network and its own grant. */
 import { badFormat } from "./codec.ts";
-import { fromHex, toHex } from "./hex.ts";
+import { fromHex } from "./hex.ts";
 import { CoterieError } from "./errors.ts";
 import { invitationSecretBytes, checkNetworkKeys } from "./network.ts";
 import type { NetworkKeys } from "./ports.ts";
@@ -24,12 +24,12 @@ export function formatNetworkFile(record: NetworkRecord): string {
   const { keys, grant, invitation } = checkNetworkRecord(record);
   const fields = {
     format: networkFileFormat,
-    id: toHex(keys.id),
+    id: keys.id.toHex(),
     name: keys.name,
     epoch: keys.epoch,
-    secret: toHex(keys.secret),
-    ...(grant && { grant: toHex(grant) }),
-    ...(invitation && { invitation: toHex(invitation) }),
+    secret: keys.secret.toHex(),
+    ...(grant && { grant: grant.toHex() }),
+    ...(invitation && { invitation: invitation.toHex() }),
   };
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }

@@ -196,9 +196,7 @@ function isWordEnd(char: number): boolean {
  */
 export function valueProperty(value: Value): string {
   const json = jsonText(value);
-  return json === undefined
-    ? `"valueBase64":"${Buffer.from(value.bytes).toString("base64")}"`
-    : `"value":${json}`;
+  return json === undefined ? `"valueBase64":"${value.bytes.toBase64()}"` : `"value":${json}`;
 }
 
 /** Undefined if the bytes do not fit their kind, or are nested too deeply: many programs fail to read such JSON. */

@@ -7,7 +7,7 @@
  * contains no older checkpoint, so no item is lost. Layout: docs/reference/formats/state.md, "Values".
  */
 import { compareBytes, encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
-import { fromHex, toHex } from "../core/hex.ts";
+import { fromHex } from "../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
@@ -257,7 +257,9 @@ export type LogPosition = Omit<LogItem, "body">;
 export function formatPosition({ stamp, writer, index }: LogPosition): string {
   const bytes = new BinaryWriter().u64(stamp).bytes(writer).u16(index).finish();
   const [at, by] = [8, 8 + writerBytes];
-  return [bytes.slice(0, at), bytes.slice(at, by), bytes.slice(by)].map(toHex).join("-");
+  return [bytes.slice(0, at), bytes.slice(at, by), bytes.slice(by)]
+    .map((each) => each.toHex())
+    .join("-");
 }
 
 /** Throws `BAD_CURSOR`. */

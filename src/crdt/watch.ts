@@ -2,7 +2,7 @@
 import QuickLRU from "quick-lru";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
-import { fromHex, toHex } from "../core/hex.ts";
+import { fromHex } from "../core/hex.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import { type Change, followChanges } from "../state/change-feed.ts";
 import { collectedRevision } from "../state/storage/deletions.ts";
@@ -68,7 +68,7 @@ export async function* watchKeys(
   const { cursor, limit, reported = new ReportedExpiries() } = options;
   const start = parseCursor(state, namespace, cursor ?? currentCursor(state));
   const { storeId } = state;
-  const storeText = toHex(storeId);
+  const storeText = storeId.toHex();
   const cursorAt = (revision: bigint): string =>
     joinCursor(storeText, revision < start.replayedTo ? [revision, start.replayedTo] : [revision]);
   let { after } = start;
@@ -160,7 +160,7 @@ export function currentCursor(state: State): string {
 
 /** The cursor of everything up to a revision. */
 export function cursorText(storeId: Uint8Array, revision: bigint): string {
-  return joinCursor(toHex(storeId), [revision]);
+  return joinCursor(storeId.toHex(), [revision]);
 }
 
 type CursorAt = (revision: bigint) => string;

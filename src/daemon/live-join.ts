@@ -2,7 +2,6 @@
 import { equals } from "uint8arrays/equals";
 import type { Config } from "../config/config.ts";
 import { CoterieError } from "../core/errors.ts";
-import { toHex } from "../core/hex.ts";
 import { nameProblem } from "../core/names.ts";
 import { decodeTicket } from "../core/ticket.ts";
 import type {
@@ -59,7 +58,7 @@ export class LiveJoin implements Joins {
     const { name = config().node.name } = request;
     const problem = nameProblem(name);
     if (problem !== undefined) throw new CoterieError("BAD_CONFIG", `node.name: ${problem}`);
-    const network = { id: toHex(ticket.network.id), name: ticket.network.name };
+    const network = { id: ticket.network.id.toHex(), name: ticket.network.name };
     const known = await readNetwork(paths);
     if (known === undefined) throw new CoterieError("BAD_DATA_DIR", `${paths.network}: is missing`);
     checkAdmits(ticket, known);

@@ -1,5 +1,4 @@
 /** Counts the live entries that a state has stored since a version of it. It reads batches, not entries, and each only once. */
-import { toHex } from "../core/hex.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import { rosterNamespace } from "../state/format/statements.ts";
@@ -12,12 +11,12 @@ import { type Amount, sumOf } from "./amount.ts";
 import { durabilityLimits } from "./limits.ts";
 
 export const versionOf = (state: State, revision = state.revision()): string =>
-  `${toHex(state.storeId)}:${revision}`;
+  `${state.storeId.toHex()}:${revision}`;
 
 /** 0 for the version of another store. */
 export function revisionIn(state: State, version = ""): bigint {
   const [, storeId, revision = "0"] = /^(\w+):(\d+)$/.exec(version) ?? [];
-  const isOurs = storeId === toHex(state.storeId) && BigInt(revision) <= state.revision();
+  const isOurs = storeId === state.storeId.toHex() && BigInt(revision) <= state.revision();
   return isOurs ? BigInt(revision) : 0n;
 }
 

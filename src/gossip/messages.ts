@@ -6,18 +6,17 @@
  * them the IHAVE. (Gossipsub's own IHAVE and IWANT work on whole messages and only repair losses.)
  */
 import { badFormat, concatBytes, BinaryReader, BinaryWriter } from "../core/codec.ts";
-import { toHex } from "../core/hex.ts";
 import { hashBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 
 /** Topic for batches. There is one for all namespaces, so their number costs no mesh connections. */
 export function stateTopic(network: Uint8Array): string {
-  return `/coterie/${toHex(network)}/state`;
+  return `/coterie/${network.toHex()}/state`;
 }
 
 /** Topic for member updates. */
 export function membersTopic(network: Uint8Array): string {
-  return `/coterie/${toHex(network)}/members`;
+  return `/coterie/${network.toHex()}/members`;
 }
 
 const messageKinds = { bundle: 1, batchAnnouncement: 2 } as const;

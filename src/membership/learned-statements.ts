@@ -2,7 +2,6 @@
  * Keeps statements from the gate on disk until they are in the replicated state. After a restart in between, the node would otherwise
  * hold entries of an author whose grant nobody present has, and which its peers therefore refuse.
  */
-import { toHex } from "../core/hex.ts";
 import type { Store } from "../core/ports.ts";
 import type { State } from "../state/state.ts";
 import { rosterNamespace, statementEntry } from "../state/format/statements.ts";
@@ -19,7 +18,7 @@ export function readLearned(store: Store): Uint8Array[] {
 /** Keeps those that the state lacks, and forgets the others. */
 export function updateLearned(store: Store, state: State, statements: readonly Statement[]): void {
   for (const statement of statements) {
-    const key = metaKey(prefix + toHex(statement.hash));
+    const key = metaKey(prefix + statement.hash.toHex());
     const isLacking =
       [...state.live(keyRefOf(rosterNamespace, statementEntry(statement)))].length === 0;
     if (isLacking === (store.get(key) !== undefined)) continue;

@@ -2,7 +2,6 @@
  * All that may cross a blind link (trust/clearance.ts), in either direction. Whatever is not listed here is refused, so a new protocol,
  * purpose, topic or plugin sends an untrusted member nothing. blind-links.ts enforces it.
  */
-import { toHex } from "../core/hex.ts";
 import { partProtocol, probeProtocol, syncProtocol } from "./protocol-ids.ts";
 
 /** The last four carry several kinds of traffic. Only the directory answers a blind link's sessions (reconciliation/directory). */
@@ -18,12 +17,12 @@ export const blindProtocols = (network: Uint8Array): readonly string[] => [
   syncProtocol,
   "/coterie/bulk/1.0.0",
   "/meshsub/1.2.0",
-  `/coterie/${toHex(network)}/kad/1.0.0`,
+  `/coterie/${network.toHex()}/kad/1.0.0`,
 ];
 
 export const blindTopics = (network: Uint8Array): readonly string[] => [
-  `/coterie/${toHex(network)}/members`,
-  `graft:/coterie/${toHex(network)}/members`,
+  `/coterie/${network.toHex()}/members`,
+  `graft:/coterie/${network.toHex()}/members`,
 ];
 
 /** The purposes of channels, and which end may answer them. A trusted member's health report, for one, can name its data. */

@@ -45,7 +45,6 @@ import type {
   SearchObserver,
   WebRoute,
 } from "./types.ts";
-import { timeoutSignal } from "./timeout-signal.ts";
 import { proxyOf, WebTransport } from "./web/transport.ts";
 
 class Libp2pNet implements RunningNet {
@@ -316,7 +315,7 @@ class Libp2pNet implements RunningNet {
     this.retryPaths(peer);
     await neighbours.connect(peer, stopping);
     neighbours.markUsed(peer);
-    const deadline = timeoutSignal(netLimits.pingTimeoutMs);
+    const deadline = AbortSignal.timeout(netLimits.pingTimeoutMs);
     try {
       return await pulse.pingPeer(peer, AbortSignal.any([signal, deadline]));
     } catch (error) {

@@ -1,11 +1,7 @@
 import type { Clock } from "../core/ports.ts";
-import { systemClock } from "../host/system.ts";
 
-/**
- * Use this instead of `AbortSignal.timeout`. If a signal combined from one of those is passed to `AbortSignal.any` again, Node 24 keeps
- * it forever, with its abort reason and all that the reason's stack refers to.
- */
-export function timeoutSignal(delayMs: number, clock: Clock = systemClock): AbortSignal {
+/** As `AbortSignal.timeout`, on a clock that the simulator can replace. */
+export function timeoutSignal(delayMs: number, clock: Clock): AbortSignal {
   const late = new AbortController();
   clock.after(delayMs, () => late.abort(timeoutError()));
   return late.signal;

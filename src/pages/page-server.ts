@@ -15,7 +15,6 @@ import { createRouter, isStreamRoute, type RouteMatch } from "../api/router.ts";
 import { parseQuery } from "../api/validate.ts";
 import { closeAfterBrowser } from "../api/server.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { toHex } from "../core/hex.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Log, Metrics, Random } from "../core/ports.ts";
 import { isOwnConnection } from "../host/platform/network/connection-owner.ts";
@@ -77,7 +76,7 @@ export class PageServer {
     this.#deps = deps;
     this.#sessions = new Sessions(deps.clock, deps.random);
     this.#downloads = new Tokens(deps.clock, deps.random);
-    this.#root = `/${toHex(deps.random.bytes(8))}/`;
+    this.#root = `/${deps.random.bytes(8).toHex()}/`;
   }
 
   /** Returns an address with a new token. Starts the server if it does not run. */

@@ -1,6 +1,5 @@
 /** The sessions that browsers get in exchange for one-time tokens. A session is 32 random bytes; only its SHA-256 is kept here. */
 import { hash } from "node:crypto";
-import { toHex } from "../core/hex.ts";
 import type { Clock, Random } from "../core/ports.ts";
 import { Tokens } from "./tokens.ts";
 
@@ -25,7 +24,7 @@ export class Sessions {
   /** Returns a new session for a valid token, which is then void. */
   exchange(token: string): string | undefined {
     if (this.#tokens.take(token) === undefined) return undefined;
-    const session = toHex(this.#random.bytes(32));
+    const session = this.#random.bytes(32).toHex();
     this.restore([hashOf(session)]);
     return session;
   }

@@ -1,5 +1,4 @@
 import { setBounded } from "../core/bounded-map.ts";
-import { toHex } from "../core/hex.ts";
 import type { Clock, Random } from "../core/ports.ts";
 
 const tokenMsMax = 5 * 60_000;
@@ -17,7 +16,7 @@ export class Tokens<Value> {
   }
 
   create(value: Value): string {
-    const token = toHex(this.#random.bytes(32));
+    const token = this.#random.bytes(32).toHex();
     const expiresMs = this.#clock.monotonicMs() + tokenMsMax;
     setBounded(this.#tokens, token, { value, expiresMs }, tokensMax);
     return token;

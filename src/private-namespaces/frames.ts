@@ -1,6 +1,6 @@
 /** The frames of `/coterie/scope/1.0.0` besides those of reconciliation. Layout: docs/reference/formats/wire.md, "Private namespaces". */
 import { badFormat, BinaryReader, BinaryWriter } from "../core/codec.ts";
-import { fromHex, toHex } from "../core/hex.ts";
+import { fromHex } from "../core/hex.ts";
 import { authorBytes, hashBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
@@ -97,7 +97,7 @@ export function decodeScopeFrame(bytes: Uint8Array): ScopeFrame {
   const kind = kinds[reader.u8() - 1] ?? badFormat("an unknown frame");
   if (kind === "denial" || kind === "receipt") return { kind };
   if (kind === "history") return { kind, answerBytes: reader.u32() };
-  const scope = toHex(reader.bytes(hashBytes));
+  const scope = reader.bytes(hashBytes).toHex();
   if (kind === "historyRequest") return { kind, scope, run: readRun(reader), offset: reader.u48() };
   if (kind === "handover") {
     return {
@@ -112,13 +112,13 @@ export function decodeScopeFrame(bytes: Uint8Array): ScopeFrame {
     const informed = tags.match(/\w{8}/g) ?? [];
     return { kind, scope, informed, bundle: reader.bytes(reader.remaining) };
   }
-  const [isReady, writersHash] = [reader.u8() === 1, toHex(reader.bytes(16))];
+  const [isReady, writersHash] = [reader.u8() === 1, reader.bytes(16).toHex()];
   const [wallMs, newestMs] = [reader.u48(), reader.u48()];
   const hasHistory = reader.remaining > 0 && reader.u8() === 1;
   return { kind, scope, isReady, writersHash, wallMs, newestMs, hasHistory };
 }
 
-const readRun = (reader: BinaryReader): string => toHex(reader.bytes(historyRunBytes));
+const readRun = (reader: BinaryReader): string => reader.bytes(historyRunBytes).toHex();
 
 /** A value can be larger than a frame, so the answer follows a `history` frame in pieces. */
 export function encodeHistoryAnswer({ run, page }: HistoryAnswer): Uint8Array[] {

@@ -1,6 +1,6 @@
 /** What a scope's id stands for. The id replaces the network's id in the scope's batches, so they are valid nowhere else. */
 import { concatBytes, encodeUtf8 } from "../core/codec.ts";
-import { fromHex, toHex } from "../core/hex.ts";
+import { fromHex } from "../core/hex.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
 import { isNamespace, isPeerId, publicKeyOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
@@ -26,7 +26,7 @@ export const nameWithId = (name: string, id: ScopeId): string => `@${name}.${id.
 
 export function scopeIdOf(network: Uint8Array, { name, creator, nonce }: Genesis): ScopeId {
   const parts = [network, publicKeyOf(creator), fromHex(nonce), encodeUtf8(name)];
-  return toHex(sha256(concatBytes(domainTag("coterie/scope"), ...parts)));
+  return sha256(concatBytes(domainTag("coterie/scope"), ...parts)).toHex();
 }
 
 /** Undefined unless the fields are the genesis of this scope. */

@@ -202,10 +202,9 @@ export class HeldScope {
   }
 
   #open(generation: number): ScopeCopy {
-    return this.#copies.getOrInsertComputed(
-      generation,
-      () => new ScopeCopy(this.#deps, generation),
-    );
+    const copy = this.#copies.get(generation) ?? new ScopeCopy(this.#deps, generation);
+    this.#copies.set(generation, copy);
+    return copy;
   }
 
   #refill(): void {

@@ -3,7 +3,6 @@
  * another one go. Versions are not signed, so only writers take part: they could write the same values themselves.
  */
 import { toCoterieError } from "../core/errors.ts";
-import { toHex } from "../core/hex.ts";
 import type { Clock, Log, PeerId, Random } from "../core/ports.ts";
 import { type HistoryAnswer, type HistoryCursor, historyRunBytes } from "./frames.ts";
 import { scopeLimits } from "./limits.ts";
@@ -29,7 +28,7 @@ export class HistoryTransfer {
 
   constructor(deps: HistoryTransferDeps) {
     this.#deps = deps;
-    this.#run = toHex(deps.random.bytes(historyRunBytes));
+    this.#run = deps.random.bytes(historyRunBytes).toHex();
   }
 
   answer(peer: PeerId, { run, offset }: HistoryCursor): HistoryAnswer | undefined {

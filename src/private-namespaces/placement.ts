@@ -3,7 +3,7 @@
  * goes moves only its own share of the copies. There are no weights, since a change of free space would then move data.
  */
 import { concatBytes, encodeUtf8 } from "../core/codec.ts";
-import { fromHex, toHex } from "../core/hex.ts";
+import { fromHex } from "../core/hex.ts";
 import { domainTag, sha256 } from "../core/identity.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { ScopeId } from "./genesis.ts";
@@ -26,7 +26,7 @@ export type PlacementFacts = {
 export function byRendezvous(scope: ScopeId, peers: readonly PeerId[]): PeerId[] {
   const prefix = concatBytes(domainTag("coterie/placement"), fromHex(scope));
   return peers
-    .map((peer) => ({ peer, score: toHex(sha256(concatBytes(prefix, encodeUtf8(peer)))) }))
+    .map((peer) => ({ peer, score: sha256(concatBytes(prefix, encodeUtf8(peer))).toHex() }))
     .toSorted((a, b) => (a.score < b.score ? 1 : -1))
     .map(({ peer }) => peer);
 }

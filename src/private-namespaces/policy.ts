@@ -8,7 +8,6 @@
  *  4. A manager's removal ends all access. It lapses with its author's rank, and a manager can then overrule it for good.
  */
 import { encodeUtf8 } from "../core/codec.ts";
-import { toHex } from "../core/hex.ts";
 import { sha256 } from "../core/identity.ts";
 import { peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
@@ -254,7 +253,7 @@ export class Policy {
   get writersHash(): string {
     const writers = (): PeerId[] =>
       this.members().filter((peer) => this.accessOf(peer) === "write");
-    return (this.#writersHash ??= toHex(sha256(encodeUtf8(writers().join())).subarray(0, 16)));
+    return (this.#writersHash ??= sha256(encodeUtf8(writers().join())).subarray(0, 16).toHex());
   }
 
   get quotaBytes(): number {

@@ -1,6 +1,6 @@
 /** One store of a scope, with the state in it. */
 import { encodeUtf8 } from "../core/codec.ts";
-import { fromHex, toHex } from "../core/hex.ts";
+import { fromHex } from "../core/hex.ts";
 import type { Identity } from "../core/identity.ts";
 import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
@@ -75,7 +75,7 @@ export class ScopeCopy {
       void store.close();
       throw error;
     }
-    this.storeText = toHex(this.state.storeId);
+    this.storeText = this.state.storeId.toHex();
     this.#isReady = store.get(readyKey) !== undefined;
     if (deps.onEntriesChanged) this.#listeners.add(deps.onEntriesChanged);
     this.state.listen({

@@ -4,7 +4,6 @@
  */
 import { BackgroundTask } from "../core/background-task.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { toHex } from "../core/hex.ts";
 import type { Net, PeerId, Store } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
@@ -255,7 +254,7 @@ export class Scopes {
   /** Creates a scope with a ready copy here. `settings` are its first rules and settings. */
   async create(name: string, settings: readonly Omit<PolicyWrite, "scope">[]): Promise<Policy> {
     const { net, random, roster } = this.#deps;
-    const genesis = { name, creator: net.self, nonce: toHex(random.bytes(16)) };
+    const genesis = { name, creator: net.self, nonce: random.bytes(16).toHex() };
     const scope = scopeIdOf(roster.network, genesis);
     const { copy } = this.#add(scope, name).sync;
     try {

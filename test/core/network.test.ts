@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { formatKeyFile, parseKeyFile } from "../../src/core/identity.ts";
 import { nameProblem } from "../../src/core/names.ts";
@@ -39,7 +38,7 @@ describe("network id", () => {
     const hash = createHash("sha256");
     hash.update(Uint8Array.of("coterie/network".length)).update("coterie/network");
     hash.update(rootKey.publicKey).update(bytes(16, 200));
-    expect(toHex(keys.id)).toBe(hash.digest("hex"));
+    expect(keys.id.toHex()).toBe(hash.digest("hex"));
   });
 
   test("has the bytes of the vector", () => {
@@ -49,7 +48,7 @@ describe("network id", () => {
       "hex",
     );
     const id = networkIdOf({ rootPublicKey, nonce: bytes(16, 0) });
-    expect(toHex(id)).toBe("896b2fd6b81226c5e772f05f80a64a752d35493ddad6e0820cf6555968f6c126");
+    expect(id.toHex()).toBe("896b2fd6b81226c5e772f05f80a64a752d35493ddad6e0820cf6555968f6c126");
   });
 
   test("depends on the key and the nonce, not on name, secret or epoch", () => {
@@ -91,7 +90,7 @@ describe("network file", () => {
 
   test("never quotes the secret when it is damaged", async () => {
     const text = formatNetworkFile(recordOf());
-    const secret = toHex(bytes(32, 100));
+    const secret = bytes(32, 100).toHex();
     for (let length = 0; length < text.length - 1; length += 7) {
       const error = await codedError(() => parseNetworkFile(text.slice(0, length)), "BAD_FORMAT");
       expect(error.message).not.toContain(secret.slice(0, 8));

@@ -1,6 +1,5 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import { liveKeys, liveTypes } from "../../src/state/storage/list-keys.ts";
 import {
   counterAdd,
@@ -79,7 +78,7 @@ describe("a counter", () => {
 
   test("has a body of two sums of 64 bits", () => {
     const body = encodeCounterSums({ added: 2n ** 64n - 1n, taken: 258n });
-    expect(toHex(body)).toBe("ffffffffffffffff0000000000000102");
+    expect(body.toHex()).toBe("ffffffffffffffff0000000000000102");
     expect(decodeCounterSums(body)).toEqual({ added: 2n ** 64n - 1n, taken: 258n });
     for (const wrong of [undefined, new Uint8Array(15), new Uint8Array(17)]) {
       expect(decodeCounterSums(wrong)).toBeUndefined();

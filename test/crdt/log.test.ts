@@ -1,7 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeUtf8 } from "../../src/core/codec.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { crdtLimits } from "../../src/crdt/limits.ts";
 import { mergeClasses } from "../../src/state/format/entry.ts";
 import { liveKeys } from "../../src/state/storage/list-keys.ts";
@@ -286,11 +285,11 @@ describe("a log", () => {
     const writer = Uint8Array.from({ length: 40 }, (_, index) => index);
     const item = { writer, stamp: 0x0102030405060708n, index: 3, body: encodeUtf8("\u0001hi") };
     // SHA-256 of 10 "coterie/log-item", 00 to 27, 0102030405060708 0003 016869
-    expect(toHex(itemHash(item))).toBe(
+    expect(itemHash(item).toHex()).toBe(
       "c4402ceab0411a042287fef16592a76a3651a0b685074905fb59d7dd874822c6",
     );
     const items = [item, { ...item, index: 4, body: new Uint8Array(0) }];
-    expect(toHex(encodeLogCheckpoint(items))).toBe(
+    expect(encodeLogCheckpoint(items).toHex()).toBe(
       "01020304050607080003030168690102030405060708000400",
     );
   });

@@ -3,7 +3,6 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import { crdtLimits } from "../../src/crdt/limits.ts";
 import { encodeFields, fieldsOf } from "../../src/state/format/record-fields.ts";
@@ -188,6 +187,6 @@ describe("a record", () => {
       join(import.meta.dirname, "../../docs/reference/formats/state.md"),
       "utf8",
     );
-    expect(page).toContain(`\`${toHex(body)}\``);
+    expect(page).toContain(`\`${body.toHex()}\``);
   });
 });

@@ -2,7 +2,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { concatBytes, encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { verifyBundle } from "../../src/state/format/bundle.ts";
 import type { Entry, MergeClass } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
@@ -38,7 +37,7 @@ const body = (good: fc.Arbitrary<Uint8Array>): fc.Arbitrary<Uint8Array | undefin
   );
 
 const byLater = (a: Placed, b: Placed): number =>
-  a.stamp === b.stamp ? (toHex(a.hash) > toHex(b.hash) ? -1 : 1) : a.stamp > b.stamp ? -1 : 1;
+  a.stamp === b.stamp ? (a.hash.toHex() > b.hash.toHex() ? -1 : 1) : a.stamp > b.stamp ? -1 : 1;
 const withBody = (live: readonly Placed[]): Placed[] =>
   live.filter(({ entry }) => entry.body !== undefined).toSorted(byLater);
 
@@ -63,9 +62,9 @@ function modelItems({ entry, stamp, writer }: Placed, index: number): string[] {
   const name = (at: bigint, place: number, bytes: Uint8Array): string =>
     [
       at.toString(16).padStart(16, "0"),
-      toHex(writer),
+      writer.toHex(),
       String(place).padStart(5, "0"),
-      toHex(bytes),
+      bytes.toHex(),
     ].join(" ");
   const bytes = Buffer.from(entry.body ?? []);
   if (entry.body === undefined) return [];
@@ -100,14 +99,14 @@ const cases: Readonly<Record<string, Case>> = {
       getMultiValue(state, "default", "k")?.values.map(({ stamp, value }) => [
         stamp,
         value.kind,
-        toHex(value.bytes),
+        value.bytes.toHex(),
       ]),
     modelOf: (live) => {
       const values = withBody(live).map(({ stamp, entry }) => {
         const [kind = 0] = entry.body!;
         const known = (["bytes", "text", "json"] as const)[kind];
         const bytes = known === undefined ? entry.body! : entry.body!.subarray(1);
-        return [stamp, known ?? "bytes", toHex(bytes)];
+        return [stamp, known ?? "bytes", bytes.toHex()];
       });
       return values.length === 0 ? undefined : values;
     },
@@ -153,9 +152,9 @@ const cases: Readonly<Record<string, Case>> = {
         .items.map(({ stamp, writer, index, body: bytes }) =>
           [
             stamp.toString(16).padStart(16, "0"),
-            toHex(writer),
+            writer.toHex(),
             String(index).padStart(5, "0"),
-            toHex(bytes),
+            bytes.toHex(),
           ].join(" "),
         )
         .toSorted();
@@ -186,7 +185,7 @@ describe.each(Object.entries(cases))("a %s", (name, one) => {
         batch.entries.map((_, index) => ({ batch, index })),
       );
       const shuffled = pieces.toSorted(
-        (a, b) => draw(toHex(a.batch.leaves[a.index]!)) - draw(toHex(b.batch.leaves[b.index]!)),
+        (a, b) => draw(a.batch.leaves[a.index]!.toHex()) - draw(b.batch.leaves[b.index]!.toHex()),
       );
       for (const { batch, index } of [...shuffled, ...pieces]) apply(second, batch, [index]);
       expect(one.valueOf(second)).toEqual(one.valueOf(first));
@@ -201,12 +200,12 @@ function modelValue(name: string, one: Case, batches: readonly Batch[]): unknown
   const all = batches.flatMap((batch) => {
     const { header, writer, entries } = verifyBundle(batch.bundle(), network);
     return entries.map(({ entry, hash, index }): Placed => {
-      indexes.set(toHex(hash), index);
+      indexes.set(hash.toHex(), index);
       return { namespace: header.namespace, entry, writer, stamp: header.stamp, hash };
     });
   });
   const live = liveSet(all);
   if (name !== "log") return one.modelOf(live);
-  const items = live.flatMap((placed) => modelItems(placed, indexes.get(toHex(placed.hash))!));
+  const items = live.flatMap((placed) => modelItems(placed, indexes.get(placed.hash.toHex())!));
   return [...new Set(items)].toSorted();
 }

@@ -10,7 +10,6 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { networkIdOf } from "../../src/core/network.ts";
 import { decodeTicket, encodeTicket, type Ticket } from "../../src/core/ticket.ts";
@@ -62,13 +61,13 @@ describe("init", () => {
     expect(info).toEqual({
       peerId: node.identity.peer,
       name: "falcon",
-      network: { id: toHex(node.network.id), name: "home" },
+      network: { id: node.network.id.toHex(), name: "home" },
       dataDir,
     });
     expect(node.network.epoch).toBe(1);
     const origin = originOf(node.grant!);
     expect(node.rootKey?.publicKey).toEqual(origin.rootPublicKey);
-    expect(toHex(networkIdOf(origin))).toBe(info.network.id);
+    expect(networkIdOf(origin).toHex()).toBe(info.network.id);
     expect(node.grant).toMatchObject({ rank: ranks.owner, subject: node.identity.publicKey });
     expect(node.rootKey?.peer).not.toBe(node.identity.peer);
     expect(node.bootstrap).toEqual([]);

@@ -1,7 +1,6 @@
 /** Rules of the failure detector that no test of its results covers. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import {
   decodeProbeFrame,
   encodeMemberUpdate,
@@ -37,9 +36,9 @@ const failures = (cluster: Cluster): string[] =>
 
 test("a member is probed by the three whose keys are closest to its own by XOR", async () => {
   const key = fc.uint8Array({ minLength: 32, maxLength: 32 });
-  const keys = fc.uniqueArray(key, { minLength: 1, maxLength: 12, selector: toHex });
+  const keys = fc.uniqueArray(key, { minLength: 1, maxLength: 12, selector: (it) => it.toHex() });
   const far = (a: Uint8Array, b: Uint8Array): bigint =>
-    BigInt(`0x${toHex(a)}`) ^ BigInt(`0x${toHex(b)}`);
+    BigInt(`0x${a.toHex()}`) ^ BigInt(`0x${b.toHex()}`);
   await fc.assert(
     fc.property(keys, (all) => {
       const [self, ...others] = all.map((one) => ({ publicKey: one }));

@@ -1,6 +1,5 @@
 /** The guards hook into libp2p, gossipsub and kad-dht. Each case also runs on a clear link, so an update that bypasses a hook fails here. */
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import type { Gate } from "../../src/core/ports.ts";
 import { carelessGate } from "../../sim/trust.ts";
@@ -21,7 +20,7 @@ async function pair(isClear: boolean) {
   const server = await node(network, { identity: theirs, gate: carelessGate(network.id, theirs) });
   const laptop = await node(network, { identity: own, gate, bootstrap: server.addresses() });
   await until("connected", () => laptop.connected().length + server.connected().length === 2);
-  return { laptop, server, members: `/coterie/${toHex(network.id)}/members` };
+  return { laptop, server, members: `/coterie/${network.id.toHex()}/members` };
 }
 
 async function reaches(from: TestNode, to: TestNode, purpose: string): Promise<boolean> {

@@ -1,6 +1,5 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import type { NetworkKeys } from "../../src/core/ports.ts";
 import { type Child, startChild } from "../support/child-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
@@ -9,8 +8,8 @@ import { node, testNetwork, until } from "./fixture.ts";
 async function child(network: NetworkKeys, bootstrap: readonly string[]): Promise<Child> {
   const book = join(temporaryFolder(), "addresses.json");
   const started = startChild("net/net-child.ts", [
-    toHex(network.id),
-    toHex(network.secret),
+    network.id.toHex(),
+    network.secret.toHex(),
     book,
     ...bootstrap,
   ]);

@@ -1,6 +1,5 @@
 /** Whom a copy of a private namespace believes about deletions. `npm run sim -- --years --private` has whole lives. */
 import { expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { scopeNamespace as namespace } from "../../src/private-namespaces/genesis.ts";
@@ -64,7 +63,7 @@ function annsCopy(
     metrics: createMetrics(),
     identity: testWriter("here").identity,
     stores: { open: () => ({ store, origin: "here" }) },
-    id: toHex(network),
+    id: network.toHex(),
     policy: () => policy,
   };
   const open = () => new ScopeCopy(deps as never, 1);

@@ -1,6 +1,6 @@
 /** Session frames on the wire. */
 import { describe, expect, test as plain } from "vitest";
-import { fromHex, toHex } from "../../src/core/hex.ts";
+import { fromHex } from "../../src/core/hex.ts";
 import { limits } from "../../src/core/limits.ts";
 import { rootHashOf } from "../../src/reconciliation/digests.ts";
 import {
@@ -21,13 +21,13 @@ import vectors from "./vectors.json" with { type: "json" };
 describe("fixed bytes", () => {
   plain.each(Object.entries(sampleFrames))("%s", (name, frame) => {
     const hex = (vectors.frames as Record<string, string>)[name];
-    expect(toHex(encodeFrame(frame))).toBe(hex);
+    expect(encodeFrame(frame).toHex()).toBe(hex);
     expect(decodeFrame(fromHex(hex ?? ""))).toEqual(frame);
   });
 
   plain("root of digests", () => {
     const { hello } = sampleFrames;
-    expect(toHex(rootHashOf(hello?.kind === "hello" ? hello.digests : []))).toBe(vectors.root);
+    expect(rootHashOf(hello?.kind === "hello" ? hello.digests : []).toHex()).toBe(vectors.root);
   });
 
   plain.each(vectors.badFrames)("refused: $name", async ({ hex }) => {

@@ -1,7 +1,6 @@
 /** What reconciliation is given of a state: positions, entries in bundles, and streams that can be broken off. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import type { Bound, Replica, Store, SyncItem } from "../../src/core/ports.ts";
@@ -45,7 +44,7 @@ function itemsOf({ replica }: Node): SyncItem[] {
 }
 
 function names(items: Iterable<{ id: Uint8Array }>): string[] {
-  return [...items].map(({ id }) => toHex(id));
+  return [...items].map(({ id }) => id.toHex());
 }
 
 /** Hashes of the entries of bundles, each accepted. */
@@ -53,7 +52,7 @@ function hashesOf(bundles: readonly Uint8Array[]): string[] {
   return bundles.flatMap((bundle) => {
     const { entries, refusals } = verifyBundle(bundle, network);
     expect(refusals).toEqual([]);
-    return entries.map(({ hash }) => toHex(hash));
+    return entries.map(({ hash }) => hash.toHex());
   });
 }
 
@@ -210,7 +209,7 @@ describe("headers", () => {
     node.state.ingest(batch.bundle(), somePeer, wallMs);
     const headerBytes = (): number => {
       const rows = node.store.range({ from: Uint8Array.of(13), to: Uint8Array.of(14) });
-      const row = [...rows].find(({ value }) => toHex(value).includes(toHex(batch.encoded)));
+      const row = [...rows].find(({ value }) => value.toHex().includes(batch.encoded.toHex()));
       return row?.value.length ?? 0;
     };
     const full = headerBytes();

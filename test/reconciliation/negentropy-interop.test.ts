@@ -1,6 +1,6 @@
 /** Our reconciliation against a second implementation of Negentropy v1, as either side, byte for byte and to the end. */
 import { describe, expect, test as plain } from "vitest";
-import { fromHex, toHex } from "../../src/core/hex.ts";
+import { fromHex } from "../../src/core/hex.ts";
 import type { SyncItem } from "../../src/core/ports.ts";
 import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import {
@@ -38,7 +38,7 @@ function refOf(replica: ReferenceReplica, frameLimit: number): RefNegentropy {
 }
 
 function refItem({ ts, id }: SyncItem): RefItem {
-  return { timestamp: ts, id: toHex(id) };
+  return { timestamp: ts, id: id.toHex() };
 }
 
 function scopeOf(replica: ReferenceReplica, frameLimit: number): ReconcileScope {
@@ -47,7 +47,7 @@ function scopeOf(replica: ReferenceReplica, frameLimit: number): ReconcileScope 
 }
 
 function idsOf(replica: ReferenceReplica): string[] {
-  return replica.items("main", startBound, endBound, 1e9).map(({ id }) => toHex(id));
+  return replica.items("main", startBound, endBound, 1e9).map(({ id }) => id.toHex());
 }
 
 const sides = fc.record({
@@ -95,10 +95,10 @@ test(
     for (let messages = 0; question !== undefined; messages++) {
       expect(messages).toBeLessThan(messagesMax);
       if (frameLimit > 0) expect(question.length).toBeLessThanOrEqual(frameLimit);
-      const answer = fromHex(server.answer(toHex(question)));
+      const answer = fromHex(server.answer(question.toHex()));
       const learnt = finish(readResponse(scopeOf(ours, frameLimit), answer));
-      for (const { id } of learnt.needIds) found.need.add(toHex(id));
-      for (const { id } of learnt.haveItems) found.have.add(toHex(id));
+      for (const { id } of learnt.needIds) found.need.add(id.toHex());
+      for (const { id } of learnt.haveItems) found.have.add(id.toHex());
       question = finish(nextMessage(scopeOf(ours, frameLimit), learnt.openRanges));
     }
     expect([...found.need].toSorted()).toEqual(need);
@@ -116,7 +116,7 @@ test([sides], "as the server, we tell a strange client all", { numRuns: scaled(1
     expect(messages).toBeLessThan(messagesMax);
     const { message } = finish(respond(scopeOf(theirs, frameLimit), fromHex(question)));
     if (frameLimit > 0) expect(message.length).toBeLessThanOrEqual(frameLimit);
-    const learnt = client.learn(toHex(message));
+    const learnt = client.learn(message.toHex());
     for (const id of learnt.need) found.need.add(id);
     for (const id of learnt.have) found.have.add(id);
     question = learnt.message;
@@ -132,9 +132,9 @@ test(
   (drawn) => {
     const { ours, theirs } = build(drawn);
     const question = refOf(ours, 0).initiate();
-    expect(toHex(finish(firstMessage(scopeOf(ours, 0))))).toBe(question);
+    expect(finish(firstMessage(scopeOf(ours, 0))).toHex()).toBe(question);
     const answer = finish(respond(scopeOf(theirs, 0), fromHex(question)));
-    expect(toHex(answer.message)).toBe(refOf(theirs, 0).answer(question));
+    expect(answer.message.toHex()).toBe(refOf(theirs, 0).answer(question));
   },
 );
 

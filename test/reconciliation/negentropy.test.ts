@@ -1,7 +1,7 @@
 /** Negentropy v1 on the wire: fixed bytes, and agreement with a second implementation written from the spec alone. */
 import { createHash } from "node:crypto";
 import { describe, expect, test as plain } from "vitest";
-import { fromHex, toHex } from "../../src/core/hex.ts";
+import { fromHex } from "../../src/core/hex.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import type { Bound } from "../../src/core/ports.ts";
 import {
@@ -36,17 +36,17 @@ const spec = {
       const infinite = range.to.ts === 2n ** 64n - 1n;
       out += spec.varint(infinite ? 0n : 1n + range.to.ts - last);
       last = range.to.ts;
-      out += spec.varint(BigInt(range.to.id.length)) + toHex(range.to.id);
+      out += spec.varint(BigInt(range.to.id.length)) + range.to.id.toHex();
       if (range.mode === "skip") out += "00";
-      if (range.mode === "fingerprint") out += `01${toHex(range.fingerprint)}`;
+      if (range.mode === "fingerprint") out += `01${range.fingerprint.toHex()}`;
       if (range.mode === "ids") {
-        out += `02${spec.varint(BigInt(range.ids.length))}${range.ids.map(toHex).join("")}`;
+        out += `02${spec.varint(BigInt(range.ids.length))}${range.ids.map((each) => each.toHex()).join("")}`;
       }
     }
     return out;
   },
   fingerprint(ids: readonly Uint8Array[]): string {
-    const littleEndian = (id: Uint8Array): bigint => BigInt(`0x${toHex(id.toReversed())}`);
+    const littleEndian = (id: Uint8Array): bigint => BigInt(`0x${id.toReversed().toHex()}`);
     const sum = ids.reduce((total, id) => (total + littleEndian(id)) % 2n ** 256n, 0n);
     const sumBytes = fromHex(sum.toString(16).padStart(64, "0")).toReversed();
     const count = fromHex(spec.varint(BigInt(ids.length)));
@@ -79,14 +79,14 @@ function rangesOf(json: readonly JsonRange[]): NegentropyRange[] {
 describe("fixed bytes", () => {
   plain.each(vectors.negentropyMessages)("message: $name", ({ ranges: json, hex }) => {
     const list = rangesOf(json);
-    expect(toHex(messageOf(list))).toBe(hex);
+    expect(messageOf(list).toHex()).toBe(hex);
     expect(spec.message(list)).toBe(hex);
     expect(decodeMessage(fromHex(hex))).toEqual(list);
   });
 
   plain.each(vectors.fingerprints)("fingerprint of $ids.length ids", ({ ids, hex }) => {
     const items = ids.map((id) => ({ ts: 0n, id: fromHex(id) }));
-    expect(toHex(fingerprintOf(summaryOf(items)))).toBe(hex);
+    expect(fingerprintOf(summaryOf(items)).toHex()).toBe(hex);
     expect(spec.fingerprint(ids.map(fromHex))).toBe(hex);
   });
 
@@ -97,13 +97,13 @@ describe("fixed bytes", () => {
 
 test([ranges], "messages are written as the spec says, and read back", {}, (list) => {
   const message = messageOf(list);
-  expect(toHex(message)).toBe(spec.message(list));
+  expect(message.toHex()).toBe(spec.message(list));
   expect(decodeMessage(message)).toEqual(list);
 });
 
 test([fc.array(bytes(32), { maxLength: 200 })], "fingerprints are as the spec says", {}, (ids) => {
   const summary = summaryOf(ids.map((id) => ({ ts: 0n, id })));
-  expect(toHex(fingerprintOf(summary))).toBe(spec.fingerprint(ids));
+  expect(fingerprintOf(summary).toHex()).toBe(spec.fingerprint(ids));
 });
 
 test(
@@ -155,8 +155,8 @@ test(
   "a separator lies after the one item and not after the next, and no shorter one does",
   {},
   (a, b, ts, later) => {
-    fc.pre(later > 0n || toHex(a) < toHex(b));
-    const text = (position: Bound): string => `${position.ts}${toHex(position.id)}`;
+    fc.pre(later > 0n || a.toHex() < b.toHex());
+    const text = (position: Bound): string => `${position.ts}${position.id.toHex()}`;
     const [previous, next] = [
       { ts, id: a },
       { ts: ts + later, id: b },

@@ -1,6 +1,5 @@
 /** Set reconciliation over two replicas, message by message, without sessions. */
 import { describe, expect, test as plain } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import type { Bound, SyncItem } from "../../src/core/ports.ts";
 import { boundOfTime, compareBounds, decodeMessage } from "../../src/reconciliation/negentropy.ts";
 import { endBound, startBound } from "../../src/state/storage/tables.ts";
@@ -53,10 +52,10 @@ function reconcile(
       readResponse(scope(ours), message),
     );
     trace.messages.push(question, message);
-    trace.need.push(...needIds.map(({ id }) => toHex(id)));
-    trace.have.push(...haveItems.map(({ id }) => toHex(id)));
+    trace.need.push(...needIds.map(({ id }) => id.toHex()));
+    trace.have.push(...haveItems.map(({ id }) => id.toHex()));
     const found = needIds.map(({ index }) => listed[index]!);
-    expect(found.map(({ id }) => toHex(id))).toEqual(needIds.map(({ id }) => toHex(id)));
+    expect(found.map(({ id }) => id.toHex())).toEqual(needIds.map(({ id }) => id.toHex()));
     if (apply) {
       move(theirs, ours, found);
       move(ours, theirs, haveItems);

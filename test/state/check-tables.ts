@@ -4,7 +4,6 @@
  */
 import { createHash } from "node:crypto";
 import { expect } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import type { StoreReader } from "../../src/core/ports.ts";
 import { decodeEntry } from "../../src/state/format/entry.ts";
 import {
@@ -110,7 +109,7 @@ function readBundle(value: Buffer): ArrivalRow {
   for (let index = 0; index < header.count; index++) {
     if (!bit(present, index)) continue;
     const entry = take(varint());
-    entries.set(index, { encoded: entry, hash: toHex(leafHash(index, entry)) });
+    entries.set(index, { encoded: entry, hash: leafHash(index, entry).toHex() });
   }
   const leafAt = (index: number): Buffer => Buffer.from(entries.get(index)!.hash, "hex");
   const root = rootOf(
@@ -121,7 +120,7 @@ function readBundle(value: Buffer): ArrivalRow {
     leafAt,
   );
   expect(at).toBe(value.length);
-  expect(root.toString("hex")).toBe(toHex(header.root));
+  expect(root.toString("hex")).toBe(header.root.toHex());
   const hash = sha256(Buffer.of(14), Buffer.from("coterie/header"), encoded).toString("hex");
   return { header, hash, entries };
 }
@@ -139,7 +138,7 @@ function readArrivals(store: StoreReader, ownWriters: string[], last: number): L
     const { header, hash, entries: present } = readBundle(value);
     const bits = live.get(key.toString("hex", 1));
     live.delete(key.toString("hex", 1));
-    const writer = toHex(header.author) + toHex(header.nonce);
+    const writer = header.author.toHex() + header.nonce.toHex();
     let left = 0;
     for (const [index, { encoded, hash: leaf }] of present) {
       if (bits !== undefined && !bit(bits, index)) continue;
@@ -291,7 +290,7 @@ function shardOf(namespace: string): string {
 /** Entries of each shard in the reconciliation order. */
 function inOrder(entries: readonly LiveEntry[]): Map<string, (LiveEntry & { place: string })[]> {
   const placed = entries
-    .map((entry) => ({ ...entry, place: toHex(u64(order64 - entry.stamp)) + entry.hash }))
+    .map((entry) => ({ ...entry, place: u64(order64 - entry.stamp).toHex() + entry.hash }))
     .toSorted((a, b) => (a.place < b.place ? -1 : 1));
   return Map.groupBy(placed, ({ namespace }) => shardOf(namespace));
 }
@@ -320,9 +319,9 @@ function checkOrder(store: StoreReader, entries: readonly LiveEntry[]): void {
 
 function sumOf(hashes: readonly string[]): string {
   let sum = 0n;
-  for (const hash of hashes) sum += BigInt(`0x${toHex(Buffer.from(hash, "hex").toReversed())}`);
+  for (const hash of hashes) sum += BigInt(`0x${Buffer.from(hash, "hex").toReversed().toHex()}`);
   const bytes = Buffer.from((sum % 2n ** 256n).toString(16).padStart(64, "0"), "hex");
-  return toHex(bytes.toReversed());
+  return bytes.toReversed().toHex();
 }
 
 /** Every node of every level against a recount of what lies up to the next. */
@@ -362,9 +361,9 @@ function checkDeletions(store: StoreReader, entries: readonly LiveEntry[]): void
     const place = Buffer.alloc(7);
     place.writeUIntBE(arrival, 0, 6);
     place[6] = index;
-    return [`11${toHex(u64(stamp))}${toHex(place)}`];
+    return [`11${u64(stamp).toHex()}${place.toHex()}`];
   });
-  expect(table(store, 17).map(({ key }) => toHex(key))).toEqual(expected.toSorted());
+  expect(table(store, 17).map(({ key }) => key.toHex())).toEqual(expected.toSorted());
 }
 
 /** A complete index of values has exactly the keys with a value. */

@@ -5,7 +5,6 @@
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { toHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { verifyBundle } from "../../src/state/format/bundle.ts";
@@ -130,7 +129,7 @@ class Replica {
   }
 
   check(): string[] {
-    return checkTables(this.store, [toHex(this.state.writer)])
+    return checkTables(this.store, [this.state.writer.toHex()])
       .map((entry) => `${entry.namespace} ${entry.hash}`)
       .toSorted();
   }
@@ -216,7 +215,7 @@ async function run(
     here.state.apply(order.slice(half).map(({ bundle }) => verifyBundle(bundle, network)));
   }
   const model = liveSet(bundles.flatMap(placedOf));
-  const wanted = model.map(({ namespace, hash }) => `${namespace} ${toHex(hash)}`).toSorted();
+  const wanted = model.map(({ namespace, hash }) => `${namespace} ${hash.toHex()}`).toSorted();
   const summaries = nodes[0]!.summaries();
   for (const here of nodes) {
     expect(here.check()).toEqual(wanted);

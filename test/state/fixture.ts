@@ -1,6 +1,5 @@
 /** Batches by any writer, honest or hostile: whatever the headers and entries say, root and signature are right. */
 import { concatBytes, encodeUtf8 } from "../../src/core/codec.ts";
-import { toHex } from "../../src/core/hex.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../src/core/identity.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
 import type { PeerId, Random, Store } from "../../src/core/ports.ts";
@@ -131,5 +130,5 @@ export function openState(store: Store, options: OpenOptions = {}): State {
 /** Everything in the store as hexadecimal, for comparing before and after. */
 export function dump(store: Store): string[] {
   const rows = store.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff) });
-  return [...rows].map(({ key, value }) => `${toHex(key)} ${toHex(value)}`);
+  return [...rows].map(({ key, value }) => `${key.toHex()} ${value.toHex()}`);
 }

@@ -1,5 +1,4 @@
 /** Nodes whose stores can be copied and restored, and that exchange all entries. */
-import { toHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
 import type { Entry } from "../../src/state/format/entry.ts";
 import { forksByMember } from "../../src/state/format/fork-proof.ts";
@@ -38,14 +37,14 @@ export class ForkingNode {
     this.state.listen({
       changed: () => {},
       forked: () => {},
-      writerRetired: (writer) => this.closed.push(toHex(writer)),
+      writerRetired: (writer) => this.closed.push(writer.toHex()),
       forksDetected: (records) => this.due.push(...records),
     });
     this.due.push(...this.state.missingForkRecords());
   }
 
   get writer(): string {
-    return toHex(this.state.writer);
+    return this.state.writer.toHex();
   }
 
   /** The store as it is now. */

@@ -1,7 +1,7 @@
 /** `coterie testnet exec`. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { constants } from "node:os";
+import { convertProcessSignalToExitCode } from "node:util";
 import { closedOutputCode } from "../../src/cli/closed-output.ts";
 import type { CommandContext } from "../../src/cli/context.ts";
 import { quote } from "../../src/cli/next-steps.ts";
@@ -101,7 +101,7 @@ async function runAttached({ words, env }: NodeCommand): Promise<number> {
   process.on("SIGTERM", forward);
   try {
     const [code, signal] = (await once(child, "exit")) as [number | null, NodeJS.Signals | null];
-    return code ?? 128 + (signal === null ? 0 : constants.signals[signal]);
+    return code ?? convertProcessSignalToExitCode(signal!);
   } finally {
     process.off("SIGINT", ignore);
     process.off("SIGTERM", forward);

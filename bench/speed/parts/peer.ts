@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
-import { fromHex, toHex } from "../../../src/core/hex.ts";
+import { fromHex } from "../../../src/core/hex.ts";
 import { identityFromSeed, sha256 } from "../../../src/core/identity.ts";
 import type { NetworkKeys } from "../../../src/core/ports.ts";
 import { openStore } from "../../../src/host/store/store.ts";
@@ -162,7 +162,7 @@ export class Peer {
 
   digest(): { count: number; sum: string } {
     const summary = this.#fingerprint();
-    return { count: summary.count, sum: toHex(summary.bytes()) };
+    return { count: summary.count, sum: summary.bytes().toHex() };
   }
 
   /** Run before a measurement, so that no collection of earlier garbage falls into it. */

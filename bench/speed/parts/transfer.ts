@@ -3,7 +3,6 @@ import type { ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { toHex } from "../../../src/core/hex.ts";
 import { systemRandom } from "../../../src/host/system.ts";
 import { type CallsTo, startPeer, type Usage } from "./calls.ts";
 import type { PlainPeer } from "./plain-libp2p.ts";
@@ -57,7 +56,7 @@ async function measure(runs: number, say: (what: string) => void): Promise<reado
   const ways = new Map<string, Sample[]>();
   try {
     const [from, to] = [sending.peer, receiving.peer];
-    const secret = toHex(systemRandom.bytes(32));
+    const secret = systemRandom.bytes(32).toHex();
     const { addresses, port, root } = await from.start(secret, sizeMiB * MiB);
     await to.start(secret, 0);
     await to.connect(addresses);

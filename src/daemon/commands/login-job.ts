@@ -1,5 +1,5 @@
 /** Finds the job that the service manager has for a data directory, and cancels its retries. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ const defaultName = "coterie";
 export function jobName({ io, dataDir }: CommandContext): string {
   const { COTERIE_DATA_DIR: _chosen, ...env } = io.env;
   if (dataDir === resolveDataDir(undefined, env)) return defaultName;
-  return `coterie-${createHash("sha256").update(dataDir).digest("hex").slice(0, 8)}`;
+  return `coterie-${hash("sha256", dataDir).slice(0, 8)}`;
 }
 
 /** Throws on a system without autostart, and for a user without a home directory. */

@@ -1,6 +1,5 @@
 /** What `leave` and `join` would take from the node's network. */
 import type { CommandContext } from "../../cli/context.ts";
-import { toHex } from "../../core/hex.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { findLosses } from "../../features/safety/losses/farewell.ts";
 import type { Loss } from "../../features/safety/losses/loss-schema.ts";
@@ -26,10 +25,10 @@ export async function isOtherNetwork(
   isRunning: boolean,
 ): Promise<boolean> {
   const { decodeTicket } = await import("../../core/ticket.ts");
-  const wanted = toHex(decodeTicket(ticket).network.id);
+  const wanted = decodeTicket(ticket).network.id.toHex();
   if (isRunning) return (await call.client.request("GET /v1/id")).network.id !== wanted;
   const { readNetwork } = await import("../../host/data-dir/node-files.ts");
   // the join migrates a record that cannot be read yet, or reports it
   const known = await readNetwork(dataDirPaths(call.dataDir)).catch(() => undefined);
-  return known === undefined || toHex(known.keys.id) !== wanted;
+  return known === undefined || known.keys.id.toHex() !== wanted;
 }

@@ -40,14 +40,10 @@ export async function readLastLog(
 
 /** At most the last 64 KiB, in whole lines. */
 async function readStartLog({ file: path, from }: StartLog): Promise<string> {
-  const file = await open(path, "r");
-  try {
-    const { size } = await file.stat();
-    const at = Math.max(from, size - tailBytes);
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(size - at), 0, size - at, at);
-    const text = buffer.toString("utf8", 0, bytesRead);
-    return at === from ? text : text.slice(text.indexOf("\n") + 1);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, "r");
+  const { size } = await file.stat();
+  const at = Math.max(from, size - tailBytes);
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(size - at), 0, size - at, at);
+  const text = buffer.toString("utf8", 0, bytesRead);
+  return at === from ? text : text.slice(text.indexOf("\n") + 1);
 }

@@ -5,7 +5,7 @@
  *
  * The checksums are a cache in `checksums/`, which each start completes. A file without a usable one is trusted.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { CoterieError, type ErrorCode } from "../../core/errors.ts";
@@ -23,7 +23,7 @@ const checksumFolder = (root: string): string => join(root, "checksums");
 const checksumPath = (path: string): string => join(checksumFolder(dirname(path)), basename(path));
 
 export function checksumOf(content: string | Uint8Array): string {
-  return createHash("sha256").update(content).digest("hex").slice(0, 16);
+  return hash("sha256", content).slice(0, 16);
 }
 
 /** The files that the node cannot rebuild. */

@@ -72,14 +72,10 @@ export function isLocked(root: string): boolean {
 
 /** Runs the work while nobody else does so under the lock file at `path`, which stays. Throws `TIMEOUT`. */
 export async function withLockFile<T>(path: string, work: () => Promise<T>): Promise<T> {
-  const database = await waitForLock(path, (isLate) =>
+  using _ = await waitForLock(path, (isLate) =>
     isLate ? new CoterieError("TIMEOUT", `another process keeps ${path} locked`) : undefined,
   );
-  try {
-    return await work();
-  } finally {
-    database.close();
-  }
+  return await work();
 }
 
 /** Tries until another process releases the lock, or `refusal` returns an error. `isLate`: it has taken too long. */

@@ -13,7 +13,7 @@ import { basename, dirname } from "node:path";
 import { promisify } from "node:util";
 import { encodeUtf8 } from "../../core/codec.ts";
 import { CoterieError, type ErrorCode } from "../../core/errors.ts";
-import { fromHex, toHex } from "../../core/hex.ts";
+import { fromHex } from "../../core/hex.ts";
 import { bareLine } from "../../core/text-file.ts";
 import { decrypt, encrypt } from "../aes-gcm.ts";
 import { type DataDirPaths, dataDirPaths } from "./data-dir.ts";
@@ -124,7 +124,7 @@ export async function secretFileContent(path: string, text: string): Promise<str
 }
 
 export function encryptFile(key: Uint8Array, name: string, text: string): string {
-  return `${fileLabel} ${toHex(encrypt(key, encodeUtf8(text), encodeUtf8(name)))}\n`;
+  return `${fileLabel} ${encrypt(key, encodeUtf8(text), encodeUtf8(name)).toHex()}\n`;
 }
 
 /** Undefined if the text is damaged, or belongs to another key or name. */
@@ -145,7 +145,7 @@ export async function setPassphrase(paths: DataDirPaths, passphrase: string): Pr
   const encrypted = encrypt(await deriveKey(passphrase, salt), key, encodeUtf8(passphraseLabel));
   await writeCheckedFile(
     paths.passphrase,
-    `${passphraseLabel} ${toHex(salt)} ${toHex(encrypted)}\n`,
+    `${passphraseLabel} ${salt.toHex()} ${encrypted.toHex()}\n`,
   );
   unlockedKeys.set(paths.passphrase, key);
   for (const path of secretFiles(paths)) {

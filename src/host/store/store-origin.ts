@@ -7,7 +7,6 @@ import { mkdirSync, realpathSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { concatBytes, encodeUtf8 } from "../../core/codec.ts";
-import { toHex } from "../../core/hex.ts";
 import { domainTag, sha256 } from "../../core/identity.ts";
 import type { StorePlace } from "../../core/ports.ts";
 import { dataDirPaths } from "../data-dir/data-dir.ts";
@@ -105,5 +104,5 @@ export function storePlace(origin: StoreOrigin, surroundings: Surroundings): Sto
 }
 
 function hashOf(machineId: string): string {
-  return toHex(sha256(concatBytes(domainTag("coterie/machine"), encodeUtf8(machineId))));
+  return sha256(concatBytes(domainTag("coterie/machine"), encodeUtf8(machineId))).toHex();
 }

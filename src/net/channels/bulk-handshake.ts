@@ -11,7 +11,7 @@ import {
   BinaryReader,
   BinaryWriter,
 } from "../../core/codec.ts";
-import { fromHex, toHex } from "../../core/hex.ts";
+import { fromHex } from "../../core/hex.ts";
 import type { Clock, PeerId, Random } from "../../core/ports.ts";
 import { netLimits } from "../limits.ts";
 import type { ByteQueue } from "./byte-queue.ts";
@@ -103,7 +103,7 @@ function readBulkResponse(reader: BinaryReader): BulkResponse {
   const host = reader.u8();
   const port = reader.u16();
   if (port === 0) badFormat("port 0");
-  const identity = toHex(reader.bytes(pskIdentityBytes));
+  const identity = reader.bytes(pskIdentityBytes).toHex();
   return { kind: "socket", host, port, psk: { identity, key: reader.bytes(pskBytes).slice() } };
 }
 
@@ -151,7 +151,7 @@ export class BulkKeys<T extends BulkKeyScope> {
     }
     if (ofPeer >= netLimits.bulkKeysPerPeerMax || this.#issued.size >= netLimits.bulkKeysMax)
       return undefined;
-    const identity = toHex(this.#random.bytes(pskIdentityBytes));
+    const identity = this.#random.bytes(pskIdentityBytes).toHex();
     const key = this.#random.bytes(pskBytes);
     this.#issued.set(identity, { key, grant, untilMs: nowMs + netLimits.bulkKeyMs });
     return { identity, key };

@@ -50,7 +50,6 @@ import type { TrafficShaper } from "../faults/fault-injection.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { setJoining } from "../libp2p/patches/joined-frames.ts";
 import type { Neighbours } from "../neighbours/neighbours.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 type BulkTransportDeps = {
   readonly node: Libp2pNode;
@@ -259,7 +258,7 @@ export class BulkTransport implements BulkNet {
   ): Promise<SocketByteStream | undefined> {
     const { clock, log, metrics, peers } = this.#deps;
     const withinMs = netLimits.bulkDirectMs + dialRoundTrips * peers.roundTripMs(peer);
-    const inTime = AbortSignal.any([signal, timeoutSignal(withinMs)]);
+    const inTime = AbortSignal.any([signal, AbortSignal.timeout(withinMs)]);
     try {
       if (host === undefined)
         throw new CoterieError("BAD_FORMAT", "the peer chose a host that was not in the request");

@@ -48,9 +48,9 @@ export class FairPool<T> {
       this.delete(room.user, room.item);
       this.#options.close(room.item);
     }
-    const items = this.#users.get(user) ?? new Map<T, PooledItem<T>>();
+    const items = this.#users.getOrInsert(user, new Map());
     const sinceMs = this.#options.clock.monotonicMs();
-    this.#users.set(user, items.set(item, { user, item, sinceMs }));
+    items.set(item, { user, item, sinceMs });
     this.#size++;
     return true;
   }

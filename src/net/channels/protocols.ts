@@ -6,7 +6,6 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import { netLimits } from "../limits.ts";
 import { StreamChannel, type StreamChannelDeps } from "./frame-stream.ts";
 import type { Libp2pNode } from "../libp2p/libp2p.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 type ProtocolStreamsDeps = StreamChannelDeps & {
   readonly node: Libp2pNode;
@@ -45,7 +44,7 @@ export class ProtocolStreams {
   async open(peer: PeerId, signal: AbortSignal): Promise<FrameChannel> {
     await this.#deps.connect?.(peer, signal);
     const connection = this.#deps.peers.pathTo(peer);
-    const deadline = timeoutSignal(netLimits.dialMs);
+    const deadline = AbortSignal.timeout(netLimits.dialMs);
     try {
       const stream = await connection.newStream([this.#deps.protocol], {
         signal: AbortSignal.any([signal, deadline]),

@@ -9,7 +9,6 @@ import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { netLimits } from "../limits.ts";
 import type { Duplicates } from "../types.ts";
 import type { Swarm } from "../swarm.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Opening a stream is the whole message. */
 const duplicateProtocol = "/coterie/duplicate/1.0.0";
@@ -65,7 +64,7 @@ export class DuplicateDetector {
   async #watch(pair: readonly Connection[]): Promise<void> {
     const { clock, log, swarm } = this.#deps;
     while (pair.every(({ status }) => status === "open")) {
-      const signal = timeoutSignal(netLimits.pingTimeoutMs);
+      const signal = AbortSignal.timeout(netLimits.pingTimeoutMs);
       try {
         await Promise.all(pair.map((each) => swarm.ping(each, signal)));
         for (const each of pair) this.#seenMs.set(each, clock.monotonicMs());

@@ -193,7 +193,7 @@ function addressesByPeer(addresses: readonly string[], log: Log): Map<PeerId, st
       log.warn("ignoring an invalid bootstrap address", { address: text });
       continue;
     }
-    peers.set(peer, [...(peers.get(peer) ?? []), address]);
+    peers.getOrInsert(peer, []).push(address);
   }
   return peers;
 }

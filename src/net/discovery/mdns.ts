@@ -14,7 +14,6 @@ import type { ResponsePacket } from "multicast-dns";
 import QuickLRU from "quick-lru";
 import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../core/codec.ts";
 import { toCoterieError } from "../../core/errors.ts";
-import { toHex } from "../../core/hex.ts";
 import { domainTag, sha256 } from "../../core/identity.ts";
 import { authorBytes, peerIdOf, publicKeyOf } from "../../core/ids.ts";
 import type { Clock, Log, NetworkKeys, PeerId, Random } from "../../core/ports.ts";
@@ -176,7 +175,7 @@ export class Mdns {
 
   #query(): void {
     const { random } = this.#deps;
-    this.#name = `${toHex(random.bytes(16))}.${serviceName}`;
+    this.#name = `${random.bytes(16).toHex()}.${serviceName}`;
     const questions = [{ name: this.#name, type: "TXT" as const }];
     for (const socket of this.#sockets) {
       socket.sendOn(socket.links, (done) => socket.dns.query({ questions }, done));

@@ -6,7 +6,6 @@ import QuickLRU from "quick-lru";
 import { raceSignal } from "../../core/concurrency.ts";
 import { addressAt, ipOf, isNamed, portOf } from "../addresses.ts";
 import { netLimits } from "../limits.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 import { failure, hints, reasonOf } from "../web/failures.ts";
 
 /** A lookup cannot be cancelled and occupies a thread, so callers share it. */
@@ -23,7 +22,9 @@ const lastAnswers = new QuickLRU<string, LookupAddress[]>({
 export async function lookUpHost(host: string): Promise<LookupAddress[]> {
   if (isIP(host) !== 0) return [{ address: host, family: isIP(host) }];
   const last = lastAnswers.get(host);
-  const limit = timeoutSignal(last === undefined ? netLimits.lookupMs : netLimits.lookupAgainMs);
+  const limit = AbortSignal.timeout(
+    last === undefined ? netLimits.lookupMs : netLimits.lookupAgainMs,
+  );
   try {
     return await raceSignal(pending.get(host) ?? ask(host), limit);
   } catch (error) {

@@ -32,7 +32,7 @@ export class BoundedDatastore extends MemoryDatastore {
     this.#weight += weight - (this.#weights.get(name) ?? 0);
     this.#touch(name, weight);
     const prefix = providersPrefix.exec(name)?.[0];
-    if (prefix) this.#providers.set(prefix, (this.#providers.get(prefix) ?? new Set()).add(name));
+    if (prefix) this.#providers.getOrInsert(prefix, new Set()).add(name);
     void super.put(key, value);
     this.#evict();
     return key;

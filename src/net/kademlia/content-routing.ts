@@ -17,7 +17,6 @@ import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { addProvider, closestTo, getProviders } from "./provider-records.ts";
 import { ProviderSteps } from "./provider-steps.ts";
 import type { MemberRing } from "../neighbours/member-ring.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 import type { ProviderStep } from "../types.ts";
 
 type ContentRoutingDeps = {
@@ -108,7 +107,7 @@ export class ContentRouting implements Providers {
   ): AsyncGenerator<PeerId> {
     // With nobody to ask, kad-dht would wait for a peer until the deadline.
     if (this.#membersFor(cidOfHash(hash), "closest").length === 0) return;
-    const until = [signal, this.#stopping.signal, timeoutSignal(netLimits.findProvidersMs)];
+    const until = [signal, this.#stopping.signal, AbortSignal.timeout(netLimits.findProvidersMs)];
     const seen = new Set([this.#deps.node.peerId.toString()]);
     for await (const peer of this.#search(cidOfHash(hash), AbortSignal.any(until), recorder)) {
       if (seen.has(peer)) continue;
@@ -177,7 +176,7 @@ export class ContentRouting implements Providers {
   /** Throws `UNREACHABLE` if none of the members got the record. */
   async #publish(key: CID, members: readonly PeerId[], given: AbortSignal): Promise<void> {
     const { node, metrics, connect } = this.#deps;
-    const until = [given, this.#stopping.signal, timeoutSignal(netLimits.provideMs)];
+    const until = [given, this.#stopping.signal, AbortSignal.timeout(netLimits.provideMs)];
     const signal = AbortSignal.any(until);
     const results = await Promise.allSettled(
       members.map(async (peer) => {

@@ -20,7 +20,6 @@
 import type { AbortOptions, PeerId } from "@libp2p/interface";
 import { kadDHT, type QueryEvent, type SingleKadDHT } from "@libp2p/kad-dht";
 import type { CID } from "multiformats/cid";
-import { toHex } from "../../core/hex.ts";
 import type { NetworkKeys } from "../../core/ports.ts";
 import { netLimits } from "../limits.ts";
 
@@ -50,7 +49,7 @@ export type Dht = SingleKadDHT & {
 
 export function kademlia(network: NetworkKeys) {
   return kadDHT({
-    protocol: `/coterie/${toHex(network.id)}/kad/1.0.0`,
+    protocol: `/coterie/${network.id.toHex()}/kad/1.0.0`,
     clientMode: false,
     // keeps private and loopback addresses, unlike the default
     peerInfoMapper: (peer) => ({

@@ -3,7 +3,6 @@ import { lpStream } from "@libp2p/utils";
 import { toCoterieError } from "../../core/errors.ts";
 import type { Gate } from "../../core/ports.ts";
 import { netLimits } from "../limits.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Begins the error of a dial that the gate refused. */
 export const gateRefusedPrefix = "refused at the gate: ";
@@ -31,7 +30,7 @@ export async function passGate(
     const { code, message } = toCoterieError(error);
     if (code !== "REFUSED") throw error;
     // closing at once could drop the last frame, which says why
-    const lingering = timeoutSignal(netLimits.gateLingerMs);
+    const lingering = AbortSignal.timeout(netLimits.gateLingerMs);
     await frames.read({ signal: lingering }).catch(() => undefined);
     throw new Error(gateRefusedPrefix + message, { cause: error });
   }

@@ -23,7 +23,6 @@ import { loopbackAddressLast, publicAddressesFirst } from "@libp2p/utils";
 import type { Multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
 import { concatBytes } from "../../core/codec.ts";
-import { toHex } from "../../core/hex.ts";
 import { CoterieError } from "../../core/errors.ts";
 import type { Identity } from "../../core/identity.ts";
 import type { Clock, Gate, Log, Metrics, NetworkKeys, Random } from "../../core/ports.ts";
@@ -165,7 +164,7 @@ export async function createLibp2pNode(deps: Libp2pNodeDeps): Promise<Libp2pNode
     start: false,
     logger: { forComponent: () => silentLogger },
     privateKey,
-    nodeInfo: { name: "coterie", userAgent: userAgent(version, toHex(deps.random.bytes(8))) },
+    nodeInfo: { name: "coterie", userAgent: userAgent(version, deps.random.bytes(8).toHex()) },
     addresses: {
       listen: [...deps.listen, relayedListenAddress],
       appendAnnounce: [...deps.announce],

@@ -19,7 +19,6 @@ import { RelayTransport } from "../nat/relay-transport.ts";
 import { probeAddress } from "../paths/tcp-probe.ts";
 import { partProtocol } from "../protocol-ids.ts";
 import type { DialOptions, Identification, Swarm } from "../swarm.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 import type { Libp2pNode, PingableConnection } from "./libp2p.ts";
 import { socketOf, trafficOf } from "./socket-counters.ts";
 
@@ -169,7 +168,7 @@ export class Libp2pSwarm implements Swarm<Connection> {
     await this.#node.handle(
       partProtocol,
       async (stream, connection) => {
-        const signal = timeoutSignal(netLimits.partMs);
+        const signal = AbortSignal.timeout(netLimits.partMs);
         const frames = framesOf(stream);
         try {
           const isReferral = decodeFlag((await frames.read({ signal })).subarray());

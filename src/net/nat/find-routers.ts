@@ -4,7 +4,6 @@ import { on, once } from "node:events";
 import { defaultGateway } from "../../host/platform/network/routing.ts";
 import type { Gateway } from "./gateway.ts";
 import { natPmpGateway } from "./nat-pmp.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 /** For the description of a device. Another one may be the router. */
 const descriptionMs = 2_000;
@@ -34,7 +33,7 @@ export async function* findUpnpRouters(ip: string, signal: AbortSignal): AsyncGe
     if (tried.has(description.href)) continue;
     tried.add(description.href);
     const { upnpGateways } = await import("./upnp.ts");
-    const inTime = AbortSignal.any([signal, timeoutSignal(descriptionMs)]);
+    const inTime = AbortSignal.any([signal, AbortSignal.timeout(descriptionMs)]);
     yield* await upnpGateways(description, ip, inTime).catch(() => []); // it is no router
   }
 }

@@ -21,7 +21,6 @@ import type { Libp2pNode } from "../libp2p/libp2p.ts";
 import { respondingUpgrader } from "../libp2p/patches/responding-upgrader.ts";
 import { netLimits } from "../limits.ts";
 import { framesOf } from "./messages.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Each end sends its observed address. The one that began then sends an empty frame, and both dial when it arrives. */
 export const punchProtocol = "/coterie/punch/1.0.0";
@@ -118,7 +117,7 @@ export class HolePuncher {
   }
 
   #signal(): AbortSignal {
-    return AbortSignal.any([this.#deps.stopping, timeoutSignal(netLimits.dialMs)]);
+    return AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(netLimits.dialMs)]);
   }
 
   #parse(frame: Uint8Array): string {

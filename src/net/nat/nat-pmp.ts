@@ -4,7 +4,6 @@ import { on, once } from "node:events";
 import type { Clock } from "../../core/ports.ts";
 import { systemClock } from "../../host/system.ts";
 import { type Gateway, mappingSeconds } from "./gateway.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 const serverPort = 5_351;
 const announcements = { address: "224.0.0.1", port: 5_350 };
@@ -95,7 +94,7 @@ async function ask(
   request: Buffer,
   stopping: AbortSignal,
 ): Promise<Buffer> {
-  const signal = AbortSignal.any([stopping, timeoutSignal(answerMs)]);
+  const signal = AbortSignal.any([stopping, AbortSignal.timeout(answerMs)]);
   const socket = createSocket("udp4").on("error", () => undefined); // `once` and `on` throw it
   let retries: NodeJS.Timeout | undefined;
   try {

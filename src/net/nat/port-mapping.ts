@@ -13,7 +13,6 @@ import type { ConnectedPeers } from "../connections/connections.ts";
 import { findRouters } from "./find-routers.ts";
 import type { Gateway } from "./gateway.ts";
 import type { Libp2pNode, MappedPorts } from "../libp2p/libp2p.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 type PortMappingDeps = {
   readonly node: Libp2pNode;
@@ -110,7 +109,7 @@ export class PortMapping {
   /** Resolves with undefined if no router opens the port. */
   async #openPorts(internal: string, stopping: AbortSignal): Promise<Mapping | undefined> {
     const { findGateways = findRouters, log } = this.#deps;
-    const signal = AbortSignal.any([stopping, timeoutSignal(searchMs)]);
+    const signal = AbortSignal.any([stopping, AbortSignal.timeout(searchMs)]);
     const report = (error: unknown): void => {
       const reason = toCoterieError(error).message;
       log.debug("no router opened a port for this node", { reason });
@@ -197,5 +196,5 @@ function mappedPorts({ internal, external }: Mapping): MappedPorts {
 
 /** If the router does not answer, the ports stay open for an hour. */
 async function closePorts(gateway: Gateway): Promise<void> {
-  await gateway.stop(timeoutSignal(unmapMs)).catch(() => undefined);
+  await gateway.stop(AbortSignal.timeout(unmapMs)).catch(() => undefined);
 }

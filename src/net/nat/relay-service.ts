@@ -24,7 +24,6 @@ import {
   sendFirstFrame,
 } from "./messages.ts";
 import type { RelayAnswers } from "./relay-answers.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 type RelayServiceDeps = {
   readonly node: Libp2pNode;
@@ -87,7 +86,7 @@ export class RelayService {
 
   async #answer(stream: Stream, connection: Connection): Promise<void> {
     if (!connection.direct) throw new CoterieError("REFUSED", "a relay of a relay");
-    const signal = AbortSignal.any([this.#deps.stopping, timeoutSignal(netLimits.dialMs)]);
+    const signal = AbortSignal.any([this.#deps.stopping, AbortSignal.timeout(netLimits.dialMs)]);
     const frames = framesOf(stream);
     const request = decodeRelayRequest((await frames.read({ signal })).subarray());
     if (request.kind === "connect") {

@@ -38,7 +38,6 @@ import {
   relayProtocol,
   sendFirstFrame,
 } from "./messages.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 
 /** Listens for relayed connections. */
 export const relayedListenAddress = "/p2p-circuit";
@@ -112,12 +111,12 @@ export class RelayTransport implements Transport {
   createListener({ upgrader }: CreateListenerOptions): Listener {
     const { registrar, logger } = this.#components;
     const handle: StreamHandler = async (stream, connection) => {
-      const signal = timeoutSignal(netLimits.handshakeMsMax);
+      const signal = AbortSignal.timeout(netLimits.handshakeMsMax);
       const relay = connection.remotePeer.toString();
       try {
         if (!connection.direct) throw new CoterieError("REFUSED", "a relay of a relay");
         const frames = framesOf(stream);
-        const first = await frames.read({ signal: timeoutSignal(netLimits.dialMs) });
+        const first = await frames.read({ signal: AbortSignal.timeout(netLimits.dialMs) });
         const peer = decodePeer(first.subarray());
         const address = multiaddr(`${relayedAddress(relay)}/p2p/${peer}`);
         const relayed = new RelayedConnection(frames.unwrap(), address, logger);

@@ -9,7 +9,6 @@
 import { createHmac } from "node:crypto";
 import { ed25519, x25519 } from "@noble/curves/ed25519.js";
 import QuickLRU from "quick-lru";
-import { toHex } from "../../core/hex.ts";
 import { domainTag, type Identity } from "../../core/identity.ts";
 import { publicKeyOf } from "../../core/ids.ts";
 import type { Clock, NetworkKeys, PeerId } from "../../core/ports.ts";
@@ -72,7 +71,7 @@ export class PairKeys {
     listener: Uint8Array,
     day: number,
   ): string | undefined {
-    const name = `${seed === this.#deps.identity.seed} ${toHex(other)}`;
+    const name = `${seed === this.#deps.identity.seed} ${other.toHex()}`;
     const agreement = this.#agreements.getOrInsertComputed(name, () => agree(seed, other));
     if (agreement === undefined) return undefined;
     const hmac = createHmac("sha256", this.#deps.network.secret);

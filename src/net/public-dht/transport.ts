@@ -9,7 +9,6 @@ import type { Identity } from "../../core/identity.ts";
 import type { Clock, Log, NetworkKeys, PeerId } from "../../core/ports.ts";
 import type { Handshake, Handshakes } from "../connections/handshakes.ts";
 import { netLimits } from "../limits.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 import type { PublicDht } from "./calls.ts";
 import { DhtConnection } from "./connection.ts";
 import { PairKeys, type Partners } from "./pair-keys.ts";
@@ -59,7 +58,7 @@ export class DhtTransport implements PublicDht {
     handshakes.begin(handshake);
     try {
       const raw = this.#adopt({ socket, address: `${address}/p2p/${peer}` }, "outbound");
-      const signal = timeoutSignal(netLimits.handshakeMsMax);
+      const signal = AbortSignal.timeout(netLimits.handshakeMsMax);
       const connection = await upgrader.upgradeOutbound(raw, { signal });
       handshakes.end(handshake, "connected");
       return connection;
@@ -73,7 +72,7 @@ export class DhtTransport implements PublicDht {
   async #accept(punched: PunchedSocket): Promise<void> {
     const { log, upgrader } = this.#deps;
     try {
-      const signal = timeoutSignal(netLimits.handshakeMsMax);
+      const signal = AbortSignal.timeout(netLimits.handshakeMsMax);
       await upgrader.upgradeInbound(this.#adopt(punched, "inbound"), { signal });
     } catch (error) {
       punched.socket.destroy();

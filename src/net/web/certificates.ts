@@ -5,7 +5,6 @@ import tls from "node:tls";
 import { promisify } from "node:util";
 import { raceSignal } from "../../core/concurrency.ts";
 import { netLimits } from "../limits.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 import { nodeProgram } from "../../host/platform/node-program.ts";
 
 /** `lacks` says which certificates could not be included. */
@@ -27,7 +26,7 @@ export async function trustedCertificates(): Promise<Trust> {
     (certificates) => ({ certificates }),
     () => ({ lack: "the system's certificates cannot be read" }),
   );
-  const patience = timeoutSignal(netLimits.certificatesWaitMs);
+  const patience = AbortSignal.timeout(netLimits.certificatesWaitMs);
   const system = await raceSignal(reading, patience).catch(() => unfinished);
   // Node reads this variable only when it starts, and `coterie restart` sets it afterwards.
   const path = process.env["NODE_EXTRA_CA_CERTS"] ?? "";

@@ -9,7 +9,6 @@ import { type Endpoint, endpointOf, type ProxyServer } from "../../core/proxy-ur
 import { systemClock } from "../../host/system.ts";
 import { lookUpHost, withIps } from "../discovery/resolve-names.ts";
 import { netLimits } from "../limits.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 import { trustedCertificates } from "./certificates.ts";
 import { type OpenWebSocket, webSocketOptions } from "./connection.ts";
 import { failure, hints, reasonOf, statusFailure } from "./failures.ts";
@@ -107,7 +106,7 @@ async function connectTcp({ host, port }: Endpoint, signal: AbortSignal): Promis
   // An error between two steps must not end the process. The next step fails on the closed socket.
   socket.on("error", () => socket.destroy());
   try {
-    const limit = AbortSignal.any([signal, timeoutSignal(netLimits.dialConnectMs)]);
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(netLimits.dialConnectMs)]);
     await once(socket, "connect", { signal: limit });
     return socket;
   } catch (error) {

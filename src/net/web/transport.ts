@@ -20,7 +20,6 @@ import { isWeb, webUrl } from "../addresses.ts";
 import type { TrafficShaper } from "../faults/fault-injection.ts";
 import { gateRefusedPrefix } from "../libp2p/gate.ts";
 import { netLimits } from "../limits.ts";
-import { timeoutSignal } from "../timeout-signal.ts";
 import type { WebRoute } from "../types.ts";
 import { type OpenWebSocket, WebConnection } from "./connection.ts";
 import { failure, hints } from "./failures.ts";
@@ -70,7 +69,7 @@ export class WebTransport implements Transport {
       ...this.#deps,
       accept: async (opened, address) => {
         const connection = this.#adopt(opened, multiaddr(address), "inbound");
-        const signal = timeoutSignal(netLimits.handshakeMsMax);
+        const signal = AbortSignal.timeout(netLimits.handshakeMsMax);
         await this.#components.upgrader.upgradeInbound(connection, { signal });
       },
     });

@@ -16,7 +16,7 @@ import {
   BinaryReader,
   BinaryWriter,
 } from "../../core/codec.ts";
-import { fromHex, toHex } from "../../core/hex.ts";
+import { fromHex } from "../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../../core/errors.ts";
 import {
@@ -46,12 +46,12 @@ const forkKeyPrefix = "forks/";
 const registerType = "register";
 
 export function forkProofKey(writer: Uint8Array): string {
-  return forkKeyPrefix + toHex(writer);
+  return forkKeyPrefix + writer.toHex();
 }
 
 /** Returns the prefix of the keys of all proofs, or of those against one author. */
 export function forkProofKeyPrefix(author: Uint8Array = new Uint8Array(0)): string {
-  return forkKeyPrefix + toHex(author);
+  return forkKeyPrefix + author.toHex();
 }
 
 /** Returns the writer in the key of a fork proof; undefined for other keys. */
@@ -140,7 +140,7 @@ function isFork([a, b]: readonly Pick<ForkProofHeader, "header" | "hash">[]): bo
 export function retiredWriterKey(writer: Uint8Array): string {
   const author = authorOfWriter(writer);
   const nonce = writer.subarray(author.length);
-  return `members/${peerIdOf(author)}/closed/${toHex(nonce)}`;
+  return `members/${peerIdOf(author)}/closed/${nonce.toHex()}`;
 }
 
 /** Returns the writer in the key of a retirement; undefined for other keys. */

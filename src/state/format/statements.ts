@@ -3,7 +3,6 @@
  * can overwrite one, and entries without a valid statement are refused. They prove themselves: unlike all other entries, they
  * are accepted from any author, since they are what makes a key an author.
  */
-import { toHex } from "../../core/hex.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { decodeValue, encodeValue } from "../../core/value.ts";
 import { decodeStatement, type Statement, statementHash } from "../../trust/statement.ts";
@@ -16,7 +15,7 @@ export function statementEntry({ encoded, hash }: Statement): Entry {
   return {
     class: mergeClasses.lastWriterWins,
     type: registerType,
-    key: toHex(hash),
+    key: hash.toHex(),
     body: encodeValue({ kind: "bytes", bytes: encoded }),
   };
 }
@@ -38,7 +37,7 @@ function encodedStatement({ class: entryClass, type, key, body }: Entry): Uint8A
   if (entryClass !== mergeClasses.lastWriterWins || type !== registerType) return undefined;
   if (body === undefined || body[0] !== 0) return undefined;
   const { bytes } = decodeValue(body);
-  return toHex(statementHash(bytes)) === key ? bytes : undefined;
+  return statementHash(bytes).toHex() === key ? bytes : undefined;
 }
 
 /** Decodes the statement in an accepted entry. */

@@ -5,7 +5,6 @@
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
-import { toHex } from "../../core/hex.ts";
 import { nonceBytes } from "../../core/ids.ts";
 import type { StoreReader, StoreWriter } from "../../core/ports.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
@@ -37,7 +36,7 @@ export function predecessorOf({ unknownFields: fields }: Entry): bigint | undefi
 }
 
 const receivedKey = (namespace: string, author: Uint8Array): Uint8Array =>
-  metaKey(`received/${toHex(author)}/${namespace}`);
+  metaKey(`received/${author.toHex()}/${namespace}`);
 
 /** The last batch of an author, and the timestamp after which all its batches arrived whole, in order and promptly. */
 type Received = { readonly nonce: Uint8Array; readonly seq: bigint; readonly since: bigint };

@@ -5,7 +5,6 @@
  * the entries up to the next node on that level; below level 1 are the pages.
  */
 import { BinaryReader, BinaryWriter, concatBytes } from "../../core/codec.ts";
-import { toHex } from "../../core/hex.ts";
 import { domainTag, sha256 } from "../../core/identity.ts";
 import { hashBytes } from "../../core/ids.ts";
 import type { Bound, Row, StoreReader, SyncItem } from "../../core/ports.ts";
@@ -273,7 +272,7 @@ export function stateHash(source: Sealable | { readonly store: StoreReader }): S
   if ("signed" in source) source.trySeal();
   const sum = stateFingerprint("signed" in source ? source.signed : source.store);
   const digest = sha256(concatBytes(stateHashTag, sum.encode()));
-  return { entries: sum.count, digest: toHex(digest) };
+  return { entries: sum.count, digest: digest.toHex() };
 }
 
 /** Reads a row for each live entry of the namespace. */

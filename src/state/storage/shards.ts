@@ -3,7 +3,6 @@
  * shard, and 16 shards have all others. So the cost of a comparison does not depend on how many namespaces members create.
  */
 import { decodeUtf8, encodeUtf8 } from "../../core/codec.ts";
-import { toHex } from "../../core/hex.ts";
 import { sha256 } from "../../core/identity.ts";
 import { systemNamespaces } from "../../core/ids.ts";
 import type { StoreReader } from "../../core/ports.ts";
@@ -13,7 +12,7 @@ import { prefixEnd, tables } from "./tables.ts";
 export function shardOf(namespace: string): string {
   return systemNamespaces.includes(namespace)
     ? namespace
-    : toHex(sha256(encodeUtf8(namespace))).slice(0, 1);
+    : sha256(encodeUtf8(namespace)).toHex().slice(0, 1);
 }
 
 /** Yields the shards with entries, in order, with one seek for each. */

@@ -3,7 +3,7 @@
  * form a chain: each has the next sequence number and the hash of the previous header.
  */
 import { concatBytes, decodeUtf8, BinaryReader, BinaryWriter } from "../../core/codec.ts";
-import { fromHex, toHex } from "../../core/hex.ts";
+import { fromHex } from "../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import type { Identity } from "../../core/identity.ts";
 import { authorBytes, hashBytes } from "../../core/ids.ts";
@@ -198,7 +198,7 @@ type ChainPosition = { readonly seq: bigint; readonly hash: Uint8Array };
 const chainPrefix = "chain/";
 
 function chainKey(namespace: string, nonce: Uint8Array): Uint8Array {
-  return metaKey(`${chainPrefix}${toHex(nonce)}/${namespace}`);
+  return metaKey(`${chainPrefix}${nonce.toHex()}/${namespace}`);
 }
 
 /** Removes what was kept for former writers of this node: those that retired, whose store was moved, or whose run has ended. */

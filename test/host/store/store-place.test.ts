@@ -2,7 +2,6 @@
 import { hostname } from "node:os";
 import { expect, test, vi } from "vitest";
 import { concatBytes, encodeUtf8 } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { domainTag, sha256 } from "../../../src/core/identity.ts";
 import * as os from "../../../src/host/platform/os.ts";
 import {
@@ -47,7 +46,7 @@ test.for<[string, before: Place, after: Place, onLinux: boolean, elsewhere: bool
 test("a store of an earlier release is in place on its own machine, and a migrated one nowhere", () => {
   const origin = { machineId: "id", dev: "1", ino: "1", made: "1" };
   const place = storePlace(origin, { path: "/store", hasMachineId: true });
-  const byName = toHex(sha256(concatBytes(domainTag("coterie/machine"), encodeUtf8(hostname()))));
+  const byName = sha256(concatBytes(domainTag("coterie/machine"), encodeUtf8(hostname()))).toHex();
   const formers = [{ dev: "2" }, { machineId: byName }, { machineId: "other" }].map((changes) =>
     JSON.stringify({ ...origin, ...changes }),
   );

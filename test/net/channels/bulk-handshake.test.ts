@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { fromHex, toHex } from "../../../src/core/hex.ts";
+import { fromHex } from "../../../src/core/hex.ts";
 import {
   type BulkRequest,
   type BulkResponse,
@@ -29,12 +29,12 @@ const responses: [string, BulkResponse, string][] = [
 ];
 
 test.each(requests)("vector: a request for %s", (_name, request, hex) => {
-  expect(toHex(encodeBulkRequest(request))).toBe(hex);
+  expect(encodeBulkRequest(request).toHex()).toBe(hex);
   expect(decodeBulkRequest(fromHex(hex).subarray(2))).toEqual(request);
 });
 
 test.each(responses)("vector: a response with %s", (_name, response, hex) => {
-  expect(toHex(encodeBulkResponse(response))).toBe(hex);
+  expect(encodeBulkResponse(response).toHex()).toBe(hex);
   expect(decodeBulkResponse(fromHex(hex).subarray(2))).toEqual(response);
 });
 

@@ -7,7 +7,6 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import multicastDns from "multicast-dns";
-import { toHex } from "../../../src/core/hex.ts";
 import { identityFromSeed, sha256 } from "../../../src/core/identity.ts";
 import type { Log } from "../../../src/core/ports.ts";
 import { createMetrics } from "../../../src/host/observability/metrics.ts";
@@ -56,7 +55,7 @@ function start(name: string, networkName: string) {
 const socket = createSocket({ type: "udp4", reuseAddr: true });
 const packets: string[] = [];
 let answers = 0;
-socket.on("message", (bytes) => packets.push(toHex(bytes)));
+socket.on("message", (bytes) => packets.push(bytes.toHex()));
 const stranger = multicastDns({ socket });
 stranger.on("response", () => answers++);
 await once(stranger, "ready");
@@ -64,7 +63,7 @@ const nodes = [await start("a", "ours"), await start("c", "theirs"), await start
 while (nodes[0]?.connected().length === 0) await sleep(20);
 const before = { packets: [...packets], answers };
 for (let asked = 0; asked < 200; asked++) {
-  stranger.query(`${toHex(systemRandom.bytes(16))}._coterie._udp.local`, "TXT");
+  stranger.query(`${systemRandom.bytes(16).toHex()}._coterie._udp.local`, "TXT");
 }
 const deadlineMs = performance.now() + 15_000;
 while (answers === before.answers && performance.now() < deadlineMs) await sleep(20);

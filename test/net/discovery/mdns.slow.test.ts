@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { multiaddr } from "@multiformats/multiaddr";
 import { expect, test } from "vitest";
-import { fromHex, toHex } from "../../../src/core/hex.ts";
+import { fromHex } from "../../../src/core/hex.ts";
 import { identityFromSeed } from "../../../src/core/identity.ts";
 import type { NetworkKeys } from "../../../src/core/ports.ts";
 import { decodeAnswer, encodeAnswer, mdnsKey } from "../../../src/net/discovery/mdns.ts";
@@ -64,7 +64,7 @@ test("an answer cannot be read by other networks, nor sent again for another que
 });
 
 test("two answers of one machine have no five bytes in common", () => {
-  const [one, other] = [0, 1].map(() => toHex(encodeAnswer(key, name, peer, addresses)));
+  const [one, other] = [0, 1].map(() => encodeAnswer(key, name, peer, addresses).toHex());
   const runs = Array.from({ length: 248 }, (_, at) => one!.slice(2 * at, 2 * at + 10));
   expect(runs.filter((run) => other!.includes(run))).toEqual([]);
 });

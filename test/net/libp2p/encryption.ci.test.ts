@@ -12,7 +12,6 @@ import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p, type Libp2pOptions } from "libp2p";
 import { expect, onTestFinished, test } from "vitest";
 import { concatBytes } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
 import { peerIdOf } from "../../../src/core/ids.ts";
 import { cryptoWithSecret, encryptionProtocol } from "../../../src/net/libp2p/legacy-handshake.ts";
@@ -74,7 +73,11 @@ test("a node that knows the protocol name but not the secret cannot open a strea
   expect(plain.getConnections()).toEqual([]);
   const refused = (): number | undefined => member.metrics.read()["net.handshakes_failed_inbound"];
   await until("the member counted it", () => refused() === 1);
-  const protocols = ["/ipfs/id/1.0.0", `/coterie/${toHex(network.id)}/kad/1.0.0`, "/meshsub/1.2.0"];
+  const protocols = [
+    "/ipfs/id/1.0.0",
+    `/coterie/${network.id.toHex()}/kad/1.0.0`,
+    "/meshsub/1.2.0",
+  ];
   await expect(plain.dialProtocol(multiaddr(member.addresses()[0]), protocols)).rejects.toThrow(
     /stage 1 validation/,
   );

@@ -2,7 +2,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { logAppendAll } from "../../../src/crdt/log-bulk.ts";
 import {
   itemsOf,
@@ -71,14 +70,14 @@ type Ann = ReturnType<typeof ann>;
 
 const itemsIn = ({ state }: Pick<Ann, "state">) =>
   [...logPages(state, keyRef, { items: 5, bytes: 1e6 })].flat().map(textOf);
-const hashes = ({ state }: Ann) => Array.from(state.live(keyRef), ({ hash }) => toHex(hash));
+const hashes = ({ state }: Ann) => Array.from(state.live(keyRef), ({ hash }) => hash.toHex());
 const erased = ({ state }: Ann) =>
   Array.from(state.erasures.of(keyRef), ({ stamp, author, entries }) => {
     return { stamp, author, items: entries.flatMap(itemsOf).map(textOf).toSorted() };
   });
 const holds = ({ state }: Pick<Ann, "state">) =>
   Array.from(state.history.unseen.list(), ({ stamp, unproven }) => ({ stamp, unproven }));
-const ownWriters = ({ state }: Ann) => [toHex(state.writer)];
+const ownWriters = ({ state }: Ann) => [state.writer.toHex()];
 
 const step = fc.record({
   kind: fc.constantFrom(
@@ -132,9 +131,9 @@ test("reads, history and holds are those of a deletion at once, whatever happens
     sliced.settle();
     expect([erased(sliced), holds(sliced)]).toEqual([erased(plain), holds(plain)]);
     expect(checkTables(sliced.store, ownWriters(sliced))).toHaveLength(hashes(plain).length);
-    expect(dump(sliced.store).filter((row) => row.includes(toHex(Buffer.from("sweeps/"))))).toEqual(
-      [],
-    );
+    expect(
+      dump(sliced.store).filter((row) => row.includes(Buffer.from("sweeps/").toHex())),
+    ).toEqual([]);
   });
   await fc.assert(property, { numRuns: scaled(75) });
   expect(swept).toBeGreaterThan(0);

@@ -1,7 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { concatBytes, encodeUtf8, BinaryWriter } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
 import { peerIdOf } from "../../../src/core/ids.ts";
 import { encodeBundle, verifyBundle } from "../../../src/state/format/bundle.ts";
@@ -35,12 +34,12 @@ describe("a bundle", () => {
       const accepted = verifyBundle(batch.bundle(indexes), network);
       expect(accepted.refusals).toEqual([]);
       expect(accepted.header).toEqual({ ...batch.header, root: new Uint8Array(batch.header.root) });
-      expect(toHex(accepted.hash)).toBe(toHex(batch.hash));
-      expect(toHex(accepted.writer)).toBe(toHex(batch.writer));
+      expect(accepted.hash.toHex()).toBe(batch.hash.toHex());
+      expect(accepted.writer.toHex()).toBe(batch.writer.toHex());
       expect(accepted.entries.map(({ index }) => index)).toEqual(indexes);
       for (const { index, hash, encoded, entry } of accepted.entries) {
-        expect(toHex(hash)).toBe(toHex(batch.leaves[index]!));
-        expect(toHex(encoded)).toBe(toHex(batch.entries[index]!));
+        expect(hash.toHex()).toBe(batch.leaves[index]!.toHex());
+        expect(encoded.toHex()).toBe(batch.entries[index]!.toHex());
         expect(entry.key).toBe(`key ${index}`);
       }
     });
@@ -68,7 +67,7 @@ describe("a bundle", () => {
     const property = fc.property(garbage, prefix, async (tail, kept) => {
       fc.pre(kept < bundle.length || tail.length > 0);
       const bytes = concatBytes(bundle.subarray(0, kept), tail);
-      fc.pre(toHex(bytes) !== toHex(bundle));
+      fc.pre(bytes.toHex() !== bundle.toHex());
       await refusal(bytes);
     });
     await fc.assert(property, { numRuns: 500 });
@@ -120,7 +119,7 @@ describe("a bundle", () => {
   test("has as its name the hash of what is signed, whatever the signature", () => {
     const batch = makeBatch({ writer: alice, entries: numbered(1) });
     const message = concatBytes(Uint8Array.of(14), encodeUtf8("coterie/header"), batch.encoded);
-    expect(toHex(headerHash(batch.encoded))).toBe(toHex(sha256(message)));
+    expect(headerHash(batch.encoded).toHex()).toBe(sha256(message).toHex());
   });
 });
 

@@ -1,6 +1,5 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../../src/core/hex.ts";
 import { verifyBundle } from "../../../src/state/format/bundle.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";
 import { forkProofEntry, forkProofKey } from "../../../src/state/format/fork-proof.ts";
@@ -77,7 +76,7 @@ describe("an equivocator", () => {
     node.take(...pair([3n, 3n], ["x", "y"], second).map((each) => each.bundle()));
     node.recordForks();
     const key = (nonce: number) =>
-      `members/${mallory.identity.peer}/closed/${toHex(testWriter("mallory", nonce).nonce)}`;
+      `members/${mallory.identity.peer}/closed/${testWriter("mallory", nonce).nonce.toHex()}`;
     const close = (nonce: number) =>
       makeBatch({
         writer: testWriter("mallory", 3),

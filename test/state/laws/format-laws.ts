@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { concatBytes } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { limits } from "../../../src/core/limits.ts";
 import {
@@ -80,7 +79,7 @@ function damaged(bytes: Uint8Array, { place, byte, kind }: Damage): Uint8Array {
 
 /** Byte arrays as text, without fields that are undefined. */
 function plain(value: unknown): unknown {
-  if (value instanceof Uint8Array) return toHex(value);
+  if (value instanceof Uint8Array) return value.toHex();
   if (Array.isArray(value)) return value.map(plain);
   if (typeof value !== "object" || value === null) return value;
   const fields = Object.entries(value).filter(([, field]) => field !== undefined);
@@ -114,7 +113,7 @@ export const formatLaws: readonly Law[] = [
     property: fc.property(encodableEntry, damage, (entry, harm) => {
       const bytes = damaged(encodeEntry(entry), harm);
       const decoded = unlessRefused(() => decodeEntry(bytes));
-      if (decoded !== undefined) assert.equal(toHex(encodeEntry(decoded)), toHex(bytes));
+      if (decoded !== undefined) assert.equal(encodeEntry(decoded).toHex(), bytes.toHex());
     }),
   },
   {
@@ -128,7 +127,7 @@ export const formatLaws: readonly Law[] = [
     property: fc.property(header, damage, (given, harm) => {
       const bytes = damaged(encodeHeader(given), harm);
       const decoded = unlessRefused(() => decodeHeader(bytes));
-      if (decoded !== undefined) assert.equal(toHex(encodeHeader(decoded)), toHex(bytes));
+      if (decoded !== undefined) assert.equal(encodeHeader(decoded).toHex(), bytes.toHex());
     }),
   },
   {
@@ -144,14 +143,14 @@ export const formatLaws: readonly Law[] = [
         const part = verifyBundle(batch.bundle(chosen), network);
         assert.deepEqual(plain(part.header), plain(batch.header));
         for (const { index, encoded } of part.entries) {
-          assert.equal(toHex(encoded), toHex(batch.entries[index]!));
+          assert.equal(encoded.toHex(), batch.entries[index]!.toHex());
         }
         assert.equal(part.entries.length + part.refusals.length, chosen.length);
         const one = new LeafSet(batch.entries.length);
         const last = chosen[keep % chosen.length]!;
         one.add(last);
         const again = encodeBundle(part, one, [batch.entries[last]!], part.tree.prune(one));
-        assert.equal(toHex(again), toHex(batch.bundle([last])));
+        assert.equal(again.toHex(), batch.bundle([last]).toHex());
       },
     ),
   },
@@ -160,10 +159,10 @@ export const formatLaws: readonly Law[] = [
     property: fc.property(somePlan, damage, (plan, harm) => {
       const bundle = batchOf(plan).bundle();
       const { head, body } = splitBatch(bundle);
-      assert.equal(toHex(joinBatch(head, body)), toHex(bundle));
+      assert.equal(joinBatch(head, body).toHex(), bundle.toHex());
       const other = damaged(body, harm);
       const joined = unlessRefused(() => joinBatch(head, other));
-      if (joined !== undefined) assert.equal(toHex(splitBatch(joined).body), toHex(other));
+      if (joined !== undefined) assert.equal(splitBatch(joined).body.toHex(), other.toHex());
     }),
   },
   {
@@ -171,7 +170,7 @@ export const formatLaws: readonly Law[] = [
     property: fc.property(somePlan, damage, (plan, harm) => {
       const bundle = batchOf(plan).bundle();
       const bytes = damaged(bundle, harm);
-      fc.pre(toHex(bytes) !== toHex(bundle));
+      fc.pre(bytes.toHex() !== bundle.toHex());
       assert.equal(
         unlessRefused(() => verifyBundle(bytes, network)),
         undefined,
@@ -193,8 +192,8 @@ export const formatLaws: readonly Law[] = [
         type: given.type,
         key: given.key,
       };
-      const bytes = [...last.live(subject)].map(({ encoded }) => toHex(encoded));
-      assert.deepEqual(bytes, [toHex(encodeEntry(given))]);
+      const bytes = [...last.live(subject)].map(({ encoded }) => encoded.toHex());
+      assert.deepEqual(bytes, [encodeEntry(given).toHex()]);
     }),
   },
 ];

@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { toHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { type VerifiedBundle, verifyBundle } from "../../../src/state/format/bundle.ts";
 import type { MergeClass } from "../../../src/state/format/entry.ts";
@@ -48,7 +47,7 @@ export function sentOf(plan: Plan): Sent {
     writer: batch.writer,
     stamp: plan.stamp,
     hash: batch.leaves[index]!,
-    bytes: toHex(batch.entries[index]!),
+    bytes: batch.entries[index]!.toHex(),
     index,
   }));
   return {
@@ -87,13 +86,13 @@ type Seen = { readonly count: number; readonly sum: string; readonly entries: re
 function seen(state: State, subjects: readonly KeyRef[]): Seen {
   const sum = stateFingerprint(state.signed);
   const rows = subjects.flatMap((subject) => [...state.live(subject)]);
-  const entries = rows.map(({ hash, encoded }) => `${toHex(hash)} ${toHex(encoded)}`);
-  return { count: sum.count, sum: toHex(sum.bytes()), entries: entries.toSorted() };
+  const entries = rows.map(({ hash, encoded }) => `${hash.toHex()} ${encoded.toHex()}`);
+  return { count: sum.count, sum: sum.bytes().toHex(), entries: entries.toSorted() };
 }
 
 function wanted(sent: readonly Sent[]): Seen {
   const live = liveSet(sent.flatMap(({ placed }) => placed));
-  const entries = live.map(({ hash, bytes }) => `${toHex(hash)} ${bytes}`);
+  const entries = live.map(({ hash, bytes }) => `${hash.toHex()} ${bytes}`);
   return { ...digestOf(live), entries: entries.toSorted() };
 }
 
@@ -131,12 +130,12 @@ function arrive(sent: readonly Sent[], schedule: readonly Step[], drawn: readonl
 /** Gives the live entries one by one, by path, in the order of their hashes. */
 export function onlyLive(sent: readonly Sent[]): State {
   const live = new Set(
-    liveSet(sent.flatMap(({ placed }) => placed)).map(({ hash }) => toHex(hash)),
+    liveSet(sent.flatMap(({ placed }) => placed)).map(({ hash }) => hash.toHex()),
   );
   const state = open();
   const parts = sent.flatMap(({ batch, placed }) => placed.map((one) => ({ batch, ...one })));
   for (const { batch, index, hash } of parts) {
-    if (live.has(toHex(hash))) state.ingest(batch.bundle([index]), somePeer, wallMs);
+    if (live.has(hash.toHex())) state.ingest(batch.bundle([index]), somePeer, wallMs);
   }
   return state;
 }

@@ -1,7 +1,6 @@
 /** Supersession is a strict partial order in every class, and that of the design's table, whatever entries say. */
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
-import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
 import { encodeEntry, type MergeClass, entryProblem } from "../../../src/state/format/entry.ts";
 import { supersedesEntry } from "../../../src/state/merge.ts";
@@ -35,14 +34,14 @@ export function standing(entryClass: MergeClass): fc.Arbitrary<Placed> {
 }
 
 function hashes(set: readonly Placed[]): string[] {
-  return set.map(({ hash }) => toHex(hash)).toSorted();
+  return set.map(({ hash }) => hash.toHex()).toSorted();
 }
 
 /** What stays when each newcomer is weighed against what is there, and what it supersedes is dropped at once. */
 function droppingEarly(entries: readonly Placed[]): Placed[] {
   let live: Placed[] = [];
   for (const x of entries) {
-    if (live.some((y) => toHex(y.hash) === toHex(x.hash) || supersedesEntry(y, x))) continue;
+    if (live.some((y) => y.hash.toHex() === x.hash.toHex() || supersedesEntry(y, x))) continue;
     live = [...live.filter((y) => !supersedesEntry(x, y)), x];
   }
   return live;

@@ -2,7 +2,6 @@
  * The law of the state once more, written down from the design's table as directly as can be, over plain values: no
  * index, no early dropping, everything compared with everything. Nothing of src's rules is used here.
  */
-import { toHex } from "../../../src/core/hex.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";
 
 export type Placed = {
@@ -34,11 +33,11 @@ export function keepsRules(entry: Entry, stamp: bigint): boolean {
 }
 
 function later(x: Placed, y: Placed): boolean {
-  return x.stamp > y.stamp || (x.stamp === y.stamp && toHex(x.hash) > toHex(y.hash));
+  return x.stamp > y.stamp || (x.stamp === y.stamp && x.hash.toHex() > y.hash.toHex());
 }
 
 function contextOf(x: Placed): Map<string, bigint> {
-  return new Map(x.entry.context?.map(({ writer, stamp }) => [toHex(writer), stamp]));
+  return new Map(x.entry.context?.map(({ writer, stamp }) => [writer.toHex(), stamp]));
 }
 
 export function beats(x: Placed, y: Placed): boolean {
@@ -56,13 +55,13 @@ export function beats(x: Placed, y: Placed): boolean {
   if (xEpoch < yEpoch) return false;
   if (x.entry.class === 2) {
     const seen = contextOf(x);
-    const needed: [string, bigint][] = [...contextOf(y), [toHex(y.writer), y.stamp]];
+    const needed: [string, bigint][] = [...contextOf(y), [y.writer.toHex(), y.stamp]];
     return needed.every(([writer, stamp]) => {
       const have = seen.get(writer);
       return have !== undefined && have >= stamp;
     });
   }
-  if (toHex(x.writer) !== toHex(y.writer)) return false;
+  if (x.writer.toHex() !== y.writer.toHex()) return false;
   if (x.entry.class === 3) return later(x, y);
   const range = x.entry.range;
   if (range === undefined) return false;
@@ -74,7 +73,7 @@ export function beats(x: Placed, y: Placed): boolean {
 
 /** The maximal elements, each hash once, by comparing everything with everything. */
 export function liveSet<T extends Placed>(entries: readonly T[]): T[] {
-  const distinct = [...new Map(entries.map((entry) => [toHex(entry.hash), entry])).values()];
+  const distinct = [...new Map(entries.map((entry) => [entry.hash.toHex(), entry])).values()];
   const subjects = Map.groupBy(distinct, subjectOf);
   return [...subjects.values()].flatMap((same) =>
     same.filter((y) => !same.some((x) => beats(x, y))),
@@ -84,7 +83,7 @@ export function liveSet<T extends Placed>(entries: readonly T[]): T[] {
 /** Digest of a live set: the hashes, read as little-endian integers, summed mod 2^256. */
 export function digestOf(entries: readonly Placed[]): { count: number; sum: string } {
   let sum = 0n;
-  for (const { hash } of entries) sum += BigInt(`0x${toHex(hash.toReversed())}`);
+  for (const { hash } of entries) sum += BigInt(`0x${hash.toReversed().toHex()}`);
   const digits = (sum % 2n ** 256n).toString(16).padStart(64, "0");
-  return { count: entries.length, sum: toHex(Buffer.from(digits, "hex").toReversed()) };
+  return { count: entries.length, sum: Buffer.from(digits, "hex").toReversed().toHex() };
 }

@@ -1,7 +1,6 @@
 /** Values of the types once more, from a live set in no order and from the formats page alone, as plain text. */
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
-import { toHex } from "../../../src/core/hex.ts";
 import { peerIdOf } from "../../../src/core/ids.ts";
 import type { Placed } from "./reference-merge.ts";
 
@@ -9,7 +8,7 @@ export type Item = Placed & { readonly index: number };
 
 function byTime(a: Placed, b: Placed): number {
   if (a.stamp !== b.stamp) return a.stamp < b.stamp ? -1 : 1;
-  return toHex(a.hash) < toHex(b.hash) ? -1 : 1;
+  return a.hash.toHex() < b.hash.toHex() ? -1 : 1;
 }
 
 /** Those with a body, the latest first. */
@@ -27,7 +26,7 @@ export function multiText(live: readonly Placed[]): string[] {
 
 function valueText(body: Uint8Array): string {
   const kind = ["bytes", "text", "json"][body[0] ?? 0];
-  return kind === undefined ? `bytes ${toHex(body)}` : `${kind} ${toHex(body.slice(1))}`;
+  return kind === undefined ? `bytes ${body.toHex()}` : `${kind} ${body.slice(1).toHex()}`;
 }
 
 /** Of one element. */
@@ -69,7 +68,7 @@ type Field = {
 /** Each field with its writer, by name. */
 export function recordText(live: readonly Placed[]): string[] {
   const order = ({ stamp, writer }: Field): string =>
-    stamp.toString(16).padStart(16, "0") + toHex(writer);
+    stamp.toString(16).padStart(16, "0") + writer.toHex();
   const fields = live
     .flatMap(recordFields)
     .toSorted((a, b) => Buffer.compare(a.name, b.name) || (order(a) < order(b) ? 1 : -1));
@@ -117,11 +116,11 @@ export function logText(live: readonly Item[]): string[] {
     return (entry.range === undefined ? [own] : listed(one)).map((item) => ({ ...item, writer }));
   });
   const texts = items.map(({ stamp, writer, index, body }) => {
-    const place = [stamp.toString(16).padStart(16, "0"), toHex(writer)];
+    const place = [stamp.toString(16).padStart(16, "0"), writer.toHex()];
     const digits = index.toString(16).padStart(4, "0");
     const named = [tag, writer, Buffer.from(place[0]! + digits, "hex"), body];
     const hash = createHash("sha256").update(Buffer.concat(named)).digest("hex");
-    return [...place, digits, hash, toHex(body)].join(" ");
+    return [...place, digits, hash, body.toHex()].join(" ");
   });
   return [...new Set(texts)].toSorted().map((text) => text.replace(/ [0-9a-f]{64} /, " "));
 }

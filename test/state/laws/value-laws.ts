@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { BinaryWriter, encodeUtf8 } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import {
   mergeClasses,
   type Entry,
@@ -113,7 +112,7 @@ function readLog(rows: readonly LiveEntry[]): string[] {
   const texts = ({ items }: ReturnType<LogTail["finish"]>): string[] =>
     items.map(({ stamp, writer, index, body }) => {
       const digits = [stamp.toString(16).padStart(16, "0"), index.toString(16).padStart(4, "0")];
-      return [digits[0], toHex(writer), digits[1], toHex(body)].join(" ");
+      return [digits[0], writer.toHex(), digits[1], body.toHex()].join(" ");
     });
   const [all, few] = [tail(rows, 1_000), tail(rows, 2)];
   assert.deepEqual(texts(few), texts(all).slice(-2));
@@ -127,7 +126,7 @@ const types: readonly ValueType[] = [
     entry: typed(someEntry(mergeClasses.multiValue, ["k"]), multiValueType, anyBody),
     read: (rows) =>
       (readMultiValue("k", rows)?.values ?? []).map(({ author, stamp, value }) => {
-        return `${author} ${stamp} ${value.kind} ${toHex(value.bytes)}`;
+        return `${author} ${stamp} ${value.kind} ${value.bytes.toHex()}`;
       }),
     wanted: multiText,
   },
@@ -164,7 +163,7 @@ const types: readonly ValueType[] = [
       }),
     read: (rows) =>
       (readRecord("k", rows)?.fields ?? []).map(({ name, author, stamp, value }) => {
-        return `${name} ${author} ${stamp} ${value.kind} ${toHex(value.bytes)}`;
+        return `${name} ${author} ${stamp} ${value.kind} ${value.bytes.toHex()}`;
       }),
     wanted: recordText,
   },

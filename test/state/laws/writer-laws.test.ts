@@ -5,7 +5,6 @@
  */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { toHex } from "../../../src/core/hex.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { type VerifiedBundle, verifyBundle } from "../../../src/state/format/bundle.ts";
@@ -252,17 +251,17 @@ function take(machines: Machine[], here: Machine, what: Step): void {
 function checkChains(published: readonly VerifiedBundle[]): void {
   const chains = Map.groupBy(
     published,
-    ({ header, writer }) => `${toHex(writer)} ${header.namespace}`,
+    ({ header, writer }) => `${writer.toHex()} ${header.namespace}`,
   );
   for (const chain of chains.values()) {
     let before: VerifiedBundle | undefined;
     for (const one of chain) {
       expect(one.header.seq).toBe((before?.header.seq ?? 0n) + 1n);
-      expect(toHex(one.header.prev)).toBe(toHex(before?.hash ?? zeroHash));
+      expect(one.header.prev.toHex()).toBe((before?.hash ?? zeroHash).toHex());
       before = one;
     }
   }
-  for (const of of Map.groupBy(published, ({ writer }) => toHex(writer)).values()) {
+  for (const of of Map.groupBy(published, ({ writer }) => writer.toHex()).values()) {
     const stamps = of.map(({ header }) => header.stamp);
     expect(stamps).toEqual(stamps.toSorted((a, b) => (a < b ? -1 : 1)));
     expect(new Set(stamps).size).toBe(stamps.length);
@@ -305,7 +304,7 @@ test("a copy of the store on another machine writes under a nonce of its own, fr
   }
   const [mine, its] = [original.published.at(-1)!, copy.published.at(-1)!];
   expect([mine.header.seq, its.header.seq]).toEqual([3n, 1n]);
-  expect(toHex(mine.header.nonce)).not.toBe(toHex(its.header.nonce));
+  expect(mine.header.nonce.toHex()).not.toBe(its.header.nonce.toHex());
   expect(its.header.stamp).toBeGreaterThan(original.published[1]!.header.stamp);
 });
 

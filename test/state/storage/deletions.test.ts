@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import {
   expiredDeletions,
@@ -25,7 +24,7 @@ const count = (state: State): number => stateHash(state).entries;
 function collect(state: State, store: Store, nowMs: number): void {
   moveHorizon(store, horizonAt(nowMs, graceMs), latestHorizon(nowMs, graceMs));
   state.remove(expiredDeletions(store, 1_000));
-  checkTables(store, [toHex(state.writer)]);
+  checkTables(store, [state.writer.toHex()]);
 }
 
 /** Passes everything that lives in one state to another. */

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { toHex } from "../../../src/core/hex.ts";
 import { addCopies } from "../../../src/state/storage/entry-copies.ts";
 import { batchRecordKey, tables } from "../../../src/state/storage/tables.ts";
 import { memoryStore } from "../../support/memory-store.ts";
@@ -24,7 +23,7 @@ function written(order: readonly string[]) {
     ],
     wallMs,
   );
-  checkTables(store, [toHex(state.writer)]);
+  checkTables(store, [state.writer.toHex()]);
   const rows = [
     ...store.range({ from: Uint8Array.of(tables.keys), to: Uint8Array.of(tables.keys + 1) }),
   ];

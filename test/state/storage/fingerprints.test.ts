@@ -2,7 +2,6 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeUtf8 } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
 import type { Bound, Store, SyncItem } from "../../../src/core/ports.ts";
 import { openStore } from "../../../src/host/store/store.ts";
@@ -43,15 +42,15 @@ function within(model: Model, from: Bound, to: Bound): SyncItem[] {
 
 function sumHex(items: readonly SyncItem[]): string {
   let sum = 0n;
-  for (const { id } of items) sum += BigInt(`0x${toHex(id.toReversed())}`);
+  for (const { id } of items) sum += BigInt(`0x${id.toReversed().toHex()}`);
   const bytes = Buffer.from((sum % 2n ** 256n).toString(16).padStart(64, "0"), "hex");
-  return toHex(bytes.toReversed());
+  return bytes.toReversed().toHex();
 }
 
 function expectSummary(store: Store, model: Model, from: Bound, to: Bound): void {
   const sum = rangeFingerprint(store, namespace, from, to);
   const wanted = within(model, from, to);
-  expect([sum.count, toHex(sum.bytes())]).toEqual([wanted.length, sumHex(wanted)]);
+  expect([sum.count, sum.bytes().toHex()]).toEqual([wanted.length, sumHex(wanted)]);
 }
 
 function open(): Store {
@@ -75,8 +74,8 @@ function change(
     for (const item of added) writer.insert(namespace, item, locatorOf(item));
     writer.flush();
   });
-  const gone = new Set(removed.map(({ id }) => toHex(id)));
-  model.items = [...model.items.filter(({ id }) => !gone.has(toHex(id))), ...added];
+  const gone = new Set(removed.map(({ id }) => id.toHex()));
+  model.items = [...model.items.filter(({ id }) => !gone.has(id.toHex())), ...added];
   model.items.sort(compare);
   for (const item of added) {
     expect(locate(store, namespace, item)).toMatchObject(locatorOf(item));
@@ -160,8 +159,8 @@ test("short lists with boundaries in every place sum as by hand after every chan
     const model: Model = { items: [] };
     for (const round of rounds) {
       const toggled = round.map((index) => pool[index]!);
-      const known = new Set(model.items.map(({ id }) => toHex(id)));
-      const removed = toggled.filter(({ id }) => known.has(toHex(id)));
+      const known = new Set(model.items.map(({ id }) => id.toHex()));
+      const removed = toggled.filter(({ id }) => known.has(id.toHex()));
       const added = toggled.filter((item) => !removed.includes(item));
       change(store, model, added, removed);
       expectSummary(store, model, a, b);

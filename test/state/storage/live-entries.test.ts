@@ -1,7 +1,6 @@
 /** One key on which everything falls: a store looks at a few of the rows that are there, the model at all of them. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../../src/core/hex.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { verifyBundle } from "../../../src/state/format/bundle.ts";
 import type { Entry, MergeClass } from "../../../src/state/format/entry.ts";
@@ -68,13 +67,13 @@ describe.each([
           return { namespace: "default", entry, writer: accepted.writer, stamp, hash, index };
         });
         const news = offered.some((one) => {
-          const known = all.some(({ hash }) => toHex(hash) === toHex(one.hash));
+          const known = all.some(({ hash }) => hash.toHex() === one.hash.toHex());
           return !known && !all.some((other) => beats(other, one));
         });
         if (offered.length > 0) expect(state.hasNewEntries(accepted)).toBe(news);
         state.ingest(bundle, somePeer, wallMs);
         all.push(...offered);
-        const live = liveSet(all).map(({ hash }) => toHex(hash));
+        const live = liveSet(all).map(({ hash }) => hash.toHex());
         const subject = {
           namespace: "default",
           class: entryClass,
@@ -82,7 +81,7 @@ describe.each([
           key: "k",
         };
         const rows = [...liveEntries(store, subject)];
-        expect(rows.map(({ hash }) => toHex(hash)).toSorted()).toEqual(live.toSorted());
+        expect(rows.map(({ hash }) => hash.toHex()).toSorted()).toEqual(live.toSorted());
         for (const one of all) {
           const key = entryKey({ ...one, keyRef: subject, range: one.entry.range });
           expect(entriesSupersededBy(store, subject, { ...one, key })).toBeUndefined();
@@ -116,6 +115,6 @@ test("a reader that pauses between rows passes over what was superseded meanwhil
   expect(rest[0]).toBe(23);
   // what it holds already stays readable, though its batch is gone
   expect(Array.from(kept!.encoded.subarray(-1))).toEqual([1]);
-  expect(toHex(kept!.writer)).toBe(toHex(writerBytesOf(writer!)));
+  expect(kept!.writer.toHex()).toBe(writerBytesOf(writer!).toHex());
   await store.close();
 });

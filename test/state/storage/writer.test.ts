@@ -1,6 +1,5 @@
 /** What a node writes itself: its chain of headers, its nonce, and what is left of a write that failed half-way. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { toHex } from "../../../src/core/hex.ts";
 import { sha256 } from "../../../src/core/identity.ts";
 import { limits } from "../../../src/core/limits.ts";
 import type { Store } from "../../../src/core/ports.ts";
@@ -58,15 +57,15 @@ describe("the headers of a writer", () => {
       let prev: Uint8Array = zeroHash;
       for (const [index, { header, hash }] of chain.entries()) {
         expect(header.seq).toBe(BigInt(index + 1));
-        expect(toHex(header.prev)).toBe(toHex(prev));
+        expect(header.prev.toHex()).toBe(prev.toHex());
         prev = hash;
       }
     }
     const stamps = headers.map(({ header }) => header.stamp);
     expect(stamps).toEqual(stamps.toSorted((x, y) => (x < y ? -1 : 1)));
     expect(new Set(stamps).size).toBe(stamps.length);
-    expect(new Set(headers.map(({ writer }) => toHex(writer))).size).toBe(1);
-    checkTables(store, [toHex(headers[0]!.writer)]);
+    expect(new Set(headers.map(({ writer }) => writer.toHex())).size).toBe(1);
+    checkTables(store, [headers[0]!.writer.toHex()]);
   });
 
   test("are remembered by their place when nothing of them lives any more", () => {
@@ -78,7 +77,7 @@ describe("the headers of a writer", () => {
     const kept = dump(store).filter((row) => row.startsWith("0f"));
     expect(kept).toHaveLength(2);
     for (const { hash } of [first, second]) {
-      expect(kept.some((row) => row.includes(toHex(hash)))).toBe(true);
+      expect(kept.some((row) => row.includes(hash.toHex()))).toBe(true);
     }
     // of others only what lives
     const alice = testWriter("alice");
@@ -92,7 +91,7 @@ describe("the headers of a writer", () => {
 });
 
 describe("the nonce of a writer", () => {
-  const nonceOf = (state: State): string => toHex(state.writer.subarray(32));
+  const nonceOf = (state: State): string => state.writer.subarray(32).toHex();
 
   test("stays while the store lies where it was, and is a new one where it was copied to", () => {
     const store = open();
@@ -226,7 +225,7 @@ describe("a fork", () => {
     write(state, ["default"]);
     expect(state.forks).toBe(0);
     expect(openState(store).writer).toEqual(state.writer);
-    expect(toHex(state.writer.slice(32))).not.toBe(toHex(here.nonce));
+    expect(state.writer.slice(32).toHex()).not.toBe(here.nonce.toHex());
   });
 });
 
@@ -268,7 +267,7 @@ describe("a write that the store refuses half-way", () => {
     store.failAfter(undefined);
     const [next] = write(state, ["a"], wallMs + 2);
     expect(next!.header.seq).toBe(4n);
-    checkTables(inner, [toHex(state.writer)]);
+    checkTables(inner, [state.writer.toHex()]);
     const [after] = write(openState(inner), ["new"], wallMs);
     expect(after!.header.seq).toBe(2n);
     expect(after!.header.stamp).toBeGreaterThan(next!.header.stamp);
@@ -330,7 +329,7 @@ describe("namespaces", () => {
     expect([state.namespaces(), state.valueCount("a")]).toEqual([["b"], 0]);
     write(state, ["a"]);
     expect([state.namespaces(), state.valueCount("a")]).toEqual([["a", "b"], 1]);
-    checkTables(store, [toHex(state.writer)]);
+    checkTables(store, [state.writer.toHex()]);
   });
 
   test("of which some begin like others are kept apart", () => {
@@ -340,6 +339,6 @@ describe("namespaces", () => {
     write(state, names);
     for (const name of names) expect(state.valueCount(name)).toBe(1);
     expect(openState(store).namespaces()).toEqual(names.toSorted());
-    checkTables(store, [toHex(state.writer)]);
+    checkTables(store, [state.writer.toHex()]);
   });
 });

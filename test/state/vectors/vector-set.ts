@@ -6,7 +6,6 @@
  * A new format version gets a new file beside it.
  */
 import { encodeUtf8 } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { identityFromSeed } from "../../../src/core/identity.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { encodeValue } from "../../../src/core/value.ts";
@@ -160,7 +159,7 @@ export function computeStore(store: Store): Readonly<Record<string, string>> {
     state.write([{ namespace: "default", entries: [one] }], atMs);
   }
   const rows = store.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff) });
-  return Object.fromEntries([...rows].map(({ key, value }) => [toHex(key), toHex(value)]));
+  return Object.fromEntries([...rows].map(({ key, value }) => [key.toHex(), value.toHex()]));
 }
 
 type Vectors = Readonly<Record<string, Readonly<Record<string, string>> | string>>;
@@ -170,13 +169,13 @@ export function computeVectors(store: Store): Vectors {
   const sum = new Accumulator();
   for (const one of batch.leaves) sum.add(one);
   return {
-    network: toHex(network),
-    "writer alice": toHex(writerBytesOf(alice)),
-    "writer bob": toHex(writerBytesOf(bob)),
+    network: network.toHex(),
+    "writer alice": writerBytesOf(alice).toHex(),
+    "writer bob": writerBytesOf(bob).toHex(),
     stamp: timestampText(stamp),
     entry: hexOf(Object.entries(entries).map(([name, entry]) => [name, encodeEntry(entry)])),
     "leaf hash": hexOf(Object.keys(entries).map((name, index) => [name, batch.leaves[index]!])),
-    "leaf hash under a capability": toHex(capable.leaves[0]!),
+    "leaf hash under a capability": capable.leaves[0]!.toHex(),
     "merkle root": hexOf(
       [1, 2, 3, 5, 8, 128].map((count) => [
         String(count),
@@ -197,19 +196,17 @@ export function computeVectors(store: Store): Vectors {
       ["entry 8 alone", batch.bundle([8])],
       ["with a capability", capable.bundle()],
     ]),
-    "sum of the leaf hashes": toHex(sum.encode()),
+    "sum of the leaf hashes": sum.encode().toHex(),
     gossip: {
-      "bundle message": toHex(encodeBundleMessage(capable.bundle())!),
+      "bundle message": encodeBundleMessage(capable.bundle())!.toHex(),
       "state topic": stateTopic(network),
       "events topic": eventsTopic(network),
-      event: toHex(
-        encodeUserEvent(
-          { topic: "news", data: encodeUtf8("it works"), sentAtMs: atMs },
-          network,
-          alice.identity,
-          Uint8Array.of(0, 1, 2, 3, 4, 5, 6, 7),
-        ),
-      ),
+      event: encodeUserEvent(
+        { topic: "news", data: encodeUtf8("it works"), sentAtMs: atMs },
+        network,
+        alice.identity,
+        Uint8Array.of(0, 1, 2, 3, 4, 5, 6, 7),
+      ).toHex(),
     },
     member: {
       key: memberKey(alice.identity.peer),
@@ -223,5 +220,5 @@ export function computeVectors(store: Store): Vectors {
 }
 
 function hexOf(named: readonly (readonly [string, Uint8Array])[]): Record<string, string> {
-  return Object.fromEntries(named.map(([name, bytes]) => [name, toHex(bytes)]));
+  return Object.fromEntries(named.map(([name, bytes]) => [name, bytes.toHex()]));
 }

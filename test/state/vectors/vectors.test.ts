@@ -3,7 +3,7 @@ import { createHash, createPublicKey, verify } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { fromHex, toHex } from "../../../src/core/hex.ts";
+import { fromHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { verifyUserEvent } from "../../../src/features/network/events/event.ts";
 import { decodeBundleMessage } from "../../../src/gossip/messages.ts";
@@ -100,20 +100,20 @@ describe("what was encoded then is understood now:", () => {
     const read = (name: string) => verifyBundle(fromHex(vectors.bundle[name]!), network);
     const all = Object.values(vectors["leaf hash"]);
     const whole = read("whole");
-    expect(whole.entries.map(({ hash }) => toHex(hash))).toEqual(all);
+    expect(whole.entries.map(({ hash }) => hash.toHex())).toEqual(all);
     expect(whole.refusals).toEqual([]);
-    expect(read("entries 0, 1 and 5").entries.map(({ hash }) => toHex(hash))).toEqual([
+    expect(read("entries 0, 1 and 5").entries.map(({ hash }) => hash.toHex())).toEqual([
       all[0],
       all[1],
       all[5],
     ]);
-    expect(read("entry 8 alone").entries.map(({ hash }) => toHex(hash))).toEqual([all[8]]);
+    expect(read("entry 8 alone").entries.map(({ hash }) => hash.toHex())).toEqual([all[8]]);
     expect(read("with a capability").header).toMatchObject({ capability: Uint8Array.of(1, 2, 3) });
   });
 
   test("gossip", () => {
     const bundle = decodeBundleMessage(fromHex(vectors.gossip["bundle message"]!))!;
-    expect(toHex(verifyBundle(bundle, network).hash)).toBe(toHex(capable.hash));
+    expect(verifyBundle(bundle, network).hash.toHex()).toBe(capable.hash.toHex());
     expect(verifyUserEvent(fromHex(vectors.gossip["event"]!), network, atMs)).toEqual({
       event: {
         topic: "news",
@@ -286,7 +286,7 @@ describe("by hand:", () => {
       keys.secret,
     );
     const prologue = Buffer.concat([Buffer.from("\x16coterie/noise-prologue"), bound]);
-    expect(toHex(noisePrologue(keys, legacyPrologueTag))).toBe(toHex(prologue));
+    expect(noisePrologue(keys, legacyPrologueTag).toHex()).toBe(prologue.toHex());
     expect(encryptionProtocol(keys.epoch)).toBe("/coterie/noise/258");
   });
 
@@ -301,12 +301,12 @@ describe("by hand:", () => {
     fill(filled);
     const live = checkTables(filled, [vectors["writer alice"].slice(0, 64)]);
     const sum = live.reduce(
-      (total, { hash }) => total + BigInt(`0x${toHex(hex(hash).toReversed())}`),
+      (total, { hash }) => total + BigInt(`0x${hex(hash).toReversed().toHex()}`),
       0n,
     );
     const bytes = number(sum % 2n ** 256n, 32).toReversed();
     const digest = sha256("\x0ecoterie/digest", number(BigInt(live.length), 8), bytes);
-    expect(toHex(digest)).toBe(vectors.digest);
+    expect(digest.toHex()).toBe(vectors.digest);
   });
 
   test("a system namespace is a shard, and others are in one by hash", () => {

@@ -3,7 +3,6 @@ import { Prng } from "../../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
 import { SimDisk } from "../../../sim/machine/sim-disk.ts";
 import { decodeUtf8 } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import { getRegister } from "../../../src/crdt/register.ts";
 import { State } from "../../../src/state/state.ts";
 import type { Write } from "../../../src/state/write.ts";
@@ -15,14 +14,14 @@ export class EarlySender {
   readonly disk: SimDisk = new SimDisk("disk", this.#random, { flushesEarly: false });
   state: State = this.#start(State);
   nowMs: number = wallMs;
-  readonly #firstWriter = toHex(this.state.writer);
+  readonly #firstWriter = this.state.writer.toHex();
 
   get value(): string {
     return decodeUtf8(getRegister(this.state, "default", "k")!.value.bytes);
   }
 
   get hasFirstWriter(): boolean {
-    return toHex(this.state.writer) === this.#firstWriter;
+    return this.state.writer.toHex() === this.#firstWriter;
   }
 
   write(write: Write): Uint8Array {

@@ -1,6 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
 import { decodeUtf8 } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { getCounter, listCounters } from "../../../src/crdt/counter.ts";
 import {
@@ -57,7 +56,7 @@ test.each<[string, (state: State) => unknown]>([
   observe(state);
   expect(sealed).toMatchObject([{ entries: 2, stamp }]);
   expect(read(state, "a")).toEqual({ text: "v", stamp });
-  checkTables(state.signed, [toHex(state.writer)]);
+  checkTables(state.signed, [state.writer.toHex()]);
 });
 
 test("a start signs what a crash left open, exactly as the crashed process would have", () => {
@@ -89,7 +88,7 @@ test("a seal that the disk refuses loses nothing", () => {
   expect(() => read(state, "a")).toThrow("no space left");
   store.failAfter(Infinity);
   expect([read(state, "a")?.text, read(state, "refused")]).toEqual(["v", undefined]);
-  checkTables(store, [toHex(state.writer)]);
+  checkTables(store, [state.writer.toHex()]);
 });
 
 describe("while the disk refuses a seal", () => {

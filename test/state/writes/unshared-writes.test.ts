@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../../src/core/codec.ts";
-import { toHex } from "../../../src/core/hex.ts";
 import type { Value } from "../../../src/core/value.ts";
 import { mergeClasses } from "../../../src/state/format/entry.ts";
 import { stateHash } from "../../../src/state/storage/fingerprints.ts";
@@ -55,7 +54,7 @@ function contents(state: State): unknown {
 }
 
 function stamps(state: State): number[] {
-  checkTables(state.signed, [toHex(state.writer)]);
+  checkTables(state.signed, [state.writer.toHex()]);
   const replica = new LocalReplica(state, (error) => expect.fail(error.message));
   return replica
     .items(shardOf(namespace), startBound, endBound, 1_000)

@@ -310,7 +310,7 @@ async function fetchDocument(
   const state = await client.request("GET /v1/doc/{ns}/{key}/state", target).catch(() => undefined);
   if (state === undefined) return undefined;
   const doc = new Y.Doc();
-  Y.applyUpdate(doc, Buffer.from(state.updateBase64, "base64"));
+  Y.applyUpdate(doc, Uint8Array.fromBase64(state.updateBase64));
   const text = doc.getText("text");
   return {
     text: text.toJSON(),

@@ -2,7 +2,7 @@
  * Finds the parts of files that have never reached the disk. `filefrag` of e2fsprogs prints the
  * extent map (FIEMAP), where they are `delalloc` (no blocks yet) or `unwritten` (reserved blocks).
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errnoOf } from "../../../src/host/files.ts";
 import { powerFailureRefusal } from "../../../src/host/platform/refusals.ts";
@@ -68,21 +68,17 @@ export function powerObstacle(folder: string): string | undefined {
 
 /** True if new data looks unflushed, and flushed data does not. */
 function probe(folder: string): boolean {
-  const own = mkdtempSync(join(folder, "coterie-power-"));
-  const path = join(own, "probe");
+  using own = mkdtempDisposableSync(join(folder, "coterie-power-"));
+  const path = join(own.path, "probe");
   const looksFlushed = (options: { flag: string; flush: boolean }): boolean => {
     writeFileSync(path, Buffer.alloc(probeBytes, 1), options);
     const extents = parseExtents(askSystemNow([...filefrag, path]), path);
     return extents.every(({ start, state }) => state === "flushed" || start >= probeBytes);
   };
-  try {
-    return (
-      !looksFlushed({ flag: "wx", flush: false }) &&
-      looksFlushed({ flag: "r+", flush: true }) &&
-      // With copy-on-write, an overwrite looks new, and dropping it would destroy flushed data.
-      looksFlushed({ flag: "r+", flush: false })
-    );
-  } finally {
-    rmSync(own, { recursive: true });
-  }
+  return (
+    !looksFlushed({ flag: "wx", flush: false }) &&
+    looksFlushed({ flag: "r+", flush: true }) &&
+    // With copy-on-write, an overwrite looks new, and dropping it would destroy flushed data.
+    looksFlushed({ flag: "r+", flush: false })
+  );
 }

@@ -1,5 +1,5 @@
 /** Work that cleans up after itself when it is interrupted. */
-import { constants } from "node:os";
+import { convertProcessSignalToExitCode } from "node:util";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -24,7 +24,7 @@ export async function runInterruptibly(
     return await work(interrupted.signal);
   } catch (error) {
     if (by === undefined) throw error;
-    return 128 + constants.signals[by];
+    return convertProcessSignalToExitCode(by);
   } finally {
     for (const off of listeners) off();
   }

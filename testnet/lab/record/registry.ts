@@ -2,7 +2,7 @@
  * Remembers where a user's testnets are, for `testnet ls`. Each has its own file, so concurrent commands need no lock. No other
  * command depends on the registry.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { isAbsolute, join } from "node:path";
@@ -33,7 +33,7 @@ function registryDir(env: Io["env"]): string {
 }
 
 function registrationPath(env: Io["env"], dir: string): string {
-  return join(registryDir(env), `${createHash("sha256").update(dir).digest("hex")}.json`);
+  return join(registryDir(env), `${hash("sha256", dir)}.json`);
 }
 
 /** `dir` is a real path. A failure is only a warning, since the testnet works without it. */

@@ -272,12 +272,8 @@ const waitMs = 10_000;
  * with the process. The file stays when the lock is released.
  */
 function withRecordLock<T>(dir: string, work: () => T): T {
-  const database = openDatabase(join(dir, "testnet.lock"), { timeout: waitMs });
-  try {
-    // a journal file would outlive a killed command, and keep `down` from removing the folder
-    database.exec("PRAGMA journal_mode = MEMORY; BEGIN IMMEDIATE");
-    return work();
-  } finally {
-    database.close();
-  }
+  using database = openDatabase(join(dir, "testnet.lock"), { timeout: waitMs });
+  // a journal file would outlive a killed command, and keep `down` from removing the folder
+  database.exec("PRAGMA journal_mode = MEMORY; BEGIN IMMEDIATE");
+  return work();
 }

@@ -4,7 +4,6 @@
  * that the machine finds the same watchers as with all.
  */
 import { encodeUtf8 } from "../../../../src/core/codec.ts";
-import { toHex } from "../../../../src/core/hex.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../../../src/core/identity.ts";
 import type { PeerId } from "../../../../src/core/ports.ts";
 import { membershipLimits } from "../../../../src/membership/limits.ts";
@@ -113,5 +112,5 @@ export class Members {
 }
 
 function prefixOf({ publicKey }: Identity): number {
-  return Number.parseInt(toHex(publicKey.subarray(0, 4)), 16);
+  return Number.parseInt(publicKey.subarray(0, 4).toHex(), 16);
 }

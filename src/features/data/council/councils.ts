@@ -1,7 +1,6 @@
 /** The councils that this node knows, and what admins do with them. */
 import { plural } from "../../../cli/format.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { toHex } from "../../../core/hex.ts";
 import type { Clock, Log, Net, PeerId, Random } from "../../../core/ports.ts";
 import type { Floor } from "./voting/acceptor.ts";
 import { Council } from "./council.ts";
@@ -163,7 +162,7 @@ export class Councils {
 
   /** Returns a council that no other member knows yet. */
   async #found(name: string, peers: readonly PeerId[], floor?: Floor): Promise<Council> {
-    const id = toHex(this.#deps.random.bytes(16));
+    const id = this.#deps.random.bytes(16).toHex();
     return this.#newCouncil(name, id, await createVoters(this.#linksOf(id), peers, floor));
   }
 

@@ -2,7 +2,6 @@
  * Decisions that need a majority: registers that are linearizable, and leases. A council of one to seven members decides; see
  * docs/internals/coordination.md, "Councils".
  */
-import { toHex } from "../../../core/hex.ts";
 import { ranks } from "../../../trust/statement.ts";
 import type { Feature } from "../../framework/feature.ts";
 import { messagesOf } from "../../framework/problem.ts";
@@ -31,7 +30,7 @@ export const feature: Feature<CouncilApi> = {
       marks: new MarkFolder(context.paths.votes, context.log),
       log: context.log,
       self: identity.peer,
-      writer: () => toHex(state.writer),
+      writer: () => state.writer.toHex(),
       isAdmin: (peer) => admission.roster.hasRank(peer, ranks.admin),
     });
     const links = new Links({

@@ -1,5 +1,4 @@
 import type { ListPage, ListOptions } from "../../../api/route.ts";
-import { toHex } from "../../../core/hex.ts";
 import { mergeClasses } from "../../../state/format/entry.ts";
 import { liveKeys } from "../../../state/storage/list-keys.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
@@ -65,7 +64,7 @@ export class Documents {
   /** Those of another state, which share the thread and the limits. */
   of({ state, node, shownAs }: Pick<DocumentDeps, "state" | "node" | "shownAs">): Documents {
     if (state === this.#deps.state) return this;
-    const storeName = `@${toHex(state.storeId)}`;
+    const storeName = `@${state.storeId.toHex()}`;
     return new Documents(
       { ...this.#deps, state, node, storeName, shownAs },
       this.#open,
@@ -88,7 +87,7 @@ export class Documents {
     const { thread, metrics, random } = this.#deps;
     const keyRef = docKeyRef(namespace, key);
     const pieces = entries.flatMap((row) => readUpdateRow({ ...row, keyRef }).found ?? []);
-    const copy = new WorkerDocument(thread, metrics, `erased ${toHex(random.bytes(8))}`, key);
+    const copy = new WorkerDocument(thread, metrics, `erased ${random.bytes(8).toHex()}`, key);
     try {
       await copy.sync({ pieces: pieces.toSorted(comparePieces), skipped: 0 });
       return await copy.text();

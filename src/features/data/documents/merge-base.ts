@@ -1,5 +1,5 @@
 /** What a file and a document both had after their last exchange by `doc edit`. It is kept in the data directory, by the file's path. */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { mkdir, readdir, readFile, realpath, rm } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
@@ -57,9 +57,7 @@ export async function openMergeBase(dataDir: string, pair: Pair): Promise<MergeB
   const path = await canonicalPath(file);
   const folder = join(dataDir, mergeBaseFolder);
   const recordOf = (of: string): string => {
-    const name = createHash("sha256")
-      .update(JSON.stringify([of, namespace, key]))
-      .digest("hex");
+    const name = hash("sha256", JSON.stringify([of, namespace, key]));
     return join(folder, `${name.slice(0, 32)}.json`);
   };
   let moved: BaseRecord | undefined;

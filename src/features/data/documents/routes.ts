@@ -235,7 +235,7 @@ function withTimestampText(item: { readonly stamp: bigint }): object {
 }
 
 function stateView({ client, update }: DocumentState): Static<typeof DocState> {
-  return { client, updateBase64: Buffer.from(update).toString("base64") };
+  return { client, updateBase64: update.toBase64() };
 }
 
 function written({ length, stamp }: EditResult): { length: number; stamp: string | null } {

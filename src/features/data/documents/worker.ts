@@ -156,9 +156,8 @@ export function joinDocUpdates(updates: readonly Uint8Array[]): Uint8Array {
     const update = decodeDocUpdate(bytes, client);
     for (const struct of update.structs) appendStruct(structs, struct, client);
     for (const [deleted, ranges] of update.deletes) {
-      const all = deletes.get(deleted) ?? [];
+      const all = deletes.getOrInsert(deleted, []);
       for (const range of ranges) all.push(range);
-      deletes.set(deleted, all);
     }
   }
   for (const [deleted, ranges] of deletes) deletes.set(deleted, mergeRanges(ranges));

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { type Decryption, isEncrypted } from "../../../cli/age/decrypt.ts";
 import { inputFileError } from "../../../cli/input.ts";
 import { Lookahead } from "../../../cli/lookahead.ts";
-import { toHex } from "../../../core/hex.ts";
 import { systemRandom } from "../../../host/system.ts";
 
 type Chunks = AsyncGenerator<Uint8Array, void>;
@@ -16,7 +15,7 @@ type Chunks = AsyncGenerator<Uint8Array, void>;
 export async function openExport(chunks: Chunks, decryption: Decryption): Promise<Chunks> {
   const file = new Lookahead(chunks);
   if (!isEncrypted((await file.readFirstLine()).toString("latin1"))) return file.all();
-  const path = join(tmpdir(), `coterie-import-${toHex(systemRandom.bytes(16))}`);
+  const path = join(tmpdir(), `coterie-import-${systemRandom.bytes(16).toHex()}`);
   const fail = (error: unknown): never => {
     throw inputFileError(path, "write", error);
   };

@@ -5,7 +5,6 @@ import { keyParam } from "../../../api/router.ts";
 import { jsonReply } from "../../../api/reply.ts";
 import { Author, Count, Timestamp, WrittenAt } from "../../../api/schema.ts";
 import { plural } from "../../../cli/format.ts";
-import { toHex } from "../../../core/hex.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { authorBytes, peerIdOf } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
@@ -227,8 +226,8 @@ function explainEntry({ type }: KeyRef, row: LiveEntry, wallMs: number): Explain
   const entry = decodeEntry(row.encoded);
   return {
     author: peerIdOf(writer.subarray(0, authorBytes)),
-    nonce: toHex(writer.subarray(authorBytes)),
-    hash: toHex(hash),
+    nonce: writer.subarray(authorBytes).toHex(),
+    hash: hash.toHex(),
     ...timestampFields(stamp, wallMs),
     bytes: row.encoded.length,
     deletes: entry.body === undefined,

@@ -172,7 +172,7 @@ async function printField(
   if (field === undefined) throw new CoterieError("NOT_FOUND", "the record has no such field");
   if (out.json) return out.printJson(field);
   if (out.tty) return out.printLine(escapeBlock(valueText(field)));
-  if (field.valueBase64 !== undefined) return out.write(Buffer.from(field.valueBase64, "base64"));
+  if (field.valueBase64 !== undefined) return out.write(Uint8Array.fromBase64(field.valueBase64));
   const text = valueText(field);
   return out.write(text.endsWith("\n") ? text : `${text}\n`);
 }

@@ -5,7 +5,7 @@ import { encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import { fromHex, toHex } from "../../../core/hex.ts";
+import { fromHex } from "../../../core/hex.ts";
 import { sha256 } from "../../../core/identity.ts";
 import { isNamespace, parsePrivateName, systemNamespaces } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
@@ -110,7 +110,7 @@ export class Tokens {
       createdAt,
       expiresAt: expiresMs === undefined ? null : createdAt + expiresMs,
     };
-    const secret = `coterie_${toHex(random.bytes(32))}`;
+    const secret = `coterie_${random.bytes(32).toHex()}`;
     return this.#changes.run(async () => {
       if (this.#tokens.some((token) => token.name === name)) {
         const hint = `choose another name, or remove it with: coterie token rm ${quote(name)}`;
@@ -119,7 +119,7 @@ export class Tokens {
       if (this.#tokens.length >= tokensMax) {
         throw new CoterieError("TOO_LARGE", `a node can have at most ${tokensMax} tokens`);
       }
-      await this.#save([...this.#tokens, this.#bound({ ...info, sha256: toHex(hashOf(secret)) })]);
+      await this.#save([...this.#tokens, this.#bound({ ...info, sha256: hashOf(secret).toHex() })]);
       return { secret, info };
     });
   }

@@ -12,7 +12,7 @@ import type { SourceSearch } from "./source-search.ts";
 /** For less, the round trips of a new socket cost more than libp2p's stream does. */
 const socketBytesMin = 64 * 1024;
 
-const hashOf = ({ multihash }: CID): string => Buffer.from(multihash.digest).toString("hex");
+const hashOf = ({ multihash }: CID): string => multihash.digest.toHex();
 const cidOf = (hash: string): CID =>
   cidFromKey(Buffer.concat([Uint8Array.of(blockCodecs.raw), Buffer.from(hash, "hex")]));
 

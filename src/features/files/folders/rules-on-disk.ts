@@ -47,11 +47,10 @@ export class RulesOnDisk {
   }
 
   #governing(directory: string): Governing | undefined {
-    if (!this.#known.has(directory)) {
+    return this.#known.getOrInsertComputed(directory, () => {
       const own = this.#read(directory);
-      this.#known.set(directory, own && withGitignoreOf(directory, own));
-    }
-    return this.#known.get(directory);
+      return own && withGitignoreOf(directory, own);
+    });
   }
 
   #read(directory: string): Governing | undefined {

@@ -115,9 +115,8 @@ async function offersOf(
   data: DataSet,
   token: Uint8Array,
 ): Promise<Lack | undefined> {
-  const rounds = readings.get(token) ?? new Map<Exchange, Promise<Outcome>>();
-  const round = rounds.get(exchange) ?? exchange.round();
-  readings.set(token, rounds.set(exchange, round));
+  const rounds = readings.getOrInsert(token, new Map());
+  const round = rounds.getOrInsertComputed(exchange, () => exchange.round());
   if (!(await settledWithin(clock, answerMs, round))) return undefined;
   const { isRead, failure } = await round;
   if (!isRead) rounds.delete(exchange);

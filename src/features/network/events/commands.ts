@@ -70,7 +70,7 @@ function messageLine(
   name: string,
   out: Output,
 ): string {
-  const text = escapeText(data ?? bytesAsText(Buffer.from(dataBase64 ?? "", "base64")));
+  const text = escapeText(data ?? bytesAsText(Uint8Array.fromBase64(dataBase64 ?? "")));
   if (!out.tty) return [isoTime(sentAt), author, text].join("\t");
   return `${out.paint("dim", `${clockTime(sentAt)} ${name}`)}  ${text}`;
 }

@@ -9,7 +9,6 @@ import {
   BinaryReader,
   BinaryWriter,
 } from "../../../core/codec.ts";
-import { toHex } from "../../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { domainTag, type Identity, verifySignature } from "../../../core/identity.ts";
 import { authorBytes, hashBytes, peerIdOf } from "../../../core/ids.ts";
@@ -30,7 +29,7 @@ const saltBytes = 8;
 
 /** The gossip topic that carries the events of all user topics. */
 export function eventsTopic(network: Uint8Array): string {
-  return `/coterie/${toHex(network)}/events`;
+  return `/coterie/${network.toHex()}/events`;
 }
 
 /** Why a text cannot be the topic of an event, or undefined. */

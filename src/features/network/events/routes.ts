@@ -66,6 +66,6 @@ export function eventMessage(event: QueuedEvent): EventMessage {
   try {
     return { ...message, data: decodeUtf8(data) };
   } catch {
-    return { ...message, dataBase64: Buffer.from(data).toString("base64") };
+    return { ...message, dataBase64: data.toBase64() };
   }
 }

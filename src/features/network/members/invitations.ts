@@ -4,7 +4,6 @@ import { jsonReply } from "../../../api/reply.ts";
 import { RankName } from "../../../api/schema.ts";
 import { defineRoute } from "../../../api/route.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { toHex } from "../../../core/hex.ts";
 import { identityFromSeed } from "../../../core/identity.ts";
 import { peerIdOf } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
@@ -150,7 +149,7 @@ function ticketWith(
   const { name, epoch } = network;
   return {
     ticket: encodeTicket({ network, invitation, addresses }),
-    network: { id: toHex(network.id), name, epoch },
+    network: { id: network.id.toHex(), name, epoch },
     addresses,
     ...(net.publicDht && { publicDht: true }),
   };
@@ -159,7 +158,7 @@ function ticketWith(
 function describe({ admission }: InvitationContext, invitation: Invitation): InvitationInfo {
   const { subject, rank, tags, uses, expiresAtMs, issuer } = invitation;
   return {
-    id: toHex(subject),
+    id: subject.toHex(),
     rank: rankName(rank),
     tags,
     ...(hasUntrustedTag(tags) && { untrusted: true }),
@@ -193,7 +192,7 @@ async function revoke(context: InvitationContext, id: string): Promise<Invitatio
     });
   }
   const invitations = [...admission.roster.standings.invitations.values()];
-  const { subject, issuerRank } = invitations.find((one) => toHex(one.subject) === info.id)!;
+  const { subject, issuerRank } = invitations.find((one) => one.subject.toHex() === info.id)!;
   const issuer = requireIssuer(context, ranks.member);
   if ("rank" in issuer.proof && issuer.proof.rank < issuerRank) {
     throw new CoterieError("REFUSED", "an owner created this invitation", {

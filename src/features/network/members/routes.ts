@@ -4,7 +4,6 @@ import { defineRoute } from "../../../api/route.ts";
 import { Ok, RankName } from "../../../api/schema.ts";
 import { asWebAddress, webAddressProblem } from "../../../config/web-address.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { toHex } from "../../../core/hex.ts";
 import { isPeerId } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
 import type { PeerId } from "../../../core/ports.ts";
@@ -205,7 +204,7 @@ const DialRequest = Type.Object(
 
 export function memberRoutes(context: FeatureContext) {
   const { net, members, network } = context;
-  const networkId = toHex(network.id);
+  const networkId = network.id.toHex();
   const nameOf = (peer: PeerId): string | null => members.name(peer) ?? null;
   const syncOf = (peer: PeerId): Pick<Peer, "outOfSyncForMs"> => {
     const outOfSyncForMs = context.node.outOfSyncForMs(peer);
@@ -228,7 +227,7 @@ export function memberRoutes(context: FeatureContext) {
           peerId: net.self,
           name: context.config().node.name,
           network: { id: networkId, name: network.name },
-          writer: toHex(context.state.writer),
+          writer: context.state.writer.toHex(),
           addresses: net.addresses(),
         }),
     }),

@@ -7,7 +7,6 @@
  * read there. Its parent is the span of the member that sent the write.
  */
 import { encodeUtf8 } from "../../../core/codec.ts";
-import { toHex } from "../../../core/hex.ts";
 import { sha256 } from "../../../core/identity.ts";
 import type { Trace, TracedMember } from "./schema.ts";
 
@@ -60,7 +59,9 @@ function spanOf(trace: Trace, member: TracedMember, spanIds: ReadonlyMap<string,
 }
 
 function spanIdOf({ batch }: Trace, peerId: string): string {
-  return toHex(sha256(encodeUtf8(batch + peerId)).subarray(0, 8));
+  return sha256(encodeUtf8(batch + peerId))
+    .subarray(0, 8)
+    .toHex();
 }
 
 /** Unix milliseconds with a fraction as whole nanoseconds, which are too large for a double. */

@@ -4,7 +4,6 @@ import { defineRoute } from "../../../api/route.ts";
 import { keyParam, namespaceParam } from "../../../api/router.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { toHex } from "../../../core/hex.ts";
 import { authorBytes, peerIdOf } from "../../../core/ids.ts";
 import { readBatchRecord } from "../../../state/storage/batch-log.ts";
 import { encodedHeaderOf } from "../../../state/format/bundle.ts";
@@ -71,7 +70,7 @@ async function traceKey(
     type: keyRef.type,
     author,
     stamp: timestampText(stamp),
-    batch: toHex(headerHash(header)),
+    batch: headerHash(header).toHex(),
     ...mergeReplies(author, [own, ...replies]),
   };
 }

@@ -1,6 +1,5 @@
 import { BoundedQueue } from "../../../core/bounded-queue.ts";
 import { encodeUtf8 } from "../../../core/codec.ts";
-import { toHex } from "../../../core/hex.ts";
 import { sha256 } from "../../../core/identity.ts";
 import { publicKeyOf } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
@@ -126,7 +125,9 @@ export class MemberReader implements EventReader {
     // An untrusted member must not be able to run the hook by changing its labels.
     const labels = admission.roster.isUntrusted(peer) ? undefined : members.metadata(peer)?.labels;
     const pairs = [tags, labels ?? {}].map(formatTags);
-    return toHex(sha256(encodeUtf8(JSON.stringify(pairs))).subarray(0, 8));
+    return sha256(encodeUtf8(JSON.stringify(pairs)))
+      .subarray(0, 8)
+      .toHex();
   }
 
   #statusOf(peer: PeerId): string | undefined {

@@ -11,7 +11,7 @@
  * lower moving average times open requests (power of two choices, Mitzenmacher 2001; peak EWMA of Finagle). `hash` is weighted
  * rendezvous hashing (Schindelhauer and Schomaker 2005): when a provider leaves, only its own clients move.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { PeerId, Random } from "../../../core/ports.ts";
 import { serviceLimits } from "./limits.ts";
 import { ProviderLoad } from "./provider-load.ts";
@@ -185,7 +185,7 @@ function randomTwo(candidates: readonly Candidate[], random: Random): readonly C
 }
 
 function hashCost(peer: PeerId, client: string, load: ProviderLoad): number {
-  const digest = createHash("sha256").update(`${peer} ${client}`).digest();
+  const digest = hash("sha256", `${peer} ${client}`, "buffer");
   const uniform = (digest.readUIntBE(0, 6) + 1) / 2 ** 48;
   return -Math.log(uniform) / load.weight;
 }

@@ -23,7 +23,7 @@ async function connect({ client, io, out }: CommandContext, service: string): Pr
     body: io.stdin,
   };
   for await (const { dataBase64 } of client.stream("POST /v1/services/{name}/connections", input)) {
-    if (dataBase64 !== undefined) await out.write(Buffer.from(dataBase64, "base64"));
+    if (dataBase64 !== undefined) await out.write(Uint8Array.fromBase64(dataBase64));
     else if (io.stdin.isTTY || !(await closeStdout(io.stdout))) return;
   }
 }

@@ -31,8 +31,7 @@ export async function openConnection(
   sent.catch(fail);
   return (async function* receive(): AsyncGenerator<Output> {
     try {
-      for await (const chunk of channel.chunks)
-        yield { dataBase64: Buffer.from(chunk).toString("base64") };
+      for await (const chunk of channel.chunks) yield { dataBase64: chunk.toBase64() };
       yield { end: true };
       await sent;
     } finally {

@@ -128,7 +128,7 @@ export class BackupFile {
     return new CoterieError(code, `${this.path}: ${message}`, options);
   }
 
-  async close(): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     await this.#handle.close();
   }
 }

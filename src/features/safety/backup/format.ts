@@ -12,7 +12,7 @@ import {
   BinaryReader,
   BinaryWriter,
 } from "../../../core/codec.ts";
-import { fromHex, toHex } from "../../../core/hex.ts";
+import { fromHex } from "../../../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { hashBytes } from "../../../core/ids.ts";
@@ -305,7 +305,7 @@ function decodeRecord(kind: BackupRecord["kind"], body: Uint8Array): BackupRecor
     return { kind, name, text: decodeText(reader.bytes(reader.remaining)) };
   }
   if (kind === "end") {
-    const digest = toHex(reader.bytes(hashBytes));
+    const digest = reader.bytes(hashBytes).toHex();
     const ofSchema2 = readFirstLayoutEnd(reader);
     const entries = ofSchema2?.reduce((sum, each) => sum + each.entries, 0) ?? reader.varint();
     reader.end();
@@ -313,7 +313,7 @@ function decodeRecord(kind: BackupRecord["kind"], body: Uint8Array): BackupRecor
   }
   const head =
     kind === "scope"
-      ? { kind, scope: toHex(reader.bytes(hashBytes)) }
+      ? { kind, scope: reader.bytes(hashBytes).toHex() }
       : { kind, entries: reader.varint() };
   const bundles: Uint8Array[] = [];
   while (reader.remaining > 0) bundles.push(reader.prefixed(body.length));

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { equals } from "uint8arrays/equals";
 import { badFormat } from "../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
-import { toHex } from "../../../core/hex.ts";
 import { limits } from "../../../core/limits.ts";
 import { parseNetworkFile } from "../../../core/network-file.ts";
 import { damagedFileFix } from "../../../host/data-dir/file-checksums.ts";
@@ -63,7 +62,7 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
     equalMs: encodeLastSync(lastSync),
     peerId: identity.peer,
     name: config().node.name,
-    network: { id: toHex(network.id), name: network.name },
+    network: { id: network.id.toHex(), name: network.name },
     ...(hasPassphrase(paths) && { encrypted: { owner: await isOwner(context) } }),
     ...(scopes.length > 0 && { privateNamespaces: scopes.length }),
   };

@@ -102,23 +102,17 @@ export async function verifyBackup(options: {
   readonly onProgress?: OnProgress;
   readonly decryption?: Decryption | undefined;
 }): Promise<BackupReport> {
-  const backup = await BackupFile.open(options.file, options.onProgress, options.decryption);
-  try {
-    const content = await readBackupContent(backup);
-    if (!content.info.encrypted) await unlockContent(backup, content);
-    const parent = scratchParent(options.dataDir, content);
-    using folder = await scratchFolder(parent);
-    await unpack(backup, content, folder.path).catch((error: unknown) =>
-      explainFull(parent, error),
-    );
-    const malformed = malformedIn(content.files).join(", ");
-    if (malformed === "") return reportOf(backup, content);
-    throw new CoterieError("BAD_BACKUP", `${backup.path}: it has a damaged ${malformed}`, {
-      hint: "its data is whole; if you have no other backup, restore it and correct that file",
-    });
-  } finally {
-    await backup.close();
-  }
+  await using backup = await BackupFile.open(options.file, options.onProgress, options.decryption);
+  const content = await readBackupContent(backup);
+  if (!content.info.encrypted) await unlockContent(backup, content);
+  const parent = scratchParent(options.dataDir, content);
+  using folder = await scratchFolder(parent);
+  await unpack(backup, content, folder.path).catch((error: unknown) => explainFull(parent, error));
+  const malformed = malformedIn(content.files).join(", ");
+  if (malformed === "") return reportOf(backup, content);
+  throw new CoterieError("BAD_BACKUP", `${backup.path}: it has a damaged ${malformed}`, {
+    hint: "its data is whole; if you have no other backup, restore it and correct that file",
+  });
 }
 
 /** The data directory already has such data in clear text, and the temporary one is often small. The daemon must not run out of space. */
@@ -162,31 +156,27 @@ export async function restoreBackup(options: {
   const { file, dataDir, newIdentity = false } = options;
   const paths = dataDirPaths(dataDir);
   if (existsSync(paths.network)) throw notEmpty(paths, "network.json");
-  const backup = await BackupFile.open(file, options.onProgress, options.decryption);
-  try {
-    const content = await unlockContent(
-      backup,
-      await readBackupContent(backup),
-      options.askPassphrase,
-    );
-    const identity = newIdentity ? identityFromSeed(systemRandom.bytes(32)) : content.identity;
-    const restored = await restoreInto(paths, backup, content, identity);
-    const report = reportOf(backup, content);
-    const damaged = malformedIn(content.files).map(
-      (name) => `${name} is damaged in this backup; correct or remove it in ${dataDir}`,
-    );
-    return {
-      ...report,
-      peerId: identity.peer,
-      dataDir,
-      identity: newIdentity ? "new" : "same",
-      needsTicket: newIdentity && issuerIn(content) === undefined,
-      ...restored,
-      notes: [...restored.notes, ...damaged, ...(newIdentity ? duplicatedCommands(content) : [])],
-    };
-  } finally {
-    await backup.close();
-  }
+  await using backup = await BackupFile.open(file, options.onProgress, options.decryption);
+  const content = await unlockContent(
+    backup,
+    await readBackupContent(backup),
+    options.askPassphrase,
+  );
+  const identity = newIdentity ? identityFromSeed(systemRandom.bytes(32)) : content.identity;
+  const restored = await restoreInto(paths, backup, content, identity);
+  const report = reportOf(backup, content);
+  const damaged = malformedIn(content.files).map(
+    (name) => `${name} is damaged in this backup; correct or remove it in ${dataDir}`,
+  );
+  return {
+    ...report,
+    peerId: identity.peer,
+    dataDir,
+    identity: newIdentity ? "new" : "same",
+    needsTicket: newIdentity && issuerIn(content) === undefined,
+    ...restored,
+    notes: [...restored.notes, ...damaged, ...(newIdentity ? duplicatedCommands(content) : [])],
+  };
 }
 
 /** The old node may still run, and then both run these commands. */

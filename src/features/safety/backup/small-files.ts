@@ -2,7 +2,6 @@
 import { basename } from "node:path";
 import { parseToml } from "../../../config/file.ts";
 import { badFormat } from "../../../core/codec.ts";
-import { toHex } from "../../../core/hex.ts";
 import { type Identity, identityFromSeed, parseKeyFile } from "../../../core/identity.ts";
 import { parseNetworkFile } from "../../../core/network-file.ts";
 import { dataDirPaths } from "../../../host/data-dir/data-dir.ts";
@@ -39,7 +38,7 @@ export function checkIdentityFiles(
   const identity = identityFromSeed(parseKeyFile("identity", textOf("identity.key")));
   if (identity.peer !== peerId) badFormat("identity.key belongs to another node");
   const { keys, grant } = parseNetworkFile(textOf("network.json"));
-  if (toHex(keys.id) !== network.id) badFormat("network.json belongs to another network");
+  if (keys.id.toHex() !== network.id) badFormat("network.json belongs to another network");
   if (grant !== undefined) decodeGrant(grant, keys.id);
   return identity;
 }

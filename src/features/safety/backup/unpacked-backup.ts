@@ -28,14 +28,10 @@ export class UnpackedBackup {
     onProgress: OnProgress,
     decryption: Decryption,
   ): Promise<UnpackedBackup> {
-    const backup = await BackupFile.open(file, onProgress, decryption);
-    try {
-      const stored = await readBackupContent(backup);
-      await unpack(backup, stored, folder);
-      return new UnpackedBackup(stored.info, folder);
-    } finally {
-      await backup.close();
-    }
+    await using backup = await BackupFile.open(file, onProgress, decryption);
+    const stored = await readBackupContent(backup);
+    await unpack(backup, stored, folder);
+    return new UnpackedBackup(stored.info, folder);
   }
 
   private constructor(info: BackupInfo, folder: string) {

@@ -2,7 +2,6 @@ import type { Static } from "typebox";
 import { equals } from "uint8arrays/equals";
 import { jsonReply } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
-import { toHex } from "../../../core/hex.ts";
 import { authorBytes } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
 import { version } from "../../../host/system.ts";
@@ -79,7 +78,7 @@ function nodeStatus(
     version,
     peerId: net.self,
     name: config().node.name,
-    network: { id: toHex(network.id), name: network.name, epoch: network.epoch },
+    network: { id: network.id.toHex(), name: network.name, epoch: network.epoch },
     membership: membershipOf(context),
     uptimeMs: Math.round(clock.monotonicMs()),
     dataDir: paths.root,

@@ -11,12 +11,8 @@ const flags = isWindows ? "r+" : "r";
 type Turns = { run(flush: () => Promise<void>): Promise<void> };
 
 export async function syncFile(path: string, turns?: Turns): Promise<void> {
-  const file = await fs.promises.open(path, flags);
-  try {
-    await (turns?.run(() => file.sync()) ?? file.sync());
-  } finally {
-    await file.close();
-  }
+  await using file = await fs.promises.open(path, flags);
+  await (turns?.run(() => file.sync()) ?? file.sync());
 }
 
 /** Makes new and renamed files survive a power failure. */

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process";
 import { randomInt } from "node:crypto";
 import type { Socket } from "node:net";
-import { constants } from "node:os";
+import { convertProcessSignalToExitCode } from "node:util";
 import { CoterieError } from "../../../core/errors.ts";
 import { endedIdentity, type GatedTree, type TreeOptions } from "./processes.ts";
 import { markScript } from "./unix-process-table.ts";
@@ -30,7 +30,7 @@ export function startGated(
   const child = spawnShell([script, "coterie", ...command], options);
   const root = identify(child.pid!) ?? endedIdentity(child.pid!);
   const exitCode = new Promise<number>((resolve) => {
-    child.once("exit", (code, signal) => resolve(code ?? 128 + constants.signals[signal!]));
+    child.once("exit", (code, signal) => resolve(code ?? convertProcessSignalToExitCode(signal!)));
   });
   const tree = { ...root, mark, ...(!sharesTerminal && { leadsGroup: true as const }) };
   noteStart(tree);

@@ -16,7 +16,6 @@ import type {
 } from "../../../../src/features/data/council/protocol.ts";
 import { VoteWitness } from "../../../../src/features/data/council/voting/vote-witness.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { toHex } from "../../../../src/core/hex.ts";
 import type { Clock, PeerId, Random } from "../../../../src/core/ports.ts";
 import { storePlace } from "../../../../src/host/store/store-origin.ts";
 import { openStoreMetadata } from "../../../../src/state/storage/metadata.ts";
@@ -133,7 +132,7 @@ export class Machine {
       marks: this.#marks,
       log: silentLog,
       self: this.peer,
-      writer: () => toHex(nonce),
+      writer: () => nonce.toHex(),
       isAdmin: () => true,
     });
     for (const write of machines.published) this.#heard.add(write);

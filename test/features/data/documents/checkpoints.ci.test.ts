@@ -1,6 +1,5 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { toHex } from "../../../../src/core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { sha256 } from "../../../../src/core/identity.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
@@ -168,7 +167,7 @@ describe("checkpoints", () => {
 
 test("the body of a checkpoint is byte for byte as documented", () => {
   const piece = { stamp: 0x0102n, index: 3, update: Uint8Array.of(0xaa, 0xbb) };
-  expect(toHex(encodeDocCheckpoint([piece]))).toBe("0000000000000102000302aabb");
+  expect(encodeDocCheckpoint([piece]).toHex()).toBe("0000000000000102000302aabb");
 });
 
 describe("a live entry contributes nothing, and explain says why, if it is", () => {

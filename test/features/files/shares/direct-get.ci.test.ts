@@ -16,7 +16,6 @@ import {
 import { dirname, join, relative } from "node:path";
 import { expect, test } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { toHex } from "../../../../src/core/hex.ts";
 import { sha256Of } from "../../../../src/features/files/transfer/cid.ts";
 import { isPartialName } from "../../../../src/features/files/shares/download/partial-name.ts";
 import { fileLimits } from "../../../../src/features/files/shares/limits.ts";
@@ -52,7 +51,7 @@ function treeOf(top: string): Record<string, string> {
     if (!entry.isFile()) return [relative(top, path), entry.isDirectory() ? "folder" : "link"];
     return [
       relative(top, path),
-      `${toHex(sha256Of(readFileSync(path)))} ${statSync(path).mode & 0o100}`,
+      `${sha256Of(readFileSync(path)).toHex()} ${statSync(path).mode & 0o100}`,
     ];
   });
   return Object.fromEntries(entries) as Record<string, string>;

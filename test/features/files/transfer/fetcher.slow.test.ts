@@ -1,7 +1,7 @@
 import { CID } from "multiformats/cid";
 import { create as multihash } from "multiformats/hashes/digest";
 import { expect, test } from "vitest";
-import { fromHex, toHex } from "../../../../src/core/hex.ts";
+import { fromHex } from "../../../../src/core/hex.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import type { BulkChannel, Hasher, PeerId } from "../../../../src/core/ports.ts";
 import { type Clock } from "../../../../src/core/ports.ts";
@@ -378,7 +378,7 @@ test("vectors: wants and answers", async () => {
   const cid = cidOf(Uint8Array.of(1, 2, 3));
   const digest = "039058c6f2c0cb492c533b0a4d14ef77cc0f78abccced5287d84a1a2011cfb81";
   const wants = `000000252401551220${digest}`;
-  expect(toHex(encodeWants([cid]))).toBe(wants);
+  expect(encodeWants([cid]).toHex()).toBe(wants);
   expect(wantsLength(fromHex("00000025"))).toBe(0x25);
   expect(decodeWants(fromHex(wants.slice(8)))).toEqual([cid]);
   const heads = [
@@ -387,7 +387,7 @@ test("vectors: wants and answers", async () => {
     { kind: "damaged", size: 0 },
   ] as const;
   const answers = "0003000001234501000000000200000000";
-  expect(toHex(encodeGroupHeader(heads))).toBe(answers);
+  expect(encodeGroupHeader(heads).toHex()).toBe(answers);
   expect(groupLength(fromHex("0003"), 3)).toBe(3);
   expect(decodeAnswers(fromHex(answers.slice(4)))).toEqual(heads);
   for (const length of ["00000000", "ffffffff"]) {

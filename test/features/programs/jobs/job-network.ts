@@ -3,7 +3,6 @@
  * killed and started again, stand still, and lose each other.
  */
 import { CoterieError } from "../../../../src/core/errors.ts";
-import { toHex } from "../../../../src/core/hex.ts";
 import type { BulkChannel, BulkHandler, PeerId } from "../../../../src/core/ports.ts";
 import type { ContentStore } from "../../../../src/features/files/content-store.ts";
 import { ContentUses } from "../../../../src/features/programs/jobs/content-uses.ts";
@@ -164,7 +163,7 @@ export class Member {
         ...changes,
       };
       return {
-        id: toHex(prng.bytes(16)),
+        id: prng.bytes(16).toHex(),
         group: "g",
         name: null,
         spec,

@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import fs, { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { toHex } from "../../../../src/core/hex.ts";
 import { encodeTicket } from "../../../../src/core/ticket.ts";
 import { restoreBackup, verifyBackup } from "../../../../src/features/safety/backup/restore.ts";
 import { acquireLock } from "../../../../src/host/data-dir/lock.ts";
@@ -75,9 +74,9 @@ describe("a restore", () => {
     const node = await loadNode(dataDir);
     const nonce = await withState(node, (state) => {
       expect(stateHash(state)).toEqual(backed.digest);
-      return toHex(state.writer.subarray(32));
+      return state.writer.subarray(32).toHex();
     });
-    const old = await withState(backed.node, (state) => toHex(state.writer.subarray(32)));
+    const old = await withState(backed.node, (state) => state.writer.subarray(32).toHex());
     expect(nonce).not.toBe(old);
   });
 
@@ -89,7 +88,7 @@ describe("a restore", () => {
     const node = await loadNode(dataDir);
     expect(node.identity.peer).not.toBe(backed.node.identity.peer);
     expect(report).toMatchObject({ peerId: node.identity.peer, identity: "new" });
-    expect(toHex(node.network.id)).toBe(toHex(backed.node.network.id));
+    expect(node.network.id.toHex()).toBe(backed.node.network.id.toHex());
     expect(node.rootKey).toBeUndefined();
     expect(node.grant).toMatchObject({ rank: ranks.member, subject: node.identity.publicKey });
     await withState(node, (state) => expect(stateHash(state)).toEqual(backed.digest));
@@ -312,7 +311,7 @@ test("verify says what a backup holds", async () => {
     bytes: bytes.length,
     peerId: node.identity.peer,
     name: "falcon",
-    network: { id: toHex(node.network.id), name: "home" },
+    network: { id: node.network.id.toHex(), name: "home" },
     ...digest,
   });
   expect(Math.abs(report.createdAt - systemClock.wallMs())).toBeLessThan(60_000);

@@ -26,11 +26,10 @@ export class FinalSweep {
 
   /** Yields the keys that a client of the node reads next. */
   batches(node: number): Generator<unknown[]> {
-    if (!this.#replicas.has(node)) {
+    return this.#replicas.getOrInsertComputed(node, () => {
       const unread = new Set(this.#keys);
-      this.#replicas.set(node, { batches: this.#plan(unread), unread });
-    }
-    return this.#replicas.get(node)!.batches;
+      return { batches: this.#plan(unread), unread };
+    }).batches;
   }
 
   markRead(node: number, keys: readonly unknown[]): void {

@@ -6,7 +6,6 @@
  * register, which only grows: what the lease protects must refuse numbers below the largest that it has seen.
  */
 import { CoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import type { FeatureContext } from "../../../framework/feature.ts";
 import type { Council } from "../council.ts";
@@ -72,7 +71,7 @@ export class Leases {
       const seconds = Math.ceil(waitMs / 1_000);
       throw new CoterieError("CONFLICT", `${holder}, for ${seconds} s unless it is renewed`);
     }
-    const lease = { holder: self, token: toHex(random.bytes(16)), ttlMs };
+    const lease = { holder: self, token: random.bytes(16).toHex(), ttlMs };
     return this.#write({ proposer }, name, lease.token, ({ value, version }) => {
       const isFree = value === null || version === register.version;
       return isFree ? { ...lease, fence: version + 1 } : undefined;

@@ -2,7 +2,6 @@
 import { backoffDelayMs } from "../../../../core/backoff.ts";
 import { setBounded } from "../../../../core/bounded-map.ts";
 import { CoterieError, type ErrorCode, toCoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { invariant } from "../../../../core/invariant.ts";
 import type { Clock, Random } from "../../../../core/ports.ts";
 import type { VoterAction, VoterState } from "../voting/acceptor.ts";
@@ -100,7 +99,7 @@ export class Proposer {
     const { clock, random } = this.#deps;
     let voters = this.#deps.voters();
     const proposal = new Proposal({
-      id: id ?? toHex(random.bytes(changeIdBytes)),
+      id: id ?? random.bytes(changeIdBytes).toHex(),
       voters,
       change,
       prepared: change && this.#takePrepared(key, voters),
@@ -215,7 +214,7 @@ export class Proposer {
   }
 
   #ballotId(): string {
-    return toHex(this.#deps.random.bytes(ballotIdBytes));
+    return this.#deps.random.bytes(ballotIdBytes).toHex();
   }
 
   #noQuorumError(voters: VoterSet, { refusals, hasAnswered }: Findings): CoterieError {

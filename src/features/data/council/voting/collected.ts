@@ -3,7 +3,6 @@
  * restored survivor's value was deleted, and not merely missed by this voter.
  */
 import { BinaryReader, encodeUtf8 } from "../../../../core/codec.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import { councilLimits } from "../limits.ts";
 import type { Ballot } from "../register.ts";
@@ -16,7 +15,7 @@ export function collectedSlot(key: string): { readonly row: string; readonly has
   const digest = new BinaryReader(sha256(encodeUtf8(key)));
   const kind = key.startsWith("lease/") ? "lease" : "key";
   const row = `collected/1/${kind}/${digest.u16() % councilLimits.collected.rows}`;
-  return { row, hash: toHex(digest.bytes(12)) };
+  return { row, hash: digest.bytes(12).toHex() };
 }
 
 /** The ballot is empty for a register that was only promised, as by a failed swap. */

@@ -1,7 +1,6 @@
 /** The voters of this node, one for each council that it takes part in, and their answers to other members. */
 import { decodeUtf8, encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import type { Clock, Log, PeerId, Random, Store } from "../../../../core/ports.ts";
 import { noncesInPlace, unlessReadOnly } from "../../../../state/storage/metadata.ts";
 import { metaKey } from "../../../../state/storage/tables.ts";
@@ -171,7 +170,7 @@ export class LocalVoters {
     const former = this.voterIn(council);
     if (former?.voters !== undefined && former.voters.epoch > epoch)
       throw new OtherVotersError(former.voters);
-    const voter = former?.isEmpty ? former.voter : toHex(random.bytes(16));
+    const voter = former?.isEmpty ? former.voter : random.bytes(16).toHex();
     const [from, to] = [metaKey(`council/${council}/`), metaKey(`council/${council}0`)]; // 0 follows /
     if (voter !== former?.voter) {
       store.transaction((tx) => {
@@ -191,7 +190,7 @@ export class LocalVoters {
   }
 
   #nonces(): string[] {
-    return noncesInPlace(this.#deps.store).map((nonce) => toHex(nonce));
+    return noncesInPlace(this.#deps.store).map((nonce) => nonce.toHex());
   }
 
   /** The first nonce stays listed however many follow. Earlier releases go by the writer. */

@@ -5,7 +5,6 @@
  */
 import { encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import { isNamespace, peerIdOf } from "../../../../core/ids.ts";
 import type { MemberCalls, PeerId } from "../../../../core/ports.ts";
@@ -147,7 +146,7 @@ export class LogSearch {
   }
 
   #writersHash(id: RoomId): string {
-    return toHex(sha256(encodeUtf8(this.#writers(id).join())));
+    return sha256(encodeUtf8(this.#writers(id).join())).toHex();
   }
 }
 

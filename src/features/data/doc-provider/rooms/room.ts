@@ -5,7 +5,6 @@
 import { BoundedQueue } from "../../../../core/bounded-queue.ts";
 import { encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import type { MemberCalls, PeerId } from "../../../../core/ports.ts";
 import { byRendezvous } from "../../../../private-namespaces/placement.ts";
@@ -53,7 +52,7 @@ export class Room {
   async *enter(signal: AbortSignal): AsyncGenerator<{ seat: string } | { presence: Presence[] }> {
     const { clock, random } = this.#context;
     signal.throwIfAborted();
-    const id = toHex(random.bytes(16));
+    const id = random.bytes(16).toHex();
     const seat: Seat = { changed: new BoundedQueue(1) };
     this.#seats.set(id, seat);
     signal.addEventListener("abort", () => this.#leave(id));
@@ -100,7 +99,7 @@ export class Room {
     const nowMs = clock.monotonicMs();
     const { ns, key } = this.#id;
     const readers = members.present().filter((peer) => this.#takesPart(peer));
-    const ranked = byRendezvous(toHex(sha256(encodeUtf8(`${ns} ${key}`))), readers);
+    const ranked = byRendezvous(sha256(encodeUtf8(`${ns} ${key}`)).toHex(), readers);
     const trackers = ranked.slice(0, roomLimits.trackers);
     for (const peer of trackers) this.#linkTo(peer);
     for (const [peer, link] of this.#links) {

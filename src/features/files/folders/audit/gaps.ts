@@ -3,7 +3,6 @@
  * them, from the entries and bases that have changed since the last one.
  */
 import { createYielder, settledWithin } from "../../../../core/concurrency.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { Semaphore } from "../../../../core/semaphore.ts";
 import type { Lack } from "../../../../durability/amount.ts";
 import { durabilityLimits } from "../../../../durability/limits.ts";
@@ -47,7 +46,7 @@ export class Gaps implements Answerer {
     this.#deps = deps;
     const { gaps, meta } = deps.index;
     // A repair numbers the revisions anew.
-    const isSameStore = meta?.storeId === toHex(deps.state.storeId);
+    const isSameStore = meta?.storeId === deps.state.storeId.toHex();
     this.#revision = isSameStore && deps.state.hasRevision(gaps.revision) ? gaps.revision : 0n;
     this.#unflushed = new Unflushed(deps, (path) => this.#outdated.add(path));
     deps.index.onBase((change) => {

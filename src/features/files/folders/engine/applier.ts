@@ -2,7 +2,6 @@
  * Changes the disk so that a crash at any point loses and resurrects nothing: flush the intents, make the changes, flush the
  * directories, and then replace each intent by its base.
  */
-import { toHex } from "../../../../core/hex.ts";
 import type { Outcome } from "../disk/changes.ts";
 import { type FileStat, isSameFile, isSameStat } from "../disk/file-system.ts";
 import { historyDirectory, tempDirectory } from "../disk/folder-disk.ts";
@@ -62,7 +61,7 @@ export class Applier {
         passesCheck(backlog, task.path, () => checkDisplacement(index, task)),
     );
     if (operations.length === 0) return;
-    const batch = toHex(random.bytes(6));
+    const batch = random.bytes(6).toHex();
     index.store.transaction(() => {
       for (const [at, operation] of operations.entries())
         this.#begin(operation, { batch, index: at });

@@ -83,8 +83,8 @@ export class Journal {
   onBase({ path, before }: Pick<BaseChange, "path" | "before">): void {
     if (this.#changed.size >= folderLimits.journalPathsMax) this.#end = undefined;
     if (this.#end === undefined) return;
-    const ids = this.#changed.get(path) ?? new Set();
-    this.#changed.set(path, before === undefined ? ids : ids.add(before.id));
+    const ids = this.#changed.getOrInsert(path, new Set());
+    if (before !== undefined) ids.add(before.id);
   }
 
   /** No base may change meanwhile. A failure does not stop the folder, which needs no journal until it joins again. */
@@ -197,7 +197,7 @@ export class Journal {
     const textOf = (path: string, { id, content }: Base): string | undefined => {
       if (!withTexts || content.kind !== "file" || content.size > chunkBytes) return undefined;
       const bytes = index.blocks.of({ path, id }, content)[0]?.bytes;
-      return bytes && Buffer.from(bytes).toString("base64");
+      return bytes && bytes.toBase64();
     };
     for (const [path, past] of index.allHistory()) yield { path, past, text: textOf(path, past) };
     for (const [path, { base }] of index.shelf.entries()) yield { path, base, isShelved: true };

@@ -1,5 +1,4 @@
 /** The files in a folder's history: their names, and what their stat data says about late writes. */
-import { toHex } from "../../../../core/hex.ts";
 import { historyDirectory } from "../disk/folder-disk.ts";
 import type { Found } from "../disk/listings.ts";
 import type { Content } from "../model/content.ts";
@@ -33,7 +32,7 @@ export function historyFileOf(
   const name = taggedName(nameOf(path), "", 96).replace(/[. ]$/, "_");
   return childOf(
     historyDirectory,
-    `${Math.floor(clock.wallMs())}-${toHex(random.bytes(6))}${digestOf(content)}-${name}`,
+    `${Math.floor(clock.wallMs())}-${random.bytes(6).toHex()}${digestOf(content)}-${name}`,
   );
 }
 

@@ -3,7 +3,6 @@
  * rises on the disk before it does in the index, so a lower one means that the disk was rolled back.
  */
 import { CoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { ownDirectory } from "../model/paths.ts";
 import type { JoinCause } from "../model/phase.ts";
 import type { EngineDeps } from "./parts.ts";
@@ -43,7 +42,7 @@ export async function checkMarker({
 }: Pick<EngineDeps, "disk" | "index" | "state">): Promise<string> {
   const { meta } = index;
   const markers = await disk.markers();
-  counterOf(markers, meta, toHex(state.storeId));
+  counterOf(markers, meta, state.storeId.toHex());
   return markers[0]!;
 }
 
@@ -54,7 +53,7 @@ export class Marker {
 
   constructor(deps: EngineDeps) {
     this.#deps = deps;
-    this.#storeId = toHex(deps.state.storeId);
+    this.#storeId = deps.state.storeId.toHex();
   }
 
   get name(): string {

@@ -71,7 +71,7 @@ export function blocksOf(hashes: readonly string[], size: number, chunkBytes: nu
 }
 
 export function parseHashList(bytes: Uint8Array): string[] {
-  return Buffer.from(bytes).toString("hex").match(/.{64}/g) ?? [];
+  return bytes.toHex().match(/.{64}/g) ?? [];
 }
 
 /** The root hash of a file with these chunks, and the blocks of its hash lists. */

@@ -117,9 +117,7 @@ export class GlobMatcher {
     const isInName = typeof key === "number" && key !== slash;
     if (isInName)
       for (const { bit, members } of this.#classes) if (isInClass(members, key)) set(bit);
-    const mask =
-      BigInt(`0x${Buffer.from(bytes.toReversed()).toString("hex")}`) |
-      (isInName ? this.#mask("?") : 0n);
+    const mask = BigInt(`0x${bytes.toReversed().toHex()}`) | (isInName ? this.#mask("?") : 0n);
     this.#masks.set(key, mask);
     return mask;
   }

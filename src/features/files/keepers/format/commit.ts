@@ -1,7 +1,7 @@
 /** The part of a commit that a keeper can read. Layout: docs/reference/formats/keepers.md. */
 import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError } from "../../../../core/errors.ts";
-import { fromHex, toHex } from "../../../../core/hex.ts";
+import { fromHex } from "../../../../core/hex.ts";
 import { domainTag, type Identity, sha256, verifySignature } from "../../../../core/identity.ts";
 import { authorBytes, hashBytes, peerIdOf, publicKeyOf } from "../../../../core/ids.ts";
 import type { PeerId } from "../../../../core/ports.ts";
@@ -16,7 +16,7 @@ const tag = domainTag("coterie/keeper/commit");
 export const noHash = "00".repeat(hashBytes);
 
 /** Names an object, a commit or a block. */
-export const idOf = (bytes: Uint8Array): string => toHex(sha256(bytes));
+export const idOf = (bytes: Uint8Array): string => sha256(bytes).toHex();
 
 /** A commit is valid in only one log. */
 export type Place = { readonly scope: ScopeId; readonly keeper: PeerId };
@@ -60,7 +60,7 @@ export function writeIds(out: BinaryWriter, ids: readonly string[]): BinaryWrite
   return out;
 }
 
-export const readId = (reader: BinaryReader): string => toHex(reader.bytes(hashBytes));
+export const readId = (reader: BinaryReader): string => reader.bytes(hashBytes).toHex();
 
 export function readIds(reader: BinaryReader): string[] {
   const ids: string[] = [];

@@ -162,7 +162,7 @@ export class Checkpoint {
   #hold(item: Item): void {
     // An item of a log replaces nothing, and one key can have very many.
     if (item.entry.class === mergeClasses.appendOnly && item.entry.epoch === undefined) return;
-    this.#held.set(keyOf(item), [...(this.#held.get(keyOf(item)) ?? []), item]);
+    this.#held.getOrInsert(keyOf(item), []).push(item);
   }
 
   /** Keeps the latest entries of the log that a held one replaces. */

@@ -229,8 +229,7 @@ export class Ledger {
     const objects = new Map<string, BlockRef[]>();
     for (const rows of this.rows.slices(part)) {
       for (const block of rows.flatMap(({ value }) => decodeBlocks(value))) {
-        if (objects.has(block.object)) objects.get(block.object)!.push(block);
-        else objects.set(block.object, [block]);
+        objects.getOrInsert(block.object, []).push(block);
       }
       await breathe();
     }

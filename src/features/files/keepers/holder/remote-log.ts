@@ -5,7 +5,6 @@
  *  2. A log that does not continue the known one is read from its start, and all that it lacks is sent again.
  *  3. A version vector is merged only if all commits before it were read.
  */
-import { toHex } from "../../../../core/hex.ts";
 import { publicKeyOf } from "../../../../core/ids.ts";
 import { invariant } from "../../../../core/invariant.ts";
 import type { PeerId } from "../../../../core/ports.ts";
@@ -242,7 +241,7 @@ export class RemoteLog {
 
   async #align(kept: KeeperState): Promise<void> {
     const { ledger, place, policy, sync } = this.#parts;
-    this.#basis = `${toHex(sync.copy.state.storeId)} ${policy().keeperRemovedAt(place.keeper)}`;
+    this.#basis = `${sync.copy.state.storeId.toHex()} ${policy().keeperRemovedAt(place.keeper)}`;
     const verdict = compare(ledger.position, this.#basis, kept);
     if (verdict === "continues") return;
     if (verdict === "damaged") return this.#markDamage("repairable");

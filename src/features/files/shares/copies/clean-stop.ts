@@ -6,7 +6,6 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { BinaryReader, BinaryWriter } from "../../../../core/codec.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { unlessFailing } from "../../../../host/files.ts";
 import { fileStamp, isRecent } from "../../../../host/store/clean-stop.ts";
 import { sizeOf } from "../../../../host/store/store-folder.ts";
@@ -51,7 +50,7 @@ export function writePackSeal(deps: PackSealDeps, wholeAt: number): void {
 function digestOf({ store, state, paths }: PackSealDeps): Buffer | undefined {
   const packs: unknown[] = [];
   for (const { key, value } of store.range(rowRange(rowKinds.packs))) {
-    const file = join(paths.blocks, `${toHex(keySuffix(key))}.pack`);
+    const file = join(paths.blocks, `${keySuffix(key).toHex()}.pack`);
     const { indexedTo, live } = decodePackRow(value);
     if (live > 0 && (unlessFailing(() => sizeOf(file)) ?? 0) < indexedTo) return undefined;
     packs.push([indexedTo, live, fileStamp(file)]);

@@ -21,7 +21,6 @@ import { basename, dirname, join, relative, resolve } from "node:path";
 import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
 import { decodeUtf8 } from "../../../../core/codec.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { CoterieError, quotePath } from "../../../../core/errors.ts";
 import type { Random } from "../../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../../host/files.ts";
@@ -100,7 +99,7 @@ type ExtractorOptions = ExtractOptions & { readonly filler?: FileFiller };
 export async function extract(read: ReadBlock, root: CID, path: string, options: ExtractOptions) {
   const target = resolve(path);
   if (options.checkReplaced === undefined) await checkPathFree(target);
-  const suffix = toHex(options.random.bytes(6));
+  const suffix = options.random.bytes(6).toHex();
   const temporary = join(dirname(target), `.${basename(target).slice(0, 64)}.${suffix}.tmp`);
   try {
     await extractThrough(read, root, { temporary, target }, options);

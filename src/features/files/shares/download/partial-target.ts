@@ -12,7 +12,6 @@ import { basename, dirname, join } from "node:path";
 import { encodeUtf8 } from "../../../../core/codec.ts";
 import { raceSignal } from "../../../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import { errnoOf } from "../../../../host/files.ts";
@@ -43,7 +42,9 @@ export class PartialTarget {
 
   /** Waits for an earlier download to the target, such as one that was just cancelled. Each node has a directory of its own. */
   static async open(target: string, self: PeerId, signal: AbortSignal): Promise<PartialTarget> {
-    const id = toHex(sha256(encodeUtf8(`${self}/${basename(target)}`)).subarray(0, 6));
+    const id = sha256(encodeUtf8(`${self}/${basename(target)}`))
+      .subarray(0, 6)
+      .toHex();
     const { dev, ino } = await stat(dirname(target), { bigint: true });
     const key = `${dev}/${ino}/${id}`;
     for (let use = uses.get(key); use !== undefined; use = uses.get(key))

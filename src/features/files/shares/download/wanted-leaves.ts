@@ -37,9 +37,7 @@ export class WantedLeaves {
   /** A leaf with several places in a batch is fetched once. */
   add(cid: CID, place: Place): void {
     const key = cidMapKey(cid);
-    const known = this.#next.leaves.get(key);
-    if (known === undefined) this.#next.leaves.set(key, { cid, places: [place] });
-    else known.places.push(place);
+    this.#next.leaves.getOrInsert(key, { cid, places: [] }).places.push(place);
     this.#next.items++;
   }
 

@@ -2,7 +2,6 @@
 import { murmur3128 } from "@multiformats/murmur3";
 import type { CID } from "multiformats/cid";
 import { decodeUtf8, encodeUtf8 } from "../../../../core/codec.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { keyString } from "../../transfer/cid.ts";
 import { linksOf } from "../entries.ts";
 import type { PartialDag } from "../partial-dag.ts";
@@ -125,7 +124,7 @@ async function findByHash(
 ): Promise<CID | undefined> {
   let shard = top;
   for (const byte of await murmur3128.encode(encodeUtf8(name))) {
-    const prefix = toHex(Uint8Array.of(byte)).toUpperCase();
+    const prefix = Uint8Array.of(byte).toHex().toUpperCase();
     const below = shard.get(prefix);
     if (below === undefined) return shard.get(prefix + name);
     const { node } = await open(tree, below, signal);

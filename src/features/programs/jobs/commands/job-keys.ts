@@ -1,5 +1,5 @@
 /** A job's key says what it computes: it is the hash of its command and of the content of its inputs. Limits and file times are no part of it. */
-import { createHash } from "node:crypto";
+import { createHash, hash } from "node:crypto";
 import { createReadStream, type Dirent, realpathSync, statSync } from "node:fs";
 import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
@@ -10,13 +10,13 @@ import type { JobRequest } from "../submitter/submit.ts";
 import { type InputChoices, isCid } from "./job-requests.ts";
 
 export function hashOf(value: unknown): string {
-  return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 32);
+  return hash("sha256", JSON.stringify(value)).slice(0, 32);
 }
 
 export async function hashOfFile(path: string): Promise<string> {
-  const hash = createHash("sha256");
-  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
-  return hash.digest("hex").slice(0, 32);
+  const running = createHash("sha256");
+  for await (const chunk of createReadStream(path)) running.update(chunk as Buffer);
+  return running.digest("hex").slice(0, 32);
 }
 
 /** A task is a command and the places of its inputs, as seen from `folder`. It stays the same when inputs are edited or the project moves. */

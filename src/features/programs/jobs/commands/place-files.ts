@@ -1,5 +1,5 @@
 /** Puts the files of results into the folder of `--out`, which may have others. */
-import { lstat, mkdtemp, readdir, readlink, rm } from "node:fs/promises";
+import { lstat, mkdtempDisposable, readdir, readlink, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Client } from "../../../../client/client.ts";
 import { CoterieError, quotePath } from "../../../../core/errors.ts";
@@ -55,40 +55,36 @@ export async function placeFiles(
   batch?: PlacingBatch,
 ): Promise<Hashes> {
   const provenance = batch?.provenanceOf(job);
-  const temporary = await mkdtemp(join(out.path, `.coterie-run-${process.pid}-`));
-  try {
-    const found = join(temporary, "files");
-    const query = { path: found, links: "skip" } as const;
-    const progress = client.stream("POST /v1/files/{what}/get", {
-      what: job.outcome!.files!.cid,
-      query,
-    });
-    for await (const { result } of progress) if (result !== undefined) break;
-    const plan: Plan = { files: Object.create(null), moves: [], taken: [], equal: new Set() };
-    await planFolder("", { found, job, out, plan, batch });
-    const isGood = job.state === "succeeded";
-    const isShared = (path: string, hash: string): boolean => {
-      const origin = out.record.originOf(path, hash);
-      return plan.equal.has(path) && (origin?.isShared ?? origin?.task !== provenance?.task);
-    };
-    const lines = Object.entries(plan.files).map(([placed, hash]) => ({
-      placed,
-      hash,
-      name: job.name,
-      isGood,
-      ...provenance,
-      ...(isShared(placed, hash) && { isShared: true }),
-    }));
-    out.record.add(lines);
-    for (const path of plan.moves) await rename(join(found, path), join(out.path, path));
-    // The daemon may evict a delivered result, so the renames must survive a power failure.
-    for (const folder of new Set(plan.moves.map((path) => dirname(path))))
-      await syncFolder(join(out.path, folder));
-    if (plan.taken.length === 0) return plan.files;
-    throw new CoterieError("BAD_FILE", plan.taken[0]!);
-  } finally {
-    await rm(temporary, { recursive: true, force: true });
-  }
+  await using temporary = await mkdtempDisposable(join(out.path, `.coterie-run-${process.pid}-`));
+  const found = join(temporary.path, "files");
+  const query = { path: found, links: "skip" } as const;
+  const progress = client.stream("POST /v1/files/{what}/get", {
+    what: job.outcome!.files!.cid,
+    query,
+  });
+  for await (const { result } of progress) if (result !== undefined) break;
+  const plan: Plan = { files: Object.create(null), moves: [], taken: [], equal: new Set() };
+  await planFolder("", { found, job, out, plan, batch });
+  const isGood = job.state === "succeeded";
+  const isShared = (path: string, hash: string): boolean => {
+    const origin = out.record.originOf(path, hash);
+    return plan.equal.has(path) && (origin?.isShared ?? origin?.task !== provenance?.task);
+  };
+  const lines = Object.entries(plan.files).map(([placed, hash]) => ({
+    placed,
+    hash,
+    name: job.name,
+    isGood,
+    ...provenance,
+    ...(isShared(placed, hash) && { isShared: true }),
+  }));
+  out.record.add(lines);
+  for (const path of plan.moves) await rename(join(found, path), join(out.path, path));
+  // The daemon may evict a delivered result, so the renames must survive a power failure.
+  for (const folder of new Set(plan.moves.map((path) => dirname(path))))
+    await syncFolder(join(out.path, folder));
+  if (plan.taken.length === 0) return plan.files;
+  throw new CoterieError("BAD_FILE", plan.taken[0]!);
 }
 
 type Planning = {

@@ -50,12 +50,8 @@ export function removeInputs({ folder, inputs }: JobInputs): void {
 }
 
 export function isEmptyFolder(path: string): boolean {
-  const folder = opendirSync(path, { bufferSize: 1 });
-  try {
-    return folder.readSync() === null;
-  } finally {
-    folder.closeSync();
-  }
+  using folder = opendirSync(path, { bufferSize: 1 });
+  return folder.readSync() === null;
 }
 
 /** Removes the folder of a job that has ended, if it has left only short output. Returns false if anything remains. */

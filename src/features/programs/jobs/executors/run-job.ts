@@ -91,12 +91,8 @@ async function exitOf({ folder }: JobToRun): Promise<JobExit> {
 }
 
 export async function lastErrorLine(folder: string): Promise<string> {
-  const file = await open(join(folder, "stderr"));
-  try {
-    const { size } = await file.stat();
-    const { buffer, bytesRead } = await file.read({ position: Math.max(0, size - 1_000) });
-    return buffer.toString("utf8", 0, bytesRead).trim().split("\n").at(-1) ?? "";
-  } finally {
-    await file.close();
-  }
+  await using file = await open(join(folder, "stderr"));
+  const { size } = await file.stat();
+  const { buffer, bytesRead } = await file.read({ position: Math.max(0, size - 1_000) });
+  return buffer.toString("utf8", 0, bytesRead).trim().split("\n").at(-1) ?? "";
 }

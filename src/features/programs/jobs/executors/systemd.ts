@@ -1,6 +1,6 @@
 /** Runs jobs as transient services of systemd, so that the kernel enforces their limits. */
 import { execFile } from "node:child_process";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
@@ -59,7 +59,7 @@ export async function examineSystemd(): Promise<SystemdLimits | undefined> {
 
 /** Services of jobs in one folder have names of their own. */
 const unitPrefix = (jobsFolder: string): string =>
-  `coterie-job-${createHash("sha256").update(resolve(jobsFolder)).digest("hex").slice(0, 12)}`;
+  `coterie-job-${hash("sha256", resolve(jobsFolder)).slice(0, 12)}`;
 
 /** Ends all services that an earlier daemon started for jobs in this folder. */
 export async function endUnits(jobsFolder: string): Promise<void> {

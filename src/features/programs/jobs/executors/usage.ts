@@ -120,17 +120,13 @@ export function folderSize(top: string, enough: number): Promise<DiskUse> {
 export function smallFolderSize(top: string): number | undefined {
   let [bytes, files] = [0, 0];
   const add = (latin1Path: string): boolean => {
-    const folder = opendirSync(pathBytes(latin1Path), { encoding: "latin1" });
-    try {
-      for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
-        const path = join(latin1Path, entry.name);
-        bytes += fileSize(path);
-        if (++files > filesAtOnce || (entry.isDirectory() && !add(path))) return false;
-      }
-      return true;
-    } finally {
-      folder.closeSync();
+    using folder = opendirSync(pathBytes(latin1Path), { encoding: "latin1" });
+    for (let entry = folder.readSync(); entry !== null; entry = folder.readSync()) {
+      const path = join(latin1Path, entry.name);
+      bytes += fileSize(path);
+      if (++files > filesAtOnce || (entry.isDirectory() && !add(path))) return false;
     }
+    return true;
   };
   return unlessFailing(() => add(Buffer.from(top).toString("latin1"))) ? bytes : undefined;
 }

@@ -1,7 +1,6 @@
 /** The jobs that this node submitted: keeps them in the store, connects to the workers, and fetches results. */
 import { raceSignal } from "../../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { invariant } from "../../../../core/invariant.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import { Semaphore } from "../../../../core/semaphore.ts";
@@ -93,7 +92,7 @@ export class Jobs {
     });
     this.#scheduler = new Scheduler({
       clock,
-      newId: () => toHex(random.bytes(16)),
+      newId: () => random.bytes(16).toHex(),
       send,
       changed: (job) => this.#changed(job),
       collect: (job, attempt, outcome) => void this.#collect(job, attempt, outcome),

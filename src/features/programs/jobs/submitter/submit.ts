@@ -4,7 +4,6 @@ import { basename, isAbsolute } from "node:path";
 import { type Static, Type } from "typebox";
 import { encodeJsonLine } from "../../../../api/json-lines.ts";
 import { CoterieError, quotePath, toCoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { parseByteSize } from "../../../../core/units.ts";
 import {
   allowRuleText,
@@ -81,7 +80,7 @@ type Input = NonNullable<JobRequest["inputs"]>[number];
  */
 export async function* submitJobs(
   deps: SubmitDeps,
-  { group = toHex(deps.random.bytes(16)), jobs, links = "refuse", ...choices }: SubmitRequest,
+  { group = deps.random.bytes(16).toHex(), jobs, links = "refuse", ...choices }: SubmitRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Job & LeftOutPaths, void> {
   let leftOut: LeftOutPaths = {};
@@ -219,7 +218,7 @@ function jobOf(
     });
   }
   return {
-    id: toHex(random.bytes(16)),
+    id: random.bytes(16).toHex(),
     group,
     name: request.name ?? null,
     spec,

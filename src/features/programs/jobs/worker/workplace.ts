@@ -210,21 +210,17 @@ async function collect(
 
 /** With the last line that the program wrote to stderr, which often says why it failed. */
 async function exitText(exitCode: number, output: string): Promise<string> {
-  const file = await open(output, "r");
-  try {
-    const { size } = await file.stat();
-    const tail = Buffer.alloc(Math.min(size, 4 * jobLimits.reasonCharsMax));
-    await file.read(tail, 0, tail.length, size - tail.length);
-    const [line = ""] = tail.toString().trim().split("\n").slice(-1);
-    const text = line.trim().slice(0, jobLimits.reasonCharsMax);
-    // as the starters of jobs with and without a sandbox say it
-    const [, missing] =
-      /^prlimit: failed to execute (.*?)(?:: [^:]*)?$/.exec(text) ??
-      /^nice: ['‘]?(.*?)['’]?: [^:]*$/.exec(text) ??
-      [];
-    if (missing !== undefined) return `there is no program ${JSON.stringify(missing)}`;
-    return text === "" ? `exit code ${exitCode}` : `exit code ${exitCode}: ${text}`;
-  } finally {
-    await file.close();
-  }
+  await using file = await open(output, "r");
+  const { size } = await file.stat();
+  const tail = Buffer.alloc(Math.min(size, 4 * jobLimits.reasonCharsMax));
+  await file.read(tail, 0, tail.length, size - tail.length);
+  const [line = ""] = tail.toString().trim().split("\n").slice(-1);
+  const text = line.trim().slice(0, jobLimits.reasonCharsMax);
+  // as the starters of jobs with and without a sandbox say it
+  const [, missing] =
+    /^prlimit: failed to execute (.*?)(?:: [^:]*)?$/.exec(text) ??
+    /^nice: ['‘]?(.*?)['’]?: [^:]*$/.exec(text) ??
+    [];
+  if (missing !== undefined) return `there is no program ${JSON.stringify(missing)}`;
+  return text === "" ? `exit code ${exitCode}` : `exit code ${exitCode}: ${text}`;
 }

@@ -2,7 +2,6 @@
 import { endpointText } from "../../../../api/local-port.ts";
 import { encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError, toCoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import type { Clock } from "../../../../core/ports.ts";
 import type { Exchange } from "../../../files/shares/http/site.ts";
@@ -33,7 +32,7 @@ export function shareLabel(name: string): string {
       .toLowerCase()
       .slice(0, 40)
       .match(/[a-z0-9]+/g) ?? [];
-  return [...words, toHex(sha256(encodeUtf8(name))).slice(0, 8)].join("-");
+  return [...words, sha256(encodeUtf8(name)).toHex().slice(0, 8)].join("-");
 }
 
 export class ServedShares {

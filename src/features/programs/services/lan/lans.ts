@@ -6,7 +6,6 @@ import { BlockList, isIPv4 } from "node:net";
 import { type Static, Type } from "typebox";
 import { encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError } from "../../../../core/errors.ts";
-import { toHex } from "../../../../core/hex.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import { readMachineId } from "../../../../host/platform/machine-id.ts";
 import {
@@ -66,7 +65,7 @@ export class Lans {
 
   get machine(): string {
     const { id } = this.#deps.network;
-    this.#machine ??= toHex(sha256(encodeUtf8(`coterie/lan ${toHex(id)} ${readMachineId()}`)));
+    this.#machine ??= sha256(encodeUtf8(`coterie/lan ${id.toHex()} ${readMachineId()}`)).toHex();
     return this.#machine;
   }
 

@@ -7,7 +7,6 @@ import {
 import { ballotOf } from "../../../../../src/features/data/council/register.ts";
 import type { Voter } from "../../../../../src/features/data/council/voters.ts";
 import { encodeUtf8 } from "../../../../../src/core/codec.ts";
-import { toHex } from "../../../../../src/core/hex.ts";
 import { systemClock, systemRandom } from "../../../../../src/host/system.ts";
 import { metaKeys, putNonceInPlace } from "../../../../../src/state/storage/metadata.ts";
 import { metaKey } from "../../../../../src/state/storage/tables.ts";
@@ -53,7 +52,7 @@ test("a voter outlasts any number of new writers in place, but not a fork", asyn
   const start = (): LocalVoters => {
     for (let times = 0; times < 100; times++)
       store.transaction((tx) => putNonceInPlace(tx, systemRandom.bytes(8)));
-    const writer = (): string => toHex(store.get(metaKeys.writer)!);
+    const writer = (): string => store.get(metaKeys.writer)!.toHex();
     return new LocalVoters({ ...deps, store, marks, writer });
   };
   await start().answer("a", council, "join", {});
@@ -69,7 +68,7 @@ async function startVoter() {
   const [store, marks, council] = [failingStore(memoryStore()), new MemoryMarks(), "c".repeat(32)];
   const renewNonce = (): void =>
     store.transaction((tx) => putNonceInPlace(tx, systemRandom.bytes(8)));
-  const writer = (): string => toHex(store.get(metaKeys.writer)!);
+  const writer = (): string => store.get(metaKeys.writer)!.toHex();
   const start = (): LocalVoters =>
     new LocalVoters({ ...deps, store, marks, writer, isAdmin: (peer) => peer === "admin" });
   renewNonce();

@@ -2,7 +2,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BinaryWriter, concatBytes } from "../../../../../src/core/codec.ts";
-import { fromHex, toHex } from "../../../../../src/core/hex.ts";
+import { fromHex } from "../../../../../src/core/hex.ts";
 import { domainTag, identityFromSeed, sha256 } from "../../../../../src/core/identity.ts";
 import { peerIdOf } from "../../../../../src/core/ids.ts";
 import { openBlock, sealBlock } from "../../../../../src/features/files/keepers/format/blocks.ts";
@@ -43,7 +43,7 @@ const exactly = (length: number) => fc.uint8Array({ minLength: length, maxLength
 const few = <T>(item: fc.Arbitrary<T>, minLength = 0) =>
   fc.array(item, { minLength, maxLength: 4 });
 const bytes = fc.uint8Array({ maxLength: 200, size: "max" });
-const id = exactly(32).map(toHex);
+const id = exactly(32).map((each) => each.toHex());
 const u48 = fc.integer({ min: 0, max: 2 ** 48 - 1 });
 const u64 = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 const size = fc.nat(2 ** 28);

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { BinaryWriter, decodeUtf8, encodeUtf8 } from "../../../../../src/core/codec.ts";
-import { fromHex, toHex } from "../../../../../src/core/hex.ts";
+import { fromHex } from "../../../../../src/core/hex.ts";
 import { identityFromSeed } from "../../../../../src/core/identity.ts";
 import type { Row } from "../../../../../src/core/ports.ts";
 import { openBlock, sealBlock } from "../../../../../src/features/files/keepers/format/blocks.ts";
@@ -68,7 +68,7 @@ const hello: BlockRef = {
 
 test("a block is its nonce, its ciphertext and its tag", () => {
   const sevens = { float: () => 0, bytes: (length: number) => filled(length, 7) };
-  expect(toHex(sealBlock(sevens, encodeUtf8("hello")).sealed)).toBe(vectors.block);
+  expect(sealBlock(sevens, encodeUtf8("hello")).sealed.toHex()).toBe(vectors.block);
 });
 
 test("commits have the recorded bytes", () => {
@@ -78,8 +78,8 @@ test("commits have the recorded bytes", () => {
     { ...common, number: 1, previous: noHash, isCheckpoint: true, segments: [vectors.segment] },
     { ...common, number: 2, previous: idOf(commits[0]!), isCheckpoint: false, segments: [] },
   ]);
-  expect(decoded.map((each) => toHex(encodeCommit(writer, place, each)))).toEqual(
-    commits.map(toHex),
+  expect(decoded.map((each) => encodeCommit(writer, place, each).toHex())).toEqual(
+    commits.map((each) => each.toHex()),
   );
 });
 
@@ -91,7 +91,7 @@ test("records have the recorded bytes", () => {
   ];
   const out = new BinaryWriter();
   for (const record of records) writeRecord(out, record);
-  expect(toHex(out.finish())).toBe(vectors.records[1]);
+  expect(out.finish().toHex()).toBe(vectors.records[1]);
   expect(decodeRecords(fromHex(vectors.records[1]!))).toEqual(records);
 });
 
@@ -115,15 +115,15 @@ test("a history follows the zero that ends the records, and a past entry is a re
     { kind: "past", entry },
     { kind: "history", history },
   ];
-  const byte = (number: number): string => toHex(Uint8Array.of(number));
+  const byte = (number: number): string => Uint8Array.of(number).toHex();
   const bytes = hex(
-    `06 ${byte(55 + encoded.length)} 000000000004 ${"03".repeat(40)} 0000000000000102 ${byte(encoded.length)} ${toHex(encoded)}` +
-      ` 00 01 b501 00000001 ${toHex(writer.publicKey)} 000000000001 000000000002 00000001 ${scope} 00000001` +
+    `06 ${byte(55 + encoded.length)} 000000000004 ${"03".repeat(40)} 0000000000000102 ${byte(encoded.length)} ${encoded.toHex()}` +
+      ` 00 01 b501 00000001 ${writer.publicKey.toHex()} 000000000001 000000000002 00000001 ${scope} 00000001` +
       ` 000000000003 00000000 00000001 ${vectors.pack} 00000028 00000001 ${vectors.segment} 0000008a 02 abcd`,
   );
   const out = new BinaryWriter();
   for (const record of records) writeRecord(out, record);
-  expect(toHex(out.finish())).toBe(bytes);
+  expect(out.finish().toHex()).toBe(bytes);
   expect(decodeRecords(fromHex(`${bytes}0000`))).toEqual(records);
 });
 
@@ -178,9 +178,9 @@ test("the age program opens an envelope with a reader's key or the root key, and
   const open = (seed: Uint8Array): string => {
     writeFileSync(keyFile, ageIdentityOf(seed));
     const input = commit.subarray(176);
-    return toHex(execFileSync("age", ["-d", "-i", keyFile], { input, stdio: "pipe" }));
+    return execFileSync("age", ["-d", "-i", keyFile], { input, stdio: "pipe" }).toHex();
   };
-  expect([open(writer.seed), open(root.seed)]).toEqual([toHex(plain), toHex(plain)]);
+  expect([open(writer.seed), open(root.seed)]).toEqual([plain.toHex(), plain.toHex()]);
   expect(() => open(keeper.seed)).toThrow("no identity matched");
 });
 
@@ -198,7 +198,7 @@ test.for<[Request, string]>([
   [{ kind: "append", bytes: fromHex("abcd") }, `04 ${scope} abcd`],
   [{ kind: "changed" }, `05 ${scope}`],
 ])("request %# has the recorded bytes", ([request, bytes]) => {
-  expect(toHex(encodeRequest(scope, request))).toBe(hex(bytes));
+  expect(encodeRequest(scope, request).toHex()).toBe(hex(bytes));
   expect(decodeRequest(fromHex(hex(bytes)))).toEqual({ ...request, scope });
 });
 
@@ -206,7 +206,7 @@ test("responses have the recorded bytes", () => {
   const statuses = ["ok", "outdated", "denied", "rulesDiffer", "full"] as const;
   for (const [number, status] of statuses.entries()) {
     const response = { status, body: fromHex("ab") };
-    expect(toHex(encodeResponse(response))).toBe(`0${number}ab`);
+    expect(encodeResponse(response).toHex()).toBe(`0${number}ab`);
     expect(decodeResponse(fromHex(`0${number}ab`))).toEqual(response);
   }
 
@@ -216,7 +216,7 @@ test("responses have the recorded bytes", () => {
   const stateBytes = hex(
     `000000000001 000000000002 ${scope} 01 ${noHash} 000000000003 000000000004 000000000005 000000000006 00000001 ${object}`,
   );
-  expect(toHex(encodeState(state))).toBe(`${stateBytes}00000000000701`);
+  expect(encodeState(state).toHex()).toBe(`${stateBytes}00000000000701`);
   expect(decodeState(encodeState(state))).toEqual(state);
   expect(() => decodeState(fromHex(stateBytes))).toThrow(
     expect.objectContaining({ code: "BAD_FORMAT" }),
@@ -227,7 +227,7 @@ test("responses have the recorded bytes", () => {
     { number: 8, bytes: fromHex("") },
   ];
   const pageBytes = hex("000000000007 02 abcd 000000000008 00");
-  expect(toHex(encodeCommits(page))).toBe(pageBytes);
+  expect(encodeCommits(page).toHex()).toBe(pageBytes);
   expect(decodeCommits(fromHex(pageBytes), 7)).toEqual(page);
 });
 
@@ -239,10 +239,10 @@ test("the ledger has the recorded rows", () => {
     ledger.add(factOf(record), 0);
   ledger.update({ number: 2 });
   const all = [...store.range({ from: Uint8Array.of(0), to: Uint8Array.of(255) })];
-  const shown = ({ key, value }: Row): string[] => [toHex(key), toHex(value)];
+  const shown = ({ key, value }: Row): string[] => [key.toHex(), value.toHex()];
   const prefix = "303d4017c3e843895a";
   const row = hex(`${vectors.pack} 00000028 ${hello.hash} 00000000 00000021 ${"07".repeat(32)}`);
-  expect(toHex(all[0]!.key)).toBe(`${prefix}00`);
+  expect(all[0]!.key.toHex()).toBe(`${prefix}00`);
   expect(JSON.parse(decodeUtf8(all[0]!.value))).toMatchObject({ format: 2, number: 2 });
   expect(all.slice(1).map(shown)).toEqual([
     [`${prefix}02${hello.hash}`, row],
