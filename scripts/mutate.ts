@@ -118,7 +118,7 @@ async function judge(
   });
   if (isSurveyed) await tryMutants(work, search, mutants);
   close();
-  lock.release();
+  lock[Symbol.dispose]();
   return isSurveyed ? mutants.map((mutant) => search.verdictOf(mutant)) : undefined;
 }
 

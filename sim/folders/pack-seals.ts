@@ -137,7 +137,7 @@ class PackSealStory extends SealStory {
     const session = blocks.session();
     await blocks.putMany(pin);
     await blocks.retain(pin[0]!.cid, "pinned", { whole: true });
-    session.end();
+    session[Symbol.dispose]();
   }
 
   #damage(how: "overwrite" | "truncate" | "remove"): void {

@@ -189,4 +189,8 @@ export class ProgressLine {
   clear(): void {
     if (this.#shownAt > -Infinity) this.#stream.write("\r\u001b[K");
   }
+
+  [Symbol.dispose](): void {
+    this.clear();
+  }
 }

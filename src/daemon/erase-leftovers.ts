@@ -43,12 +43,8 @@ export async function eraseLeftovers(node: StoredNode, old: Opened): Promise<voi
 
 async function fillStore(node: StoredNode, old: Opened, folder: string): Promise<void> {
   const { identity, network } = node;
-  const store = openStore(folder);
-  try {
-    const deps = { store, identity, network: network.id, random: systemRandom };
-    copyDirectory(old, { store, state: new State({ ...deps, origin: "erased" }) }, identity.peer);
-    await store.flushed();
-  } finally {
-    await store.close();
-  }
+  await using store = openStore(folder);
+  const deps = { store, identity, network: network.id, random: systemRandom };
+  copyDirectory(old, { store, state: new State({ ...deps, origin: "erased" }) }, identity.peer);
+  await store.flushed();
 }

@@ -53,14 +53,10 @@ const keptFilesMax = 3;
  */
 export async function repairNode(dataDir: string): Promise<NodeRepair | undefined> {
   const node = await loadNode(dataDir);
-  const lock = await acquireLock(dataDir);
-  try {
-    const main = await repairState(node);
-    const [first, ...others] = [main ?? [], await repairScopes(node)].flat();
-    return first && { ...others.reduce(addRepairs, first), endsVotes: main !== undefined };
-  } finally {
-    lock.release();
-  }
+  using _ = await acquireLock(dataDir);
+  const main = await repairState(node);
+  const [first, ...others] = [main ?? [], await repairScopes(node)].flat();
+  return first && { ...others.reduce(addRepairs, first), endsVotes: main !== undefined };
 }
 
 function addRepairs(a: StateRepair, b: StateRepair): StateRepair {
@@ -171,15 +167,11 @@ async function rebuild(
   { paths, identity, network }: StoredNode,
   folder: string,
 ): Promise<ReturnType<typeof rebuildStore>> {
-  const store = openStore(folder);
-  try {
-    const target = { store, identity, network: network.id, random: systemRandom };
-    const rebuilt = rebuildStore((visit) => scanAnyStore(paths.store, visit)!, target);
-    await store.flushed();
-    return rebuilt;
-  } finally {
-    await store.close();
-  }
+  await using store = openStore(folder);
+  const target = { store, identity, network: network.id, random: systemRandom };
+  const rebuilt = rebuildStore((visit) => scanAnyStore(paths.store, visit)!, target);
+  await store.flushed();
+  return rebuilt;
 }
 
 /** As `openState`, after repairing a damaged store. Throws `STORE_DAMAGED` for a truncated one. */

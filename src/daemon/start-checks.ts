@@ -105,14 +105,10 @@ async function checkStore(dataDir: string): Promise<string> {
     return `has schema ${schema}; the next start migrates it`;
   }
   const node = await loadNode(dataDir);
-  const lock = await acquireLock(dataDir);
-  try {
-    prepareControlSocket(dataDir);
-    await openState(node, { keepsSchema: true }).store.close();
-    return "can be opened";
-  } finally {
-    lock.release();
-  }
+  using _ = await acquireLock(dataDir);
+  prepareControlSocket(dataDir);
+  await openState(node, { keepsSchema: true }).store.close();
+  return "can be opened";
 }
 
 async function checkPorts(

@@ -91,23 +91,19 @@ async function buildStore(
   const identity = await requireIdentity(paths);
   const migrated = step.migrateFiles(before);
   const network = parseNetworkFile(migrated.get("network.json")!).keys.id;
-  const store = openStore(folder);
-  try {
-    const state = new State({
-      store,
-      identity,
-      network,
-      random: systemRandom,
-      origin: "migration",
-    });
-    const migration = step.begin({ store, state, identity, network });
-    const damage = copyRows(join(paths.store, lmdbDataFile), migration, report);
-    const { files, notes } = migration.finish(migrated);
-    const lost = `warning: the old store is damaged (${damage}); other members restore what it lacks`;
-    return { files, notes: damage === undefined ? notes : [...notes, lost] };
-  } finally {
-    await store.close();
-  }
+  await using store = openStore(folder);
+  const state = new State({
+    store,
+    identity,
+    network,
+    random: systemRandom,
+    origin: "migration",
+  });
+  const migration = step.begin({ store, state, identity, network });
+  const damage = copyRows(join(paths.store, lmdbDataFile), migration, report);
+  const { files, notes } = migration.finish(migrated);
+  const lost = `warning: the old store is damaged (${damage}); other members restore what it lacks`;
+  return { files, notes: damage === undefined ? notes : [...notes, lost] };
 }
 
 /** Returns the damage that it met. Of a damaged store only batches are taken, since they are signed. */

@@ -34,11 +34,7 @@ export async function migrateNode(dataDir: string, report: (line: string) => voi
   if (otherSchemaOf(paths) === undefined) return;
   const { migrationFrom } = await import("./steps.ts");
   prepareDataDir(dataDir);
-  const lock = await acquireLock(dataDir);
-  try {
-    const schema = otherSchemaOf(paths); // another process may have been quicker
-    if (schema !== undefined) await migrationFrom(schema)(paths, report);
-  } finally {
-    lock.release();
-  }
+  using _ = await acquireLock(dataDir);
+  const schema = otherSchemaOf(paths); // another process may have been quicker
+  if (schema !== undefined) await migrationFrom(schema)(paths, report);
 }

@@ -163,7 +163,7 @@ describe("init", () => {
     mkdirSync(dataDir, { mode: 0o700 });
     const lock = await acquireLock(dataDir);
     await codedError(() => initNode({ dataDir }), "ALREADY_RUNNING");
-    lock.release();
+    lock[Symbol.dispose]();
   });
 });
 

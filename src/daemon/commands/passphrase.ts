@@ -83,13 +83,9 @@ async function set(call: CommandContext): Promise<void> {
     });
   }
   prepareDataDir(dataDir);
-  const lock = await acquireLock(dataDir);
-  try {
-    await unlockNode(call);
-    await setPassphrase(paths, await askNewPassphrase(io, "New passphrase: "));
-  } finally {
-    lock.release();
-  }
+  using _ = await acquireLock(dataDir);
+  await unlockNode(call);
+  await setPassphrase(paths, await askNewPassphrase(io, "New passphrase: "));
   if (out.json) return out.printJson({ passphrase: true });
   return out.printLine("the keys of this node are encrypted; coterie up asks for the passphrase");
 }
@@ -98,13 +94,9 @@ async function remove(call: CommandContext): Promise<void> {
   const { dataDir, out } = call;
   const paths = dataDirPaths(dataDir);
   if (!hasPassphrase(paths)) throw new CoterieError("NOT_FOUND", "this node has no passphrase");
-  const lock = await acquireLock(dataDir);
-  try {
-    await unlockNode(call);
-    await removePassphrase(paths);
-  } finally {
-    lock.release();
-  }
+  using _ = await acquireLock(dataDir);
+  await unlockNode(call);
+  await removePassphrase(paths);
   if (out.json) return out.printJson({ passphrase: false });
   return out.printLine("the keys of this node are stored without a passphrase");
 }

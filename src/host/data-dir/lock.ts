@@ -21,11 +21,10 @@ import { waitUntil } from "../wait.ts";
 import { checkHeld, type HeldFile, holdFile } from "../disk/held-file.ts";
 import { Claim, claimOn } from "./claim.ts";
 
-export type DataDirLock = {
+export type DataDirLock = Disposable & {
   readonly claim: Claim;
   hasPidFile(): boolean;
   writePidFile(): void;
-  release(): void;
 };
 
 /** SQLite's primary result codes (sqlite.org/rescode.html). */
@@ -112,7 +111,7 @@ function heldLock(paths: DataDirPaths, database: DatabaseSync): DataDirLock {
     claim,
     writePidFile,
     hasPidFile: () => runningHolder(paths.lockPid) === process.pid,
-    release: () => {
+    [Symbol.dispose]: () => {
       if (!held) return;
       held = false;
       disown();

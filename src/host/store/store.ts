@@ -82,7 +82,7 @@ export type StoreOptions = {
 };
 
 /** Opens or creates the store in a folder. Throws `STORE_DAMAGED`, `STORE_FAILED`, `STORE_FULL`, `STORE_READ_ONLY` or `STORE_VERSION`. */
-export function openStore(folder: string, options: StoreOptions = {}): Store {
+export function openStore(folder: string, options: StoreOptions = {}): Store & AsyncDisposable {
   try {
     return new DiskStore(folder, options);
   } catch (error) {
@@ -281,6 +281,10 @@ class DiskStore implements Store {
 
   close(): Promise<void> {
     return (this.#closing ??= this.#close());
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   async #close(): Promise<void> {

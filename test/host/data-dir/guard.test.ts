@@ -54,7 +54,7 @@ test("a node's own files are known under any name, also new ones", async () => {
   fs.renameSync(join(root, "store"), join(top, "moved"));
   fs.symlinkSync(join(top, "moved"), join(root, "store"));
   const lock = await acquireLock(root);
-  onTestFinished(() => lock.release());
+  onTestFinished(() => lock[Symbol.dispose]());
   expect(covers(join(top, "moved/new"))).toBe(true);
   write(top, { "node/scopes/a/1/store/data.db": "rows", plain: "text" });
   const targets = ["node/lock", "node/identity.key", "node/scopes/a/1/store/data.db", "plain"];

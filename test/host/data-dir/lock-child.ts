@@ -17,7 +17,7 @@ for await (const line of createInterface(process.stdin)) {
     }
   }
   if (line === "release") {
-    lock?.release();
+    lock?.[Symbol.dispose]();
     console.log("released");
   }
 }

@@ -37,16 +37,16 @@ describe("the lock of a data directory", () => {
     const root = temporaryFolder();
     const lock = await acquireLock(root);
     await codedError(() => acquireLock(root), "ALREADY_RUNNING");
-    lock.release();
-    (await acquireLock(root)).release();
+    lock[Symbol.dispose]();
+    (await acquireLock(root))[Symbol.dispose]();
   });
 
   test("is free after a release, which removes the process id", async () => {
     const root = temporaryFolder();
     const lock = await acquireLock(root);
-    lock.release();
+    lock[Symbol.dispose]();
     const next = await holder(root);
-    lock.release();
+    lock[Symbol.dispose]();
     await codedError(() => acquireLock(root), "ALREADY_RUNNING");
     next.say("release");
     await next.line((line) => line === "released");

@@ -26,28 +26,24 @@ export function createContentStore(deps: FilesDeps, files: Files): ContentStore 
       signal,
       { followsLinks, onIgnored, onLeftOut, ...options } = {},
     ): Promise<Content> {
-      const session = blocks.session();
-      try {
-        const writer = new BlockWriter(blocks, hasher);
-        const { cid } = await addPath(writer, path, {
-          links: followsLinks ? "follow" : "skip",
-          ...options,
-          onLeftOut: (each, why) => {
-            if (why === "ignored") onIgnored?.(each);
-            else if (onLeftOut !== undefined) onLeftOut(each);
-            else refuseDataDir("read", each);
-          },
-          skipsSpecialFiles: true,
-          signal,
-          onRead: () => undefined,
-        });
-        await writer.end();
-        const bytes = await offline.sizeOf(cid, signal);
-        await blocks.retain(cid, "used", { whole: true, bytes });
-        return { cid: cid.toString(), bytes };
-      } finally {
-        session.end();
-      }
+      using _ = blocks.session();
+      const writer = new BlockWriter(blocks, hasher);
+      const { cid } = await addPath(writer, path, {
+        links: followsLinks ? "follow" : "skip",
+        ...options,
+        onLeftOut: (each, why) => {
+          if (why === "ignored") onIgnored?.(each);
+          else if (onLeftOut !== undefined) onLeftOut(each);
+          else refuseDataDir("read", each);
+        },
+        skipsSpecialFiles: true,
+        signal,
+        onRead: () => undefined,
+      });
+      await writer.end();
+      const bytes = await offline.sizeOf(cid, signal);
+      await blocks.retain(cid, "used", { whole: true, bytes });
+      return { cid: cid.toString(), bytes };
     },
     async keep({ cid, bytes }, holders, signal) {
       const tooLarge = new AbortController();

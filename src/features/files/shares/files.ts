@@ -562,12 +562,8 @@ export class Files {
 
   /** Protects the blocks that `work` writes from garbage collection. */
   async #session<T>(work: () => Promise<T>): Promise<T> {
-    const session = this.#deps.blocks.session();
-    try {
-      return await work();
-    } finally {
-      session.end();
-    }
+    using _ = this.#deps.blocks.session();
+    return await work();
   }
 
   #progress<T>(

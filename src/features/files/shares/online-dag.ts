@@ -54,28 +54,24 @@ export class OnlineDag {
   async open(root: CID, options: OpenDagOptions): Promise<ReadBlock> {
     const { reason = "cached" } = options;
     const { blocks } = this.#deps;
-    const session = blocks.session();
-    try {
-      const row = blocks.root(root);
-      const isNeeded = row?.reasons.some((one) => one !== "cached") === true;
-      if (row?.complete === true && (reason !== "cached" || !isNeeded)) {
-        await blocks.retain(root, reason); // a cached DAG is marked as used now
-      }
-      // a cached DAG may have been evicted meanwhile
-      if (blocks.root(root)?.complete !== true) {
-        const wasCached = row?.reasons.includes("cached") === true;
-        this.#completing.push(root);
-        await this.#complete(root, isNeeded, options).finally(() => {
-          this.#completing.splice(this.#completing.indexOf(root), 1);
-          // Reading a damaged copy must not keep its space after its removal.
-          if (isNeeded && !wasCached) blocks.release(root, "cached");
-        });
-        if (reason !== "cached" && !wasCached) blocks.release(root, "cached");
-      }
-      return this.#repairingReader(root, options);
-    } finally {
-      session.end();
+    using _ = blocks.session();
+    const row = blocks.root(root);
+    const isNeeded = row?.reasons.some((one) => one !== "cached") === true;
+    if (row?.complete === true && (reason !== "cached" || !isNeeded)) {
+      await blocks.retain(root, reason); // a cached DAG is marked as used now
     }
+    // a cached DAG may have been evicted meanwhile
+    if (blocks.root(root)?.complete !== true) {
+      const wasCached = row?.reasons.includes("cached") === true;
+      this.#completing.push(root);
+      await this.#complete(root, isNeeded, options).finally(() => {
+        this.#completing.splice(this.#completing.indexOf(root), 1);
+        // Reading a damaged copy must not keep its space after its removal.
+        if (isNeeded && !wasCached) blocks.release(root, "cached");
+      });
+      if (reason !== "cached" && !wasCached) blocks.release(root, "cached");
+    }
+    return this.#repairingReader(root, options);
   }
 
   /**

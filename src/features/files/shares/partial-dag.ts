@@ -40,13 +40,9 @@ export class PartialDag {
   readonly read: ReadBlock = async (cid, signal) => {
     const bytes = await this.#deps.blocks.get(cid, signal);
     if (bytes !== undefined) return bytes;
-    const session = this.#deps.blocks.session();
-    try {
-      await this.fetch([cid], signal);
-      return await this.#offline.read(cid, signal);
-    } finally {
-      session.end();
-    }
+    using _ = this.#deps.blocks.session();
+    await this.fetch([cid], signal);
+    return await this.#offline.read(cid, signal);
   };
 
   /** Those that are missing, in one transfer. */
@@ -128,7 +124,7 @@ export class PartialDag {
     const { blocks, hasher } = this.#deps;
     const settled = new AbortController();
     setMaxListeners(0, settled.signal);
-    let session: { end(): void } | undefined;
+    let session: Disposable | undefined;
     const fetch = async (): Promise<void> => {
       await before;
       const leaves = range.length === 0 ? [] : await leavesIn(this.read, file, signal, range);
@@ -142,6 +138,6 @@ export class PartialDag {
     const read: ReadBlock = async (cid) =>
       (await blocks.getOnArrival(cid, settled.signal, hasher)) ??
       fetched.then(() => this.read(cid, signal));
-    return { ...range, fetched, read, release: () => session?.end() };
+    return { ...range, fetched, read, release: () => session?.[Symbol.dispose]() };
   }
 }

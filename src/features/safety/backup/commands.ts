@@ -346,13 +346,9 @@ async function readReport(
   decryption?: Decryption,
 ): Promise<BackupReport> {
   const { verifyBackup } = await import("./restore.ts");
-  const progress = new ProgressLine(call.io.stderr);
-  try {
-    const onProgress = twoPassProgress(progress, "read", "checked");
-    return await verifyBackup({ file, dataDir: call.dataDir, onProgress, decryption });
-  } finally {
-    progress.clear();
-  }
+  using progress = new ProgressLine(call.io.stderr);
+  const onProgress = twoPassProgress(progress, "read", "checked");
+  return await verifyBackup({ file, dataDir: call.dataDir, onProgress, decryption });
 }
 
 /** Verifies a backup that was just written. */

@@ -204,32 +204,25 @@ async function restoreInto(
   const protect = (name: string, text: string): string =>
     content.fileKey === undefined ? text : encryptFile(content.fileKey, name, text);
   prepareDataDir(paths.root);
-  const lock = await acquireLock(paths.root);
+  using _ = await acquireLock(paths.root);
+  await removeTemporaryFiles(paths.root);
+  await checkDirectoryEmpty(paths);
+  invariant(!hasNodeData(paths), "a restore erases only what an interrupted restore has left");
   try {
-    await removeTemporaryFiles(paths.root);
-    await checkDirectoryEmpty(paths);
-    invariant(!hasNodeData(paths), "a restore erases only what an interrupted restore has left");
-    try {
-      await removeRestored(paths);
-      await writeFileAtomic(
-        paths.restoring,
-        protect("network.json", networkFile(content, identity)),
-      );
-      const { files, ...restored } = await restoreStores(paths, backup, content, identity);
-      await restoreFiles(
-        paths,
-        files,
-        protect("identity.key", formatKeyFile("identity", identity.seed)),
-      );
-      await rename(paths.restoring, paths.network);
-      await syncFolder(paths.root);
-      return restored;
-    } catch (error) {
-      await removeRestored(paths);
-      throw error;
-    }
-  } finally {
-    lock.release();
+    await removeRestored(paths);
+    await writeFileAtomic(paths.restoring, protect("network.json", networkFile(content, identity)));
+    const { files, ...restored } = await restoreStores(paths, backup, content, identity);
+    await restoreFiles(
+      paths,
+      files,
+      protect("identity.key", formatKeyFile("identity", identity.seed)),
+    );
+    await rename(paths.restoring, paths.network);
+    await syncFolder(paths.root);
+    return restored;
+  } catch (error) {
+    await removeRestored(paths);
+    throw error;
   }
 }
 

@@ -65,7 +65,7 @@ class TableFile {
     throw new Error("this process is not in the table");
   }
 
-  remove(): void {
+  [Symbol.dispose](): void {
     closeSync(this.#file);
     rmSync(this.#path);
   }
@@ -81,14 +81,12 @@ function unreadable(cause: unknown): CoterieError {
 export async function listProcesses(): Promise<WindowsProcess[]> {
   let failure: unknown;
   for (const [name, ...words] of readers()) {
-    const file = new TableFile();
+    using file = new TableFile();
     try {
       await once(spawn(windowsProgram(name), words, file.options), "exit");
       return file.read();
     } catch (error) {
       failure = error;
-    } finally {
-      file.remove();
     }
   }
   throw unreadable(failure);
@@ -98,14 +96,12 @@ export async function listProcesses(): Promise<WindowsProcess[]> {
 export function listProcessesNow(): WindowsProcess[] {
   let failure: unknown;
   for (const [name, ...words] of readers()) {
-    const file = new TableFile();
+    using file = new TableFile();
     try {
       spawnSync(windowsProgram(name), words, file.options);
       return file.read();
     } catch (error) {
       failure = error;
-    } finally {
-      file.remove();
     }
   }
   throw unreadable(failure);

@@ -152,7 +152,7 @@ test.each(["a pin without a share", "a copy that was released meanwhile"])(
     repair.add(v1.cid);
     await vi.waitUntil(() => !repair.has(v1.root), patience);
     await repair.stop();
-    session.end();
+    session[Symbol.dispose]();
     expect(nas.shares.holders(v1.root)).toEqual([]);
   },
 );

@@ -191,7 +191,7 @@ test("blocks with CIDs of version 0 keep them in a CAR file, so that other softw
     const imported = await done(other.files.importCar(chunked(car), signal));
     expect(imported).toEqual({ roots: [root.toString()] });
   }
-  session.end();
+  session[Symbol.dispose]();
 });
 
 test("what another member holds comes when it is wanted, and why it cannot is told", async () => {

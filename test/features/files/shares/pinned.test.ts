@@ -16,7 +16,7 @@ test("pinning protects unreferenced blocks from concurrent GC", async () => {
   const collect = vi.spyOn(blocks, "collect");
   vi.spyOn(blocks, "retain").mockImplementation(async (cid, reason, facts) => {
     if (facts?.whole === true) {
-      session.end();
+      session[Symbol.dispose]();
       await blocks.collect(signal);
     }
     return retain(cid, reason, facts);

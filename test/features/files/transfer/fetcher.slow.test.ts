@@ -108,7 +108,7 @@ test("what is here stays until it is needed, though the collector runs meanwhile
   const session = blocks.session();
   await get(root, others);
   await blocks.retain(root, "kept");
-  session.end();
+  session[Symbol.dispose]();
   expect([root, ...leaves].map((cid) => blocks.has(cid))).toEqual([true, true, true, true]);
 });
 

@@ -182,7 +182,7 @@ describe("a restore", () => {
     const dataDir = temporaryFolder();
     const lock = await acquireLock(dataDir);
     await codedError(() => restoreBackup({ file, dataDir }), "ALREADY_RUNNING");
-    lock.release();
+    lock[Symbol.dispose]();
     await restoreBackup({ file, dataDir });
   });
 

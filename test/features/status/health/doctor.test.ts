@@ -50,7 +50,7 @@ async function healthy(): Promise<{
   const stop = (): void => {
     withdraw();
     server.close();
-    lock.release();
+    lock[Symbol.dispose]();
   };
   onTestFinished(stop);
   return {

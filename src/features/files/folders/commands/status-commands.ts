@@ -101,24 +101,20 @@ export async function untilSettled(
   first: FolderDetails,
 ): Promise<FolderDetails> {
   const { client, io, options } = call;
-  const line = new ProgressLine(io.stderr);
+  using line = new ProgressLine(io.stderr);
   const deadlineMs = performance.now() + (options.timeout ?? Infinity);
   let folder = first;
-  try {
-    while (folder.state === "scanning" || folder.state === "syncing") {
-      if (performance.now() > deadlineMs) {
-        throw new CoterieError("TIMEOUT", `${folder.name} is still ${activityText(folder)}`);
-      }
-      line.show(() =>
-        truncate(`${folder.name}: ${summaryText(folder)}`, (io.stderr.columns || 80) - 1),
-      );
-      await sleep(pollMs);
-      folder = await client.request("GET /v1/folders/{name}", { name: folder.name });
+  while (folder.state === "scanning" || folder.state === "syncing") {
+    if (performance.now() > deadlineMs) {
+      throw new CoterieError("TIMEOUT", `${folder.name} is still ${activityText(folder)}`);
     }
-    return folder;
-  } finally {
-    line.clear();
+    line.show(() =>
+      truncate(`${folder.name}: ${summaryText(folder)}`, (io.stderr.columns || 80) - 1),
+    );
+    await sleep(pollMs);
+    folder = await client.request("GET /v1/folders/{name}", { name: folder.name });
   }
+  return folder;
 }
 
 /** The members that lack the most come first. */

@@ -34,7 +34,7 @@ export type BlockStoreDeps = Omit<PackLogDeps, "packBytes"> & {
 };
 
 /** Until it ends, blocks written since it began are not collected, even if they were stored before. */
-export type WriteSession = { end(): void };
+export type WriteSession = Disposable;
 
 export type RetainedRoot = RootRow & { readonly cid: CID };
 
@@ -163,7 +163,7 @@ export class BlockStore implements Blocks {
     const epoch = ++this.#epoch;
     this.#sessions.add(epoch);
     return {
-      end: () => {
+      [Symbol.dispose]: () => {
         this.#sessions.delete(epoch);
         this.#collector.wake();
       },

@@ -124,7 +124,7 @@ export class CopyRepair {
     // An earlier version may have the lost blocks too, and is kept until they are repaired.
     const earlier = catalog.get(root)?.earlier ?? [];
     const holders = [...shares.holders(root), ...earlier.map(({ holder }) => holder)];
-    const session = blocks.session();
+    using _ = blocks.session();
     try {
       if (concurrent() > 0 && !(await isWhole()))
         await fetcher.fetch(cid, { holders, signal, onProgress() {} });
@@ -138,8 +138,6 @@ export class CopyRepair {
       if (this.#damaged.get(root) === "failed") return;
       this.#damaged.set(root, "failed");
       log.warn("could not repair a damaged copy", { root, reason: toCoterieError(error).message });
-    } finally {
-      session.end();
     }
   }
 

@@ -378,7 +378,7 @@ export class Replicator {
     const root = parseRootCid(share.root);
     const predecessors = this.#succession.predecessorsOf(share.root, share.names);
     const { free } = freeSpaceOf(blocks.usage());
-    const session = blocks.session();
+    using _ = blocks.session();
     const paused = new AbortController();
     const signal = AbortSignal.any([this.#scans.signal, paused.signal]);
     const earlierBytes = this.#fetchedBytes.get(share.root) ?? 0;
@@ -405,8 +405,6 @@ export class Replicator {
       const isTooLarge =
         isUpdate && free < share.bytes && toCoterieError(error).code === "FILES_QUOTA";
       if (!signal.aborted) this.#backOff(share.root, error, isTooLarge ? free : undefined);
-    } finally {
-      session.end();
     }
   }
 

@@ -52,7 +52,7 @@ export async function getDirectly(
   } catch (error) {
     throw partial.hasContent ? withPartialHint(asCoded(error), partial) : asCoded(error);
   } finally {
-    session.end();
+    session[Symbol.dispose]();
     await partial.close();
   }
 }

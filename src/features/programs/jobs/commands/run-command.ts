@@ -282,29 +282,24 @@ async function* submit(
   { group, requests, links, includeIgnored }: Submission,
   signal: AbortSignal,
 ): AsyncGenerator<JobView, void> {
-  const progress = new ProgressLine(io.stderr);
+  using progress = new ProgressLine(io.stderr);
   let count = 0;
-  try {
-    for (let at = 0; at < requests.length; at += jobLimits.submittedMax) {
-      const jobs = requests.slice(at, at + jobLimits.submittedMax);
-      const json = {
-        group,
-        jobs,
-        ...(links && { links }),
-        ...(includeIgnored && { includeIgnored }),
-      };
-      for await (const job of client.stream("POST /v1/jobs", { json, signal })) {
-        for (const note of leftOutNotes(job)) {
-          progress.clear();
-          out.note(note);
-        }
-        yield job;
-        count++;
-        if (requests.length > 1)
-          progress.show(() => `${count} of ${requests.length} jobs submitted`);
+  for (let at = 0; at < requests.length; at += jobLimits.submittedMax) {
+    const jobs = requests.slice(at, at + jobLimits.submittedMax);
+    const json = {
+      group,
+      jobs,
+      ...(links && { links }),
+      ...(includeIgnored && { includeIgnored }),
+    };
+    for await (const job of client.stream("POST /v1/jobs", { json, signal })) {
+      for (const note of leftOutNotes(job)) {
+        progress.clear();
+        out.note(note);
       }
+      yield job;
+      count++;
+      if (requests.length > 1) progress.show(() => `${count} of ${requests.length} jobs submitted`);
     }
-  } finally {
-    progress.clear();
   }
 }

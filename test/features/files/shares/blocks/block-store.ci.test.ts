@@ -92,7 +92,7 @@ describe("blocks", () => {
     await blocks.putMany(loose);
     await blocks.collect(forever);
     await expectHere(blocks, loose);
-    session.end();
+    session[Symbol.dispose]();
     await blocks.collect(forever);
     expect(loose.filter(({ cid }) => blocks.has(cid))).toEqual([]);
     expect(blocks.usage().liveBytes).toBe(0);
@@ -113,7 +113,7 @@ describe("blocks", () => {
     const fresh = node(shared, Buffer.from("new"));
     await blocks.putMany([fresh]);
     await blocks.retain(fresh.cid, "pinned");
-    session.end();
+    session[Symbol.dispose]();
     await blocks.collect(forever);
     await expectHere(blocks, [...shared, fresh]);
   });
@@ -174,7 +174,7 @@ describe("the quota", () => {
     const mine = leaves(7, 0, 1 * MiB);
     await blocks.putMany(mine);
     for (const { cid } of mine) await blocks.retain(cid, "pinned");
-    session.end();
+    session[Symbol.dispose]();
     await codedError(() => blocks.putMany(leaves(2, 100, 1 * MiB)), "FILES_QUOTA");
     await expectHere(blocks, mine);
   });
@@ -185,7 +185,7 @@ describe("the quota", () => {
       const session = blocks.session();
       await blocks.putMany([block]);
       await blocks.retain(block.cid, "cached", { whole: true, bytes: 1 * MiB });
-      session.end();
+      session[Symbol.dispose]();
       expect(blocks.usage().diskBytes).toBeLessThan(quotaBytes + 4 * MiB);
     }
     const left = [...blocks.roots()].map(({ cid }) => cid.toString());
@@ -203,7 +203,7 @@ describe("the quota", () => {
       const root = node(fresh);
       await blocks.putMany([...fresh, root]);
       await blocks.retain(root.cid, "pinned");
-      session.end();
+      session[Symbol.dispose]();
       held.push(root);
       if (held.length === 6) {
         const gone = held.filter((_, index) => index % 2 === 0);
@@ -227,7 +227,7 @@ describe("the quota", () => {
       const session = blocks.session();
       await blocks.putMany(all);
       for (const { cid } of all) await blocks.retain(cid, "pinned");
-      session.end();
+      session[Symbol.dispose]();
       const kept = all.filter((_, index) => index % 2 === 0);
       for (const block of all) if (!kept.includes(block)) blocks.release(block.cid, "pinned");
       await blocks.collect(forever);
@@ -265,7 +265,7 @@ describe("the quota", () => {
     const session = blocks.session();
     await blocks.putMany([...fresh, root]);
     await blocks.retain(root.cid, "pinned");
-    session.end();
+    session[Symbol.dispose]();
     blocks.release(root.cid, "pinned");
     await Promise.all(Array.from({ length: 4 }, () => blocks.collect(forever)));
     const bytes = packsOf(folder).reduce((sum, path) => sum + statSync(path).size, 0);

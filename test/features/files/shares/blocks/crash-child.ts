@@ -24,7 +24,7 @@ for (let seed = Number(from); ; seed++) {
   await blocks.putMany([inner, root]);
   await blocks.retain(root.cid, "pinned", { whole: true });
   console.log(`hold ${seed} ${root.cid.toString()}`);
-  session.end();
+  session[Symbol.dispose]();
   held.push({ seed, cid: root.cid });
   while (held.length > 12) {
     const [old] = held.splice((seed * 7) % held.length, 1);

@@ -26,7 +26,7 @@ test("collection goes on after a lost block was released", async () => {
   damageBlock(disk, empty.cid);
   expect(await blocks.isIntact(empty.cid)).toBe(false);
   blocks.release(empty.cid, "pinned");
-  session.end();
+  session[Symbol.dispose]();
   await blocks.collect(signal);
   expect(blocks.usage().liveBytes).toBe(0);
 });

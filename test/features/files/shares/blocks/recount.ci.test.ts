@@ -99,7 +99,7 @@ describe("the blocks under a lost directory", () => {
     expect([here().length, index.isMiscounted]).toEqual([3, true]);
     await blocks.putMany([other]);
     await blocks.commit();
-    blocks.session().end();
+    blocks.session()[Symbol.dispose]();
     await untilHere([b, c]);
   });
 

@@ -48,7 +48,7 @@ export function idleGroup() {
       const session = blocks.session();
       await blocks.putMany(copy.blocks);
       for (const reason of reasons) await blocks.retain(copy.cid, reason, { whole: true });
-      session.end();
+      session[Symbol.dispose]();
       await shares.setHeld(copy.root, true);
     };
     const reasonsOf = ({ cid }: Version): string => blocks.root(cid)?.reasons.join() ?? "";

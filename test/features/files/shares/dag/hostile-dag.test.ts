@@ -28,7 +28,7 @@ describe("getting is refused, with nothing written, for", () => {
     expect(
       Object.keys(treeOf(folder)).filter((path) => !(path in before) && !path.startsWith("store")),
     ).toEqual([]);
-    session.end();
+    session[Symbol.dispose]();
     return error;
   }
 
@@ -132,5 +132,5 @@ test("a DAG that links the same blocks again and again is walked once", async ()
   let walked = 0;
   for await (const _ of walkDag(readerOf(blocks), top.cid, signal)) walked++;
   expect(walked).toBe(41);
-  session.end();
+  session[Symbol.dispose]();
 });

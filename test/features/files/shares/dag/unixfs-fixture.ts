@@ -39,7 +39,7 @@ export async function add(blocks: BlockStore, path: string, options: Partial<Add
     await blocks.retain(added.cid, "pinned");
     return added;
   } finally {
-    session.end();
+    session[Symbol.dispose]();
   }
 }
 

@@ -171,7 +171,7 @@ describe("a folder", () => {
     expect((await readNode(readerOf(blocks), cid, signal)).kind).toBe("shard");
     const out = join(folder, "out");
     await get(blocks, cid, out);
-    session.end();
+    session[Symbol.dispose]();
     const found = readdirSync(out);
     expect(found.toSorted()).toEqual(files.map(({ name }) => name).toSorted());
     expect(readFileSync(join(out, files[1_032]!.name), "utf8")).toBe("1032");
