@@ -1,19 +1,13 @@
 /** The ignore rules that were in force since the user last agreed to send what they ignored. The index keeps them. */
 import { Gitignore } from "../model/gitignore.ts";
-import { IgnoreRules, patternsIn } from "../model/ignore-rules.ts";
-import { joinLines, patternsBelow } from "../model/rule-text.ts";
+import { IgnoreRules } from "../model/ignore-rules.ts";
 import type { FolderIndex } from "../store/folder-index.ts";
 import { writeUnlessFull } from "../store/json-table.ts";
 
 type Versions = ReadonlyMap<string, readonly Gitignore[]>;
 
-/**
- * Marks the rules in force among the stored texts: first those of git, and after a second mark the others. A release that reads neither
- * `.gitignore` nor corrections takes them for former rules, and so holds their files after a downgrade.
- */
+/** Two of these marks precede the rules in force among the stored texts. Readers skip what is between them. */
 const mark = "\n# coterie: rules in force\n";
-/** Rules with this text are refused. */
-const tooMany = "\0";
 
 export class FormerRules {
   readonly #index: FolderIndex;
@@ -22,8 +16,6 @@ export class FormerRules {
   readonly #gitignores = new Map<string, readonly Gitignore[]>();
   /** The stored text of the rules in force. */
   #inForce: string | undefined;
-  /** The rules for which `#inForce` is up to date. */
-  #saved: IgnoreRules | undefined;
   /** The former rules with all versions of git's, as long as `current` is in force. */
   #combined: { readonly current: IgnoreRules; readonly all: readonly IgnoreRules[] } | undefined;
 
@@ -73,7 +65,7 @@ export class FormerRules {
       versions.map((each) => each.text),
     );
     this.#gitignores.set(directory, versions);
-    this.#combined = this.#saved = undefined;
+    this.#combined = undefined;
   }
 
   clear(): void {
@@ -84,19 +76,15 @@ export class FormerRules {
       this.#setOwn([]);
     });
     this.#gitignores.clear();
-    this.#saved = undefined;
   }
 
   /** Stores the rules in force, if there is room. */
-  save(current: IgnoreRules, gitignores: Versions | undefined): void {
-    if (current === this.#saved || current.problem !== undefined) return;
-    const ofGit = joinLines(flatten(this.#withFormer(gitignores ?? new Map()))) ?? tooMany;
-    const text = ofGit + current.text === "" ? undefined : mark + ofGit + mark + current.text;
-    if (text !== this.#inForce) {
-      if (!writeUnlessFull(this.#index.store, () => this.#write(this.#own, text))) return;
+  save(current: IgnoreRules): void {
+    if (current.problem !== undefined) return;
+    const text = current.text === "" ? undefined : mark + mark + current.text;
+    if (text === this.#inForce) return;
+    if (writeUnlessFull(this.#index.store, () => this.#write(this.#own, text)))
       this.#inForce = text;
-    }
-    this.#saved = current;
   }
 
   /** Adds the rules that were last stored as being in force, unless they still are. */
@@ -131,12 +119,4 @@ export class FormerRules {
     const texts = own.map(({ text }) => text);
     this.#index.formerRules = inForce === undefined ? texts : [...texts, inForce];
   }
-}
-
-/** Patterns for the top of the folder. Only the version in force keeps its exceptions. */
-function* flatten(gitignores: Versions): Generator<string> {
-  for (const [directory, versions] of [...gitignores].toSorted(([a], [b]) => (a < b ? -1 : 1)))
-    for (const [at, { text }] of versions.entries())
-      for (const line of patternsIn(text))
-        if (at === 0 || !line.startsWith("!")) yield* patternsBelow(directory, line);
 }

@@ -146,7 +146,7 @@ export class Rules {
 
   /** Records the rules in force for the next start. */
   save(): void {
-    this.#former.save(this.current, this.#gitignores);
+    this.#former.save(this.current);
   }
 
   /** Holds what the last run ignored, since a move of the folder or another release can change the rules too. */

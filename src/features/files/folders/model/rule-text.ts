@@ -73,7 +73,7 @@ export function patternsBelow(directory: string, text: string): IteratorObject<s
 }
 
 /** Undefined if it gets too long. It stops at one pattern more than `rulesProblem` allows. */
-export function joinLines(lines: IteratorObject<string>): string | undefined {
+function joinLines(lines: IteratorObject<string>): string | undefined {
   let text = "";
   for (const line of lines.take(folderLimits.patternsMax + 1)) {
     text += `\n${line}`;
