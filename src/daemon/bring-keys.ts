@@ -72,11 +72,8 @@ export class KeyBringer {
     const oldNode = await loadNode(keptIn);
     const brought = await withLock(keptIn, async () => {
       const { store, state } = openState(oldNode);
-      try {
-        return await this.#copy(state, oldNode.paths);
-      } finally {
-        await store.close();
-      }
+      await using _ = store;
+      return await this.#copy(state, oldNode.paths);
     });
     await writePrevious(paths.joined, { ...previous, brought });
     const { copied, skipped, notCopied } = brought;

@@ -90,11 +90,8 @@ export async function isUnused(
   if (running !== undefined) return hasOnlyOwnEntries(running, identity.peer);
   if (otherSchemaOf(paths) === 4) await migrateSchema4(paths, () => undefined);
   const { store, state } = openState({ paths, identity, network });
-  try {
-    return hasOnlyOwnEntries(state, identity.peer);
-  } finally {
-    await store.close();
-  }
+  await using _ = store;
+  return hasOnlyOwnEntries(state, identity.peer);
 }
 
 function hasOnlyOwnEntries(state: State, self: PeerId): boolean {

@@ -24,7 +24,7 @@ export function openState(
     ...storeOptions
   }: Pick<StateDeps, "roster" | "quotaBytes" | "keepsSchema"> & StoreOptions = {},
 ): {
-  store: Store;
+  store: Store & AsyncDisposable;
   state: State;
 } {
   const store = openStore(paths.store, storeOptions);

@@ -3,6 +3,7 @@
  * `coterie logs`. The level can be changed at run time. A follower can ask for a more detailed level than the daemon's. Such
  * records are sent to the follower only, so that they do not displace the kept ones.
  */
+import { addAbortListener } from "node:events";
 import { limits } from "../../core/limits.ts";
 import type { Clock, Log, LogFields, LogLevel } from "../../core/ports.ts";
 import { hostLimits } from "../limits.ts";
@@ -159,15 +160,10 @@ class LogFollower {
 
   /** Ends when the signal aborts. */
   async *records(signal: AbortSignal): AsyncGenerator<LogRecord, void> {
-    const onAbort = (): void => this.#wake();
-    signal.addEventListener("abort", onAbort, { once: true });
-    try {
-      while (!signal.aborted) {
-        yield* this.#take();
-        if (this.#queue.length === 0) await this.#pushed(signal);
-      }
-    } finally {
-      signal.removeEventListener("abort", onAbort);
+    using _ = addAbortListener(signal, () => this.#wake());
+    while (!signal.aborted) {
+      yield* this.#take();
+      if (this.#queue.length === 0) await this.#pushed(signal);
     }
   }
 

@@ -6,7 +6,7 @@
  * The listener uses the IPs of libp2p's listen addresses. Sockets that have not finished the handshake are limited in time
  * and number.
  */
-import { once } from "node:events";
+import { addAbortListener, once } from "node:events";
 import { createServer, isIPv6, type Server, type Socket, type TcpNetConnectOpts } from "node:net";
 import {
   connect as connectTls,
@@ -180,8 +180,7 @@ export async function dialBulkSocket(
   };
   const tls = connectTls(options);
   const bytes = new SocketByteStream(tls, () => resetTlsSocket(tls));
-  const onAbort = (): void => void tls.destroy(toCoterieError(signal.reason));
-  signal.addEventListener("abort", onAbort, { once: true });
+  using _ = addAbortListener(signal, () => void tls.destroy(toCoterieError(signal.reason)));
   try {
     await untilConnected(tls, connectMs);
     await once(tls, "secureConnect");
@@ -193,7 +192,5 @@ export async function dialBulkSocket(
     if (signal.aborted) throw signal.reason;
     if (error instanceof CoterieError) throw error;
     throw new CoterieError("UNREACHABLE", toCoterieError(error).message, { cause: error });
-  } finally {
-    signal.removeEventListener("abort", onAbort);
   }
 }

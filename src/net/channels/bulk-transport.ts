@@ -4,6 +4,7 @@
  * (bulk-handshake.ts). The client then opens a TLS socket (bulk-sockets.ts). If that fails, the stream itself becomes the
  * channel. A peer's channels are closed when its last libp2p connection closes.
  */
+import { addAbortListener } from "node:events";
 import type { Connection, Stream } from "@libp2p/interface";
 import { equals } from "uint8arrays/equals";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
@@ -179,23 +180,18 @@ export class BulkTransport implements BulkNet {
     const response = this.#response(stream, purpose);
     const info = { peer, purpose, transport: "libp2p" } as const;
     if (transport === "libp2p") return this.#begin(stream, info, pool, response);
-    const onAbort = (): void => stream.abort(cancelledError());
-    signal.addEventListener("abort", onAbort, { once: true });
-    try {
-      const accepted = await response;
-      if (accepted.kind === "socket") {
-        const socket = await this.#dial(peer, hosts[accepted.host], accepted, signal);
-        if (socket !== undefined) {
-          void stream.end();
-          return this.#begin(socket, { ...info, transport: "direct" }, pool);
-        }
-        await stream.write(fallBackFrame);
+    using _ = addAbortListener(signal, () => stream.abort(cancelledError()));
+    const accepted = await response;
+    if (accepted.kind === "socket") {
+      const socket = await this.#dial(peer, hosts[accepted.host], accepted, signal);
+      if (socket !== undefined) {
+        void stream.end();
+        return this.#begin(socket, { ...info, transport: "direct" }, pool);
       }
-      signal.throwIfAborted();
-      return this.#begin(stream, info, pool);
-    } finally {
-      signal.removeEventListener("abort", onAbort);
+      await stream.write(fallBackFrame);
     }
+    signal.throwIfAborted();
+    return this.#begin(stream, info, pool);
   }
 
   /** A peer closes the whole connection if streams are opened too fast. */

@@ -4,6 +4,7 @@
  * the others continue. Blocks that are in the store already are not requested. A wrong block is requested from its sender
  * once more, which makes that peer check its copy.
  */
+import { addAbortListener } from "node:events";
 import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
 import { settledWithin } from "../../../core/concurrency.ts";
@@ -193,23 +194,19 @@ class FetchRun {
     const { signal } = this.#options;
     const session = this.#session;
     const onAbort = (): void => session.fail(abortError(signal));
-    signal.addEventListener("abort", onAbort, { once: true });
+    using _ = addAbortListener(signal, onAbort);
     if (signal.aborted) onAbort();
-    try {
-      // no peer is asked if all blocks are here
-      while (!this.#isOver && !session.hasWork()) await session.changed();
-      if (!this.#isOver) void this.#askSources();
-      while (!this.#isOver) {
-        this.#checkAvailability();
-        await session.changed();
-      }
-      if (this.#options.failsLast && session.skipped) session.fail(noMemberHas(session.skipped));
-      if (session.signal.aborted) throw this.#failure(toCoterieError(session.signal.reason));
-      session.fail(new CoterieError("ABORTED", "the fetch is complete"));
-      await Promise.all(this.#active.values());
-    } finally {
-      signal.removeEventListener("abort", onAbort);
+    // no peer is asked if all blocks are here
+    while (!this.#isOver && !session.hasWork()) await session.changed();
+    if (!this.#isOver) void this.#askSources();
+    while (!this.#isOver) {
+      this.#checkAvailability();
+      await session.changed();
     }
+    if (this.#options.failsLast && session.skipped) session.fail(noMemberHas(session.skipped));
+    if (session.signal.aborted) throw this.#failure(toCoterieError(session.signal.reason));
+    session.fail(new CoterieError("ABORTED", "the fetch is complete"));
+    await Promise.all(this.#active.values());
   }
 
   get #isOver(): boolean {
@@ -308,8 +305,9 @@ class FetchRun {
     const channel = await bulk.open(peer, purpose, signal, this.#options.transport);
     report.transport = channel.transport;
     const peerSession = new PeerSession<Want>(channel, clock, session.buffers);
-    const onAbort = (): void => session.dropPeer(peerSession, toCoterieError(signal.reason));
-    signal.addEventListener("abort", onAbort, { once: true });
+    using _ = addAbortListener(signal, () =>
+      session.dropPeer(peerSession, toCoterieError(signal.reason)),
+    );
     session.addPeer(peerSession);
     try {
       await this.#exchange(peerSession, report);
@@ -321,8 +319,6 @@ class FetchRun {
     } catch (error) {
       session.dropPeer(peerSession, toCoterieError(error));
       throw error;
-    } finally {
-      signal.removeEventListener("abort", onAbort);
     }
   }
 
