@@ -68,7 +68,7 @@ test.for([lastRelease])(
   },
 );
 
-test("counts and fields from before and after a rollback merge, also for a member on 0.8.0", async (context) => {
+test("counts and fields from before and after a rollback merge, also for a member on the last release", async (context) => {
   const [ann, bob] = await foundGroup(context, ["ann", "bob"], {
     ...ports,
     build: buildRelease(lastRelease),

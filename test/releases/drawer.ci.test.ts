@@ -1,10 +1,13 @@
 /** A laptop on 0.5.0 has lain in a drawer with unsent writes, while the others were upgraded. */
 import { expect, test, type TestContext } from "vitest";
+import { daemonOfTest } from "../support/daemon-of-test.ts";
+import { joining } from "../support/daemon-pair.ts";
 import { root } from "../support/daemon-process.ts";
+import { installCopy } from "../support/installed-copy.ts";
 import { inSync, type Laptop, meetOn, switchOff } from "../support/laptops.ts";
-import { soon } from "../support/named-daemons.ts";
+import { namedDaemons, soon } from "../support/named-daemons.ts";
 import { createNamespace, untilCopiesEqual } from "../support/private-copies.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { temporaryFolder } from "../support/temporary-folder.ts";
 import { oldLaptops } from "./old-laptops.ts";
 
 const namespaces = ["default", "@p"];
@@ -59,8 +62,9 @@ test("it is refused with advice, and once upgraded brings its writes and nothing
   await meetOn([35], ann);
   await ann.start(70);
 
-  // Like 0.5.0, the last release does not name itself, and Ann still has the metadata that 0.5.0 wrote.
-  laptop.build = buildRelease(lastRelease);
+  // This build stands in for a refused release. Ann still has the metadata that 0.5.0 wrote.
+  laptop.build = temporaryFolder();
+  installCopy(laptop.build, { version: "0.8.0" });
   await laptop.start(70);
   const problems = async () => (await ann.daemon.client.request("GET /v1/health")).problems;
   await expect.poll(problems, soon).toContainEqual(
@@ -83,3 +87,37 @@ test("it is refused with advice, and once upgraded brings its writes and nothing
     expect((await exported(each)).toSorted()).toEqual(wanted.toSorted());
   expect((await problems()).map(({ code }) => code)).not.toContain("MEMBER_INCOMPATIBLE");
 }, 300_000);
+
+test("a member that is downgraded too far is refused with its ticket, until it is upgraded", async () => {
+  const tooOld = temporaryFolder();
+  installCopy(tooOld, { version: "0.8.0" });
+  const builds = { ann: root };
+  const { daemons, run, start, stop, untilPrints } = await namedDaemons(
+    ["ann", "bob", "cat"],
+    builds,
+  );
+  await Promise.all([stop("ann"), stop("bob")]);
+  await start("bob", ["--enable-faults", ...(await joining(daemons.get("cat")!))]);
+  builds.ann = tooOld;
+  await start("ann", await joining(daemons.get("bob")!));
+  await untilPrints("bob", "status --check", /ann last ran a release before 0\.9\.0, .*install/s);
+
+  const words = ["--join", (await run("ann", "invite")).trim()];
+  const { client } = await daemonOfTest({ dataDir: temporaryFolder(), words });
+  await expect
+    .poll(async () => (await client.request("GET /v1/health")).problems[0], soon)
+    .toMatchObject({
+      code: "NOT_ADMITTED",
+      message: "a member that the ticket names runs a release before 0.9.0",
+    });
+
+  // Bob learns of the upgrade only through Cat.
+  await stop("ann");
+  const bob = daemons.get("bob")!.client;
+  const json = { blockedPeers: [daemons.get("ann")!.info.peerId] };
+  await bob.request("PUT /v1/faults", { json });
+  builds.ann = root;
+  await start("ann", await joining(daemons.get("cat")!));
+  const codes = async () => (await bob.request("GET /v1/health")).problems.map(({ code }) => code);
+  await expect.poll(codes, soon).not.toContain("MEMBER_INCOMPATIBLE");
+});

@@ -3,7 +3,7 @@
  * file in `fixtures/laptops` is missing, the test builds that release, runs `write` on it, and saves the result.
  */
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { TestContext } from "vitest";
 import { archiveFolder } from "../../scripts/package/archive.ts";
@@ -24,6 +24,11 @@ type Recording<Names extends readonly string[]> = {
   write(laptops: Group<Names>): Promise<void>;
 };
 
+/** A directory that is recorded with the laptop. It has moved by then, so a folder in it must be joined again. */
+export const filesOf = ({ dataDir }: Laptop): string => `${dataDir}.files`;
+
+const directoriesOf = (laptop: Laptop): string[] => [laptop.dataDir, filesOf(laptop)];
+
 async function record<Names extends readonly string[]>(
   context: TestContext,
   { release, members, latecomers = 0, firstPort, write }: Recording<Names>,
@@ -40,8 +45,10 @@ async function record<Names extends readonly string[]>(
   await write(laptops as Group<Names>);
   await switchOff(...laptops);
   const folder = join(temporaryFolder(), "laptops");
-  for (const { dataDir } of laptops)
-    cpSync(dataDir, join(folder, basename(dataDir)), { recursive: true });
+  for (const path of laptops.flatMap(directoriesOf).filter(existsSync)) {
+    cpSync(path, join(folder, basename(path)), { recursive: true });
+    rmSync(path, { recursive: true }); // The daemon must not find a folder in its former place.
+  }
   writeFileSync(join(folder, "recorded-at"), String(Date.now()));
   mkdirSync(fixtureOf("laptops"), { recursive: true });
   archiveFolder(folder, file);
@@ -60,7 +67,10 @@ export async function oldLaptops<const Names extends readonly string[]>(
   const recordedMs = Number(readFileSync(join(cwd, "recorded-at"), "utf8"));
   const laptops = await newLaptops(context, recording.members, recording.firstPort);
   for (const laptop of laptops) {
-    cpSync(join(cwd, basename(laptop.dataDir)), laptop.dataDir, { recursive: true });
+    for (const path of directoriesOf(laptop)) {
+      const recorded = join(cwd, basename(path));
+      if (existsSync(recorded)) cpSync(recorded, path, { recursive: true });
+    }
     laptop.dayZeroSeconds = Math.ceil((recordedMs - Date.now()) / 1_000);
   }
   return laptops;

@@ -1,5 +1,7 @@
 /** The new command line and library meet a daemon that has not been restarted. */
 import { expect, test } from "vitest";
+import { explainOlderDaemon } from "../../src/cli/older-daemon.ts";
+import { oldestRelease } from "../../src/core/versions.ts";
 import { connect } from "../../src/index.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
@@ -7,25 +9,24 @@ import { namedDaemons } from "../support/named-daemons.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { buildRelease, lastRelease } from "./build.ts";
 
-const newerLines = [
-  "namespace undo @pay",
-  "peers --gossip",
-  "peers --providers notes",
-  "service accept notes",
-  "service expose notes --tcp 3000 --allow all --pool",
-];
-
 test("what the last release lacks is refused with the advice to restart", async () => {
   const dataDir = temporaryFolder();
-  await daemonOfTest({ build: buildRelease(lastRelease), dataDir, words: ["--name", "ann"] });
-  const run = (line: string) => coterie(line.split(" "), { dataDir });
-  await run("namespace create @pay");
-  for (const line of newerLines) {
-    const { code, err } = await run(line);
-    expect.soft(code, line).not.toBe(0);
-    expect.soft(err, line).toMatch(/the running daemon .*old.*to upgrade it, run: .* restart\n$/);
-  }
-  expect((await run("kv get missing")).err).not.toContain("upgrade");
+  const { client } = await daemonOfTest({ build: buildRelease(lastRelease), dataDir });
+  const explained = (route: string, input = {}): Promise<unknown> =>
+    client
+      .request(route as "GET /v1/status", input)
+      .catch((error: unknown) => explainOlderDaemon(error, client));
+  const refusal = (what: string) => ({
+    message: expect.stringContaining(
+      `the running daemon (${oldestRelease}) is too old for ${what}`,
+    ),
+    hint: "to upgrade it, run: coterie restart",
+  });
+  expect(await explained("GET /v1/later")).toMatchObject(refusal("this command"));
+  expect(await explained("GET /v1/kv/default", { query: { later: true } })).toMatchObject(
+    refusal("one of these options"),
+  );
+  expect((await coterie(["kv", "get", "missing"], { dataDir })).err).not.toContain("upgrade");
 });
 
 test("the library's messages, members and leases work with the last release", async () => {
@@ -52,9 +53,9 @@ test("the library's messages, members and leases work with the last release", as
   expect(await fence()).toBeLessThan(await fence());
 });
 
-test("the last release's lookups are shown without hops and distances", async () => {
+test("the last release's lookups are shown with hops and distances", async () => {
   const builds = { ann: buildRelease(lastRelease) };
   const { run, untilPrints } = await namedDaemons(["ann", "owl", "heron"], builds);
-  await untilPrints("ann", "peers --dht", /^\d+\towl\t.*\t-$/m);
-  expect(await run("ann", "peers --find owl")).toMatch(/^asked heron \([\d.]+ ms\): /);
+  await untilPrints("ann", "peers --dht", /^\d+\towl\t.*\t\d+$/m);
+  expect(await run("ann", "peers --find owl")).toMatch(/^hop 1: asked heron \(distance \d+, /m);
 });

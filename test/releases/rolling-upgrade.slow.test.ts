@@ -1,5 +1,6 @@
 import { expect, test, type TestContext } from "vitest";
 import { valueBody } from "../../src/api/client/client.ts";
+import { oldestRelease } from "../../src/core/versions.ts";
 import { coterie } from "../support/coterie-command.ts";
 import { root } from "../support/daemon-process.ts";
 import { foundGroup, inSync, type Laptop } from "../support/laptops.ts";
@@ -56,19 +57,19 @@ async function restartOn(laptop: Laptop, build: string): Promise<void> {
   await laptop.start(0);
 }
 
-test("a pair that is upgraded from 0.8.0, rolled back and upgraded again keeps what each version wrote", async (context) => {
+test("a pair that is upgraded from the last release, rolled back and upgraded again keeps what each version wrote", async (context) => {
   const previous = buildRelease(lastRelease);
   const { pair } = await filledPair(context, previous);
   for (const build of [root, previous, root]) {
     for (const laptop of pair) {
       const before = await sharedExport(pair);
       if (build === previous) {
-        const { code, err } = await coterie(["downgrade", "0.8.0"], laptop);
+        const { code, err } = await coterie(["downgrade", oldestRelease], laptop);
         expect(code, err).toBe(0);
       }
       await restartOn(laptop, build);
       const status = await coterie(["status"], laptop);
-      expect(status.out.includes("coterie 0.8.0")).toBe(build === previous);
+      expect(status.out.includes(`coterie ${oldestRelease}`)).toBe(build === previous);
       expect(await sharedExport(pair)).toEqual(before);
       for (const ns of ["default", "@p"]) await writeAllTypes(laptop, ns);
       expect(await sharedExport(pair)).not.toEqual(before);

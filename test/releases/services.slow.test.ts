@@ -1,4 +1,4 @@
-/** Services between this version and 0.8.0, which knows neither pools nor inquiries. */
+/** Services between this version and the last release. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { fetchBy, httpProgram } from "../features/programs/services/fixture.ts";
@@ -9,7 +9,7 @@ import { buildRelease, lastRelease } from "./build.ts";
 
 const old = buildRelease(lastRelease);
 
-test("a forward keeps the providers that it had on 0.8.0, and sees that one refuses it", async () => {
+test("a forward keeps the providers that it had on the last release, and sees that one refuses it", async () => {
   const builds = { nas: old, desk: old, pi: old };
   const { folder, run, output, untilPrints, start, stop } = await namedDaemons(
     ["nas", "desk", "pi"],
@@ -45,10 +45,9 @@ test("a forward keeps the providers that it had on 0.8.0, and sees that one refu
   await expose("nas", "--allow all");
   await untilPrints("desk", "service status db", /nas\thealthy/);
   expect(await check()).toBe(0);
-  await expose("pi", "--allow all --weight 2");
+  await expose("pi", "--allow all --pool");
   await expect.poll(answers, soon).toEqual(["nas", "pi"]);
 
-  expect(await output("desk", "downgrade 0.8.0")).toContain("would forward db to every member");
   await restart(old);
   await expect.poll(answers, soon).toEqual(["nas", "pi"]);
 }, 180_000);

@@ -71,7 +71,7 @@ async function pair(release = "this build"): Promise<[TestNode, TestNode]> {
 
 async function startNetOf(release: string): Promise<typeof startNet> {
   if (release === "this build") return startNet;
-  return (await import(join(buildRelease(release), "src/host/net/network.ts"))).startNet;
+  return (await import(join(buildRelease(release), "src/net/network.ts"))).startNet;
 }
 
 /** Opens another connection, and waits until both ends have identified it. */

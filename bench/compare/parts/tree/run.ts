@@ -96,9 +96,7 @@ async function* runDays(
     days.push({ ...options, system, pair, from, to, paths });
   }
   for (const step of [firstSync, ...laterSteps.filter(({ name }) => wanted.includes(name))]) {
-    const able = days.filter(({ pair, system }) =>
-      step.isNew ? system === "current" : !step.needsCommands || pair.command !== undefined,
-    );
+    const able = days.filter(({ pair }) => !step.needsCommands || pair.command !== undefined);
     const costs = able.map((): Cost[] => []);
     for (let left = step.isOnce ? 1 : Number(options.rounds); left > 0; left--) {
       for (const [at, day] of able.entries()) {

@@ -22,8 +22,6 @@ export type Step = {
   readonly name: string;
   readonly needsCommands?: true;
   readonly isProbed?: true;
-  /** No release has it. */
-  readonly isNew?: true;
   /** It cannot be repeated. */
   readonly isOnce?: true;
   /** Is not measured. */
@@ -91,7 +89,7 @@ export const laterSteps: readonly Step[] = [
     },
   },
   { name: "later-sync", needsCommands: true, isProbed: true, prepare: scanBoth, run: saveAndSync },
-  { name: "verify", isNew: true, run: ({ pair }) => pair.command!("folder", "verify") },
+  { name: "verify", needsCommands: true, run: ({ pair }) => pair.command!("folder", "verify") },
   // Threads end and memory is returned in the first minute. The wait for rest completes the second.
   { name: "idle", prepare: () => sleep(60_000), run: () => sleep(57_000) },
   { name: "restart", prepare: ({ pair }) => pair.stop(), run: ({ pair }) => pair.start() },

@@ -88,12 +88,15 @@ test("a member that was away keeps its unsent writes, and can bring them into a 
   await untilPrints("ann", "counter get -n @counts visits", /^7/);
 });
 
-test.for(bySuite(["this version"], ["this version", "0.8.0"]))(
+test.for(bySuite(["this version"], ["this version", "the last release"]))(
   "a holder keeps another member's writes that a manager of %s has not seen",
   async (version) => {
     const { daemons, start, stop, run, output, untilPrints } = await namedDaemons(
       ["ann", "bob", "nas"],
-      { ann: version === "0.8.0" ? buildRelease(lastRelease) : testedBuild(), nas: testedBuild() },
+      {
+        ann: version === "the last release" ? buildRelease(lastRelease) : testedBuild(),
+        nas: testedBuild(),
+      },
     );
     const names = ["@keys", "@counts", "@seen"];
     for (const name of names) {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { buildRelease, lastRelease } from "../../../releases/build.ts";
 import { joining } from "../../../support/daemon-pair.ts";
-import { namedDaemons, soon } from "../../../support/named-daemons.ts";
+import { namedDaemons } from "../../../support/named-daemons.ts";
 import { advice } from "./advice.ts";
 
 type Group = Awaited<ReturnType<typeof namedDaemons>>;
@@ -170,29 +170,19 @@ test("a manager without a copy has seen nothing, and no new reader gets the data
   expect(await output("bob", "--json status")).not.toContain("NAMESPACE_REMOVED");
 });
 
-test("a holder on 0.8.0 follows, and a node with a retained copy downgrades to it", async () => {
+test("a holder on the last release restores, and so does a node that downgrades with a retained copy", async () => {
   const builds: Record<string, string> = { bob: buildRelease(lastRelease) };
   const group = await namedDaemons(["ann", "bob"], builds);
-  const { folder, daemons, run, output, untilPrints, start, stop, details } = group;
+  const { run, untilPrints, start, stop } = group;
   const before = await fill(group);
-  const { id } = await details("ann", "@pay");
-  const hasCopy = (member: string): boolean => existsSync(join(folder, member, "scopes", id));
-  expect(await output("ann", "namespace rm @pay --yes")).toMatch(/before 0\.9\.0 delete .*: bob/);
-  await expect.poll(() => hasCopy("bob"), soon).toBe(false);
-  await run("ann", advice(await output("ann", "namespace undo @pay"), "namespace allow"));
-  await untilPrints("bob", "namespace join @pay", /here +ready/);
-  expect(await runAll(group, "bob", reads)).toEqual(before);
-
-  await run("bob", "namespace create @far");
-  await run("bob", "kv put -n @far k precious");
-  await untilPrints("ann", "namespace show @far", /copies +bob/);
-  await run("ann", "namespace rm @far --yes");
-  await untilPrints("bob", "--json status", "VALUES_DROPPED");
-
-  await stop("ann");
+  await run("ann", "namespace rm @pay --yes");
+  await untilPrints("bob", "namespace ls --removed", "@pay");
+  await Promise.all([stop("ann"), stop("bob")]);
   builds["ann"] = builds["bob"]!;
-  await start("ann", await joining(daemons.get("bob")!));
-  await expect.poll(() => hasCopy("ann"), soon).toBe(false);
-  expect(await runAll(group, "ann", reads)).toEqual(before);
-  expect(await output("ann", "--json status")).not.toContain("NAMESPACE_");
+  for (const member of ["ann", "bob"]) {
+    await start(member);
+    await run(member, "namespace undo @pay");
+    expect(await runAll(group, member, reads)).toEqual(before);
+    await stop(member);
+  }
 });

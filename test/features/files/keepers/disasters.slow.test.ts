@@ -92,7 +92,7 @@ test(
 );
 
 for (const name of ["ann", "vps"])
-  test(`a copy with history keeps its live data while ${name} runs 0.8.0`, long, async () => {
+  test(`a copy keeps its files and history while ${name} runs the last release`, long, async () => {
     const builds: Record<string, string> = {};
     const { checkpoint, daemons, notesOf, recoverOn, run, seal, start, stop } = await onlyLaptop(
       { a: "first", b: "stays" },
@@ -105,7 +105,7 @@ for (const name of ["ann", "vps"])
     await stop(name);
     builds[name] = buildRelease(lastRelease);
     await start(name);
-    write(notesOf("ann"), { c: "with 0.8.0" });
+    write(notesOf("ann"), { c: "with the last release" });
     await seal();
     const verified = await daemons
       .get("ann")!
@@ -123,5 +123,5 @@ for (const name of ["ann", "vps"])
     await run("new", "folder join notes", notesOf("new"));
     await expect.poll(() => treeOf(notesOf("new")), soon).toEqual(tree);
     const history = await run("new", "folder history", notesOf("new"));
-    expect(history.includes("keeper"), "only a writer on 0.8.0 drops history").toBe(name === "vps");
+    expect(history).toContain("keeper");
   });

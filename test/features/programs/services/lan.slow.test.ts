@@ -169,15 +169,13 @@ test("ports follow the laptop: closed on the road and in a café with the same a
   expect(await both()).toEqual(["notes", "notes"]);
 });
 
-test("0.8.0 keeps all files and opens nothing; a backup opens its ports only on the same machine", async (context) => {
+test("the last release opens the same ports; a backup opens them only on the same machine", async (context) => {
   needsProgram(context, "curl");
-  const { attempt, both, curl, folder, open, restart, run, stop } = await home();
+  const { both, curl, folder, open, restart, run, stop } = await home();
   await run("service forward notes --listen 9090");
   await open();
-  const { out, err } = await attempt("downgrade 0.8.0");
-  expect(out + err).toContain("10.77.0.1:8780 stays closed");
   await restart(buildRelease(lastRelease));
-  expect(await both()).toEqual([closed, closed]);
+  await expect.poll(both, soon).toEqual(["notes", "notes"]);
   await expect.poll(() => curl("127.0.0.1:9090", [], laptop), soon).toBe("notes");
   await run("service forward notes --listen 9091");
   await restart();
