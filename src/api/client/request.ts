@@ -12,7 +12,7 @@ export type CallOptions = {
   readonly timeoutMs?: number;
 };
 
-/** @internal Asks for a listing without values. It is a media type rather than a parameter, so that 0.8.0 answers too, with whole items. */
+/** @internal Asks for a listing without values. */
 export const namesType = "application/vnd.coterie.names+json";
 
 export type HttpRequest = {

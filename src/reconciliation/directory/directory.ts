@@ -29,7 +29,7 @@ type DirectoryDeps = SessionDeps & {
 
 const askEveryMs = 100;
 const exchangeMsMax = 15_000;
-/** A member on 0.8.0 that has stored other entries of `sys` never becomes equal. */
+/** A member that refuses or withholds an entry never becomes equal. */
 const differentSessionsMax = 3;
 
 export class Directory {

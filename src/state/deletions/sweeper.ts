@@ -57,7 +57,7 @@ export class Sweeper {
     this.#attempt(() => this.finish());
   }
 
-  /** Leaves no hidden entry, which 0.8.0 would show. */
+  /** Leaves no sweep that would delay the next start. */
   stop(): void {
     if (this.#busy ?? this.#cancelStep) this.#attempt(() => this.finish());
     this.#cancelStep?.();

@@ -1,6 +1,6 @@
 /**
  * Checks that each kind of traffic flows between members. Equal state does not show that, since reconciliation gets there when all else
- * is broken. The check uses only the control API of 0.3.0, so it also runs against that release.
+ * is broken.
  */
 import { setMaxListeners } from "node:events";
 import { toCoterieError } from "../../../src/core/errors.ts";

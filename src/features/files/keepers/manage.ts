@@ -109,7 +109,7 @@ export async function addKeeper(
         ...(historyMs !== undefined && { historyMs }),
       },
     },
-    // The policy of 0.8.0 needs this rule as well.
+    // Without this rule, one for all members would give a trusted keeper access.
     { scope: policy.id, name: rulePrefix + peer, fields: { access: "none" } },
   ]);
   keepers.update();
