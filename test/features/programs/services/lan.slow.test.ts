@@ -133,6 +133,42 @@ test("only --allow-lan lets a LAN in, and only its subnet under the gateway's ow
   expect(await run("service ls")).not.toContain("10.77");
 });
 
+test("an address with a label is recognized by its router too", async (context) => {
+  needsProgram(context, "curl");
+  const { both, ip, open, restart } = await home();
+  const labelled = [leave, `${arrive[0]} label eth0:1`, arrive[1]!];
+  await ip(laptop, ...labelled);
+  await open();
+  await restart();
+  expect(await both()).toEqual(["notes", "notes"]);
+  await ip(router, "link set eth0 address 02:00:00:00:ca:fe");
+  await ip(laptop, ...labelled);
+  await expect.poll(both, soon).toEqual([closed, closed]);
+});
+
+test("without a visible router only new consent reopens a port, except on a bridge for containers", async (context) => {
+  needsProgram(context, "curl");
+  const { both, ip, open, restart, run } = await home();
+  const arriveByPolicy = [arrive[0]!, `${arrive[1]} table 100`];
+  await ip(laptop, leave, ...arriveByPolicy);
+  expect(await open()).toContain("until a disconnection, sleep or restart");
+  expect(await both()).toEqual(["notes", "notes"]);
+  await ip(laptop, leave);
+  await expect.poll(() => run("service ls"), soon).toMatch(/8080 is closed[^]*8780 is closed/);
+  await ip(laptop, ...arriveByPolicy);
+  await expect.poll(() => run("service ls"), soon).toMatch(/8080 is closed: .*no router/);
+  expect(await both()).toEqual([closed, closed]);
+  await open();
+  expect(await both()).toEqual(["notes", "notes"]);
+  await restart();
+  expect(await both()).toEqual([closed, closed]);
+
+  await ip(laptop, "link set eth0 down", "link set eth0 name docker0", "link set docker0 up");
+  expect(await open()).not.toContain("until");
+  await restart();
+  await expect.poll(both, soon).toEqual(["notes", "notes"]);
+});
+
 test("ports follow the laptop: closed on the road and in a café with the same address, open at home", async (context) => {
   needsProgram(context, "curl");
   const { both, curl, ip, open, program, restart, run } = await home();
