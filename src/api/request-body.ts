@@ -20,7 +20,7 @@ export type MemoryReservation = {
   /** Throws `OVERLOADED` when all requests together would hold too much. */
   take(bytes: number): void;
   /** Gives back all that was taken. */
-  release(): void;
+  [Symbol.dispose](): void;
 };
 
 export function createBodyMemoryLimiter(bytesMax: number): () => MemoryReservation {
@@ -35,7 +35,7 @@ export function createBodyMemoryLimiter(bytesMax: number): () => MemoryReservati
         held += bytes;
         mine += bytes;
       },
-      release() {
+      [Symbol.dispose]() {
         held -= mine;
         mine = 0;
       },

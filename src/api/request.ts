@@ -172,13 +172,9 @@ export async function runHandler(
   const { route, params, search } = match;
   const hasQuery = search !== "" || route.query !== undefined;
   const query = hasQuery ? parseQuery(search, route.query) : {};
-  const lease = shared.reserveBodyMemory();
-  try {
-    const body = await readBody(request, route.body, lease, signal);
-    return await route.handle({ params, query, body, headers: request.headers, signal });
-  } finally {
-    lease.release();
-  }
+  using lease = shared.reserveBodyMemory();
+  const body = await readBody(request, route.body, lease, signal);
+  return await route.handle({ params, query, body, headers: request.headers, signal });
 }
 
 function respondWithError({ shared, request, response }: RequestContext, thrown: unknown): void {

@@ -83,7 +83,7 @@ export async function readTextFile(
   };
   // without O_NONBLOCK, opening a named pipe would block
   const flags = constants.O_RDONLY | constants.O_NONBLOCK;
-  const file = await fs.promises.open(path, flags).catch((error: unknown) => {
+  await using file = await fs.promises.open(path, flags).catch((error: unknown) => {
     if (errnoOf(error) === "ENOENT") return undefined;
     return refuse(`cannot be read (${fileErrorReason(error)})`);
   });
@@ -102,8 +102,6 @@ export async function readTextFile(
     return refuse(
       isUndecodable ? "is not UTF-8 text; save it as UTF-8" : toCoterieError(error).message,
     );
-  } finally {
-    await file.close();
   }
 }
 

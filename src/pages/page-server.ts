@@ -252,15 +252,11 @@ export class PageServer {
     signal: AbortSignal,
   ): Promise<void> {
     const query = parseQuery(search, route.query);
-    const memory = this.#reserveBodyMemory();
-    try {
-      const body = await readBody(request, route.body, memory, signal);
-      const headers = { accept: request.headers.accept };
-      const reply = await route.handle({ params, query, body, headers, signal });
-      await sendReply(response, reply, this.#deps.clock, signal);
-    } finally {
-      memory.release();
-    }
+    using memory = this.#reserveBodyMemory();
+    const body = await readBody(request, route.body, memory, signal);
+    const headers = { accept: request.headers.accept };
+    const reply = await route.handle({ params, query, body, headers, signal });
+    await sendReply(response, reply, this.#deps.clock, signal);
   }
 
   async #sendStream(

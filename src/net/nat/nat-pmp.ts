@@ -59,22 +59,18 @@ async function* announcementsOf(
   ip: string,
   signal: AbortSignal,
 ): AsyncGenerator<Buffer> {
-  const socket = createSocket({ type: "udp4", reuseAddr: true });
+  await using socket = createSocket({ type: "udp4", reuseAddr: true });
   socket.on("error", () => undefined); // `once` and `on` throw it
   const bind = (host: string): Promise<unknown> =>
     once(socket.bind(announcements.port, host), "listening", { signal });
-  try {
-    await bind(announcements.address).catch(() => {
-      signal.throwIfAborted();
-      return bind(ip); // Windows cannot bind to a multicast address.
-    });
-    socket.addMembership(announcements.address, ip);
-    for await (const [packet, { address }] of on(socket, "message", { signal })) {
-      if (address !== router || !isAnswer(packet, opcodes.externalAddress)) continue;
-      if (packet.readUInt16BE(2) === 0) yield packet;
-    }
-  } finally {
-    socket.close();
+  await bind(announcements.address).catch(() => {
+    signal.throwIfAborted();
+    return bind(ip); // Windows cannot bind to a multicast address.
+  });
+  socket.addMembership(announcements.address, ip);
+  for await (const [packet, { address }] of on(socket, "message", { signal })) {
+    if (address !== router || !isAnswer(packet, opcodes.externalAddress)) continue;
+    if (packet.readUInt16BE(2) === 0) yield packet;
   }
 }
 

@@ -12,20 +12,19 @@ export async function runInterruptibly(
 ): Promise<number> {
   const interrupted = new AbortController();
   let by: (typeof signals)[number] | undefined;
-  const listeners = signals.map((name) => {
+  using listeners = new DisposableStack();
+  for (const name of signals) {
     const listener = (): void => {
       by ??= name;
       interrupted.abort();
     };
     process.once(name, listener);
-    return () => process.off(name, listener);
-  });
+    listeners.defer(() => void process.off(name, listener));
+  }
   try {
     return await work(interrupted.signal);
   } catch (error) {
     if (by === undefined) throw error;
     return convertProcessSignalToExitCode(by);
-  } finally {
-    for (const off of listeners) off();
   }
 }

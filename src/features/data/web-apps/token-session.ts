@@ -91,14 +91,14 @@ export class TokenSession {
     );
   }
 
-  #limitUpload({ take, release }: MemoryReservation): MemoryReservation {
+  #limitUpload({ take, [Symbol.dispose]: release }: MemoryReservation): MemoryReservation {
     return {
       take: (bytes) => {
         take(bytes);
         if (this.#uploads.take(this.#deps.clock.monotonicMs(), bytes)) return;
         throw new CoterieError("OVERLOADED", "a token is limited to uploads of 1 MiB/s");
       },
-      release,
+      [Symbol.dispose]: release,
     };
   }
 }

@@ -1,6 +1,7 @@
 /** The checks of `coterie doctor` for WebSockets and proxies. A node that uses neither has none. */
 import { toCoterieError } from "../../../core/errors.ts";
 import { isWeb, webUrl } from "../../../net/addresses.ts";
+import { timeoutSignal } from "../../../net/timeout-signal.ts";
 import type { WebRoute } from "../../../net/types.ts";
 import { hasModes, othersMayRead } from "../../../host/platform/files/private-files.ts";
 import { quote } from "../../../host/platform/shell.ts";
@@ -17,7 +18,7 @@ export function webChecks(context: FeatureContext): Promise<DoctorCheckResult[]>
     .slice(0, healthLimits.webProbesMax)
     .map(({ peer, address }) => {
       const owner = peer === net.self ? "this node" : (members.name(peer) ?? "a member");
-      const signal = AbortSignal.timeout(healthLimits.webProbeMs);
+      const signal = timeoutSignal(healthLimits.webProbeMs, context.clock);
       return runCheck("websocket", () =>
         probe(owner, address, net.probeWeb(address, peer, signal)),
       );

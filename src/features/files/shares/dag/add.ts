@@ -162,17 +162,14 @@ class PathImporter {
   async file(path: string, flags = constants.O_RDONLY | constants.O_NOFOLLOW): Promise<BuiltNode> {
     const { signal } = this.#options;
     signal.throwIfAborted();
-    let file: FileHandle | undefined;
     try {
       // without O_NONBLOCK, opening a named pipe would wait forever
-      file = await open(path, flags | constants.O_NONBLOCK);
+      await using file = await open(path, flags | constants.O_NONBLOCK);
       const built = await this.#content(path, file);
       this.#options.onFile?.(built.cid, path);
       return built;
     } catch (error) {
       throw pathError("add", path, error, "BAD_FILE");
-    } finally {
-      await file?.close();
     }
   }
 

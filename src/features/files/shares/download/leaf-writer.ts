@@ -107,11 +107,8 @@ export class LeafWriter {
 }
 
 async function flushAndClose(handle: FileHandle): Promise<void> {
-  try {
-    await handle.datasync();
-  } finally {
-    await handle.close();
-  }
+  await using _ = handle;
+  await handle.datasync();
 }
 
 /** Joins the pieces that follow one another, so that one system call writes them. */

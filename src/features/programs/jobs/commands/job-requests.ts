@@ -1,6 +1,6 @@
 /** Makes requests for jobs of the options of `coterie run`. */
 import { type Dirent, existsSync, statSync } from "node:fs";
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, readdir, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { CommandContext } from "../../../../cli/context.ts";
@@ -37,16 +37,11 @@ export async function saveStdin(
     return { path: undefined, [Symbol.asyncDispose]: async () => undefined };
   }
   const { files } = await client.request("GET /v1/status");
-  const folder = await mkdtemp(join(tmpdir(), "coterie-stdin-"));
-  const path = join(folder, "stdin");
-  const remove = (): Promise<void> => rm(folder, { recursive: true });
-  try {
-    await writeFile(path, withinQuota(io.stdin, files?.quotaBytes ?? 0), { mode: 0o600 });
-  } catch (error) {
-    await remove();
-    throw error;
-  }
-  return { path, [Symbol.asyncDispose]: remove };
+  await using cleanup = new AsyncDisposableStack();
+  const folder = cleanup.use(await mkdtempDisposable(join(tmpdir(), "coterie-stdin-")));
+  const path = join(folder.path, "stdin");
+  await writeFile(path, withinQuota(io.stdin, files?.quotaBytes ?? 0), { mode: 0o600 });
+  return Object.assign(cleanup.move(), { path });
 }
 
 async function* withinQuota(
