@@ -144,7 +144,7 @@ test.each([
 test.each([undefined, { env: {} }])("a browser whose process is %j divides Chinese", (shim) => {
   vi.stubGlobal("process", shim);
   try {
-    expect(mergeLines("明天开会。", "后天开会。", "明天见面。")).toBe("后天见面。");
+    expect(merged("明天在家开会。", "后天在家开会。", "明天在家见面。")).toBe("后天在家见面。");
   } finally {
     vi.unstubAllGlobals();
   }
