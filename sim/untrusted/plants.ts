@@ -19,8 +19,8 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
   /** The state's gossip may cross a blind link. */
   "gossip-crosses": {
     file: "src/net/blind-list.ts",
-    from: "`graft:/coterie/${toHex(network)}/members`",
-    to: "`/coterie/${toHex(network)}/state`",
+    from: "`graft:/coterie/${network.toHex()}/members`",
+    to: "`/coterie/${network.toHex()}/state`",
     found: found(/^1: /),
   },
   /** An equal directory counts as an equal state. */
