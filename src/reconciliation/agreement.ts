@@ -43,7 +43,7 @@ export class Agreement {
       this.#outOfSyncSinceMs.set(peer, undefined);
       this.#lastInSyncMs = nowMs;
     } else if (isInSync === false) {
-      this.#outOfSyncSinceMs.getOrInsert(peer, nowMs);
+      this.#outOfSyncSinceMs.set(peer, this.#outOfSyncSinceMs.get(peer) ?? nowMs);
     }
   }
 
