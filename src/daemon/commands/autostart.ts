@@ -14,7 +14,14 @@ import { lastingPath } from "../../host/platform/autostart/lasting-path.ts";
 import { isWindows } from "../../host/platform/os.ts";
 import { proxyVariables } from "../../features/status/health/proxy-variables.ts";
 import type { DoctorCheck } from "../../features/status/health/schema.ts";
-import { entryProblem, missingNodeError, runProblem, unreachableProblem } from "./job-problems.ts";
+import {
+  entryProblem,
+  handOver,
+  missingNodeError,
+  rewriteEntry,
+  runProblem,
+  unreachableProblem,
+} from "./job-problems.ts";
 import {
   cancelRetries,
   isNodeMissing,
@@ -164,16 +171,20 @@ export async function withAutostartChecks(
       { name, verdict: "skip", detail: toCoterieError(error).message, remedy: null },
     ];
   }
-  const problems = [entryProblem(dataDir, job), runProblem(dataDir, job), unreachableProblem(job)];
+  const broken = entryProblem(dataDir, job);
+  const problems = [broken, runProblem(dataDir, job), unreachableProblem(job)];
   const start = isNodeMissing(dataDir)
     ? "mount its disk, or create a new node with: coterie init"
     : "coterie up --detach";
   const advisesUp = ({ remedy }: DoctorCheck): boolean =>
     /^(?:create it with: )?coterie up$/.test(remedy ?? "");
+  const corrected = (check: DoctorCheck): DoctorCheck => {
+    if (broken?.remedy === rewriteEntry && check.remedy === handOver)
+      return { ...check, remedy: rewriteEntry };
+    return job.isEnabled && advisesUp(check) ? { ...check, remedy: start } : check;
+  };
   return [
-    ...checks.map((check) =>
-      job.isEnabled && advisesUp(check) ? { ...check, remedy: start } : check,
-    ),
+    ...checks.map(corrected),
     ...problems
       .filter((problem) => problem !== undefined)
       .map((problem): DoctorCheck => ({ name, verdict: "warn", ...problem })),

@@ -115,6 +115,13 @@ test("autostart on, status and off: each data directory has a unit of its own", 
   expect((await autostart("status", other)).file).toBe(second);
 });
 
+test("an entry names a checkout, and not its link in the cache of npx", () => {
+  const links = join(temporaryFolder(), "_npx", "4680d1c9", "node_modules", ".bin");
+  mkdirSync(links, { recursive: true });
+  symlinkSync(import.meta.filename, join(links, "coterie"));
+  expect(lastingPath(join(links, "coterie"))).toBe(import.meta.filename);
+});
+
 test("a node with a passphrase starts at login only if a file has it", async (context) => {
   needsLinux(context);
   needsProgram(context, "systemctl");

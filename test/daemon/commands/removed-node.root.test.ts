@@ -22,6 +22,9 @@ test("status and restart give the commands that bring autostart back", patient, 
     expect(output.split(remedy("autostart on")), `${line}: ${output}`).toHaveLength(2);
     expect(output).not.toContain("up --detach");
   }
+  const checks = await machine.sh(`${node} doctor 2>&1 || true`);
+  expect(checks).toContain(remedy("autostart on"));
+  expect(checks).not.toContain("up --detach");
 
   await machine.sh(`${node} down; ${node} autostart on`);
   await machine.logOut();

@@ -239,9 +239,13 @@ async function backupToFolder(
   const recipients = encryption?.recipients ?? [];
   if (every !== undefined) await refuseOtherSchedule(call, folder, recipients);
   let report: BackupReport | undefined;
+  let nextRunAt: number | null | undefined;
   const write = async (file: string): Promise<BackupReport> => {
     await writeFile(call, file, encryption);
     report = await readBack(call, file, encryption);
+    // The schedule comes before any removal, so that a refused command keeps all backups.
+    nextRunAt =
+      every === undefined ? null : await repeat(call, folder, { keep, every }, recipients);
     return report;
   };
   const { file, removed } = await addBackup({
@@ -251,15 +255,13 @@ async function backupToFolder(
     isEncrypted: encryption !== undefined,
     write,
   });
-  const nextRunAt =
-    every === undefined ? null : await repeat(call, folder, { keep, every }, recipients);
   const losses = await warnOfOmissions(call);
   if (out.json) return out.printJson(withLosses({ ...report, file, removed, nextRunAt }, losses));
   await printBackupReport(call, `${file} is complete and valid`, report!);
   if (report!.unsynced)
     out.note("this node has yet to get data from other members, so its last synced backup stays");
   if (removed > 0) out.note(`removed ${plural(removed, "older backup")}`);
-  if (nextRunAt !== null) out.note(`the next one is written at ${isoTime(nextRunAt)}`);
+  if (nextRunAt) out.note(`the next one is written at ${isoTime(nextRunAt)}`);
   warnOfSecrets(call, file, encryption);
 }
 

@@ -15,6 +15,14 @@ export async function routerOf(link: Link): Promise<string | undefined> {
   return windowsRouter(await askSystem([windowsProgram("route.exe"), "print", "-4"]), link);
 }
 
+/** How often the link has gone up or down. Empty if the system does not tell. */
+export function carrierChangesOf({ name }: Link): Promise<string> {
+  return readFile(`/sys/class/net/${name}/carrier_changes`, "latin1").then(
+    (text) => text.trim(),
+    () => "",
+  );
+}
+
 function rowsOf(table: string): string[][] {
   return table.split("\n").map((line) => line.trim().split(/\s+/));
 }

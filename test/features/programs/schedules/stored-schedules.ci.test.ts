@@ -44,6 +44,16 @@ test("backup --every ends neither another schedule nor its encryption", async ()
   expect(await backUp("second", "--recipient", key)).toMatchObject(refused);
 });
 
+test("a backup whose schedule is refused leaves the folder as it was", async () => {
+  const { node, at } = await nodeOfTest();
+  mkdirSync(at("backups"));
+  for (let count = 0; count < 2; count++) await node.run("backup --to", at("backups"));
+  const before = readdirSync(at("backups"));
+  const refused = await node.attempt("backup --every 30s --keep 1 --to", at("backups"));
+  expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("whole minutes") });
+  expect(readdirSync(at("backups"))).toEqual(before);
+});
+
 test("a backup that 0.9.0 scheduled runs without its Node, and other schedules stay", async () => {
   const { node, at } = await nodeOfTest();
   await node.stop();

@@ -56,7 +56,7 @@ test.each(Object.keys(interruptions))("after %s, a known router reopens the port
 test.each(Object.keys(interruptions))(
   "after %s, a LAN without a router needs new consent",
   async (what) => {
-    const at = laptopOn("");
+    const at = laptopOn("?2");
     await interruptions[what]!(at);
     expect([await at.isOpen(), await at.isOpen()]).toEqual([false, false]);
     expect(at.port.problem).toMatch(/no router.*--allow-lan/);
@@ -66,7 +66,7 @@ test.each(Object.keys(interruptions))(
 );
 
 test("a LAN without a router stays open while the machine stays there", async () => {
-  const { isOpen, laptop, port } = laptopOn("");
+  const { isOpen, laptop, port } = laptopOn("?2");
   await port.listen();
   for (let check = 0; check < 100; check++)
     expect(await isOpen({ nowMs: laptop.nowMs + serviceLimits.lanCheckMs })).toBe(true);

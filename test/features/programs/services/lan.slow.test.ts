@@ -48,7 +48,10 @@ async function home() {
   const restart = async (build = root, at = dataDir): Promise<void> => {
     await stop();
     dataDir = at;
-    daemon = await daemonOfTest({ build, dataDir, through: enterNamespaceWords(pid, laptop) });
+    // A new mount of sysfs shows the interfaces of the laptop's namespace.
+    const ownSysfs = ["unshare", "-m", "sh", "-c", 'mount -t sysfs sysfs /sys && exec "$@"', "sh"];
+    const through = [...enterNamespaceWords(pid, laptop), ...ownSysfs];
+    daemon = await daemonOfTest({ build, dataDir, through });
   };
   const attempt = (line: string, ...paths: string[]) =>
     runPiped([...line.split(" "), ...paths], dataDir);
@@ -160,6 +163,9 @@ test("without a visible router only new consent reopens a port, except on a brid
   expect(await both()).toEqual([closed, closed]);
   await open();
   expect(await both()).toEqual(["notes", "notes"]);
+  await ip(laptop, "link set eth0 down", "link set eth0 up");
+  await expect.poll(both, soon).toEqual([closed, closed]);
+  await open();
   await restart();
   expect(await both()).toEqual([closed, closed]);
 

@@ -9,6 +9,7 @@ import { CoterieError } from "../../../../core/errors.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import { readMachineId } from "../../../../host/platform/machine-id.ts";
 import {
+  carrierChangesOf,
   hardwareAddressOf,
   type Link,
   promptLookup,
@@ -23,14 +24,14 @@ export const Lan = Type.Object({
   machine: Type.String(),
   /** Such as 192.168.1.0/24. */
   subnet: Type.String({ pattern: String.raw`^(\d{1,3}\.){3}\d{1,3}/\d{1,2}$` }),
-  /** The router's hardware address; the interface's name for a bridge to this machine's own guests; otherwise empty. */
+  /** The router's hardware address; the interface's name for a bridge to this machine's own guests; otherwise `?` and the count of carrier changes. */
   link: Type.String(),
 });
 export type Lan = Static<typeof Lan>;
 
 /** False for a LAN without a visible router, which looks like any other with its subnet. */
 export function isRecognizable({ link }: Lan): boolean {
-  return link !== "";
+  return !link.startsWith("?");
 }
 
 export function isInSubnet(ip: string, subnet: string): boolean {
@@ -100,7 +101,9 @@ export class Lans {
 
   async #identify(link: Link): Promise<string> {
     const router = await routerOf(link);
-    if (router === undefined) return leadsToGuests(link.name) ? link.name : "";
+    // The count reveals a change of cable or access point between two checks.
+    if (router === undefined)
+      return leadsToGuests(link.name) ? link.name : `?${await carrierChangesOf(link)}`;
     for (let tries = 0; tries < serviceLimits.lanRouterTries; tries++) {
       const hardware = await hardwareAddressOf(router, link);
       if (hardware !== undefined) return hardware;
