@@ -12,7 +12,7 @@ import { entryLifetime } from "../src/features/data/put-lifetime.ts";
 import { decodeEntry } from "../src/state/format/entry.ts";
 import { withLifetime } from "../src/state/lifetimes.ts";
 import type { LiveEntry } from "../src/state/storage/live-entries.ts";
-import { predecessorOf } from "../src/state/history/predecessors.ts";
+import { predecessorOf } from "../src/history/predecessors.ts";
 import { silentLog } from "../test/support/silent-log.ts";
 import { cutLinks } from "./actors/link-faults.ts";
 import { createNodes } from "./scopes/nodes.ts";

@@ -146,7 +146,7 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** Writes without contact keep the timestamps of a clock that was ahead. */
   "clock-unmoved": {
-    file: "src/state/writes/unshared-writes.ts",
+    file: "src/state/author/unshared-writes.ts",
     from: "if (moves.length === 0) return moves;",
     to: "if (moves.length < 99) return [];",
     found: { mode: [], seed: 18, seedsMax: 100, violation: divergence },
@@ -339,14 +339,14 @@ export const plants: Readonly<Record<string, Plant>> = {
   },
   /** With `--copies`: a batch leaves before its flush, but its position is not reserved on disk. */
   "missing-mark": {
-    file: "src/state/writes/reservation.ts",
+    file: "src/state/author/reservation.ts",
     from: "own.reserve(store, namespace)",
     to: "own.lastSeq(store, namespace) + 4n",
     found: { mode: ["--copies"], seed: 5, seedsMax: 40, violation: /^fork: / },
   },
   /** With `--copies`: the position of such a batch is reserved, but not its timestamp. */
   "mark-without-time": {
-    file: "src/state/writes/reservation.ts",
+    file: "src/state/author/reservation.ts",
     from: "store.transaction((tx) => putLastStamp(tx, stamp));",
     to: "",
     found: { mode: ["--copies"], seed: 85, seedsMax: 200, violation: /^[23]: / },

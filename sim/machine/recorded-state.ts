@@ -14,7 +14,7 @@ import { type LocalBatch, State, type StateDeps } from "../../src/state/state.ts
 import type { LiveEntry } from "../../src/state/storage/live-entries.ts";
 import type { WriteBatch } from "../../src/state/write.ts";
 import { endBound, type KeyRef, startBound } from "../../src/state/storage/tables.ts";
-import { type Move, moved, moveEntry } from "../../src/state/writes/unshared-writes.ts";
+import { type Move, moved, moveEntry } from "../../src/state/author/unshared-writes.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 
 /** An entry as it was signed. */

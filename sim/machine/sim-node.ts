@@ -8,7 +8,7 @@ import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { Node } from "../../src/node.ts";
 import type { SaveDropped } from "../../src/reconciliation/obsolete-entries.ts";
-import type { HistoryLimits } from "../../src/state/history/history.ts";
+import type { HistoryLimits } from "../../src/history/history.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import type { Grant } from "../../src/trust/statement.ts";
 import { DiallingNet, type DiallingNetParts } from "../transport/dialling-net.ts";

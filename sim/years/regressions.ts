@@ -12,7 +12,7 @@ export type Regression = {
 export const regressions: Readonly<Record<string, Regression>> = {
   /** A store vouches for all that its writer has signed, even while the store did not run. */
   "vouches-across-rollback": {
-    file: "src/state/deletions/own-spans.ts",
+    file: "src/state/author/own-spans.ts",
     from: "isUsed ? laterSpanName(write) : writer",
     to: "writer",
     violation: "erased",
@@ -47,14 +47,14 @@ export const regressions: Readonly<Record<string, Regression>> = {
   },
   /** A laptop that begins each run without contact never forgets its earlier temporary writer ids. */
   "ended-runs-kept": {
-    file: "src/state/writes/unshared-writes.ts",
+    file: "src/state/author/unshared-writes.ts",
     from: "this.#deps.onShared(tx);",
     to: "",
     violation: "grows",
   },
   /** No release had this fault: each temporary writer id gets a row in the version vector. */
   "edits-take-spans": {
-    file: "src/state/deletions/own-spans.ts",
+    file: "src/state/author/own-spans.ts",
     from: "isRecoverable({ namespace, entry })",
     to: 'entry.type === "doc" || isRecoverable({ namespace, entry })',
     violation: "crowded",

@@ -5,7 +5,7 @@ import { authorBytes, hashBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId } from "../core/ports.ts";
 import { decodeKey } from "../state/format/entry.ts";
-import type { HistoryPage, ReplacedVersion } from "../state/history/history.ts";
+import type { HistoryPage, ReplacedVersion } from "../history/history.ts";
 import { type ScopeId, scopeNamespace } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 

@@ -12,7 +12,7 @@ import { backoffDelayMs } from "../core/backoff.ts";
 import { toCoterieError } from "../core/errors.ts";
 import { invariant } from "../core/invariant.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
-import type { HistoryLimits } from "../state/history/history.ts";
+import type { HistoryLimits } from "../history/history.ts";
 import type { ScopeId } from "./genesis.ts";
 import type { HeldScope } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";

@@ -6,7 +6,7 @@ import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Metrics, PeerId, Random, ScopeStores, Store } from "../core/ports.ts";
 import { verifyBundle } from "../state/format/bundle.ts";
-import type { HistoryLimits } from "../state/history/history.ts";
+import type { HistoryLimits } from "../history/history.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
 import { State } from "../state/state.ts";
 import { metaKey } from "../state/storage/tables.ts";

@@ -6,7 +6,7 @@ import type { Clock, Log, Metrics, Net, PeerId, Random } from "../core/ports.ts"
 import type { AsyncVerifier } from "../state/format/header.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import { LocalWrites } from "../state/writes/local-writes.ts";
-import { renewWriterAfterPause } from "../state/storage/pauses.ts";
+import { renewWriterAfterPause } from "../state/author/pauses.ts";
 import type { LocalBatch } from "../state/state.ts";
 import { ClockCorrection } from "../reconciliation/clock-correction.ts";
 import type { SessionReport } from "../reconciliation/effects.ts";

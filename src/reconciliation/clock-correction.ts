@@ -5,7 +5,7 @@
  *
  *  1. If the clock is ahead of the median, writes get the time of the median.
  *  2. Without a neighbour, nobody can tell. What is written then is not sent before a neighbour's clock is known, and its
- *     timestamps are moved back first if the clock was ahead (state/writes/unshared-writes.ts).
+ *     timestamps are moved back first if the clock was ahead (state/author/unshared-writes.ts).
  *  3. Neighbours never put the time forward: entries from the future would overwrite others for good. A node whose clock
  *     is behind shows a warning.
  *  4. A message that a stalled link has held back looks like a wrong clock. So a surprising reading counts only after a
@@ -18,7 +18,7 @@ import { limits } from "../core/limits.ts";
 import type { Clock, Log, PeerId, Store } from "../core/ports.ts";
 import type { WriteTime } from "../state/writes/local-writes.ts";
 import type { LocalBatch } from "../state/state.ts";
-import type { UnsharedWrites } from "../state/writes/unshared-writes.ts";
+import type { UnsharedWrites } from "../state/author/unshared-writes.ts";
 
 type ClockCorrectionDeps = {
   readonly clock: Clock;

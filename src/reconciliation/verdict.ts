@@ -16,7 +16,7 @@
  * Why this is right:
  *
  *  - Nothing is erased. A store vouches only for what it has taken in (state/deletions/version-vector.ts). It loses an entry to a later write, to
- *    damage, after which it vouches for nothing, or to a rollback, which takes the claim back too (state/deletions/own-spans.ts). Releases up to
+ *    damage, after which it vouches for nothing, or to a rollback, which takes the claim back too (state/author/own-spans.ts). Releases up to
  *    0.5.0 could claim more. In the public state, case 5 shields members from that, since deletions wait for the absent. What is
  *    presumed deleted is saved.
  *  - States become equal. Every verdict ends the difference: the witness takes the entry, or the holder drops it, or the witness signs

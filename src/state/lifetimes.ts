@@ -6,7 +6,7 @@ import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { systemNamespaces } from "../core/ids.ts";
 import { type Entry, mergeClasses } from "./format/entry.ts";
 import { timestampMs } from "./hybrid-clock.ts";
-import { fieldsAfterPredecessor, predecessorOf, withPredecessor } from "./history/predecessors.ts";
+import { fieldsAfterPredecessor, predecessorOf, withPredecessor } from "../history/predecessors.ts";
 
 const field = 9;
 const fieldBytes = 6;

@@ -48,8 +48,8 @@ import { isCollectable, removeEntries, saveCollected } from "./storage/deletions
 import type { Entry } from "./format/entry.ts";
 import { detectForks, missingRetirements } from "./forks/fork-detector.ts";
 import { noteForgotten } from "./forks/fork-windows.ts";
-import { Erasures } from "./history/erasures.ts";
-import { History, type HistoryLimits } from "./history/history.ts";
+import { Erasures } from "../history/erasures.ts";
+import { History, type HistoryLimits } from "../history/history.ts";
 import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybrid-clock.ts";
 import { stateLimits } from "./limits.ts";
 import {
@@ -69,21 +69,21 @@ import {
   unlessReadOnly,
 } from "./storage/metadata.ts";
 import { countValues, listNamespaces } from "./storage/namespaces.ts";
-import { OpenBatch } from "./writes/open-batch.ts";
-import { OwnSpans } from "./deletions/own-spans.ts";
+import { OpenBatch } from "./author/open-batch.ts";
+import { OwnSpans } from "./author/own-spans.ts";
 import { type HeldEntry, Quarantine } from "./quarantine.ts";
 import { Quota } from "./quota.ts";
 import { RangeIndexWriter } from "./storage/range-index-writer.ts";
 import { BoundaryHasher } from "./storage/range-index.ts";
-import { noteRestart } from "./storage/restarts.ts";
-import { Reservation } from "./writes/reservation.ts";
-import { RunWriter } from "./writes/run-writer.ts";
-import { StartWriter } from "./writes/start-writer.ts";
+import { noteRestart } from "./author/restarts.ts";
+import { Reservation } from "./author/reservation.ts";
+import { RunWriter } from "./author/run-writer.ts";
+import { StartWriter } from "./author/start-writer.ts";
 import { entryKey, type EntryLocator, type KeyRef, keyRefOf } from "./storage/tables.ts";
 import type { Roster } from "../trust/roster.ts";
 import { acceptedStatement, rosterNamespace } from "./format/statements.ts";
 import { storedStatements } from "./storage/stored-statements.ts";
-import { lastSettledStamp, UnsharedWrites } from "./writes/unshared-writes.ts";
+import { lastSettledStamp, UnsharedWrites } from "./author/unshared-writes.ts";
 import { completeValueIndex, ValueIndexWriter } from "./storage/value-index.ts";
 import {
   onlyRemovals,

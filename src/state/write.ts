@@ -18,7 +18,7 @@ import {
 } from "./format/entry.ts";
 import { type EntryFilter, liveEntries, type LiveEntry } from "./storage/live-entries.ts";
 import type { Budget } from "./quota.ts";
-import { readRestarts } from "./storage/restarts.ts";
+import { readRestarts } from "./author/restarts.ts";
 import { type KeyRef, keyRefOf } from "./storage/tables.ts";
 
 /** The writer (40 bytes) and timestamp of the new entry. */

@@ -18,7 +18,7 @@ import {
 } from "../storage/deletions.ts";
 import { stateLimits } from "../limits.ts";
 import { metaKeys, readNumber, unlessReadOnly } from "../storage/metadata.ts";
-import { noteRunning } from "../storage/pauses.ts";
+import { noteRunning } from "../author/pauses.ts";
 import type { State } from "../state.ts";
 import { bytesPerEntry } from "../storage/usage.ts";
 

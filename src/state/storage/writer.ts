@@ -24,7 +24,7 @@ import {
 import { stateLimits } from "../limits.ts";
 import type { ApplyResult, LiveEntriesWriter } from "./live-entries-writer.ts";
 import { LeafSet, PrunedTree } from "../format/merkle.ts";
-import { isSignedDuringPause } from "./pauses.ts";
+import { isSignedDuringPause } from "../author/pauses.ts";
 import { metaKey, prefixEnd } from "./tables.ts";
 
 /** The author key of this node and the current nonce. */

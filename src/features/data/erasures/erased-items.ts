@@ -8,7 +8,7 @@ import { readMultiValue } from "../../../crdt/multi-value.ts";
 import { readRecord } from "../../../crdt/record.ts";
 import { setKeyParts } from "../../../crdt/set.ts";
 import { decodeEntry } from "../../../state/format/entry.ts";
-import type { Erasure } from "../../../state/history/erasure-rows.ts";
+import type { Erasure } from "../../../history/erasure-rows.ts";
 import type { Documents } from "../documents/documents.ts";
 import type { Item } from "../export/format.ts";
 import type { TypePlace } from "./erased-keys.ts";

@@ -1,6 +1,6 @@
 /** Brings erasures back. That is an import of what they hold, so it never duplicates, and what it replaces becomes an erasure in turn. */
 import { CoterieError } from "../../../core/errors.ts";
-import { counterRestore } from "../../../crdt/counter-restore.ts";
+import { counterRestore } from "./counter-restore.ts";
 import { getRecord, readRecord } from "../../../crdt/record.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
 import type { DeferredWrite } from "../../../state/write.ts";
@@ -10,7 +10,7 @@ import type { WriteItems } from "../export/write-items.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
 import { erasuresOf, type KeyErasure, readErasures, type TypePlace } from "./erased-keys.ts";
 import type { Restored, RestoreQuery } from "../erasure-schema.ts";
-import { hasImport, lossBy } from "../../../state/history/declared-losses.ts";
+import { hasImport, lossBy } from "../../../history/declared-losses.ts";
 
 export type RestoreDeps = {
   readonly documents: Documents;

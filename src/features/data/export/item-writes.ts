@@ -7,7 +7,7 @@ import { readRecord, recordChange } from "../../../crdt/record.ts";
 import { registerEntry } from "../../../crdt/register.ts";
 import { setAdd } from "../../../crdt/set.ts";
 import { decodeEntry, entryBytesUpperBound } from "../../../state/format/entry.ts";
-import { withLoss } from "../../../state/history/declared-losses.ts";
+import { withLoss } from "../../../history/declared-losses.ts";
 import { deadlineOf, lifetimeOf, withLifetime } from "../../../state/lifetimes.ts";
 import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import { anyBody, type DeferredWrite, hasBody, type KeyEntries } from "../../../state/write.ts";

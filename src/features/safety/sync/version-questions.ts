@@ -7,7 +7,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import { registerKeyRef } from "../../../crdt/register.ts";
 import { scopeNamespace } from "../../../private-namespaces/genesis.ts";
 import { decodeKey } from "../../../state/format/entry.ts";
-import type { Span } from "../../../state/history/history.ts";
+import type { Span } from "../../../history/history.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { memberCalls } from "../../framework/member-calls.ts";
 import { versionQuestionsMax } from "./limits.ts";

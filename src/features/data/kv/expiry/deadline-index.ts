@@ -15,7 +15,7 @@ import { authorBytes } from "../../../../core/ids.ts";
 import type { Store, StoreWriter } from "../../../../core/ports.ts";
 import { bundlesAfter, type Change, feedPage } from "../../../../state/change-feed.ts";
 import { decodeEntry } from "../../../../state/format/entry.ts";
-import type { RegisterName } from "../../../../state/history/history-rows.ts";
+import type { RegisterName } from "../../../../history/history-rows.ts";
 import { deadlineOf, mayHaveLifetime } from "../../../../state/lifetimes.ts";
 import { readStoreId, storeIdBytes } from "../../../../state/storage/metadata.ts";
 import { metaKey, prefixEnd } from "../../../../state/storage/tables.ts";

@@ -5,7 +5,7 @@ import { PageEnd, WrittenValue } from "../../../../api/schema.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import { peerIdOf } from "../../../../core/ids.ts";
 import { decodeValue, valueProperty } from "../../../../core/value.ts";
-import type { PastEntry } from "../../../../state/history/history-rows.ts";
+import type { PastEntry } from "../../../../history/history-rows.ts";
 import { timestampMs, timestampText } from "../../../../state/hybrid-clock.ts";
 import { deadlineAfter } from "../../../../state/lifetimes.ts";
 import type { FeatureContext } from "../../../framework/feature.ts";

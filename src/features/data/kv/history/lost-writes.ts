@@ -1,5 +1,5 @@
 /** Finds the writes to a register that lost to a concurrent one, as far as this node's history shows. */
-import type { PastEntry } from "../../../../state/history/history-rows.ts";
+import type { PastEntry } from "../../../../history/history-rows.ts";
 
 /**
  * Takes versions with the latest first, and yields those that a later write replaced without having seen them. Each write names the

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { lostWrites } from "../../../../../src/features/data/kv/history/lost-writes.ts";
-import type { PastEntry } from "../../../../../src/state/history/history-rows.ts";
+import type { PastEntry } from "../../../../../src/history/history-rows.ts";
 
 /** `5>2` is a write at 5 whose author had the one at 2. `5>?` names none, and `-` marks a deletion. */
 function versionOf(text: string): PastEntry {

@@ -7,7 +7,7 @@ import { VersionExchange } from "../../../src/reconciliation/version-exchange.ts
 import { timestampMax } from "../../../src/state/hybrid-clock.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { metaKeys, noncesInPlace, renewStoreId } from "../../../src/state/storage/metadata.ts";
-import { noteRunning, renewWriterAfterPause } from "../../../src/state/storage/pauses.ts";
+import { noteRunning, renewWriterAfterPause } from "../../../src/state/author/pauses.ts";
 import { metaKey } from "../../../src/state/storage/tables.ts";
 import {
   encodeVersion,

@@ -12,8 +12,8 @@ import type { Store, StoreReader } from "../../core/ports.ts";
 import type { SignedHeader } from "../format/bundle.ts";
 import { type HybridClock, timestampMs } from "../hybrid-clock.ts";
 import { stateLimits } from "../limits.ts";
-import { unlessReadOnly } from "./metadata.ts";
-import { metaKey } from "./tables.ts";
+import { unlessReadOnly } from "../storage/metadata.ts";
+import { metaKey } from "../storage/tables.ts";
 
 const runningKey = metaKey("running/1");
 /** The current writer, the one that it replaced after a pause, and the store's latest timestamp then. */

@@ -4,12 +4,12 @@
  * For entries without it, a node only knows since when it has received all batches of their author.
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
-import { nonceBytes } from "../../core/ids.ts";
-import type { StoreReader, StoreWriter } from "../../core/ports.ts";
-import type { VerifiedBundle } from "../format/bundle.ts";
-import type { Entry } from "../format/entry.ts";
-import { metaKey } from "../storage/tables.ts";
+import { BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { nonceBytes } from "../core/ids.ts";
+import type { StoreReader, StoreWriter } from "../core/ports.ts";
+import type { VerifiedBundle } from "../state/format/bundle.ts";
+import type { Entry } from "../state/format/entry.ts";
+import { metaKey } from "../state/storage/tables.ts";
 
 const field = 8;
 const noFields = new Uint8Array(0);

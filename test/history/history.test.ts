@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { registerEntry } from "../../../src/crdt/register.ts";
-import { planUndo } from "../../../src/features/data/kv/history/history.ts";
-import { State } from "../../../src/state/state.ts";
-import { tables } from "../../../src/state/storage/tables.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { testWriter } from "../fixture.ts";
+import { registerEntry } from "../../src/crdt/register.ts";
+import { planUndo } from "../../src/features/data/kv/history/history.ts";
+import { State } from "../../src/state/state.ts";
+import { tables } from "../../src/state/storage/tables.ts";
+import { memoryStore } from "../support/memory-store.ts";
+import { seededRandom } from "../support/seeded-random.ts";
+import { testWriter } from "../state/fixture.ts";
 
 const startMs = Date.UTC(2026, 0, 1);
 const roomy = { ageMs: 1e9, bytes: 1e9 };

@@ -2,9 +2,9 @@
  * Holds the versions in the history that have work of this node which its eraser may never have seen. They do not expire until the
  * user restores or dismisses them, writes the same register or field again, or a mark (marks.ts) proves that they were seen.
  */
-import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../../core/codec.ts";
-import type { Row, Store, StoreWriter } from "../../core/ports.ts";
-import { keyTextOf, metaKey, prefixEnd } from "../storage/tables.ts";
+import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";
+import type { Row, Store, StoreWriter } from "../core/ports.ts";
+import { keyTextOf, metaKey, prefixEnd } from "../state/storage/tables.ts";
 import { type RegisterName, stampPrefix, versionsPrefix } from "./history-rows.ts";
 import { decodeMarks, encodeMarks, type Marks } from "./marks.ts";
 

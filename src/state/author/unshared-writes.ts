@@ -16,13 +16,13 @@ import type { Store, StoreReader, StoreWriter } from "../../core/ports.ts";
 import { readBatchRecord } from "../storage/batch-log.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
 import { decodeEntry, type Entry, recordType } from "../format/entry.ts";
-import type { History } from "../history/history.ts";
+import type { History } from "../../history/history.ts";
 import { type HybridClock, timestampAt, timestampMax, timestampMs } from "../hybrid-clock.ts";
 import { extendLifetime } from "../lifetimes.ts";
 import type { LiveEntriesWriter } from "../storage/live-entries-writer.ts";
 import { metaKeys, putLastStamp, readNumber } from "../storage/metadata.ts";
-import type { OwnSpans } from "../deletions/own-spans.ts";
-import { predecessorOf, withPredecessor } from "../history/predecessors.ts";
+import type { OwnSpans } from "./own-spans.ts";
+import { predecessorOf, withPredecessor } from "../../history/predecessors.ts";
 import { itemsWithin } from "../storage/range-index.ts";
 import { shardsOf } from "../storage/shards.ts";
 import {

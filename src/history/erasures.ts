@@ -3,18 +3,24 @@
  * Design: docs/internals/state.md, "Erasures".
  */
 import { equals } from "uint8arrays/equals";
-import { authorBytes, isBookkeeping, peerIdOf, systemNamespaces } from "../../core/ids.ts";
-import type { Store, StoreWriter } from "../../core/ports.ts";
-import { readConfirmation } from "../deletions/confirmations.ts";
-import { decodeEntry, encodeEntry, type Entry, mergeClasses, recordType } from "../format/entry.ts";
-import { fieldsOf } from "../format/record-fields.ts";
-import { timestampMs } from "../hybrid-clock.ts";
-import { lifetimeOf } from "../lifetimes.ts";
-import { stateLimits } from "../limits.ts";
-import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
-import type { Arrival } from "../storage/live-entries-writer.ts";
-import { type KeyRef, keyRefOf } from "../storage/tables.ts";
-import type { WriterStamp } from "../write.ts";
+import { authorBytes, isBookkeeping, peerIdOf, systemNamespaces } from "../core/ids.ts";
+import type { Store, StoreWriter } from "../core/ports.ts";
+import { readConfirmation } from "../state/deletions/confirmations.ts";
+import {
+  decodeEntry,
+  encodeEntry,
+  type Entry,
+  mergeClasses,
+  recordType,
+} from "../state/format/entry.ts";
+import { fieldsOf } from "../state/format/record-fields.ts";
+import { timestampMs } from "../state/hybrid-clock.ts";
+import { lifetimeOf } from "../state/lifetimes.ts";
+import { stateLimits } from "../state/limits.ts";
+import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
+import type { Arrival } from "../state/storage/live-entries-writer.ts";
+import { type KeyRef, keyRefOf } from "../state/storage/tables.ts";
+import type { WriterStamp } from "../state/write.ts";
 import { newLosses } from "./declared-losses.ts";
 import { type Erased, erasedBy, type NewEntry, type Work } from "./erased-work.ts";
 import {
@@ -29,7 +35,7 @@ import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
 import { hasAllMarks, hasMarks, type Marks, marksOf, subjectOf, withMarks } from "./marks.ts";
 import { predecessorOf } from "./predecessors.ts";
-import { slicesOf } from "../storage/slices.ts";
+import { slicesOf } from "../state/storage/slices.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 
 const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "log", "doc"]);

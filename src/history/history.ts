@@ -4,12 +4,12 @@
  * the difference of two keys. Other types have their erasures here (erasure-rows.ts).
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter, compareBytes, decodeUtf8 } from "../../core/codec.ts";
-import { authorBytes, keyProblem, systemNamespaces } from "../../core/ids.ts";
-import { freeingSpace } from "../../core/headroom.ts";
-import type { Row, Store, StoreReader, StoreWriter } from "../../core/ports.ts";
-import type { VerifiedBundle } from "../format/bundle.ts";
-import { type Entry, mergeClasses } from "../format/entry.ts";
+import { BinaryReader, BinaryWriter, compareBytes, decodeUtf8 } from "../core/codec.ts";
+import { authorBytes, keyProblem, systemNamespaces } from "../core/ids.ts";
+import { freeingSpace } from "../core/headroom.ts";
+import type { Row, Store, StoreReader, StoreWriter } from "../core/ports.ts";
+import type { VerifiedBundle } from "../state/format/bundle.ts";
+import { type Entry, mergeClasses } from "../state/format/entry.ts";
 import {
   decodeRow,
   encodeRow,
@@ -21,15 +21,15 @@ import {
   versionOf,
   versionsPrefix,
 } from "./history-rows.ts";
-import { timestampMax, timestampMs } from "../hybrid-clock.ts";
-import { lifetimeOf } from "../lifetimes.ts";
-import { stateLimits } from "../limits.ts";
-import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
-import type { ApplyResult } from "../storage/live-entries-writer.ts";
+import { timestampMax, timestampMs } from "../state/hybrid-clock.ts";
+import { lifetimeOf } from "../state/lifetimes.ts";
+import { stateLimits } from "../state/limits.ts";
+import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
+import type { ApplyResult } from "../state/storage/live-entries-writer.ts";
 import { historyName, isErasureName } from "./erasure-rows.ts";
 import { type Hold, UnseenWork } from "./unseen-work.ts";
 import { noteReceived, readReceived, withPredecessor } from "./predecessors.ts";
-import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "../storage/tables.ts";
+import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "../state/storage/tables.ts";
 
 export type HistoryLimits = { readonly ageMs: number; readonly bytes: number };
 

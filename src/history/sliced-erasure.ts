@@ -3,15 +3,15 @@
  * so the history shows all of them or none. The progress is in the store, since removed entries cannot be surveyed again after a crash.
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
-import { authorBytes } from "../../core/ids.ts";
-import type { Store, StoreWriter } from "../../core/ports.ts";
-import { freeingSpace } from "../../core/headroom.ts";
-import { decodeEntry } from "../format/entry.ts";
-import { timestampMs } from "../hybrid-clock.ts";
-import { liveEntries, type LiveEntry } from "../storage/live-entries.ts";
-import { progressKey, type Sweep } from "../storage/sweep-rows.ts";
-import { hasBody } from "../write.ts";
+import { BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { authorBytes } from "../core/ids.ts";
+import type { Store, StoreWriter } from "../core/ports.ts";
+import { freeingSpace } from "../core/headroom.ts";
+import { decodeEntry } from "../state/format/entry.ts";
+import { timestampMs } from "../state/hybrid-clock.ts";
+import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
+import { progressKey, type Sweep } from "../state/storage/sweep-rows.ts";
+import { hasBody } from "../state/write.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 import { encodeErasedEntries, erasureParts, historyName } from "./erasure-rows.ts";
 import type { Erasures } from "./erasures.ts";

@@ -15,9 +15,9 @@ import type { VerifiedBundle } from "../format/bundle.ts";
 import { timestampMs } from "../hybrid-clock.ts";
 import { stateLimits } from "../limits.ts";
 import { readStoreId, storeIdBytes } from "../storage/metadata.ts";
-import { isRecoverable } from "./recoverable.ts";
+import { isRecoverable } from "../deletions/recoverable.ts";
 import { metaKey, prefixEnd } from "../storage/tables.ts";
-import { addSpans, encodeVersion, laterSpanName, spansUpTo } from "./version-vector.ts";
+import { addSpans, encodeVersion, laterSpanName, spansUpTo } from "../deletions/version-vector.ts";
 import type { WriterStamp } from "../write.ts";
 
 const waitingPrefix = metaKey("spans/1/waiting/");

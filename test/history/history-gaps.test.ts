@@ -1,17 +1,17 @@
 /** Undo on members that have missed writes. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { BinaryWriter } from "../../../src/core/codec.ts";
-import { peerIdOf } from "../../../src/core/ids.ts";
-import { registerEntry, registerKeyRef } from "../../../src/crdt/register.ts";
-import { planUndo } from "../../../src/features/data/kv/history/history.ts";
-import { moveHorizon } from "../../../src/state/storage/deletions.ts";
-import { timestampAt } from "../../../src/state/hybrid-clock.ts";
-import { State } from "../../../src/state/state.ts";
-import { tables } from "../../../src/state/storage/tables.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { testWriter } from "../fixture.ts";
+import { BinaryWriter } from "../../src/core/codec.ts";
+import { peerIdOf } from "../../src/core/ids.ts";
+import { registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
+import { planUndo } from "../../src/features/data/kv/history/history.ts";
+import { moveHorizon } from "../../src/state/storage/deletions.ts";
+import { timestampAt } from "../../src/state/hybrid-clock.ts";
+import { State } from "../../src/state/state.ts";
+import { tables } from "../../src/state/storage/tables.ts";
+import { memoryStore } from "../support/memory-store.ts";
+import { seededRandom } from "../support/seeded-random.ts";
+import { testWriter } from "../state/fixture.ts";
 
 const namespace = "default";
 const timeOf = (minute: number): number => Date.UTC(2026, 0, 1, 0, minute);

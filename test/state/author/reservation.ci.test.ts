@@ -5,7 +5,7 @@ import { decodeBundle } from "../../../src/state/format/bundle.ts";
 import { timestampMs } from "../../../src/state/hybrid-clock.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { register, wallMs } from "../fixture.ts";
-import { EarlySender } from "./early-sender.ts";
+import { EarlySender } from "../writes/early-sender.ts";
 
 const seqOf = (bundle: Uint8Array): bigint => decodeBundle(bundle).header.seq;
 

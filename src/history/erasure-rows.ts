@@ -3,13 +3,13 @@
  * reserved key, so it expires, counts and moves with the other versions, also under earlier releases. Layout:
  * docs/reference/formats/storage.md, "Storage".
  */
-import { BinaryReader, BinaryWriter, concatBytes } from "../../core/codec.ts";
-import { CoterieError } from "../../core/errors.ts";
-import { authorBytes, hashBytes, writerBytes } from "../../core/ids.ts";
-import { limits } from "../../core/limits.ts";
-import { decodeEntry } from "../format/entry.ts";
-import type { ReadEntry } from "../storage/live-entries.ts";
-import type { KeyRef } from "../storage/tables.ts";
+import { BinaryReader, BinaryWriter, concatBytes } from "../core/codec.ts";
+import { CoterieError } from "../core/errors.ts";
+import { authorBytes, hashBytes, writerBytes } from "../core/ids.ts";
+import { limits } from "../core/limits.ts";
+import { decodeEntry } from "../state/format/entry.ts";
+import type { ReadEntry } from "../state/storage/live-entries.ts";
+import type { KeyRef } from "../state/storage/tables.ts";
 import type { PastEntry, RegisterName } from "./history-rows.ts";
 
 export type Erasure = {

@@ -1,31 +1,31 @@
 /** What the history keeps of erased values, and when it holds them. `npm run sim -- --careless` tries whole lives. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { peerIdOf } from "../../../src/core/ids.ts";
+import { peerIdOf } from "../../src/core/ids.ts";
 import {
   counterAdd,
   counterDelete,
   encodeCounterSums,
   readCounter,
   sumsOf,
-} from "../../../src/crdt/counter.ts";
-import { counterRestore } from "../../../src/crdt/counter-restore.ts";
-import { itemsOf, logAppend, logAppends, logCompact, logDelete } from "../../../src/crdt/log.ts";
-import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
-import { readRecord, recordChange, recordDelete } from "../../../src/crdt/record.ts";
-import { noteConfirmation } from "../../../src/state/deletions/confirmations.ts";
-import { decodeBundle } from "../../../src/state/format/bundle.ts";
-import { decodeEntry, encodeEntry, mergeClasses } from "../../../src/state/format/entry.ts";
-import { encodeFields } from "../../../src/state/format/record-fields.ts";
-import { withLoss } from "../../../src/state/history/declared-losses.ts";
-import { typedKeyOf } from "../../../src/state/history/erasure-rows.ts";
-import { marksOf } from "../../../src/state/history/marks.ts";
-import { withPredecessor } from "../../../src/state/history/predecessors.ts";
-import { withLifetime } from "../../../src/state/lifetimes.ts";
-import { stateLimits } from "../../../src/state/limits.ts";
-import { lastBatchNumber } from "../../../src/state/storage/batch-log.ts";
-import { meet, Node, ns, text } from "../../crdt/writing-node.ts";
-import { makeBatch, register, somePeer, stampOf, testWriter, wallMs } from "../fixture.ts";
+} from "../../src/crdt/counter.ts";
+import { counterRestore } from "../../src/features/data/erasures/counter-restore.ts";
+import { itemsOf, logAppend, logAppends, logCompact, logDelete } from "../../src/crdt/log.ts";
+import { multiValueWrite } from "../../src/crdt/multi-value.ts";
+import { readRecord, recordChange, recordDelete } from "../../src/crdt/record.ts";
+import { noteConfirmation } from "../../src/state/deletions/confirmations.ts";
+import { decodeBundle } from "../../src/state/format/bundle.ts";
+import { decodeEntry, encodeEntry, mergeClasses } from "../../src/state/format/entry.ts";
+import { encodeFields } from "../../src/state/format/record-fields.ts";
+import { withLoss } from "../../src/history/declared-losses.ts";
+import { typedKeyOf } from "../../src/history/erasure-rows.ts";
+import { marksOf } from "../../src/history/marks.ts";
+import { withPredecessor } from "../../src/history/predecessors.ts";
+import { withLifetime } from "../../src/state/lifetimes.ts";
+import { stateLimits } from "../../src/state/limits.ts";
+import { lastBatchNumber } from "../../src/state/storage/batch-log.ts";
+import { meet, Node, ns, text } from "../crdt/writing-node.ts";
+import { makeBatch, register, somePeer, stampOf, testWriter, wallMs } from "../state/fixture.ts";
 
 const dayMs = 86_400_000;
 const limits = { ageMs: 7 * dayMs, bytes: 2 ** 20 };

@@ -3,17 +3,23 @@
  * or fields of a record. Counting and compacting also supersede entries, but erase nothing.
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, bytesKey } from "../../core/codec.ts";
-import { authorBytes } from "../../core/ids.ts";
-import { decodeEntry, encodeEntry, type Entry, mergeClasses, recordType } from "../format/entry.ts";
+import { BinaryReader, bytesKey } from "../core/codec.ts";
+import { authorBytes } from "../core/ids.ts";
+import {
+  decodeEntry,
+  encodeEntry,
+  type Entry,
+  mergeClasses,
+  recordType,
+} from "../state/format/entry.ts";
 import {
   encodeFields,
   fieldsOf,
   isLaterField,
   type WrittenField,
-} from "../format/record-fields.ts";
-import type { LiveEntry, ReadEntry } from "../storage/live-entries.ts";
-import { epochOf, hasBody, type WriterStamp } from "../write.ts";
+} from "../state/format/record-fields.ts";
+import type { LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
+import { epochOf, hasBody, type WriterStamp } from "../state/write.ts";
 import { subjectOf } from "./marks.ts";
 
 export type NewEntry = WriterStamp & { readonly entry: Entry };

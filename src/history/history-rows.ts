@@ -1,11 +1,11 @@
 /** The rows of the history. Layout: docs/reference/formats/storage.md, "Storage". */
-import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../../core/codec.ts";
-import { authorBytes } from "../../core/ids.ts";
-import { decodeEntry } from "../format/entry.ts";
-import { lifetimeOf } from "../lifetimes.ts";
-import type { LiveEntry } from "../storage/live-entries.ts";
+import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";
+import { authorBytes } from "../core/ids.ts";
+import { decodeEntry } from "../state/format/entry.ts";
+import { lifetimeOf } from "../state/lifetimes.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
 import { predecessorOf } from "./predecessors.ts";
-import { keyTextOf, metaKey, tables } from "../storage/tables.ts";
+import { keyTextOf, metaKey, tables } from "../state/storage/tables.ts";
 
 /** Without a body, it is a deletion. */
 export type PastEntry = {

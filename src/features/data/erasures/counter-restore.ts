@@ -3,15 +3,20 @@
  * additions, and a later erasure may contain a restored count. So an entry lists the sources of what it has restored, and a restore adds
  * only what no live entry has. The list is field 11, and ends with its epoch. Layout: docs/reference/formats/state.md, "Entry".
  */
-import { decodeEntry, type Entry } from "../state/format/entry.ts";
-import { unknownField, withUnknownField } from "../state/format/unknown-fields.ts";
-import type { Erasure } from "../state/history/erasure-rows.ts";
-import { decodeMarks, encodeMarks, subjectOf } from "../state/history/marks.ts";
-import { isLater } from "../state/merge.ts";
-import type { ReadEntry } from "../state/storage/live-entries.ts";
-import type { DeferredWrite } from "../state/write.ts";
-import { counterAdd, counterAddSums, decodeCounterSums, encodeCounterSums } from "./counter.ts";
-import { lossBy, withLoss } from "../state/history/declared-losses.ts";
+import { decodeEntry, type Entry } from "../../../state/format/entry.ts";
+import { unknownField, withUnknownField } from "../../../state/format/unknown-fields.ts";
+import type { Erasure } from "../../../history/erasure-rows.ts";
+import { decodeMarks, encodeMarks, subjectOf } from "../../../history/marks.ts";
+import { isLater } from "../../../state/merge.ts";
+import type { ReadEntry } from "../../../state/storage/live-entries.ts";
+import type { DeferredWrite } from "../../../state/write.ts";
+import {
+  counterAdd,
+  counterAddSums,
+  decodeCounterSums,
+  encodeCounterSums,
+} from "../../../crdt/counter.ts";
+import { lossBy, withLoss } from "../../../history/declared-losses.ts";
 
 /** The lowest two bits of a subject say what its number is: a part of either sum, or the timestamp up to which an epoch is restored. */
 const kinds = { added: 0, taken: 1, upTo: 2 } as const;

@@ -1,8 +1,8 @@
 /** Sums up the entries of a log or document, a slice at a time: what its deletion has to mark, and what the history would keep. */
 import { equals } from "uint8arrays/equals";
-import { decodeEntry } from "../format/entry.ts";
-import type { LiveEntry } from "../storage/live-entries.ts";
-import { hasBody } from "../write.ts";
+import { decodeEntry } from "../state/format/entry.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
+import { hasBody } from "../state/write.ts";
 import { type Work, workIn } from "./erased-work.ts";
 import { erasedBytes } from "./erasure-rows.ts";
 import { type Marks, marksOf } from "./marks.ts";

@@ -2,11 +2,11 @@
  * An import and its undo change a counter by an ordinary addition, so their entries declare what it loses, and every member keeps that. The
  * writer's later entries carry the latest losses on, in field 12. Layout: docs/reference/formats/state.md, "Entry".
  */
-import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
-import { decodeEntry, encodeEntry, type Entry } from "../format/entry.ts";
-import { zeroHash } from "../format/header.ts";
-import { unknownField, withUnknownField } from "../format/unknown-fields.ts";
-import type { Arrival } from "../storage/live-entries-writer.ts";
+import { BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { decodeEntry, encodeEntry, type Entry } from "../state/format/entry.ts";
+import { zeroHash } from "../state/format/header.ts";
+import { unknownField, withUnknownField } from "../state/format/unknown-fields.ts";
+import type { Arrival } from "../state/storage/live-entries-writer.ts";
 import type { Erasure } from "./erasure-rows.ts";
 
 /** `body` is that of a counter's entry. */

@@ -9,7 +9,7 @@ import {
   registerKeys,
 } from "../../../src/crdt/register.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
-import { readOpenRows } from "../../../src/state/writes/open-batch.ts";
+import { readOpenRows } from "../../../src/state/author/open-batch.ts";
 import type { LocalBatch, State } from "../../../src/state/state.ts";
 import { failingStore } from "../../support/failing-store.ts";
 import { digestOf, meet, startNode, type TestNode, until } from "../../support/test-node.ts";

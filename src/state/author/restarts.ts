@@ -5,8 +5,8 @@
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
 import type { Store, StoreReader } from "../../core/ports.ts";
 import { stateLimits } from "../limits.ts";
-import { putWithNext } from "./metadata.ts";
-import { metaKey } from "./tables.ts";
+import { putWithNext } from "../storage/metadata.ts";
+import { metaKey } from "../storage/tables.ts";
 
 const restartsKey = metaKey("restarts/1");
 

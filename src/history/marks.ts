@@ -3,11 +3,11 @@
  * A later write of the key carries them on, since reconciliation sends only live entries. They are field 10 of an entry, which earlier
  * releases forward as unknown. Layout: docs/reference/formats/state.md, "Entry".
  */
-import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../../core/codec.ts";
-import { sha256 } from "../../core/identity.ts";
-import { type Entry, mergeClasses } from "../format/entry.ts";
-import { unknownField, withUnknownField } from "../format/unknown-fields.ts";
-import { stateLimits } from "../limits.ts";
+import { BinaryReader, BinaryWriter, concatBytes, encodeUtf8 } from "../core/codec.ts";
+import { sha256 } from "../core/identity.ts";
+import { type Entry, mergeClasses } from "../state/format/entry.ts";
+import { unknownField, withUnknownField } from "../state/format/unknown-fields.ts";
+import { stateLimits } from "../state/limits.ts";
 
 /** For each subject, a number that identifies the state of the work. The newest mark is the last. */
 export type Marks = ReadonlyMap<number, bigint>;
