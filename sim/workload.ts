@@ -161,7 +161,7 @@ function futureEntry({ key, value }: Operation): Entry {
   const entryClass = value % 2 === 0 ? mergeClasses.lastWriterWins : mergeClasses.perWriter;
   const unknown = Uint8Array.of(9, 2, value & 0xff, 7);
   const body = encodeUtf8(`v${value}`);
-  return { class: entryClass, type: "future.map", key: `f${key}`, body, unknownFields: unknown };
+  return { class: entryClass, type: "future.map", key: `f${key}`, body, extensions: unknown };
 }
 
 function valueOf(text: string): Value {

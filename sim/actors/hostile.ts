@@ -131,7 +131,7 @@ export class Hostile {
         }
         const unknown = Uint8Array.of(11, 1, this.#prng.below(256));
         await this.#gossip([
-          { ...register(`x${this.#prng.below(3)}`, "newer"), unknownFields: unknown },
+          { ...register(`x${this.#prng.below(3)}`, "newer"), extensions: unknown },
         ]);
       }
     }

@@ -47,7 +47,7 @@ export const carelessPlants: Readonly<Record<string, Plant>> = {
   /** Each member that undoes the deletion of a counter adds its count. */
   "count-restored-twice": {
     file: "src/features/data/erasures/counter-restore.ts",
-    from: "addTo(present, listedIn(decodeEntry(encoded)))",
+    from: "addTo(present, restoredSourcesOf(decodeEntry(encoded)))",
     to: "decodeEntry(encoded)",
     found: found(15, /^restored twice/),
   },

@@ -64,15 +64,15 @@ export function sumsOf(amount: bigint): CounterSums {
 export function counterAddSums(key: string, by: CounterSums): DeferredWrite {
   const make: DeferredWrite["make"] = (live, { writer }) => {
     let sums: CounterSums = { added: 0n, taken: 0n };
-    let unknownFields: Uint8Array | undefined;
+    let extensions: Uint8Array | undefined;
     for (const { encoded } of live.select({ rows: "items", writer })) {
       const own = decodeEntry(encoded);
       sums = decodeCounterSums(own.body) ?? sums;
-      ({ unknownFields } = own);
+      ({ extensions } = own);
     }
     const body = encodeCounterSums(addSums(sums, by));
     const epoch = epochField(epochOf(live));
-    return { class: mergeClasses.perWriter, type: counterType, key, body, epoch, unknownFields };
+    return { class: mergeClasses.perWriter, type: counterType, key, body, epoch, extensions };
   };
   return counterWrite(key, make);
 }

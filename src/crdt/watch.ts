@@ -5,10 +5,10 @@ import { CoterieError } from "../core/errors.ts";
 import { fromHex } from "../core/hex.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import { type Change, followChanges } from "../state/change-feed.ts";
+import { lifetimeOf } from "../state/format/extensions.ts";
 import { collectedRevision } from "../state/storage/deletions.ts";
 import { decodeEntry, mergeClasses } from "../state/format/entry.ts";
 import { timestampText } from "../state/hybrid-clock.ts";
-import { lifetimeOf } from "../state/lifetimes.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
 import {

@@ -18,7 +18,7 @@ import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { unlockCopy } from "../host/data-dir/passphrase.ts";
 import type { Node } from "../node.ts";
 import { decodeEntry, mergeClasses } from "../state/format/entry.ts";
-import { withLifetime } from "../state/lifetimes.ts";
+import { withLifetime } from "../state/format/extensions.ts";
 import { liveTypes } from "../state/storage/list-keys.ts";
 import { systemNamespaces } from "../core/ids.ts";
 import type { State } from "../state/state.ts";

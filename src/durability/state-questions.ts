@@ -36,7 +36,7 @@ export function digestIn(store: StoreReader, { shard, from, to }: Range): Digest
 /** All that the merge rules need of an entry, which is all but its value. */
 export function describeEntry(stored: StoredEntry): Uint8Array {
   const entry = decodeEntry(stored.encoded);
-  const bare = { ...entry, body: entry.body?.subarray(0, 0), unknownFields: undefined };
+  const bare = { ...entry, body: entry.body?.subarray(0, 0), extensions: undefined };
   const out = new BinaryWriter().prefixedText(stored.namespace).bytes(stored.writer);
   return out
     .u64(stored.stamp)

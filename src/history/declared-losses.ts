@@ -1,27 +1,13 @@
 /**
- * An import and its undo change a counter by an ordinary addition, so their entries declare what it loses, and every member keeps that. The
- * writer's later entries carry the latest losses on, in field 12. Layout: docs/reference/formats/state.md, "Entry".
+ * A *declared loss* is what a write takes from a counter although it looks like any other addition. The entry declares it
+ * (state/format/entry.ts), so that every member keeps it as an erasure. For example, a write that sets a counter from 7 back to 3 adds -4,
+ * and declares the loss of 4. The writer's later entries carry the latest losses on.
  */
-import { BinaryReader, BinaryWriter } from "../core/codec.ts";
-import { decodeEntry, encodeEntry, type Entry } from "../state/format/entry.ts";
+import { decodeEntry, encodeEntry } from "../state/format/entry.ts";
+import { lossesOf } from "../state/format/extensions.ts";
 import { zeroHash } from "../state/format/header.ts";
-import { unknownField, withUnknownField } from "../state/format/unknown-fields.ts";
 import type { Arrival } from "../state/storage/live-entries-writer.ts";
 import type { Erasure } from "./erasure-rows.ts";
-
-/** `body` is that of a counter's entry. */
-type Loss = { readonly stamp: bigint; readonly body: Uint8Array; readonly isByUndo?: boolean };
-
-const field = 12;
-const bodyBytes = 16;
-const lossesMax = 4;
-
-export function withLoss(entry: Entry, loss: Loss): Entry {
-  const out = new BinaryWriter();
-  for (const { stamp, body, isByUndo = false } of [...lossesOf(entry), loss].slice(-lossesMax))
-    out.u64(stamp).bytes(body).u8(Number(isByUndo));
-  return withUnknownField(entry, field, out.finish());
-}
 
 /** Returns the losses that an entry is the first to declare. Each has an epoch of its own, apart from the sums that a deletion erases. */
 export function newLosses({ entry, writer, superseded }: Arrival): Omit<Erasure, "author">[] {
@@ -31,36 +17,10 @@ export function newLosses({ entry, writer, superseded }: Arrival): Omit<Erasure,
   return declared
     .filter(({ stamp }) => !known.some((each) => each.stamp === stamp))
     .map(({ stamp, body, isByUndo }) => {
-      const encoded = encodeEntry({ ...entry, body, epoch: stamp, unknownFields: undefined });
+      const encoded = encodeEntry({ ...entry, body, epoch: stamp, extensions: undefined });
       return {
         stamp,
         entries: [{ writer, stamp, index: Number(isByUndo), hash: zeroHash, encoded }],
       };
     });
-}
-
-/** Returns who has declared the loss, or undefined for an erasure that is none. */
-export function lossBy({ entries: [row], stamp }: Erasure): "import" | "undo" | undefined {
-  if (row?.stamp !== stamp || decodeEntry(row.encoded).epoch !== stamp) return undefined;
-  return row.index === 1 ? "undo" : "import";
-}
-
-/** True if the erasure has the change of the import with this timestamp. */
-export function hasImport({ entries }: Erasure, stamp: bigint): boolean {
-  return entries.some(({ encoded }) =>
-    lossesOf(decodeEntry(encoded)).some((loss) => loss.stamp === stamp),
-  );
-}
-
-function lossesOf(entry: Entry): Loss[] {
-  const content = unknownField(entry, field);
-  if (content === undefined) return [];
-  const [reader, losses] = [new BinaryReader(content), [] as Loss[]];
-  while (reader.remaining >= 8 + bodyBytes + 1 && losses.length < lossesMax)
-    losses.push({
-      stamp: reader.u64(),
-      body: reader.bytes(bodyBytes),
-      isByUndo: reader.u8() === 1,
-    });
-  return losses;
 }

@@ -1,11 +1,11 @@
 /** Sums up the entries of a log or document, a slice at a time: what its deletion has to mark, and what the history would keep. */
 import { equals } from "uint8arrays/equals";
 import { decodeEntry } from "../state/format/entry.ts";
+import { type Marks, marksOf } from "../state/format/extensions.ts";
 import type { LiveEntry } from "../state/storage/live-entries.ts";
 import { hasBody } from "../state/write.ts";
 import { type Work, workIn } from "./erased-work.ts";
 import { erasedBytes } from "./erasure-rows.ts";
-import { type Marks, marksOf } from "./marks.ts";
 
 export class EpochSurvey {
   /** The work of this node. Its rows are only the latest by timestamp and by arrival, which decide whether it was seen. */

@@ -13,9 +13,17 @@ import {
   mergeClasses,
   recordType,
 } from "../state/format/entry.ts";
+import {
+  hasAllMarks,
+  hasMarks,
+  lifetimeOf,
+  type Marks,
+  marksOf,
+  predecessorOf,
+  withMarks,
+} from "../state/format/extensions.ts";
 import { fieldsOf } from "../state/format/record-fields.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
-import { lifetimeOf } from "../state/lifetimes.ts";
 import { stateLimits } from "../state/limits.ts";
 import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
 import type { Arrival } from "../state/storage/live-entries-writer.ts";
@@ -33,8 +41,7 @@ import {
 } from "./erasure-rows.ts";
 import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
-import { hasAllMarks, hasMarks, type Marks, marksOf, subjectOf, withMarks } from "./marks.ts";
-import { predecessorOf } from "./predecessors.ts";
+import { subjectOf } from "./marks.ts";
 import { slicesOf } from "../state/storage/slices.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 
@@ -43,7 +50,7 @@ const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "
 const isCovered = ({ namespace, type }: KeyRef): boolean =>
   coveredTypes.has(type) && !systemNamespaces.includes(namespace);
 
-const revertId = ({ type, key }: TypedKey, stamp: bigint): string => `${stamp} ${type} ${key}`;
+const requestId = ({ type, key }: TypedKey, stamp: bigint): string => `${stamp} ${type} ${key}`;
 
 /** `stamp` is that of the versions, which for a register is when its value was written. */
 type Kept = {
@@ -61,8 +68,8 @@ export class Erasures {
   readonly #store: Store;
   readonly history: History;
   readonly author: Uint8Array;
-  /** See `expectRevert`. */
-  readonly #reverts = new Set<string>();
+  /** See `holdReplaced`. */
+  readonly #requests = new Set<string>();
   /** The timestamp of the latest local write, which tells it from one that returns after a rollback. */
   #writtenStamp = 0n;
 
@@ -77,7 +84,7 @@ export class Erasures {
     return decodeErasures(this.history.versionsOf(historyName(key), upTo));
   }
 
-  /** Keeps what a write is about to replace although it looks like any other change, as an import does. Throws errors of the store. */
+  /** Keeps what a write is about to replace although it looks like any other change. Throws errors of the store. */
   keep(key: TypedKey, erasure: Omit<Erasure, "author">): void {
     this.#store.transaction((tx) => this.#keep(tx, key, { ...erasure, author: this.author }));
   }
@@ -87,9 +94,9 @@ export class Erasures {
     this.add(tx, key, { stamp, erasedAt: stamp, versions, unseen: [] });
   }
 
-  /** Announces that the write with this timestamp is an import's, and replaces work that is newer than the export. */
-  expectRevert(key: TypedKey, stamp: bigint): void {
-    if (this.history.isOn) this.#reverts.add(revertId(key, stamp));
+  /** Asks to hold what the local write with this timestamp replaces, as if it were unseen work. */
+  holdReplaced(key: TypedKey, stamp: bigint): void {
+    if (this.history.isOn) this.#requests.add(requestId(key, stamp));
   }
 
   /** Adds its predecessor and its marks to a new local entry. A counter's own writes carry its marks on. */
@@ -172,7 +179,7 @@ export class Erasures {
     if (row === undefined) return;
     const isLocal = this.#isOwn(writer) && stamp === this.#writtenStamp;
     const mayBeUnseen = this.#isOwn(row.writer) && !isLocal && !isBookkeeping(keyRef.namespace);
-    if (!mayBeUnseen && this.#reverts.size === 0) return this.history.record(tx, row, stamp);
+    if (!mayBeUnseen && this.#requests.size === 0) return this.history.record(tx, row, stamp);
     const erased = mayBeUnseen ? erasedBy(arrival, superseded, live) : undefined;
     const unseen = erased ? this.#unseenIn(erased, arrival) : [];
     this.add(tx, keyRef, {
@@ -195,15 +202,19 @@ export class Erasures {
   add(tx: StoreWriter, key: TypedKey, kept: Kept): void {
     const { stamp, erasedAt, versions, unseen, waitingBytes } = kept;
     const [name, replacedMs] = [historyName(key), timestampMs(erasedAt)];
-    const isRevert = this.#reverts.size > 0 && this.#reverts.delete(revertId(key, erasedAt));
-    if (unseen.length > 0 || isRevert) {
-      // No mark ends the hold of a revert, but the next write of its register does.
-      const marks = isRevert ? [{ subject: subjectOf(this.author), state: 0n }] : unseen;
+    const isRequested = this.#requests.size > 0 && this.#requests.delete(requestId(key, erasedAt));
+    if (unseen.length > 0 || isRequested) {
+      // No entry has a mark with the state 0, so only the next local write of the register ends a requested hold.
+      const marks = isRequested ? [{ subject: subjectOf(this.author), state: 0n }] : unseen;
       const unproven = new Map(marks.map(({ subject, state }) => [subject, state]));
       const noticeMs = this.#noticeMs(name, replacedMs);
-      const eraser = isRevert ? "import" : "member";
       if (
-        this.history.hold(tx, { name, stamp, eraser, noticeMs, unproven }, versions, waitingBytes)
+        this.history.hold(
+          tx,
+          { name, stamp, isRequested, noticeMs, unproven },
+          versions,
+          waitingBytes,
+        )
       )
         return;
     }
@@ -249,7 +260,7 @@ export class Erasures {
     const marks = marksOf(arrival.entry);
     const rewritten = this.#isOwn(arrival.writer) ? this.#subjectsWritten(arrival) : [];
     for (const hold of holds) {
-      if (hold.eraser === "import" && arrival.stamp !== this.#writtenStamp) continue;
+      if (hold.isRequested && arrival.stamp !== this.#writtenStamp) continue;
       const left = [...hold.unproven].filter(([subject, state]) => {
         // A write that this node had forgotten can be older than the work. The state of a field is its timestamp.
         const writtenAt = arrival.keyRef.type === recordType ? state : hold.stamp;

@@ -2,9 +2,8 @@
 import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";
 import { authorBytes } from "../core/ids.ts";
 import { decodeEntry } from "../state/format/entry.ts";
-import { lifetimeOf } from "../state/lifetimes.ts";
+import { lifetimeOf, predecessorOf } from "../state/format/extensions.ts";
 import type { LiveEntry } from "../state/storage/live-entries.ts";
-import { predecessorOf } from "./predecessors.ts";
 import { keyTextOf, metaKey, tables } from "../state/storage/tables.ts";
 
 /** Without a body, it is a deletion. */
@@ -13,7 +12,7 @@ export type PastEntry = {
   readonly stamp: bigint;
   /** The start of its hash, which orders equal timestamps. */
   readonly rank: number;
-  /** See predecessors.ts. */
+  /** See `predecessorOf`. */
   readonly predecessor: bigint | undefined;
   readonly body: Uint8Array | undefined;
   /** @internal */

@@ -1,5 +1,5 @@
 /**
- * The earlier versions of registers, as this node received them. They can have gaps, see predecessors.ts. A second table has them in
+ * The earlier versions of registers, as this node received them. They can have gaps, see received-batches.ts. A second table has them in
  * the order in which they were added, and the oldest go first. Its keys count bytes, so the size of the history is
  * the difference of two keys. Other types have their erasures here (erasure-rows.ts).
  */
@@ -10,6 +10,7 @@ import { freeingSpace } from "../core/headroom.ts";
 import type { Row, Store, StoreReader, StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "../state/format/bundle.ts";
 import { type Entry, mergeClasses } from "../state/format/entry.ts";
+import { lifetimeOf, withPredecessor } from "../state/format/extensions.ts";
 import {
   decodeRow,
   encodeRow,
@@ -22,13 +23,12 @@ import {
   versionsPrefix,
 } from "./history-rows.ts";
 import { timestampMax, timestampMs } from "../state/hybrid-clock.ts";
-import { lifetimeOf } from "../state/lifetimes.ts";
 import { stateLimits } from "../state/limits.ts";
 import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
 import type { ApplyResult } from "../state/storage/live-entries-writer.ts";
 import { historyName, isErasureName } from "./erasure-rows.ts";
 import { type Hold, UnseenWork } from "./unseen-work.ts";
-import { noteReceived, readReceived, withPredecessor } from "./predecessors.ts";
+import { noteReceived, readReceived } from "./received-batches.ts";
 import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "../state/storage/tables.ts";
 
 export type HistoryLimits = { readonly ageMs: number; readonly bytes: number };
@@ -116,7 +116,7 @@ export class History {
   link(tx: StoreWriter, namespace: string, entry: Entry, known?: readonly LiveEntry[]): Entry {
     const keyRef = keyRefOf(namespace, entry);
     if (!this.#covers(keyRef) || entry.epoch !== undefined) return entry;
-    if (entry.unknownFields && lifetimeOf(entry) === undefined) return entry;
+    if (entry.extensions && lifetimeOf(entry) === undefined) return entry;
     const [live] = known ?? liveEntries(tx, keyRef);
     return withPredecessor(entry, live?.isDeletion ? versionOf(live).stamp : (live?.stamp ?? 0n));
   }

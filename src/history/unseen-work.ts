@@ -4,16 +4,16 @@
  */
 import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";
 import type { Row, Store, StoreWriter } from "../core/ports.ts";
+import { decodeMarks, encodeMarks, type Marks } from "../state/format/extensions.ts";
 import { keyTextOf, metaKey, prefixEnd } from "../state/storage/tables.ts";
 import { type RegisterName, stampPrefix, versionsPrefix } from "./history-rows.ts";
-import { decodeMarks, encodeMarks, type Marks } from "./marks.ts";
 
 export type Hold = {
   readonly name: RegisterName;
   /** The timestamp of the versions. */
   readonly stamp: bigint;
-  /** An import on this node counts as not having seen what is newer than its export. */
-  readonly eraser: "member" | "import";
+  /** True if a local write has asked for the hold (`Erasures.holdReplaced`). Otherwise a member has erased the work. */
+  readonly isRequested: boolean;
   readonly bytes: number;
   /** When to tell the user, in Unix ms. */
   readonly noticeMs: number;
@@ -71,7 +71,7 @@ export class UnseenWork {
     const row = new BinaryWriter()
       .u48(hold.bytes)
       .u48(Math.floor(hold.noticeMs))
-      .u8(Number(hold.eraser === "import"));
+      .u8(Number(hold.isRequested));
     tx.put(keyOf(hold), row.bytes(encodeMarks(hold.unproven)).finish());
   }
 
@@ -104,7 +104,7 @@ function decodeHold({ key, value }: Row): Hold {
     stamp: new BinaryReader(key.subarray(-8)).u64(),
     bytes: reader.u48(),
     noticeMs: reader.u48(),
-    eraser: reader.u8() === 1 ? "import" : "member",
+    isRequested: reader.u8() === 1,
     unproven: decodeMarks(reader.bytes(reader.remaining)),
   };
 }

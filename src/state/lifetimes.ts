@@ -1,36 +1,11 @@
 /**
- * A register's lifetime is field 9 of its entry, in milliseconds after the entry's timestamp. It is
- * relative because unshared-writes.ts moves timestamps. Earlier releases forward it as unknown.
+ * When a register's value expires. Its lifetime counts in milliseconds from the entry's timestamp, because author/unshared-writes.ts
+ * moves timestamps.
  */
-import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { systemNamespaces } from "../core/ids.ts";
-import { type Entry, mergeClasses } from "./format/entry.ts";
+import type { Entry } from "./format/entry.ts";
+import { lifetimeOf, predecessorOf, withLifetime, withPredecessor } from "./format/extensions.ts";
 import { timestampMs } from "./hybrid-clock.ts";
-import { fieldsAfterPredecessor, predecessorOf, withPredecessor } from "../history/predecessors.ts";
-
-const field = 9;
-const fieldBytes = 6;
-
-/** Replaces the unknown fields. Without a lifetime, the entry is returned as it is. */
-export function withLifetime(entry: Entry, lifetimeMs: number | undefined): Entry {
-  if (lifetimeMs === undefined) return entry;
-  const out = new BinaryWriter().u8(field).u8(fieldBytes);
-  return { ...entry, unknownFields: out.u48(Math.max(0, Math.ceil(lifetimeMs))).finish() };
-}
-
-export function lifetimeOf(entry: Entry): number | undefined {
-  if (entry.class !== mergeClasses.lastWriterWins || entry.type !== "register") return undefined;
-  const fields = fieldsAfterPredecessor(entry);
-  if (fields[0] !== field || fields[1] !== fieldBytes) return undefined;
-  return new BinaryReader(fields.subarray(2)).u48();
-}
-
-/** Returns false only if no entry in the bundle has a lifetime. It looks for the field's first two bytes, and decodes nothing. */
-export function mayHaveLifetime(bundle: Uint8Array): boolean {
-  for (let at = bundle.indexOf(field); at >= 0; at = bundle.indexOf(field, at + 1))
-    if (bundle[at + 1] === fieldBytes) return true;
-  return false;
-}
 
 export function extendLifetime(entry: Entry, byMs: number): Entry {
   const lifetimeMs = lifetimeOf(entry);

@@ -3,7 +3,7 @@ const MiB = 1024 * KiB;
 
 export const stateLimits = {
   // state
-  unknownFieldsBytesMax: 4 * KiB,
+  extensionsBytesMax: 4 * KiB,
   /** Marks of one entry, 12 bytes each. Those of a register must fit in the slack of `entryBytesUpperBound`. */
   marksMax: 256,
   registerMarksMax: 4,

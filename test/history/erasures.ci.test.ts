@@ -16,12 +16,14 @@ import { readRecord, recordChange, recordDelete } from "../../src/crdt/record.ts
 import { noteConfirmation } from "../../src/state/deletions/confirmations.ts";
 import { decodeBundle } from "../../src/state/format/bundle.ts";
 import { decodeEntry, encodeEntry, mergeClasses } from "../../src/state/format/entry.ts";
+import {
+  marksOf,
+  withLifetime,
+  withLoss,
+  withPredecessor,
+} from "../../src/state/format/extensions.ts";
 import { encodeFields } from "../../src/state/format/record-fields.ts";
-import { withLoss } from "../../src/history/declared-losses.ts";
 import { typedKeyOf } from "../../src/history/erasure-rows.ts";
-import { marksOf } from "../../src/history/marks.ts";
-import { withPredecessor } from "../../src/history/predecessors.ts";
-import { withLifetime } from "../../src/state/lifetimes.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import { lastBatchNumber } from "../../src/state/storage/batch-log.ts";
 import { meet, Node, ns, text } from "../crdt/writing-node.ts";
@@ -511,7 +513,7 @@ describe("marks", () => {
 
   test("are left out where they would say nothing, or earlier releases expect other fields", () => {
     const [ann, bob] = members();
-    const fieldsOfLast = (): number[] => [...(lastEntry(ann).unknownFields ?? [])];
+    const fieldsOfLast = (): number[] => [...(lastEntry(ann).extensions ?? [])];
     ann.write(register("k", "first"));
     expect(fieldsOfLast()).toEqual([8, 0]);
     for (const write of [
@@ -535,7 +537,7 @@ describe("marks", () => {
       logAppend("own", text("y")),
       logDelete("own"),
     );
-    expect(lastEntry(bob).unknownFields).toBeUndefined();
+    expect(lastEntry(bob).extensions).toBeUndefined();
     ann.write(logAppend("k", text("seen")));
     bob.take(ann);
     bob.write(logDelete("k"));
@@ -573,7 +575,7 @@ test.each([
       kept,
       held,
     ]);
-    expect(lastEntry(bob).unknownFields?.includes(10) ?? false).toBe(false);
+    expect(lastEntry(bob).extensions?.includes(10) ?? false).toBe(false);
   },
 );
 
@@ -734,7 +736,7 @@ describe("what an import reverts", () => {
       ...entry,
       bytes: 100,
       make: (_, { stamp }) => {
-        node.state.erasures.expectRevert({ namespace: ns, type: "register", key: "k" }, stamp);
+        node.state.erasures.holdReplaced({ namespace: ns, type: "register", key: "k" }, stamp);
         return entry;
       },
     });
@@ -748,7 +750,7 @@ describe("what an import reverts", () => {
     bob.take(ann);
     bob.write(register("k", "seen"));
     ann.take(bob);
-    expect(holds(ann)).toMatchObject([{ eraser: "import" }]);
+    expect(holds(ann)).toMatchObject([{ isRequested: true }]);
     ann.write(register("k", "decided"));
     expect(holds(ann)).toEqual([]);
   });
@@ -762,14 +764,14 @@ describe("what an import reverts", () => {
     forgotten.nowMs = ann.nowMs + 1;
     forgotten.write(register("k", "decided"));
     ann.take(forgotten);
-    expect(holds(ann)).toMatchObject([{ eraser: "import" }]);
+    expect(holds(ann)).toMatchObject([{ isRequested: true }]);
   });
 
   test("is told from what a member erases", () => {
     const [ann, bob] = members();
     for (const node of [ann, bob]) node.write(register("k", `${node.nowMs}`));
     ann.take(bob);
-    expect(holds(ann)).toMatchObject([{ eraser: "member" }]);
+    expect(holds(ann)).toMatchObject([{ isRequested: false }]);
   });
 
   test("is not kept while the history is off", () => {

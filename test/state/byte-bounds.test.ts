@@ -10,7 +10,7 @@ import { listMultiValues, multiValueWrite } from "../../src/crdt/multi-value.ts"
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { ReceivedEntries } from "../../src/reconciliation/transfer.ts";
 import { eachChangeAfter, followChanges } from "../../src/state/change-feed.ts";
-import { withLifetime } from "../../src/state/lifetimes.ts";
+import { withLifetime } from "../../src/state/format/extensions.ts";
 import { BatchRecord } from "../../src/state/storage/batch-log.ts";
 import type { Page } from "../../src/state/storage/list-keys.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";

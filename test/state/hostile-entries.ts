@@ -78,7 +78,7 @@ const maybe = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> =>
   fc.option(value, { nil: undefined, freq: 2 });
 
 /** Fields that this version does not know, encoded. */
-const unknownFields = fc.constantFrom(Uint8Array.of(9, 1, 7), Uint8Array.of(12, 0));
+const extensions = fc.constantFrom(Uint8Array.of(9, 1, 7), Uint8Array.of(12, 0));
 
 /** Not all of them keep the rules: contexts, epochs and ranges may reach past the entry's stamp. */
 export function someEntry(entryClass: MergeClass, keys: readonly string[]): fc.Arbitrary<Entry> {
@@ -89,7 +89,7 @@ export function someEntry(entryClass: MergeClass, keys: readonly string[]): fc.A
       epoch,
       context: entryClass === 2 ? maybe(context) : fc.constant(undefined),
       range: entryClass === 4 ? maybe(range) : fc.constant(undefined),
-      unknownFields: maybe(unknownFields),
+      extensions: maybe(extensions),
     })
     .map((fields) => {
       const isRegister = entryClass === 1 && fields.body !== undefined;
@@ -165,7 +165,7 @@ export const encodableEntry: fc.Arbitrary<Entry> = fc.record({
       .map((list) => list.toSorted((a, b) => Buffer.compare(a.writer, b.writer))),
   ),
   range: maybe(fc.record({ from: u64, to: u64 })),
-  unknownFields: maybe(
+  extensions: maybe(
     fc
       .uniqueArray(fc.tuple(fc.integer({ min: 8, max: 2 ** 53 - 1 }), fc.uint8Array()), {
         selector: ([number]) => number,

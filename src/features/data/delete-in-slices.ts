@@ -1,7 +1,7 @@
 /** Deletes a log or a document of any length without blocking the event loop. */
 import { createYielder, settledWithin } from "../../core/concurrency.ts";
 import { EpochSurvey } from "../../history/epoch-survey.ts";
-import { withMarks } from "../../history/marks.ts";
+import { withMarks } from "../../state/format/extensions.ts";
 import { slicesOf } from "../../state/storage/slices.ts";
 import { keyRefOf } from "../../state/storage/tables.ts";
 import type { DeferredWrite } from "../../state/write.ts";

@@ -13,6 +13,7 @@ import { CoterieError } from "../../core/errors.ts";
 import { authorBytes } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { Store, StoreReader, StoreWriter } from "../../core/ports.ts";
+import { predecessorOf, withPredecessor } from "../format/extensions.ts";
 import { readBatchRecord } from "../storage/batch-log.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
 import { decodeEntry, type Entry, recordType } from "../format/entry.ts";
@@ -22,7 +23,6 @@ import { extendLifetime } from "../lifetimes.ts";
 import type { LiveEntriesWriter } from "../storage/live-entries-writer.ts";
 import { metaKeys, putLastStamp, readNumber } from "../storage/metadata.ts";
 import type { OwnSpans } from "./own-spans.ts";
-import { predecessorOf, withPredecessor } from "../../history/predecessors.ts";
 import { itemsWithin } from "../storage/range-index.ts";
 import { shardsOf } from "../storage/shards.ts";
 import {

@@ -1,6 +1,24 @@
 /**
- * Entries: an entry is one write to one key. It is encoded as fields `(number varint, length varint, bytes)` in ascending
- * order, so that equal entries have equal bytes. Unknown fields are kept and forwarded. Layout: docs/reference/formats/state.md, "Entry".
+ * An entry is one write to one key. It is encoded as fields `(number varint, length varint, bytes)` in ascending order, so that equal
+ * entries have equal bytes. Layout: docs/reference/formats/state.md, "Entry".
+ *
+ * | Field              | Content                                                         | Read by                     |
+ * |--------------------|-----------------------------------------------------------------|-----------------------------|
+ * | 1 class            | The merge rule                                                  | merge.ts                    |
+ * | 2 type             | The data type, such as `register`                               | crdt/                       |
+ * | 3 key              | UTF-8 text                                                      |                             |
+ * | 4 body             | The value; a deletion has none                                  | crdt/                       |
+ * | 5 epoch            | The timestamp of the deletion that the entry follows            | merge.ts                    |
+ * | 6 context          | The writes that a multi-value entry has seen                    | merge.ts                    |
+ * | 7 range            | The timestamps that a checkpoint replaces                       | merge.ts                    |
+ * | 8 predecessor      | The timestamp of the version that a register's entry replaces   | history/history.ts          |
+ * | 9 lifetime         | For how many milliseconds a register's value lasts              | lifetimes.ts                |
+ * | 10 marks           | The work of others that the write knowingly replaces            | history/erasures.ts         |
+ * | 11 restoredSources | Which erased counts an undo has added to a counter              | counter-restore.ts          |
+ * | 12 losses          | What the writer's last imports and undos took from a counter    | history/declared-losses.ts  |
+ *
+ * Fields from 8 on are *extensions*. They never decide a merge, so a node checks only their framing and forwards their bytes, also those
+ * of fields that it does not know. extensions.ts reads and writes them; a malformed one counts as absent.
  */
 import {
   badFormat,
@@ -48,11 +66,24 @@ export type Entry = {
   readonly context?: CausalContext | undefined;
   /** Class `appendOnly`: the entry is a checkpoint that replaces its writer's entries with these timestamps. */
   readonly range?: TimestampRange | undefined;
-  /** Encoded fields with numbers unknown to this version. */
-  readonly unknownFields?: Uint8Array | undefined;
+  /** The encoded fields from 8 on. */
+  readonly extensions?: Uint8Array | undefined;
 };
 
-const field = { class: 1, type: 2, key: 3, body: 4, epoch: 5, context: 6, range: 7 };
+export const field = {
+  class: 1,
+  type: 2,
+  key: 3,
+  body: 4,
+  epoch: 5,
+  context: 6,
+  range: 7,
+  predecessor: 8,
+  lifetime: 9,
+  marks: 10,
+  restoredSources: 11,
+  losses: 12,
+} as const;
 /** The value and one byte for its kind, see core/value.ts. */
 const bodyBytesMax = limits.valueBytesMax + 1;
 
@@ -70,14 +101,14 @@ export function encodeEntry(entry: Entry): Uint8Array {
   if (entry.range !== undefined) {
     out.varint(field.range).varint(16).u64(entry.range.from).u64(entry.range.to);
   }
-  if (entry.unknownFields !== undefined) out.bytes(entry.unknownFields);
+  if (entry.extensions !== undefined) out.bytes(entry.extensions);
   return out.finish();
 }
 
 /** Returns at least the size of the encoded entry, without encoding it. */
-export function entryBytesUpperBound({ key, body, context, unknownFields }: Entry): number {
+export function entryBytesUpperBound({ key, body, context, extensions }: Entry): number {
   const sized = (body?.length ?? 0) + (context?.length ?? 0) * (writerBytes + 8);
-  return sized + key.length * 3 + (unknownFields?.length ?? 0) + fixedFieldsBytesMax;
+  return sized + key.length * 3 + (extensions?.length ?? 0) + fixedFieldsBytesMax;
 }
 
 /** Size of class, type, epoch and range, and of the numbers and lengths of all fields. */
@@ -97,15 +128,15 @@ export function decodeEntry(bytes: Uint8Array): Entry {
     if (number <= previous) badFormat("fields out of order");
     previous = number;
     if (number > field.range) {
-      reader.prefixed(stateLimits.unknownFieldsBytesMax);
+      reader.prefixed(stateLimits.extensionsBytesMax);
       while (reader.remaining > 0) {
         const next = reader.varint();
         if (next <= previous) badFormat("fields out of order");
         previous = next;
-        reader.prefixed(stateLimits.unknownFieldsBytesMax);
+        reader.prefixed(stateLimits.extensionsBytesMax);
       }
-      draft.unknownFields = bytes.subarray(start);
-      if (draft.unknownFields.length > stateLimits.unknownFieldsBytesMax)
+      draft.extensions = bytes.subarray(start);
+      if (draft.extensions.length > stateLimits.extensionsBytesMax)
         badFormat("unknown fields too large");
       break;
     }

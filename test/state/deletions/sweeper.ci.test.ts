@@ -188,7 +188,7 @@ test("unseen items that find no room among the holds expire like others", () => 
   const hold = {
     name,
     stamp: 1n,
-    eraser: "member",
+    isRequested: false,
     noticeMs: 0,
     unproven: new Map(),
     bytes: 9_000,

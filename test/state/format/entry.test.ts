@@ -158,10 +158,10 @@ test("the largest entry of the rules is accepted, and is within the limit of an 
     epoch: stamp,
     context: decodeEntry(contextOf([...Array(limits.contextWritersMax).keys()])).context,
     range: { from: 1n, to: 2n },
-    unknownFields: fieldsOf([2 ** 53 - 1, new Uint8Array(stateLimits.unknownFieldsBytesMax - 10)]),
+    extensions: fieldsOf([2 ** 53 - 1, new Uint8Array(stateLimits.extensionsBytesMax - 10)]),
   };
   const bytes = encodeEntry(entry);
-  expect(entry.unknownFields!.length).toBe(stateLimits.unknownFieldsBytesMax);
+  expect(entry.extensions!.length).toBe(stateLimits.extensionsBytesMax);
   expect(bytes.length).toBeLessThanOrEqual(stateLimits.entryBytesMax);
   expect(decodeEntry(bytes)).toEqual(entry);
 });

@@ -88,12 +88,12 @@ function plain(value: unknown): unknown {
 
 /** The entry with what its class allows of its fields, brought within the bounds of its stamp. */
 function tamed(entry: Entry, stamp: bigint): Entry {
-  const { class: entryClass, type, key, body, unknownFields } = entry;
+  const { class: entryClass, type, key, body, extensions } = entry;
   const epoch = (entry.epoch ?? 0n) % (stamp + 1n);
   const context = entry.context?.map((seen) => ({ ...seen, stamp: seen.stamp % stamp }));
   const to = (entry.range?.to ?? 0n) % stamp;
   const range = { from: (entry.range?.from ?? 0n) % (to + 1n), to };
-  const fields = { class: entryClass, type, key, body, unknownFields };
+  const fields = { class: entryClass, type, key, body, extensions };
   if (entryClass === mergeClasses.lastWriterWins) {
     return body === undefined ? { ...fields, epoch } : fields;
   }

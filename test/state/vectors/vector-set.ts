@@ -96,7 +96,7 @@ export const entries: Readonly<Record<string, Entry>> = {
     class: mergeClasses.lastWriterWins,
     type: "x.y-1",
     key: "k",
-    unknownFields: Uint8Array.of(9, 2, 1, 2, 0x80, 1, 0),
+    extensions: Uint8Array.of(9, 2, 1, 2, 0x80, 1, 0),
   },
 };
 

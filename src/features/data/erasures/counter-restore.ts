@@ -1,12 +1,17 @@
 /**
  * Adds an erased count to a counter again, so what was counted since stays. Several members may restore one erasure, each knowing other
  * additions, and a later erasure may contain a restored count. So an entry lists the sources of what it has restored, and a restore adds
- * only what no live entry has. The list is field 11, and ends with its epoch. Layout: docs/reference/formats/state.md, "Entry".
+ * only what no live entry has. The list ends with its epoch.
  */
-import { decodeEntry, type Entry } from "../../../state/format/entry.ts";
-import { unknownField, withUnknownField } from "../../../state/format/unknown-fields.ts";
+import { decodeEntry } from "../../../state/format/entry.ts";
+import {
+  lossesOf,
+  restoredSourcesOf,
+  withLoss,
+  withRestoredSources,
+} from "../../../state/format/extensions.ts";
 import type { Erasure } from "../../../history/erasure-rows.ts";
-import { decodeMarks, encodeMarks, subjectOf } from "../../../history/marks.ts";
+import { subjectOf } from "../../../history/marks.ts";
 import { isLater } from "../../../state/merge.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
 import type { DeferredWrite } from "../../../state/write.ts";
@@ -16,14 +21,12 @@ import {
   decodeCounterSums,
   encodeCounterSums,
 } from "../../../crdt/counter.ts";
-import { lossBy, withLoss } from "../../../history/declared-losses.ts";
 
 /** The lowest two bits of a subject say what its number is: a part of either sum, or the timestamp up to which an epoch is restored. */
 const kinds = { added: 0, taken: 1, upTo: 2 } as const;
 type Kind = keyof typeof kinds;
 type Sources = Map<number, bigint>;
 
-const field = 11;
 /** The list must fit beside the marks and declared losses. The oldest writers of an erasure share the last three places. */
 const sourcesMax = 76;
 const namedSourcesMax = sourcesMax - 3;
@@ -35,9 +38,6 @@ const isKind = (subject: number, kind: Kind): boolean => (subject & 3) === kinds
 function sourceOf(writer: Uint8Array, epoch: bigint, kind: Kind): number {
   return ((subjectOf(writer, String(epoch)) & ~3) | kinds[kind]) >>> 0;
 }
-
-const listedIn = (entry: Entry): Sources =>
-  decodeMarks(unknownField(entry, field) ?? new Uint8Array(0));
 
 function addTo(total: Sources, sources: Iterable<readonly [number, bigint]>): Sources {
   for (const [subject, amount] of sources) {
@@ -60,7 +60,7 @@ function sourcesOf({ writer, encoded }: ReadEntry): Sources {
   const entry = decodeEntry(encoded);
   const sums = decodeCounterSums(entry.body);
   if (sums === undefined) return new Map();
-  const listed = listedIn(entry);
+  const listed = restoredSourcesOf(entry);
   const counted = parts.map(
     (part) =>
       [sourceOf(writer, entry.epoch ?? 0n, part), sums[part] - sumOf(listed, part)] as const,
@@ -94,21 +94,30 @@ function missingOf(entries: readonly ReadEntry[], present: Sources, room: number
   return addTo(missing, shared);
 }
 
+/** Returns who has declared the loss, or undefined for an erasure that is none. */
+export function lossBy({ entries: [row], stamp }: Erasure): "import" | "undo" | undefined {
+  if (row?.stamp !== stamp || decodeEntry(row.encoded).epoch !== stamp) return undefined;
+  return row.index === 1 ? "undo" : "import";
+}
+
+/** True if the erasure has the change of the import with this timestamp. */
+export function hasImport({ entries }: Erasure, stamp: bigint): boolean {
+  return entries.some(({ encoded }) =>
+    lossesOf(decodeEntry(encoded)).some((loss) => loss.stamp === stamp),
+  );
+}
+
 /** Writes nothing if all of it is back already. */
 export function counterRestore(key: string, erasure: Erasure): DeferredWrite {
   const make: DeferredWrite["make"] = (live, at) => {
     const present: Sources = new Map();
-    for (const { encoded } of live) addTo(present, listedIn(decodeEntry(encoded)));
-    const own = listedIn(counterAdd(key, 0n).make(live, at)!);
+    for (const { encoded } of live) addTo(present, restoredSourcesOf(decodeEntry(encoded)));
+    const own = restoredSourcesOf(counterAdd(key, 0n).make(live, at)!);
     const missing = missingOf(erasure.entries, present, namedSourcesMax - own.size);
     if (missing.size === 0) return undefined;
     const sums = { added: sumOf(missing, "added"), taken: sumOf(missing, "taken") };
     const listed = [...addTo(own, missing)].slice(-sourcesMax);
-    const entry = withUnknownField(
-      counterAddSums(key, sums).make(live, at)!,
-      field,
-      encodeMarks(listed),
-    );
+    const entry = withRestoredSources(counterAddSums(key, sums).make(live, at)!, listed);
     if (lossBy(erasure) === undefined) return entry;
     const body = encodeCounterSums({ added: sums.taken, taken: sums.added });
     return withLoss(entry, { stamp: at.stamp, body, isByUndo: true });

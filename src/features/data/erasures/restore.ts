@@ -1,6 +1,6 @@
 /** Brings erasures back. That is an import of what they hold, so it never duplicates, and what it replaces becomes an erasure in turn. */
 import { CoterieError } from "../../../core/errors.ts";
-import { counterRestore } from "./counter-restore.ts";
+import { counterRestore, hasImport, lossBy } from "./counter-restore.ts";
 import { getRecord, readRecord } from "../../../crdt/record.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
 import type { DeferredWrite } from "../../../state/write.ts";
@@ -10,7 +10,6 @@ import type { WriteItems } from "../export/write-items.ts";
 import { describeItems, erasedItems } from "./erased-items.ts";
 import { erasuresOf, type KeyErasure, readErasures, type TypePlace } from "./erased-keys.ts";
 import type { Restored, RestoreQuery } from "../erasure-schema.ts";
-import { hasImport, lossBy } from "../../../history/declared-losses.ts";
 
 export type RestoreDeps = {
   readonly documents: Documents;
@@ -56,7 +55,7 @@ export async function restoreKey(
   // Of values that replace each other, the earliest is wanted.
   const isWhole = place.type === "doc" || place.type === "multi";
   for (const erasure of isWhole ? erasures.slice(-1) : erasures.toReversed()) {
-    const isUnseenRecord = place.type === "record" && erasure.hold?.eraser === "member";
+    const isUnseenRecord = place.type === "record" && erasure.hold?.isRequested === false;
     contents.push(
       isUnseenRecord
         ? unseenFields(deps, key, erasure)

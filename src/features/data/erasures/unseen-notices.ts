@@ -39,17 +39,17 @@ function* placesOf(context: ResolverContext): Generator<Place> {
   }
 }
 
-function describe({ shownAs }: Place, { name, stamp, eraser }: Hold): Unseen {
+function describe({ shownAs }: Place, { name, stamp, isRequested }: Hold): Unseen {
   const { type, key: stored, namespace } = typedKeyOf(name);
   const key = type === "set" ? (setKeyParts(stored)?.name ?? stored) : stored;
   const ns = shownAs ?? namespace;
   const what = `the ${nouns[type] ?? type} ${JSON.stringify(key)} in ${ns}`;
   const options = `${ns === defaultNamespace ? "" : `-n ${quote(ns)} `}--to ${timestampText(stamp)}`;
   const command = `coterie ${commandOf(type, "undo")} ${options} ${operand(key)}`;
-  const event =
-    eraser === "import"
-      ? `an import reverted changes to ${what} that were newer than its file`
-      : `a member erased this node's changes to ${what}, perhaps without having seen them`;
+  // Only an import requests a hold.
+  const event = isRequested
+    ? `an import reverted changes to ${what} that were newer than its file`
+    : `a member erased this node's changes to ${what}, perhaps without having seen them`;
   // Piped output has no fixes, so the command is part of the message.
   return { key, message: `${event}; restore them with: ${command}` };
 }

@@ -54,6 +54,6 @@ function keepText({ state, namespace }: OpenNamespace, key: string, isNewer: IsN
   const entries = state.live(keyRef).filter(hasBody).toArray();
   const stamp = nextTimestamp(state.clock.last, state.nowMs());
   if (entries.some((row) => isNewer(row.range?.to ?? row.stamp)))
-    state.erasures.expectRevert(keyRef, stamp);
+    state.erasures.holdReplaced(keyRef, stamp);
   state.erasures.keep(keyRef, { stamp, entries });
 }

@@ -7,8 +7,8 @@ import { readRecord, recordChange } from "../../../crdt/record.ts";
 import { registerEntry } from "../../../crdt/register.ts";
 import { setAdd } from "../../../crdt/set.ts";
 import { decodeEntry, entryBytesUpperBound } from "../../../state/format/entry.ts";
-import { withLoss } from "../../../history/declared-losses.ts";
-import { deadlineOf, lifetimeOf, withLifetime } from "../../../state/lifetimes.ts";
+import { lifetimeOf, withLifetime, withLoss } from "../../../state/format/extensions.ts";
+import { deadlineOf } from "../../../state/lifetimes.ts";
 import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import { anyBody, type DeferredWrite, hasBody, type KeyEntries } from "../../../state/write.ts";
 import { entryLifetime } from "../put-lifetime.ts";
@@ -37,7 +37,7 @@ export function itemWrites(open: OpenNamespace, item: KeyItem, isNewer: IsNewer)
   };
   const onAccepted = (): void => {
     if (revertsAt)
-      open.state.erasures.expectRevert({ ...item, namespace: open.namespace }, revertsAt);
+      open.state.erasures.holdReplaced({ ...item, namespace: open.namespace }, revertsAt);
     first!.onAccepted?.();
   };
   return [{ ...first!, make, onAccepted }, ...others];

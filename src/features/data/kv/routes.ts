@@ -17,7 +17,7 @@ import {
   registerEntry,
   type RegisterRecord,
 } from "../../../crdt/register.ts";
-import { withLifetime } from "../../../state/lifetimes.ts";
+import { withLifetime } from "../../../state/format/extensions.ts";
 import { ExpiresAt, TtlMs } from "./key-schema.ts";
 import { entryLifetime, type LifetimePlace } from "../put-lifetime.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";

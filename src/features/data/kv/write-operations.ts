@@ -14,7 +14,7 @@ import {
 } from "../../../core/value.ts";
 import type { Entry } from "../../../state/format/entry.ts";
 import { registerEntry } from "../../../crdt/register.ts";
-import { withLifetime } from "../../../state/lifetimes.ts";
+import { withLifetime } from "../../../state/format/extensions.ts";
 import { ExpiresAt, TtlMs } from "./key-schema.ts";
 import { kvLimits } from "./limits.ts";
 import { entryLifetime, type LifetimePlace } from "../put-lifetime.ts";

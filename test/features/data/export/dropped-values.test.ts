@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { DroppedValues } from "../../../../src/features/data/export/dropped-values.ts";
 import { parseLine } from "../../../../src/features/data/export/format.ts";
 import { type Entry, mergeClasses } from "../../../../src/state/format/entry.ts";
-import { withLifetime } from "../../../../src/state/lifetimes.ts";
+import { withLifetime } from "../../../../src/state/format/extensions.ts";
 import { register, stampOf, wallMs } from "../../../state/fixture.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 

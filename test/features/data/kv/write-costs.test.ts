@@ -2,10 +2,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { currentRecord, registerKeyRef, registerEntry } from "../../../../src/crdt/register.ts";
 import { DeadlineIndex } from "../../../../src/features/data/kv/expiry/deadline-index.ts";
+import { withLifetime } from "../../../../src/state/format/extensions.ts";
 import { BatchRecord } from "../../../../src/state/storage/batch-log.ts";
 import { type FeedSource, followChanges } from "../../../../src/state/change-feed.ts";
 import type { Entry } from "../../../../src/state/format/entry.ts";
-import { withLifetime } from "../../../../src/state/lifetimes.ts";
 import { Quota } from "../../../../src/state/quota.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { openState, testWriter, wallMs } from "../../../state/fixture.ts";

@@ -16,7 +16,8 @@ import type { Store, StoreWriter } from "../../../../core/ports.ts";
 import { bundlesAfter, type Change, feedPage } from "../../../../state/change-feed.ts";
 import { decodeEntry } from "../../../../state/format/entry.ts";
 import type { RegisterName } from "../../../../history/history-rows.ts";
-import { deadlineOf, mayHaveLifetime } from "../../../../state/lifetimes.ts";
+import { mayHaveLifetime } from "../../../../state/format/extensions.ts";
+import { deadlineOf } from "../../../../state/lifetimes.ts";
 import { readStoreId, storeIdBytes } from "../../../../state/storage/metadata.ts";
 import { metaKey, prefixEnd } from "../../../../state/storage/tables.ts";
 

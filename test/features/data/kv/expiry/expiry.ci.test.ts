@@ -10,8 +10,9 @@ import { Expiry } from "../../../../../src/features/data/kv/expiry/expiry.ts";
 import { planUndo } from "../../../../../src/features/data/kv/history/history.ts";
 import { entryLifetime } from "../../../../../src/features/data/put-lifetime.ts";
 import type { Entry } from "../../../../../src/state/format/entry.ts";
+import { withLifetime } from "../../../../../src/state/format/extensions.ts";
 import { timestampMs } from "../../../../../src/state/hybrid-clock.ts";
-import { expiryOf, withLifetime } from "../../../../../src/state/lifetimes.ts";
+import { expiryOf } from "../../../../../src/state/lifetimes.ts";
 import { createFeatureContext } from "../../../../support/feature-context.ts";
 
 const namespace = "default";

@@ -5,7 +5,8 @@ import { ProcessClock, VirtualTime } from "../../../../../sim/engine/virtual-clo
 import { registerKeyRef } from "../../../../../src/crdt/register.ts";
 import { Expiry } from "../../../../../src/features/data/kv/expiry/expiry.ts";
 import { type Entry, mergeClasses } from "../../../../../src/state/format/entry.ts";
-import { deadlineOf, withLifetime } from "../../../../../src/state/lifetimes.ts";
+import { withLifetime } from "../../../../../src/state/format/extensions.ts";
+import { deadlineOf } from "../../../../../src/state/lifetimes.ts";
 import { oldestDeletions } from "../../../../../src/state/storage/deletions.ts";
 import { anyBody, type Write } from "../../../../../src/state/write.ts";
 import { openState, register, stampOf, testWriter, wallMs } from "../../../../state/fixture.ts";
@@ -144,8 +145,8 @@ test.each<[string, Partial<Entry>]>([
   ["a deletion", { body: undefined }],
   ["another class", { class: mergeClasses.multiValue }],
   ["another type", { type: "lease" }],
-  ["another field of the same size", { unknownFields: Uint8Array.of(10, 6, 0, 0, 0, 0, 0, 1) }],
-  ["a field of another size", { unknownFields: Uint8Array.of(9, 7, 0, 0, 0, 0, 0, 0, 1) }],
+  ["another field of the same size", { extensions: Uint8Array.of(10, 6, 0, 0, 0, 0, 0, 1) }],
+  ["a field of another size", { extensions: Uint8Array.of(9, 7, 0, 0, 0, 0, 0, 0, 1) }],
 ])("%s has no deadline", (_, change) => {
   const value = withLifetime(register("k", "v"), 1);
   expect(deadlineOf(namespace, value, stampOf(wallMs))).toBe(wallMs + 1);
