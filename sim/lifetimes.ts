@@ -120,7 +120,7 @@ class LifetimeSimulation extends World<Outcome> {
 
   #checkDeletions(machine: SimNode, { node, state }: Process): void {
     const replaced: { key: string; stamp: bigint; untilMs: number }[] = [];
-    state.onOverwrite((entry) => {
+    state.commits.onOverwrite((entry) => {
       const untilMs = entry.keyRef.namespace === namespace ? promisedMs(entry) : undefined;
       if (untilMs !== undefined) replaced.push({ ...entry.keyRef, stamp: entry.stamp, untilMs });
     });
@@ -131,7 +131,7 @@ class LifetimeSimulation extends World<Outcome> {
         const earlyMs = untilMs - this.time.nowMs;
         if ((predecessorOf(decodeEntry(live.encoded)) ?? 0n) < stamp)
           this.model.violation(`an expiry beat a refresh of ${key} on ${machine.name}`);
-        else if (equals(live.writer, state.writer) && earlyMs > skewMsMax)
+        else if (equals(live.writer, state.author.writer) && earlyMs > skewMsMax)
           this.model.violation(`early: ${machine.name} deleted ${key} ${earlyMs} ms too soon`);
       }
     }, namespace);

@@ -41,9 +41,9 @@ export const plants: Readonly<Record<string, Plant>> = {
     found: { mode: [], seed: 9, seedsMax: 60, violation: lostWrite, needs: "stream" },
   },
   /** An open batch is published before its seal is on disk. */
-  "publish-before-seal": {
+  "publish-before-signed-flush": {
     file: "src/state/writes/put-stream.ts",
-    from: "await state.flushSigned();",
+    from: "await state.author.flushSigned();",
     to: "",
     found: { mode: [], seed: 301, seedsMax: 400, violation: /^fork: /, needs: "stream" },
   },

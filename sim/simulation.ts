@@ -321,7 +321,7 @@ class Simulation extends World<Outcome> {
       for (const node of this.#nodes) {
         const { name, process } = node;
         if (process === undefined) continue;
-        const { active } = process.node.syncStatus();
+        const { active } = process.node.sync.status();
         if (active > syncLimits.syncSessionsMax)
           this.model.violation(`${name}: ${active} sessions`);
         this.#clocks.checkOffset(node);

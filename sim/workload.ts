@@ -196,7 +196,7 @@ function editOf(operation: Operation, state: State, namespace: string, stale: ()
   const text = view.toString();
   const places = [0, ...[...text.matchAll(/>/g)].map(({ index }) => index + 1)];
   const at = places[operation.value % places.length]!;
-  const writer = state.runWriter.bytes;
+  const writer = state.author.runWriter.bytes;
   const splice = { at, remove: 0, insert: tokenOf(operation) };
   return view
     .edit(docClientId(writer, key), [splice])

@@ -44,12 +44,14 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   [core]: [core],
   "src/trust/": trust,
   "src/state/": [...state, "src/migrations/own-span.ts"],
+  "src/history/": [...state, "src/history/"],
   "src/crdt/": [...state, "src/crdt/"],
   "src/reconciliation/": [...state, "src/reconciliation/"],
   "src/gossip/": [...state, "src/gossip/"],
   "src/membership/": [...state, "src/crdt/", "src/membership/"],
   "src/private-namespaces/": [
     ...state,
+    "src/history/",
     "src/crdt/",
     "src/membership/",
     "src/reconciliation/",
@@ -81,6 +83,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   "src/migrations/": [
     ...state,
+    "src/history/",
     "src/crdt/",
     "src/membership/",
     "src/host/",
@@ -102,6 +105,7 @@ const belowFeatures = [
   "src/yjs.ts",
   ...state,
   ...[
+    "history",
     "crdt",
     "reconciliation",
     "gossip",
@@ -126,6 +130,7 @@ const nodeModules: Readonly<Record<string, readonly string[]>> = {
   [core]: ["node:crypto"],
   "src/trust/": [],
   "src/state/": [],
+  "src/history/": [],
   "src/crdt/": [],
   "src/reconciliation/": [],
   "src/gossip/": [],
@@ -368,6 +373,8 @@ describe("a fault is found:", () => {
   test.each([
     ["src/core/a.ts", 'import { b } from "../host/b.ts";', "imports src/host/b.ts"],
     ["src/core/a.ts", 'import { readFileSync } from "node:fs";', "imports node:fs"],
+    ["src/state/a.ts", 'import type { B } from "../history/b.ts";', "imports src/history/b.ts"],
+    ["src/crdt/a.ts", 'import { b } from "../history/b.ts";', "imports src/history/b.ts"],
     ["src/state/a.ts", 'import type { B } from "../gossip/b.ts";', "imports src/gossip/b.ts"],
     ["src/reconciliation/a.ts", 'import { hash } from "node:crypto";', "imports node:crypto"],
     [

@@ -37,7 +37,7 @@ describe("two nodes", () => {
       "from a",
       "second",
     ]);
-    expect(a.node.syncStatus().bytesIn).toBeGreaterThan(10_000);
+    expect(a.node.sync.status().bytesIn).toBeGreaterThan(10_000);
   });
 
   test("tell each other by gossip while they are connected, and by reconciliation what gossip lost", async () => {
@@ -86,11 +86,11 @@ describe("two nodes", () => {
 
   test("know that they agree once a session has compared them, until they part", async () => {
     const [a, b] = [startNode("a"), startNode("b")];
-    expect(a.node.outOfSyncForMs(b.net.self)).toBeUndefined();
+    expect(a.node.sync.outOfSyncForMs(b.net.self)).toBeUndefined();
     await meet(a, b);
-    await until(() => a.node.outOfSyncForMs(b.net.self) === 0);
+    await until(() => a.node.sync.outOfSyncForMs(b.net.self) === 0);
     a.net.disconnect(b.net);
-    await until(() => a.node.outOfSyncForMs(b.net.self) === undefined);
+    await until(() => a.node.sync.outOfSyncForMs(b.net.self) === undefined);
   });
 
   test("know that one is out of sync while its disk is full, and agree once it has space", async () => {
@@ -100,7 +100,7 @@ describe("two nodes", () => {
     for (const { clock } of nodes) clock.wrongByMs = 0; // a minute later
     other!.store.failAfter(0);
     opener!.net.connect(other!.net);
-    const outOfSyncForMs = () => opener!.node.outOfSyncForMs(other!.net.self);
+    const outOfSyncForMs = () => opener!.node.sync.outOfSyncForMs(other!.net.self);
     await until(() => (outOfSyncForMs() ?? 0) > 0);
     other!.store.failAfter(undefined);
     await until(() => outOfSyncForMs() === 0);
@@ -229,7 +229,7 @@ describe("a write", () => {
       a.store.failAfter(writes);
       const refused = await Promise.allSettled([put(a, "k", "1"), put(a, "l", "1")]);
       for (const one of refused) expect(one).toMatchObject({ reason: { code: "STORE_FULL" } });
-      expect(a.node.writable).toBe(false);
+      expect(a.node.disk.isWritable).toBe(false);
       expect(valueAt(a, "k")).toBeUndefined();
       expect(valueAt(a, "before")).toBe("1");
     }
@@ -239,7 +239,7 @@ describe("a write", () => {
     await until(() => (a.metrics.read()["store.store_full"] ?? 0) >= 3);
     a.store.failAfter(undefined);
     await put(a, "k", "2");
-    expect(a.node.writable).toBe(true);
+    expect(a.node.disk.isWritable).toBe(true);
     await until(() => valueAt(a, "theirs") === "2" && digestOf(a) === digestOf(b));
   });
 

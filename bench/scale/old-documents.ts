@@ -129,13 +129,13 @@ async function* measure(folder: string): AsyncGenerator<Measurement> {
 
   // The keystrokes do not wait for the disk, whose time does not depend on the document.
   const write = async (namespace: string, entries: readonly Write[]): Promise<bigint> =>
-    state.write([{ namespace, entries }], clock.wallMs())[0]!.stamp;
+    state.author.write([{ namespace, entries }], clock.wallMs())[0]!.stamp;
   const node = {
     write,
     onChange: (listener: (keys: readonly KeyRef[]) => void) => onChange(listener),
   };
   const onChange = (listener: (keys: readonly KeyRef[]) => void): (() => void) => {
-    state.listen({
+    state.commits.listen({
       changed: listener,
       forked() {},
       writerRetired() {},

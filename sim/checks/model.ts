@@ -1,6 +1,6 @@
 /** What was written and what of it was acknowledged, to hold the nodes to. */
+import type { LocalBatch } from "../../src/state/author/author.ts";
 import type { SignedHeader } from "../../src/state/format/bundle.ts";
-import type { LocalBatch } from "../../src/state/state.ts";
 import type { Operation } from "../plan.ts";
 import type { Recorder, Written } from "../machine/recorded-state.ts";
 

@@ -46,7 +46,7 @@ export class Watcher {
       if (this.#node.process?.state !== state) return;
       const page = this.#read(state);
       try {
-        await state.flushSuperseded(this.#cursor);
+        await state.commits.flushSuperseded(this.#cursor);
       } catch {
         return soon(); // A failed flush ends a watch, which then resumes from its cursor.
       }

@@ -9,6 +9,7 @@ import { Engine } from "../../src/features/files/folders/engine/engine.ts";
 import type { BlockSource, EngineDeps } from "../../src/features/files/folders/engine/parts.ts";
 import { Patterns } from "../../src/features/files/folders/model/ignore-rules.ts";
 import { FolderIndex } from "../../src/features/files/folders/store/folder-index.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import type { Access } from "../../src/private-namespaces/policy.ts";
 import { ScopeDeletions } from "../../src/private-namespaces/scope-deletions.ts";
@@ -117,7 +118,7 @@ export class Machine {
     const clock = new ProcessClock(time, () => this.wallMs());
     const store = this.store.open(clock);
     const identity = this.#identity;
-    const state = new State({
+    const state = new StateWithHistory({
       store,
       identity,
       random,
@@ -125,7 +126,7 @@ export class Machine {
       origin: `copy ${this.#copies}`,
     });
     const listeners = new Set<(keys: readonly KeyRef[]) => void>();
-    state.listen({
+    state.commits.listen({
       changed: (keys) => listeners.forEach((notify) => notify(keys)),
       forked: () => undefined,
       writerRetired: () => undefined,
@@ -136,6 +137,7 @@ export class Machine {
       store,
       state,
       metrics: createMetrics(),
+      witnesses: () => deletions.witnesses(),
       writeTime: () => ({ nowMs: Math.floor(clock.wallMs()), isShared: this.isShared }),
       publish: ({ bundle }) => void (this.isShared && share(this, bundle)),
       onCommitResult: () => undefined,
@@ -171,7 +173,7 @@ export class Machine {
         if (this.running?.clock === clock) this.onPass(this.running);
       },
     };
-    const deletions = this.#deletions(deps);
+    const deletions = this.#deletions(deps, state);
     before(state, deletions);
     this.onStart(deps);
     this.running = { ...deps, deletions, engine: new Engine(deps, deps.index.meta === undefined) };
@@ -186,7 +188,7 @@ export class Machine {
     ).at(-1)!;
   }
 
-  #deletions({ clock, index, node, self, state }: EngineDeps): ScopeDeletions {
+  #deletions({ clock, index, node, self }: EngineDeps, state: StateWithHistory): ScopeDeletions {
     const world = this.#world;
     const policy = {
       genesis: { name: "notes", creator: self, nonce: "" },

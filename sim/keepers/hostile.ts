@@ -7,8 +7,8 @@ import { audienceOf, encodeCommit, idOf } from "../../src/features/files/keepers
 import { writeRecord } from "../../src/features/files/keepers/format/records.ts";
 import { decodeRequest, encodeResponse } from "../../src/features/files/keepers/protocol.ts";
 import { spareOf, withoutSpareSuffix } from "../../src/features/files/keepers/server/spares.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
-import { State } from "../../src/state/state.ts";
 import { rootKey } from "../../test/trust/fixture.ts";
 import type { Prng } from "../engine/prng.ts";
 import { SimDisk } from "../machine/sim-disk.ts";
@@ -97,12 +97,19 @@ export class Hostility {
     if (last === undefined || policy === undefined) return;
     const [{ identity, peer }, random] = [node, this.#prng];
     const store = new SimDisk("forgery", random, { flushesEarly: false }).open(node.process!.clock);
-    const state = new State({ store, identity, random, network: fromHex(policy.id), origin: "" });
+    const state = new StateWithHistory({
+      store,
+      identity,
+      random,
+      network: fromHex(policy.id),
+      origin: "",
+    });
     const entries = [registerEntry("forged", { kind: "text", bytes: encodeUtf8("value") })];
     const records = new BinaryWriter();
     writeRecord(records, {
       kind: "bundle",
-      bundle: state.write([{ namespace: scopeNamespace, entries }], node.wallMs())[0]!.bundle,
+      bundle: state.author.write([{ namespace: scopeNamespace, entries }], node.wallMs())[0]!
+        .bundle,
     });
     const number = Number(last.slice(-12)) + 1;
     const commit = encodeCommit(

@@ -1,6 +1,8 @@
 /** The state of a node that tells what it writes, and looks at each of its writes right after. */
 import { equals } from "uint8arrays/equals";
 import { bytesKey } from "../../src/core/codec.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
+import type { LocalBatch } from "../../src/state/author/author.ts";
 import { decodeBundle, type SignedHeader } from "../../src/state/format/bundle.ts";
 import {
   mergeClasses,
@@ -10,9 +12,9 @@ import {
 } from "../../src/state/format/entry.ts";
 import { writerOf } from "../../src/state/format/header.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
-import { type LocalBatch, State, type StateDeps } from "../../src/state/state.ts";
+import type { StateDeps } from "../../src/state/state-deps.ts";
+import { State } from "../../src/state/state.ts";
 import type { LiveEntry } from "../../src/state/storage/live-entries.ts";
-import type { WriteBatch } from "../../src/state/write.ts";
 import { endBound, type KeyRef, startBound } from "../../src/state/storage/tables.ts";
 import { type Move, moved, moveEntry } from "../../src/state/author/unshared-writes.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
@@ -79,7 +81,7 @@ function isSibling(row: LiveEntry, { entry, hash }: Written): boolean {
   return isSameEntry({ ...decodeEntry(row.encoded), body: entry.body }, entry);
 }
 
-export class RecordedState extends State {
+export class RecordedState extends StateWithHistory {
   readonly #node: number;
   readonly #recorder: Recorder;
   readonly #history: History;
@@ -89,9 +91,12 @@ export class RecordedState extends State {
     this.#node = node;
     this.#recorder = recorder;
     this.#history = history;
-    this.onSeal((batch) => this.#record([batch], history.openedAtMs.get(batch.stamp)));
+    this.author.onBatchClosed((batch) =>
+      this.#record([batch], history.openedAtMs.get(batch.stamp)),
+    );
+    this.#recordWrites();
     this.#finishMove();
-    const { unshared } = this;
+    const { unshared } = this.author;
     const move = unshared.move.bind(unshared);
     unshared.move = (correction) => {
       const moves = move(correction);
@@ -147,16 +152,19 @@ export class RecordedState extends State {
     );
   }
 
-  override write(batches: readonly WriteBatch[], wallMs: number, isShared?: boolean): LocalBatch[] {
-    const written = super.write(batches, wallMs, isShared);
-    this.#record(written, this.#recorder.nowMs());
-    return written;
-  }
-
-  override writeUnsigned(...put: Parameters<State["writeUnsigned"]>): bigint | undefined {
-    const [stamp, { openedAtMs }] = [super.writeUnsigned(...put), this.#history];
-    if (stamp !== undefined) openedAtMs.set(stamp, this.#recorder.nowMs());
-    return stamp;
+  #recordWrites(): void {
+    const { author } = this;
+    const [write, writeUnsigned] = [author.write.bind(author), author.writeUnsigned.bind(author)];
+    author.write = (...batches) => {
+      const written = write(...batches);
+      this.#record(written, this.#recorder.nowMs());
+      return written;
+    };
+    author.writeUnsigned = (...put) => {
+      const stamp = writeUnsigned(...put);
+      if (stamp !== undefined) this.#history.openedAtMs.set(stamp, this.#recorder.nowMs());
+      return stamp;
+    };
   }
 
   override apply(...offer: Parameters<State["apply"]>): ReturnType<State["apply"]> {

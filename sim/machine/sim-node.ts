@@ -134,7 +134,18 @@ export class SimNode {
     const roster = new Roster(network);
     roster.add([this.#grant]);
     const quotaBytes = (): number => this.#deps.quotaBytes ?? Number.POSITIVE_INFINITY;
-    const options = { store, identity, network, random, origin: this.origin, roster, quotaBytes };
+    const options = {
+      store,
+      identity,
+      network,
+      random,
+      origin: this.origin,
+      roster,
+      quotaBytes,
+      nowMs: (): number => node.clocks.medianMs(),
+      // Every other node deletes even short logs and documents in slices.
+      ...(this.index % 2 === 1 && { sweepSlice: { entries: 1, bytes: Infinity } }),
+    };
     const state = new RecordedState(options, this.index, recorder, this.#history);
     const { banned, createNet = (net) => new DiallingNet(net) } = this.#deps;
     const { log } = this;
@@ -167,8 +178,6 @@ export class SimNode {
       await clock.sleep(random.between(1, 10));
       for (const { hash } of values) this.saved.add(hash.toHex());
     };
-    // Every other node deletes even short logs and documents in slices.
-    if (this.index % 2 === 1) state.sweeper.slice = { entries: 1, bytes: Infinity };
     const ports = {
       pubsub: net.gossip,
       scopeStores,

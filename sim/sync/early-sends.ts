@@ -138,7 +138,7 @@ class EarlySendSimulation extends World<Outcome> {
   }
 
   #watch(machine: SimNode, { node, state }: Process): void {
-    const writer = state.writer.toHex();
+    const writer = state.author.writer.toHex();
     if ((this.#writers.get(machine) ?? writer) !== writer)
       this.report(`1: ${machine.name} has changed its writer`);
     this.#writers.set(machine, writer);
@@ -213,7 +213,7 @@ class EarlySendSimulation extends World<Outcome> {
   #checkEnd(): void {
     for (const machine of this.#nodes) {
       const { state } = machine.process!;
-      if (state.forks > 0 || state.writer.toHex() !== this.#writers.get(machine))
+      if (state.commits.forks > 0 || state.author.writer.toHex() !== this.#writers.get(machine))
         this.report(`1: ${machine.name} has seen a fork`);
     }
     for (const [name, key] of this.#keys) {

@@ -1,8 +1,8 @@
 /** The laptops and untrusted servers of one run. A machine is *unguarded* while it treats every link as clear, as 0.8.0 does. */
 import { CoterieError } from "../../src/core/errors.ts";
 import type { MemberCalls } from "../../src/core/ports.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { copyDirectory } from "../../src/reconciliation/directory/copy.ts";
-import { State } from "../../src/state/state.ts";
 import { ranks, signGrant } from "../../src/trust/statement.ts";
 import { withUntrustedTag } from "../../src/trust/untrusted.ts";
 import { nowMs, root } from "../../test/trust/fixture.ts";
@@ -71,12 +71,12 @@ export abstract class Machines extends World<Outcome> {
     const call: MemberCalls["call"] = async (_peer, request) => {
       await clock.sleep(this.prng.between(1, 400));
       if (server!.clock.hasEnded) throw new CoterieError("UNREACHABLE", "the server is down");
-      return server!.node.handover.answer(request);
+      return server!.node.sync.handover.answer(request);
     };
     const calls = { call } as MemberCalls;
     try {
-      const offer = await node.handover.ask(calls, peer, signal);
-      if (offer.entries > 0) await node.handover.take(calls, peer, offer, signal);
+      const offer = await node.sync.handover.ask(calls, peer, signal);
+      if (offer.entries > 0) await node.sync.handover.take(calls, peer, offer, signal);
       return offer.entries > 0;
     } catch (error) {
       if (!(error instanceof CoterieError)) throw error;
@@ -91,7 +91,13 @@ export abstract class Machines extends World<Outcome> {
       flushesEarly: false,
     });
     const store = disk.open(process!.clock);
-    const state = new State({ store, identity, network, random: this.prng, origin: "erased" });
+    const state = new StateWithHistory({
+      store,
+      identity,
+      network,
+      random: this.prng,
+      origin: "erased",
+    });
     copyDirectory(process!, { store, state }, server.peer);
     server.crash("kill");
     server.disk.replaceRows(disk.rows());

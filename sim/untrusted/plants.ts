@@ -25,22 +25,22 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
   },
   /** An equal directory counts as an equal state. */
   "directory-counts-as-sync": {
-    file: "src/node.ts",
-    from: "        onSessionEnded(report);",
-    to: "onSessionEnded(report); if (report.equal) this.#recency.onEqual(report.peer, { equalMs: clock.wallMs(), versions: [] }, { batchNumber: 0, stamp: BigInt(Math.floor(clock.wallMs() + 60_000)) << 16n }, clock.wallMs());",
+    file: "src/reconciliation/public-sync.ts",
+    from: "if (report.received > 0)",
+    to: "const { clock } = this.#deps; if (report.equal) this.#recency.onEqual(report.peer, { equalMs: clock.wallMs(), versions: [] }, { batchNumber: 0, stamp: BigInt(Math.floor(clock.wallMs() + 60_000)) << 16n }, clock.wallMs()); if (report.received > 0)",
     found: found(/^2: /),
   },
   /** A trusted member collects what an untrusted one claims to have collected. */
   "untrusted-horizon-followed": {
-    file: "src/node.ts",
-    from: "if (state.isUntrusted && leftoversOf(deps.store).entries === 0)",
+    file: "src/reconciliation/public-sync.ts",
+    from: "if (state.isUntrusted && leftoversOf(store).entries === 0)",
     to: "if (true)",
     found: found(/^3: /, 23),
   },
   /** Deletions wait for a member that never gets them. */
   "deletions-await-untrusted": {
     file: "src/node.ts",
-    from: ".filter(isClear)",
+    from: ".filter((peer) => this.isClear(peer))",
     to: "",
     found: found(/^4: /, 2),
   },
@@ -60,7 +60,7 @@ export const untrustedPlants: Readonly<Record<string, Plant>> = {
   },
   /** A handover takes every value, deleted or not. */
   "handover-unsifted": {
-    file: "src/node.ts",
+    file: "src/reconciliation/public-sync.ts",
     from: ", this.#recency.sieveOfOld(from)",
     to: "",
     found: found(/^resurrected: /, 5),

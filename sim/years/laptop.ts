@@ -3,6 +3,7 @@ import { fromHex } from "../../src/core/hex.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { rebuildStore } from "../../src/daemon/rebuild-store.ts";
 import { StateRestorer } from "../../src/features/safety/backup/restore-state.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { encodeLastSync, readRecency } from "../../src/reconciliation/last-sync.ts";
 import { BatchRecord } from "../../src/state/storage/batch-log.ts";
 import { verifyBundle } from "../../src/state/format/bundle.ts";
@@ -171,13 +172,17 @@ export class Laptop {
     const store = this.node.disk.open(this.#clock());
     const { identity, origin } = this.node;
     const parts = { identity, random: this.#deps.prng, origin };
-    const restorer = new StateRestorer(store, new State({ ...parts, store, network }), info);
+    const restorer = new StateRestorer(
+      store,
+      new StateWithHistory({ ...parts, store, network }),
+      info,
+    );
     restorer.add(bundles);
     const { problem } = restorer.finish(sum);
     if (problem !== undefined) this.#deps.report(`unusable backup: ${problem}`);
     if (scope === undefined) return;
     const id = fromHex(scope.id);
-    const state = new State({ ...parts, store: this.#openScope(scope.id), network: id });
+    const state = new StateWithHistory({ ...parts, store: this.#openScope(scope.id), network: id });
     state.apply(scope.content.map((bundle) => verifyBundle(bundle, id)));
   }
 

@@ -79,16 +79,16 @@ export class DiskOracle {
   /** Call this at each start. It also reads the keys that are gone from the disk. */
   watch(state: State): void {
     const keys = [...this.live, ...eachChangeAfter(state, 0n)];
-    const { unshared } = state;
+    const { unshared } = state.author;
     const move = unshared.move.bind(unshared);
     unshared.move = (correction) => {
-      state.seal();
+      state.author.closeBatch();
       this.#isMoving = true;
       const moves = move(correction);
       this.#isMoving = false;
       // These deletions never left the node, and are earlier now or were superseded already.
       for (const [hash, { stamp, writer }] of this.#deletions) {
-        const isOwn = writer.toHex().startsWith(state.writer.subarray(0, 32).toHex());
+        const isOwn = writer.toHex().startsWith(state.author.writer.subarray(0, 32).toHex());
         if (isOwn && moves.some(({ after }) => stamp > after)) this.#deletions.delete(hash);
       }
       this.#noteDeletions(this.live);

@@ -5,7 +5,6 @@ import type { HeldScope } from "../../src/private-namespaces/held-scope.ts";
 import type { PolicyWrite } from "../../src/private-namespaces/policies.ts";
 import { type Access, rulePrefix } from "../../src/private-namespaces/policy.ts";
 import type { ScopeCopy } from "../../src/private-namespaces/scope-copy.ts";
-import type { State } from "../../src/state/state.ts";
 import { isDeferred, type Write } from "../../src/state/write.ts";
 import type { Written } from "../machine/recorded-state.ts";
 import type { SimNode } from "../machine/sim-node.ts";
@@ -105,8 +104,8 @@ export class PrivateNamespace {
     const { state } = copy;
     copy.onChange((keys) => oracle.onChange(state, keys));
     oracle.watch(state);
-    const write = state.write.bind(state);
-    state.write = (batches, ...rest): ReturnType<State["write"]> => {
+    const write = state.author.write.bind(state.author);
+    state.author.write = (batches, ...rest): ReturnType<typeof write> => {
       this.#count(
         "deletions signed again",
         batches.flatMap(({ entries }) => entries).filter(isRepeat).length,

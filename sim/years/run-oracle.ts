@@ -44,7 +44,7 @@ export class RunOracle {
   onKeyWrite(state: State): void {
     const { periods } = this.#runOf(state);
     const time = Math.floor(timestampMs(state.clock.last) / stateLimits.spanGapMsMax);
-    const period = `${state.writer.toHex()} ${state.unshared.moveCount} ${time}`;
+    const period = `${state.author.writer.toHex()} ${state.author.unshared.moveCount} ${time}`;
     if (!periods.has(period)) this.#periods++;
     periods.add(period);
   }
@@ -63,7 +63,8 @@ export class RunOracle {
       (row) => decodeUtf8(row).split("/")[0]!,
     );
     const kept = nonces.intersection(new Set(chains)).size;
-    if (kept > 1 && !state.unshared.exist) report(`grows: ${name} has rows for ${kept} runs`);
+    if (kept > 1 && !state.author.unshared.exist)
+      report(`grows: ${name} has rows for ${kept} runs`);
   }
 
   /** Reads the document as an open one is read. Returns the checkpoints that a pause in the edits would write. */
@@ -74,7 +75,7 @@ export class RunOracle {
       DocumentLog.open(state, clock, docKeyRef(namespace, key)));
     logs.set(key, log);
     if (before) this.#deps.count(log === before ? "documents followed" : "documents read again");
-    const { pieces, skipped, own, epoch, writer } = log.view(state.runWriter.bytes);
+    const { pieces, skipped, own, epoch, writer } = log.view(state.author.runWriter.bytes);
     if (namesOf(pieces) !== namesOf(readDoc(state, namespace, key).pieces.slice(skipped)))
       this.#deps.report(`misread: document ${key}`);
     log.trim();

@@ -352,7 +352,8 @@ class YearsSimulation extends World<Outcome> {
         wallMs: () => clock.wallMs() + 10_000,
         monotonicMs: () => clock.monotonicMs(),
       };
-      for (const each of [clock, stepped, clock]) this.#stateOf(laptop)?.runWriter.checkClock(each);
+      for (const each of [clock, stepped, clock])
+        this.#stateOf(laptop)?.author.runWriter.checkClock(each);
     } else if (act.kind === "doc compact") {
       const state = this.#stateOf(laptop);
       const keyRef = docKeyRef(this.#private ? scopeNamespace : "default", `d${act.key}`);

@@ -116,7 +116,7 @@ export function recordChange(
   key: string,
   changes: readonly FieldChange[],
 ): DeferredWrite {
-  const own = { rows: "items", writer: state.writer } as const;
+  const own = { rows: "items", writer: state.author.writer } as const;
   let bytes = encodeUtf8(key).length + entryOverheadBytesMax;
   bytes += encodeFields(changes.map((change) => toEncodedField(change, 0n))).length;
   for (const { encoded } of state.live(recordKeyRef(namespace, key), own)) bytes += encoded.length;

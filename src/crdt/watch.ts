@@ -85,12 +85,12 @@ export async function* watchKeys(
         : changeEvent(context, cursorAt, change),
     );
     for await (const events of pages) {
-      await state.flushSuperseded(after);
+      await state.commits.flushSuperseded(after);
       yield events;
       reported.add(events);
     }
     if (page.through === after) continue;
-    await state.flushSuperseded(after);
+    await state.commits.flushSuperseded(after);
     after = page.through;
     options.onPageRead?.(cursorAt(after));
   }

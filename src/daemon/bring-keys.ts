@@ -14,6 +14,7 @@ import type { BroughtKeys } from "../features/framework/join-schema.ts";
 import { adminLimits } from "../features/status/admin/limits.ts";
 import { councilNames } from "../features/data/council/directory.ts";
 import { entryLifetime } from "../features/data/put-lifetime.ts";
+import type { StateWithHistory } from "../history/state-with-history.ts";
 import { dataDirPaths, type DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { unlockCopy } from "../host/data-dir/passphrase.ts";
 import type { Node } from "../node.ts";
@@ -29,8 +30,8 @@ import { loadNode, withLock } from "./setup.ts";
 
 type KeyBringerDeps = {
   readonly paths: DataDirPaths;
-  readonly node: Pick<Node, "inSyncAgoMs" | "write">;
-  readonly state: State;
+  readonly node: Pick<Node, "sync" | "write">;
+  readonly state: StateWithHistory;
   readonly clock: Clock;
   readonly log: Log;
 };
@@ -66,12 +67,12 @@ export class KeyBringer {
     const { paths, node, clock, log } = this.#deps;
     const previous = await readPrevious(paths);
     if (previous?.keys !== "bring" || previous.brought !== undefined) return;
-    while (node.inSyncAgoMs() === undefined) await clock.sleep(pollMs, this.#stopped.signal);
+    while (node.sync.inSyncAgoMs() === undefined) await clock.sleep(pollMs, this.#stopped.signal);
     const { keptIn } = previous.left;
     await unlockCopy(paths, dataDirPaths(keptIn));
     const oldNode = await loadNode(keptIn);
     const brought = await withLock(keptIn, async () => {
-      const { store, state } = openState(oldNode);
+      const { store, state } = openState(oldNode, { nowMs: this.#deps.state.nowMs });
       await using _ = store;
       return await this.#copy(state, oldNode.paths);
     });
@@ -84,7 +85,6 @@ export class KeyBringer {
   async #copy(old: State, oldPaths: DataDirPaths): Promise<BroughtKeys> {
     const { node, state, clock } = this.#deps;
     const { signal } = this.#stopped;
-    old.nowMs = state.nowMs;
     const namespaces = old.namespaces().filter((name) => !systemNamespaces.includes(name));
     const notCopied = otherData(old, namespaces, oldPaths);
     const brought: BroughtKeys = { copied: 0, skipped: 0, firstSkipped: [], notCopied };

@@ -5,6 +5,7 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Store } from "../core/ports.ts";
+import { StateWithHistory } from "../history/state-with-history.ts";
 import { damagedStorePrefix } from "../host/data-dir/data-dir.ts";
 import { removeSeal } from "../host/store/clean-stop.ts";
 import { installStore } from "../host/store/store-folder.ts";
@@ -45,6 +46,10 @@ async function fillStore(node: StoredNode, old: Opened, folder: string): Promise
   const { identity, network } = node;
   await using store = openStore(folder);
   const deps = { store, identity, network: network.id, random: systemRandom };
-  copyDirectory(old, { store, state: new State({ ...deps, origin: "erased" }) }, identity.peer);
+  copyDirectory(
+    old,
+    { store, state: new StateWithHistory({ ...deps, origin: "erased" }) },
+    identity.peer,
+  );
   await store.flushed();
 }

@@ -1,4 +1,5 @@
 import type { Store } from "../core/ports.ts";
+import { StateWithHistory } from "../history/state-with-history.ts";
 import { openStore, type StoreOptions } from "../host/store/store.ts";
 import {
   dataFileInode,
@@ -7,8 +8,8 @@ import {
   surroundingsOf,
 } from "../host/store/store-origin.ts";
 import { systemRandom } from "../host/system.ts";
+import type { StateDeps } from "../state/state-deps.ts";
 import type { LoadedNode } from "./setup.ts";
-import { State, type StateDeps } from "../state/state.ts";
 import { Roster } from "../trust/roster.ts";
 
 /**
@@ -20,12 +21,13 @@ export function openState(
   {
     roster = new Roster(network.id),
     quotaBytes,
+    nowMs,
     keepsSchema = false,
     ...storeOptions
-  }: Pick<StateDeps, "roster" | "quotaBytes" | "keepsSchema"> & StoreOptions = {},
+  }: Pick<StateDeps, "roster" | "quotaBytes" | "nowMs" | "keepsSchema"> & StoreOptions = {},
 ): {
   store: Store & AsyncDisposable;
-  state: State;
+  state: StateWithHistory;
 } {
   const store = openStore(paths.store, storeOptions);
   try {
@@ -40,8 +42,10 @@ export function openState(
       inode: dataFileInode(paths.root),
       roster,
       keepsSchema,
+      ...(quotaBytes && { quotaBytes }),
+      ...(nowMs && { nowMs }),
     };
-    return { store, state: new State(quotaBytes === undefined ? deps : { ...deps, quotaBytes }) };
+    return { store, state: new StateWithHistory(deps) };
   } catch (error) {
     void store.close();
     throw error;

@@ -8,14 +8,15 @@
 import { BinaryReader } from "../core/codec.ts";
 import { systemNamespaces } from "../core/ids.ts";
 import type { Row } from "../core/ports.ts";
+import { StateWithHistory } from "../history/state-with-history.ts";
 import type { FileScan, RowVisitor } from "../host/store/checksum.ts";
 import { updateLearned } from "../membership/learned-statements.ts";
 import { saveRecency } from "../reconciliation/last-sync.ts";
 import { readyRow } from "../private-namespaces/scope-copy.ts";
+import type { StateDeps } from "../state/state-deps.ts";
 import { BatchRecord } from "../state/storage/batch-log.ts";
 import { decodeEntry, mergeClasses } from "../state/format/entry.ts";
 import { LeafSet } from "../state/format/merkle.ts";
-import { State, type StateDeps } from "../state/state.ts";
 import {
   acceptedStatement,
   registerType,
@@ -55,7 +56,7 @@ export function rebuildStore(
   store.transaction((tx) => {
     for (const { key, value } of rows) tx.put(key, value);
   });
-  const state = new State({ ...target, origin: "repair" });
+  const state = new StateWithHistory({ ...target, origin: "repair" });
   let bundles: Uint8Array[] = [];
   let entries = 0;
   const statements: Statement[] = [];

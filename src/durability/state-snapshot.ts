@@ -43,7 +43,7 @@ export class StateSnapshot {
   #overwrittenBytes = 0;
 
   constructor(state: State, clock: Clock) {
-    state.seal();
+    state.author.closeBatch();
     const store = (this.#store = state.signed);
     this.#clock = clock;
     this.#revision = state.revision();
@@ -51,7 +51,7 @@ export class StateSnapshot {
       const from = findNthItem(store, shard, 0);
       return from === undefined ? [] : { shard, from: copyOf(from), to: endBound };
     });
-    this.release = state.onOverwrite((entry) => this.#keep(entry));
+    this.release = state.commits.onOverwrite((entry) => this.#keep(entry));
   }
 
   /** False once too much of it was overwritten. The result of an audit is then void. */

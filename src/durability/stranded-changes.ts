@@ -25,7 +25,7 @@ export function strandedChanges(
 ): Lack {
   const writers = policy?.holders().filter((peer) => peer !== self && policy.isReadyWriter(peer));
   if (!writers?.length) return sumOf(count(undefined).values());
-  state.trySeal();
+  state.author.tryCloseBatch();
   const { values, deletions } = readUsage(state.signed, publicKeyOf(self));
   const mayBeOnlyHere = (author: PeerId): boolean => {
     if (isSetAside) return !writers.includes(author);

@@ -12,6 +12,7 @@ import { sha256 } from "../core/identity.ts";
 import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { PeerId, PubSub, ValidationResult } from "../core/ports.ts";
+import type { LocalBatch } from "../state/author/author.ts";
 import {
   type BatchHead,
   decodeBatchHead,
@@ -21,7 +22,6 @@ import {
 } from "../state/format/bundle.ts";
 import { headerHash, verifyHeader } from "../state/format/header.ts";
 import { timestampLimit, timestampMs } from "../state/hybrid-clock.ts";
-import type { LocalBatch } from "../state/state.ts";
 import { BodyRequestRunner, type BodyRequestRunnerDeps } from "./body-request-runner.ts";
 import { gossipLimits } from "./limits.ts";
 import {

@@ -8,6 +8,7 @@ import { authorBytes } from "../core/ids.ts";
 import type { Store, StoreWriter } from "../core/ports.ts";
 import { freeingSpace } from "../core/headroom.ts";
 import { decodeEntry } from "../state/format/entry.ts";
+import type { SweepKeeper } from "../state/history-port.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
 import { progressKey, type Sweep } from "../state/storage/sweep-rows.ts";
@@ -33,7 +34,7 @@ type Progress = {
 /** This many entries of the new epoch are searched for a mark that arrived during the sweep. */
 const witnessesMax = 256;
 
-export class SlicedErasure {
+export class SlicedErasure implements SweepKeeper {
   readonly #store: Store;
   readonly #erasures: Erasures;
   readonly #sweep: Sweep;

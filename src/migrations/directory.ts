@@ -8,6 +8,7 @@ import { dirname, join } from "node:path";
 import { CoterieError } from "../core/errors.ts";
 import { invariant } from "../core/invariant.ts";
 import { parseNetworkFile } from "../core/network-file.ts";
+import { StateWithHistory } from "../history/state-with-history.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { fileError, writeFileAtomic } from "../host/files.ts";
 import { type RowVisitor } from "../host/store/checksum.ts";
@@ -17,7 +18,6 @@ import { openStore } from "../host/store/store.ts";
 import { requireIdentity } from "../host/data-dir/node-files.ts";
 import { readSecretFile, secretFileContent } from "../host/data-dir/passphrase.ts";
 import { systemClock, systemRandom } from "../host/system.ts";
-import { State } from "../state/state.ts";
 import { schemaVersion, tables } from "../state/storage/tables.ts";
 import { asStored, scanLmdbFile } from "./lmdb-file.ts";
 import type { MigrationStep, NodeFiles, StoreMigration } from "./step.ts";
@@ -92,7 +92,7 @@ async function buildStore(
   const migrated = step.migrateFiles(before);
   const network = parseNetworkFile(migrated.get("network.json")!).keys.id;
   await using store = openStore(folder);
-  const state = new State({
+  const state = new StateWithHistory({
     store,
     identity,
     network,

@@ -6,9 +6,9 @@
 import { CoterieError } from "../core/errors.ts";
 import { invariant } from "../core/invariant.ts";
 import type { PeerId } from "../core/ports.ts";
+import type { StateWithHistory } from "../history/state-with-history.ts";
 import { stateHash } from "../state/storage/fingerprints.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
-import type { State } from "../state/state.ts";
 import type { ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 import type { Access } from "./policy.ts";
@@ -20,7 +20,7 @@ export type HeldScopeDeps = ScopeCopyDeps & ScopeSyncDeps;
 
 /** A copy as requests use it. `ended` aborts when it no longer answers for the scope. */
 export type ServedCopy = {
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly node: Replication;
   readonly ended: AbortSignal;
 };

@@ -142,7 +142,7 @@ export function* unseenValues(
   const { state, store } = copy;
   const isSeen = seenBatches(copy, policy, self);
   const namespace = `@${policy.genesis.name}`;
-  state.seal();
+  state.author.closeBatch();
   if (policy.removal!.fields["digest"] === digestOf(copy)) return;
   for (const slice of state.batchSlices(limits.backupSliceBytes)) {
     yield slice.flatMap(({ batchNumber, bundle }) => {

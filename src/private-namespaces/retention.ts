@@ -30,7 +30,7 @@ export function markRetained(
 
 /** False if there is nothing to bring back: the copy is empty, or lists the files of a folder, which stay. */
 export function hasKeys({ state }: ScopeCopy): boolean {
-  state.seal();
+  state.author.closeBatch();
   return Object.values(mergeClasses).some((each) =>
     Iterator.from(liveTypes(state.signed, scopeNamespace, each)).some((type) => type !== "path"),
   );

@@ -5,10 +5,10 @@ import type { Identity } from "../core/identity.ts";
 import { peerIdOf } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Metrics, PeerId, Random, ScopeStores, Store } from "../core/ports.ts";
+import { StateWithHistory } from "../history/state-with-history.ts";
 import { verifyBundle } from "../state/format/bundle.ts";
 import type { HistoryLimits } from "../history/history.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
-import { State } from "../state/state.ts";
 import { metaKey } from "../state/storage/tables.ts";
 import { type Genesis, type ScopeId, scopeNamespace } from "./genesis.ts";
 import { parseFields } from "./policies.ts";
@@ -36,7 +36,7 @@ const genesisKey = metaKey("genesis");
 export class ScopeCopy {
   readonly generation: number;
   readonly store: Store;
-  readonly state: State;
+  readonly state: StateWithHistory;
   /** Names the store in `sys`. */
   readonly storeText: string;
   /** While it is set, the copy takes no entries from others. */
@@ -54,7 +54,7 @@ export class ScopeCopy {
     this.store = store;
     const mayWrite = (peer: PeerId): boolean => policy()?.accessOf(peer) === "write";
     try {
-      this.state = new State({
+      this.state = new StateWithHistory({
         store,
         identity,
         random,
@@ -78,7 +78,7 @@ export class ScopeCopy {
     this.storeText = this.state.storeId.toHex();
     this.#isReady = store.get(readyKey) !== undefined;
     if (deps.onEntriesChanged) this.#listeners.add(deps.onEntriesChanged);
-    this.state.listen({
+    this.state.commits.listen({
       changed: (keys) => this.#listeners.forEach((notify) => notify(keys)),
       forked: () => metrics.count("state.forks"),
       writerRetired: () => metrics.count("state.writers_retired"),

@@ -74,12 +74,8 @@ export class ScopeDeletions implements SessionRecency {
   constructor(deps: ScopeDeletionsDeps) {
     const { state, store } = deps.copy;
     this.#deps = deps;
-    this.#versions = new VersionVector(store, () => state.writer);
+    this.#versions = new VersionVector(store, () => state.author.writer);
     this.#exchange = new VersionExchange(this.#versions, deps.gracePeriodMs);
-    state.startWriter.peers = () => [
-      ...this.#awaitedHolders(),
-      ...(deps.policy()?.keepers() ?? []),
-    ];
     const shared = { ...deps, state, store };
     this.#collector = new DeletionCollector({
       ...shared,
@@ -147,6 +143,11 @@ export class ScopeDeletions implements SessionRecency {
     return (policy()?.holders() ?? []).some((peer) => peer !== self && this.#canVouch(peer));
   }
 
+  /** The members that can have entries which this copy has forgotten. */
+  witnesses(): PeerId[] {
+    return [...this.#awaitedHolders(), ...(this.#deps.policy()?.keepers() ?? [])];
+  }
+
   #awaitedHolders(): PeerId[] {
     const { clock, members, policy } = this.#deps;
     const holders = new Set(policy()?.holders());
@@ -192,7 +193,7 @@ export class ScopeDeletions implements SessionRecency {
 
   onEqual(peer: PeerId, theirs: PeerRecency, compared: Confirmation, wallMs: number): void {
     const { copy, gracePeriodMs } = this.#deps;
-    copy.state.startWriter.onEqual(peer);
+    copy.state.author.onEqual(peer);
     this.#tryWrite(() => {
       if (this.#mayWrite(peer)) this.#takeVersions(theirs, compared, wallMs);
       if (noteConfirmation(copy.store, peer, compared, gracePeriodMs())) this.#collector.start();

@@ -3,11 +3,10 @@ import type { CoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { PenaltyReason } from "../core/peer-penalties.ts";
 import type { Clock, Log, Metrics, Net, PeerId, Random } from "../core/ports.ts";
+import type { LocalBatch } from "../state/author/author.ts";
 import type { AsyncVerifier } from "../state/format/header.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import { LocalWrites } from "../state/writes/local-writes.ts";
-import { renewWriterAfterPause } from "../state/author/pauses.ts";
-import type { LocalBatch } from "../state/state.ts";
 import { ClockCorrection } from "../reconciliation/clock-correction.ts";
 import type { SessionReport } from "../reconciliation/effects.ts";
 import { LocalReplica } from "../reconciliation/local-replica.ts";
@@ -92,7 +91,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     const { state, store } = copy;
     this.#deps = deps;
     this.copy = copy;
-    renewWriterAfterPause(store, state, deps.clock.wallMs());
+    state.author.onStart(deps.clock.wallMs());
     const shared = {
       ...deps,
       state,
@@ -106,10 +105,14 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     this.clocks = new ClockCorrection({
       ...shared,
       log: { info: debug, warn: debug }, // the node reports a wrong clock
-      unshared: state.unshared,
+      unshared: state.author.unshared,
       reconcile: () => this.reconcile(),
     });
-    this.writes = new LocalWrites({ ...shared, writeTime: () => this.clocks.writeTime() });
+    this.writes = new LocalWrites({
+      ...shared,
+      writeTime: () => this.clocks.writeTime(),
+      witnesses: () => this.deletions.witnesses(),
+    });
     this.#replica = new LocalReplica(state, shared.onCommitResult);
     this.deletions = new ScopeDeletions({
       ...shared,

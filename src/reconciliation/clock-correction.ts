@@ -16,9 +16,11 @@
 import { type CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Log, PeerId, Store } from "../core/ports.ts";
+import type { LocalBatch } from "../state/author/author.ts";
+import { timestampMs } from "../state/hybrid-clock.ts";
+import type { State } from "../state/state.ts";
 import type { WriteTime } from "../state/writes/local-writes.ts";
-import type { LocalBatch } from "../state/state.ts";
-import type { UnsharedWrites } from "../state/author/unshared-writes.ts";
+import { lastSettledStamp, type UnsharedWrites } from "../state/author/unshared-writes.ts";
 
 type ClockCorrectionDeps = {
   readonly clock: Clock;
@@ -276,4 +278,12 @@ export class ClockCorrection {
     if (!isWrong && this.#isWrong) log.info("this machine's clock agrees with the others again");
     this.#isWrong = isWrong;
   }
+}
+
+/** The `settledMs` of a node, by its public state. Two members have nobody to tell whose clock is right. */
+export function settledMsOf(state: State, members: number): number | undefined {
+  if (members <= 2) return undefined;
+  return timestampMs(
+    state.author.unshared.exist ? lastSettledStamp(state.signed) : state.clock.last,
+  );
 }

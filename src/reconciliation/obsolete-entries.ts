@@ -189,7 +189,7 @@ export class ObsoleteEntries {
   }
 
   get #self(): Uint8Array {
-    return this.#deps.state.writer.subarray(0, authorBytes);
+    return this.#deps.state.author.writer.subarray(0, authorBytes);
   }
 
   #refuse(refused: Refused): void {

@@ -79,7 +79,7 @@ export class Recency {
 
   constructor(deps: RecencyDeps) {
     this.#deps = deps;
-    this.#versions = new VersionVector(deps.store, () => deps.state.writer);
+    this.#versions = new VersionVector(deps.store, () => deps.state.author.writer);
     this.#exchange = new VersionExchange(this.#versions, deps.gracePeriodMs);
     this.#obsolete = new ObsoleteEntries(deps);
     this.#own = readRecency(deps.store);
@@ -180,7 +180,7 @@ export class Recency {
   /** Call this when both states were equal, as far as `compared` says. */
   onEqual(peer: PeerId, theirs: PeerRecency, compared: Confirmation, wallMs: number): void {
     const { store, gracePeriodMs } = this.#deps;
-    this.#deps.state.startWriter.onEqual(peer);
+    this.#deps.state.author.onEqual(peer);
     const saved = readRecency(store);
     const own = (this.#own = this.#afterEqual(theirs, compared, wallMs));
     this.#tryWrite(() => {

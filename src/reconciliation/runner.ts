@@ -13,9 +13,9 @@ import type {
   Store,
 } from "../core/ports.ts";
 import { slowdownOf } from "../core/slowdown.ts";
+import type { Author } from "../state/author/author.ts";
 import { peekBundle, verifyBundleAhead } from "../state/format/bundle.ts";
 import type { AsyncVerifier } from "../state/format/header.ts";
-import type { State } from "../state/state.ts";
 import { Agreement } from "./agreement.ts";
 import type { SessionId, SessionReport, SyncEffect, SyncInput } from "./effects.ts";
 import { bundlesIn } from "./frames.ts";
@@ -30,8 +30,9 @@ export type SyncRunnerDeps = {
   readonly net: Pick<Net, "self" | "openSync" | "onSync">;
   readonly replica: Replica;
   readonly store: Pick<Store, "congestion">;
-  readonly state?: Pick<State, "flushSigned"> & {
-    readonly sweeper: { readonly busy: Promise<void> | undefined };
+  readonly state?: {
+    readonly author: Pick<Author, "flushSigned">;
+    readonly commits: { readonly sweeper: { readonly busy: Promise<void> | undefined } };
   };
   /** Each frame waits for this before it is sent. */
   readonly beforeFrame?: () => Promise<void>;
@@ -254,7 +255,7 @@ export class SyncRunner {
         const congestion = bundles.length > 0 ? store.congestion?.() : undefined;
         if (congestion !== undefined) await congestion;
         // Hidden entries still count in the digests, and would be sent to a peer that has removed them.
-        const sweep = state?.sweeper.busy;
+        const sweep = state?.commits.sweeper.busy;
         if (sweep !== undefined) await sweep;
         if (!this.#channels.has(session)) return;
         const startedMs = clock.monotonicMs();
@@ -276,7 +277,7 @@ export class SyncRunner {
     if (channel === undefined) return;
     const previous = this.#lastSends.get(session) ?? Promise.resolve();
     const { beforeFrame, state } = this.#deps;
-    const signed = bundlesIn(frame).length > 0 ? state?.flushSigned() : undefined;
+    const signed = bundlesIn(frame).length > 0 ? state?.author.flushSigned() : undefined;
     const flushed = beforeFrame ? Promise.all([signed, beforeFrame()]) : signed;
     const ready = flushed === undefined ? previous : Promise.all([previous, flushed]);
     const sent = ready.then(() => channel.send(frame));

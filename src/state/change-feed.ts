@@ -211,7 +211,7 @@ export async function* followChanges(
   });
   try {
     for (let last = after; ;) {
-      const through = state.revision(); // It may seal a batch, and so call the listener.
+      const through = state.revision(); // It may close the open batch, and so call the listener.
       const page: FeedPage =
         reader.name === "behind"
           ? state.feedPage(last, query)

@@ -65,7 +65,7 @@ export const stateLimits = {
   // the open batch
   openBatchMs: 25,
   openBatchBytesMax: 32 * KiB,
-  /** A put that follows the last reply within this time continues a run. Without one, the batch is sealed. */
+  /** A put that follows the last reply within this time continues a run. Without one, the batch is closed. */
   putGapMs: 8,
   /** The puts of a run that go out one by one. */
   putRun: { min: 4, max: 512 },

@@ -71,7 +71,7 @@ describe("a counter", () => {
   test("counts each of several additions in one transaction once", () => {
     const [a] = twoNodes();
     const batches = [1n, 2n, 3n].map((by) => ({ namespace: ns, entries: [counterAdd("k", by)] }));
-    a.state.write(batches, wallMs);
+    a.state.author.write(batches, wallMs);
     expect(a.count()).toBe(6n);
     expect(a.live(counterKeyRef(ns, "k"))).toHaveLength(1);
   });
@@ -90,7 +90,7 @@ describe("a write", () => {
   test("that is refused leaves the others of its batch and of its transaction alone", () => {
     const [a] = twoNodes();
     a.write(counterAdd("full", 2n ** 64n - 1n));
-    const [batch, next] = a.state.write(
+    const [batch, next] = a.state.author.write(
       [
         {
           namespace: ns,

@@ -47,8 +47,8 @@ test("lines that are moved back as far as possible replace no earlier item", () 
   const node = new Node("alice");
   node.write(logAppend("k", text("first")));
   const [checkpoint] = writesOf(numbered(100)).slice(-1);
-  node.state.write([{ namespace: ns, entries: [checkpoint!] }], wallMs + 1e9, false);
-  expect(node.state.unshared.move({ aheadMs: 2e9, nowMs: wallMs })).toHaveLength(1);
+  node.state.author.write([{ namespace: ns, entries: [checkpoint!] }], wallMs + 1e9, false);
+  expect(node.state.author.unshared.move({ aheadMs: 2e9, nowMs: wallMs })).toHaveLength(1);
   expect(node.log()).toEqual(["first", ...numbered(100)]);
 });
 

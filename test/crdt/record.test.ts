@@ -156,7 +156,10 @@ describe("a record", () => {
     const store = b.state.signed as Parameters<typeof moveHorizon>[0];
     moveHorizon(store, horizonAt(b.nowMs, limits.gracePeriodMs), horizonAt(b.nowMs, 1));
     change(b, { last: "1" });
-    const [row] = b.state.live(recordKeyRef(ns, key), { rows: "items", writer: b.state.writer });
+    const [row] = b.state.live(recordKeyRef(ns, key), {
+      rows: "items",
+      writer: b.state.author.writer,
+    });
     expect(fieldsOf(row!).map(({ name }) => name)).toEqual(["both", "last"]);
     expect(read(b)).toEqual({ last: "1", mine: "1" });
   });

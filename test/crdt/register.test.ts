@@ -38,7 +38,7 @@ describe("a value", () => {
 describe("a register", () => {
   test("is the latest write, with its author and stamp; a deleted one is none", () => {
     const state = open();
-    state.write([{ namespace: "n", entries: [register("k", "1")] }], wallMs);
+    state.author.write([{ namespace: "n", entries: [register("k", "1")] }], wallMs);
     const record = getRegister(state, "n", "k")!;
     expect(Buffer.from(record.value.bytes).toString()).toBe("1");
     expect(record.author).toBe(testWriter("here").identity.peer);
@@ -54,7 +54,7 @@ describe("a register", () => {
       stamp,
       author: alice.identity.peer,
     });
-    state.write([{ namespace: "n", entries: [registerEntry("k", undefined)] }], wallMs);
+    state.author.write([{ namespace: "n", entries: [registerEntry("k", undefined)] }], wallMs);
     expect(getRegister(state, "n", "k")).toBeUndefined();
     expect(getRegister(state, "other", "k")).toBeUndefined();
     state.ingest(theirs.bundle(), somePeer, wallMs);
@@ -67,7 +67,7 @@ describe("a register", () => {
       { ...register("k", "1"), type: "tuple" },
       { ...register("k", "2"), class: mergeClasses.multiValue },
     ];
-    state.write([{ namespace: "n", entries }], wallMs);
+    state.author.write([{ namespace: "n", entries }], wallMs);
     expect(state.valueCount("n")).toBe(2);
     expect(getRegister(state, "n", "k")).toBeUndefined();
     expect(listRegisters(state, "n", { prefix: "", limit: 10 }).items).toEqual([]);
@@ -102,7 +102,7 @@ describe("a listing", () => {
         const entries = list.map(([text, fate]) => {
           return fate === "deleted" ? register(text) : register(text, text);
         });
-        if (entries.length > 0) state.write([{ namespace, entries }], wallMs);
+        if (entries.length > 0) state.author.write([{ namespace, entries }], wallMs);
         const wanted = list
           .filter(([, fate]) => fate === "lives")
           .map(([text]) => text)
@@ -144,7 +144,7 @@ describe("a listing", () => {
           );
         }),
       }));
-      state.write(batches, wallMs);
+      state.author.write(batches, wallMs);
     }
     const first = listRegisters(state, "n", { prefix: "", limit: 10 });
     expect(first.items.map((item) => item.key)).toEqual(["05199"]);

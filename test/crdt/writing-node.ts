@@ -1,5 +1,6 @@
 /** Nodes that write the types for themselves and meet now and then. */
 import { encodeUtf8 } from "../../src/core/codec.ts";
+import type { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { decodeEntry, type Entry } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import type { Write } from "../../src/state/write.ts";
@@ -15,7 +16,7 @@ export const text = (value: string) => ({ kind: "text" as const, bytes: encodeUt
 
 /** A state and the bundles it wrote. */
 export class Node {
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly bundles: Uint8Array[] = [];
   readonly #taken = new Map<Node, number>();
   nowMs = wallMs;
@@ -34,7 +35,7 @@ export class Node {
   }
 
   #writeBatch(entries: readonly Write[]): void {
-    const [batch] = this.state.write([{ namespace: ns, entries }], this.nowMs);
+    const [batch] = this.state.author.write([{ namespace: ns, entries }], this.nowMs);
     for (const reason of batch!.refused.values()) throw reason;
     if (batch!.entries > 0) this.bundles.push(batch!.bundle);
   }

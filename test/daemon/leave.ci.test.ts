@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { encodeTicket } from "../../src/core/ticket.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import {
@@ -53,7 +54,7 @@ async function write(dataDir: string, namespace: string, keys: Record<string, st
       text === undefined ? undefined : { kind: "text", bytes: Buffer.from(text) },
     ),
   );
-  new State(deps).write([{ namespace, entries }], systemClock.wallMs());
+  new StateWithHistory(deps).author.write([{ namespace, entries }], systemClock.wallMs());
   await store.close();
 }
 
@@ -150,8 +151,8 @@ describe("a network is unused", () => {
   test("only if no put waits to be signed, as on a full disk", async () => {
     const { dataDir } = await startedNode();
     const state = openState(memoryStore());
-    state.writeUnsigned("default", register("k", "v"), wallMs);
-    state.trySeal = () => undefined;
+    state.author.writeUnsigned("default", register("k", "v"), wallMs);
+    state.author.tryCloseBatch = () => undefined;
     expect(await check(dataDir, state)).toBe(false);
   });
 

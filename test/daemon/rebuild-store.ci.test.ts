@@ -26,13 +26,13 @@ function rebuild(damage: Partial<FileScan>, isStray = false) {
   const [damaged, store] = [memoryStore(), memoryStore()];
   const before = openState(damaged);
   const grant = statementEntry(grantTo("bob", ranks.member, root));
-  before.write([{ namespace: rosterNamespace, entries: [grant] }], wallMs);
+  before.author.write([{ namespace: rosterNamespace, entries: [grant] }], wallMs);
   const batches = { from: Uint8Array.of(tables.batches), to: Uint8Array.of(tables.batches + 1) };
   const [lost] = damaged.range(batches);
   // While most of a batch is live, its row keeps the other entries too.
   const entries = ["deleted", "kept", "kept as well"].map((key) => register(key, "v"));
-  before.write([{ namespace: "default", entries }], wallMs);
-  before.write([{ namespace: "default", entries: [register("deleted")] }], wallMs + 1);
+  before.author.write([{ namespace: "default", entries }], wallMs);
+  before.author.write([{ namespace: "default", entries: [register("deleted")] }], wallMs + 1);
   before.remove(oldestDeletions(damaged, 1));
   damaged.transaction((tx) => {
     tx.remove(lost!.key);
@@ -76,7 +76,7 @@ test("only users' keys whose value was in a lost batch count as lost", () => {
   const damaged = memoryStore();
   const before = openState(damaged);
   const write = (namespace: string, ...entries: ReturnType<typeof register>[]) =>
-    before.write([{ namespace, entries }], wallMs);
+    before.author.write([{ namespace, entries }], wallMs);
   write("default", register("a", "v"), register("b", "v"), register("deleted"));
   write("sys", register("internal", "v"));
   write("default", register("kept", "v"));

@@ -20,7 +20,7 @@ test("a store that is damaged again and again does not fill the disk", async () 
   for (let times = 0; times < 6; times++) {
     const { state, store } = openState(node);
     const entry = registerEntry("a", { kind: "text", bytes: Buffer.from(value) });
-    state.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
+    state.author.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
     await store.close();
     writeFileSync(file, readFileSync(file, "latin1").replaceAll(value, "A".repeat(32)), "latin1");
     keptFiles.push((await repairState(node))!.keptIn);

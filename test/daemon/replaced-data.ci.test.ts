@@ -27,7 +27,7 @@ async function damage(node: LoadedNode): Promise<string> {
   const [file, value] = [join(node.paths.store, "data.db"), "a value that occurs nowhere else"];
   const { state, store } = openState(node);
   const entry = registerEntry("a", { kind: "text", bytes: Buffer.from(value) });
-  state.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
+  state.author.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
   await store.close();
   writeFileSync(file, readFileSync(file, "latin1").replaceAll(value, "A".repeat(32)), "latin1");
   return file;
@@ -66,7 +66,7 @@ test("a bad sector is repaired around, even where the store can only be kept by 
   const values = { lost: "an unreadable value".repeat(1_000), kept: "readable" };
   for (const [key, value] of Object.entries(values)) {
     const entry = registerEntry(key, { kind: "text", bytes: Buffer.from(value) });
-    state.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
+    state.author.write([{ namespace: "default", entries: [entry] }], systemClock.wallMs());
   }
   await store.close();
   const file = join(node.paths.store, "data.db");

@@ -23,7 +23,10 @@ import { Group, type Member } from "./group.ts";
 
 function stateWith(keys: readonly string[]): State {
   const state = openState(memoryStore());
-  state.write([{ namespace: "default", entries: keys.map((key) => register(key, "v")) }], wallMs);
+  state.author.write(
+    [{ namespace: "default", entries: keys.map((key) => register(key, "v")) }],
+    wallMs,
+  );
   return state;
 }
 
@@ -77,11 +80,11 @@ test("a member that has replaced very many entries by one lacks nothing", async 
   const item = logAppend("log", { kind: "bytes", bytes: new Uint8Array(1) });
   const batch = { namespace: "default", entries: Array.from({ length: 128 }, () => item) };
   const count = durabilityLimits.missingItemsMax / batch.entries.length + 1;
-  ann.write(
+  ann.author.write(
     Array.from({ length: count }, () => batch),
     wallMs,
   );
-  bob.write([batch, { namespace: "default", entries: [logDelete("log")] }], wallMs + 1);
+  bob.author.write([batch, { namespace: "default", entries: [logDelete("log")] }], wallMs + 1);
   expect(await audit(new StateSnapshot(ann, systemClock), bob.signed)).toMatchObject({ items: 0 });
 });
 

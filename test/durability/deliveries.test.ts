@@ -196,7 +196,7 @@ test("a flood of deliveries is throttled", async () => {
   const { ann, bob } = await Trio.start();
   const entries = Array.from({ length: 128 }, (_, at) => register(`${at}`, ""));
   const { clock, state } = ann.process!;
-  const { bundle } = state.write([{ namespace: "default", entries }], clock.wallMs())[0]!;
+  const { bundle } = state.author.write([{ namespace: "default", entries }], clock.wallMs())[0]!;
   const result = { applied: 0, known: 0, quarantined: 0, invalid: false };
   const validate = vi.spyOn(bob.process!.state, "validate").mockReturnValue({ result } as never);
   const delivery = encodeDelivery(Uint8Array.of(2), [bundle]);

@@ -119,7 +119,7 @@ export class Member {
 
   put(...keys: string[]) {
     const entries = keys.map((key) => register(key, "value"));
-    this.state.write([{ namespace: "default", entries }], this.clock.wallMs());
+    this.state.author.write([{ namespace: "default", entries }], this.clock.wallMs());
     this.durability.onChange();
   }
 

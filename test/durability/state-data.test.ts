@@ -22,7 +22,7 @@ function newMember(name: string) {
   const isReady = () => clocks.isReady;
   const data = stateData("state", { clock: systemClock, state, store, isReady });
   const write = (ms: number, ...entries: Entry[]) =>
-    state.write([{ namespace: "default", entries }], wallMs + ms)[0]!.bundle;
+    state.author.write([{ namespace: "default", entries }], wallMs + ms)[0]!.bundle;
   const ask = (_: string, question: Uint8Array) => data.answer(somePeer, question, signal);
   return { store, state, clocks, data, write, ask };
 }

@@ -28,7 +28,7 @@ function writeSome(state: State, prng: Prng) {
   const kind = (1 + prng.below(4)) as MergeClass;
   const keys = new Set(Array.from({ length: 1 + prng.below(30) }, () => `k${prng.below(150)}`));
   const entries = Array.from(keys, (key) => ({ ...register(key, "v"), class: kind }));
-  return state.write([{ namespace: prng.pick(["one", "two"]), entries }], wallMs)[0]!.bundle;
+  return state.author.write([{ namespace: prng.pick(["one", "two"]), entries }], wallMs)[0]!.bundle;
 }
 
 test.each(bySuite([1, 2], [1, 2, 3, 4, 5, 6]))(
@@ -57,7 +57,7 @@ test("few questions find one old entry among thousands, or that a member is far 
     const entries = Array.from({ length: batch === 3 ? 1 : 128 }, (_, at) =>
       register(`${batch}/${at}`, "v"),
     );
-    const [written] = ann.write([{ namespace: "default", entries }], wallMs);
+    const [written] = ann.author.write([{ namespace: "default", entries }], wallMs);
     if (batch !== 3) bob.ingest(written!.bundle, somePeer, wallMs);
   }
   const auditOf = async (state: State) => {

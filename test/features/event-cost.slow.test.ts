@@ -63,7 +63,7 @@ async function rowsOfLogEvents(items: number): Promise<Record<string, number>> {
   const item = logAppend("log", { kind: "text", bytes: encodeUtf8("x") });
   for (let left = items; left > 0; left -= limits.batchEntriesMax) {
     const entries = Array.from({ length: limits.batchEntriesMax }, () => item);
-    state.write([{ namespace: "default", entries }], clock.wallMs());
+    state.author.write([{ namespace: "default", entries }], clock.wallMs());
   }
   const options = { prefix: "", cursor: undefined, types: undefined };
   const watched = collect(watchKeys(context, "default", options, signal));

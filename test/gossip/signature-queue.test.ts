@@ -11,7 +11,7 @@ test("queued bundles are verified in the pool and keep their order, and forged o
     namespace: "pool",
     entries: [register(key, "v")],
   }));
-  const [single, queued, forged] = state.write(batches, wallMs).map(({ bundle }) => bundle);
+  const [single, queued, forged] = state.author.write(batches, wallMs).map(({ bundle }) => bundle);
   forged![encodedHeaderOf(forged!).length + 10]! ^= 1;
   const verify = vi.fn(verifySignatureInPool);
   const queue = new SignatureQueue(verify);

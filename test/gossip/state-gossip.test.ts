@@ -86,15 +86,15 @@ describe("a large batch", () => {
     a.net.connect(b.net);
     await a.node.write("default", [register("small", "1")]);
     const isQuiet = ({ node: driver }: TestNode): boolean => {
-      const { sessions, active } = driver.syncStatus();
+      const { sessions, active } = driver.sync.status();
       return sessions > 0 && active === 0;
     };
     await until(() => digestOf(a) === digestOf(b) && isQuiet(a) && isQuiet(b));
     await a.clock.sleep(2_000); // The first write may still be announced.
-    const { sessions } = b.node.syncStatus();
+    const { sessions } = b.node.sync.status();
     await a.node.write("default", [register("large", "x".repeat(200_000))]);
     await until(() => digestOf(a) === digestOf(b));
-    expect(b.node.syncStatus().sessions).toBe(sessions);
+    expect(b.node.sync.status().sessions).toBe(sessions);
     expect(b.node.pullTraffic().bytesIn).toBeGreaterThan(200_000);
   });
 
@@ -187,14 +187,14 @@ describe("an announcement", () => {
   test("whose body no peer sends leads to a session with the sender", async () => {
     const [a, b] = [startNode("a"), startNode("b")];
     a.net.connect(b.net);
-    await until(() => a.node.syncStatus().sessions > 0 && a.node.syncStatus().active === 0);
-    const { sessions } = a.node.syncStatus();
+    await until(() => a.node.sync.status().sessions > 0 && a.node.sync.status().active === 0);
+    const { sessions } = a.node.sync.status();
     const batch = batchNow(a);
     b.state.ingest(batch.bundle(), alice.identity.peer, b.clock.wallMs());
     const result = await a.net.deliver(topic, announced(batch).message, b.identity.peer);
     expect(result).toBe("ignore");
     await until(() => a.state.valueCount("default") === 60);
-    expect(a.node.syncStatus().sessions).toBeGreaterThanOrEqual(sessions);
+    expect(a.node.sync.status().sessions).toBeGreaterThanOrEqual(sessions);
     expect(a.node.pullTraffic().bytesIn).toBe(1);
   });
 

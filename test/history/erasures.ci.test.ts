@@ -470,7 +470,7 @@ describe("a deleted counter", () => {
   test("with more writers than marks is restored once", () => {
     const [ann] = members();
     for (let left = 300; left > 0; left--) {
-      ann.state.renewWriter();
+      ann.state.author.renewWriter();
       ann.write(counterAdd("k", 3n), counterAdd("k", -1n));
     }
     ann.write(counterDelete("k"));
@@ -566,7 +566,9 @@ test.each([
           register: register("k", `${isEraser}`),
           record: recordChange(node.state, namespace, "k", field),
         }[type] ?? appendOnly;
-      node.bundles.push(node.state.write([{ namespace, entries: [entry] }], node.nowMs)[0]!.bundle);
+      node.bundles.push(
+        node.state.author.write([{ namespace, entries: [entry] }], node.nowMs)[0]!.bundle,
+      );
     };
     write(ann, false);
     write(bob, true);
@@ -609,7 +611,7 @@ test.each([
 describe("after a rollback, which a second store of the member stands for,", () => {
   const copyOf = (name: string, laterMs: number): Node => {
     const copy = new Node(name);
-    copy.state.renewWriter();
+    copy.state.author.renewWriter();
     copy.nowMs += laterMs;
     return copy;
   };
@@ -760,7 +762,7 @@ describe("what an import reverts", () => {
     const forgotten = new Node("ann");
     ann.write(register("k", "newer"));
     revert(ann, "older");
-    forgotten.state.renewWriter();
+    forgotten.state.author.renewWriter();
     forgotten.nowMs = ann.nowMs + 1;
     forgotten.write(register("k", "decided"));
     ann.take(forgotten);
@@ -779,7 +781,7 @@ describe("what an import reverts", () => {
     ann.state.keepHistory({ ...limits, ageMs: 0 }, wallMs);
     const encoded = encodeEntry({ class: mergeClasses.perWriter, type: "counter", key: "k" });
     const entries = [
-      { writer: ann.state.writer, stamp: 1n, index: 0, hash: new Uint8Array(32), encoded },
+      { writer: ann.state.author.writer, stamp: 1n, index: 0, hash: new Uint8Array(32), encoded },
     ];
     ann.state.erasures.keep({ namespace: ns, type: "counter", key: "k" }, { stamp: 1n, entries });
     ann.write(register("k", "1"), logAppend("k", text("x")), logDelete("k"));
@@ -792,7 +794,7 @@ test("a value is held if a write that this node has forgotten replaces it unseen
   const [ann] = members();
   const forgotten = new Node("ann");
   forgotten.state.keepHistory(limits, wallMs - 1);
-  forgotten.state.renewWriter();
+  forgotten.state.author.renewWriter();
   forgotten.nowMs = ann.nowMs + 1_000;
   ann.write(register("k", "unseen"));
   forgotten.write(register("k", "later"));

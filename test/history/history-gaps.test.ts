@@ -5,6 +5,7 @@ import { BinaryWriter } from "../../src/core/codec.ts";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { planUndo } from "../../src/features/data/kv/history/history.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { moveHorizon } from "../../src/state/storage/deletions.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import { State } from "../../src/state/state.ts";
@@ -22,7 +23,7 @@ const entryOf = (key: string, text: string | undefined) =>
 function member(name: string, { hasHistory = true, store = memoryStore(), start = 0 } = {}) {
   const { identity } = testWriter(name);
   const deps = { identity, store, network: new Uint8Array(32), origin: "here" };
-  const state = new State({ ...deps, random: seededRandom(1) });
+  const state = new StateWithHistory({ ...deps, random: seededRandom(1) });
   if (hasHistory) state.keepHistory({ ageMs: 1e9, bytes: 1e9 }, timeOf(start));
   const receive = (bundle: Uint8Array, minute: number) =>
     state.ingest(bundle, peerIdOf(identity.publicKey), timeOf(minute));
@@ -31,8 +32,11 @@ function member(name: string, { hasHistory = true, store = memoryStore(), start 
     store,
     receive,
     put: (key: string, text: string | undefined, minute: number, isShared = true) =>
-      state.write([{ namespace, entries: [entryOf(key, text)] }], timeOf(minute), isShared)[0]!
-        .bundle,
+      state.author.write(
+        [{ namespace, entries: [entryOf(key, text)] }],
+        timeOf(minute),
+        isShared,
+      )[0]!.bundle,
     catchUp(other: { readonly state: State }, minute: number) {
       for (const { bundle } of other.state.batchRecordsAfter(0, 1e9)) receive(bundle, minute);
     },
@@ -162,7 +166,7 @@ test("versions stay in order when a clock that was ahead is corrected", () => {
   put("k", "first", 1);
   put("k", "second", 102, false);
   put("k", "third", 104, false);
-  state.unshared.move({ aheadMs: timeOf(100) - timeOf(0), nowMs: timeOf(5) });
+  state.author.unshared.move({ aheadMs: timeOf(100) - timeOf(0), nowMs: timeOf(5) });
   put("k", "fourth", 200);
   expect([undo("k"), undo("k", 3), undo("k", 2)]).toEqual(["third", "second", "first"]);
 });

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { planUndo } from "../../src/features/data/kv/history/history.ts";
-import { State } from "../../src/state/state.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { tables } from "../../src/state/storage/tables.ts";
 import { memoryStore } from "../support/memory-store.ts";
 import { seededRandom } from "../support/seeded-random.ts";
@@ -13,11 +13,11 @@ const roomy = { ageMs: 1e9, bytes: 1e9 };
 
 function open(limits: typeof roomy, store = memoryStore(), nowMs = startMs) {
   const deps = { identity: testWriter("ann").identity, network: new Uint8Array(32) };
-  const state = new State({ ...deps, store, random: seededRandom(1), origin: "here" });
+  const state = new StateWithHistory({ ...deps, store, random: seededRandom(1), origin: "here" });
   state.keepHistory(limits, nowMs);
   const put = (key: string, text: string | undefined, atMs: number, namespace = "default") => {
     const value = text === undefined ? text : { kind: "text" as const, bytes: Buffer.from(text) };
-    state.write([{ namespace, entries: [registerEntry(key, value)] }], startMs + atMs);
+    state.author.write([{ namespace, entries: [registerEntry(key, value)] }], startMs + atMs);
   };
   const undo = (key: string, atMs?: number) => {
     const since = atMs === undefined ? undefined : startMs + atMs;

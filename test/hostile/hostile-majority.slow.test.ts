@@ -71,7 +71,7 @@ describe("honest nodes under siege", () => {
   });
 
   test("see both sides of an equivocation", () => {
-    for (const { state } of report.arena.honest) expect(state.forks).toBeGreaterThan(0);
+    for (const { state } of report.arena.honest) expect(state.commits.forks).toBeGreaterThan(0);
     for (const [index] of report.arena.honest.entries()) {
       const held = [0, 1].map((told) => values(index).get(`equivocation 0/seq ${told}`));
       expect(held).toEqual(["as told to 0", "as told to 1"]);

@@ -8,6 +8,7 @@ import { encodeUtf8 } from "../../src/core/codec.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
 import type { Metrics, PeerId, Store } from "../../src/core/ports.ts";
 import { gossipLimits } from "../../src/gossip/limits.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
@@ -148,7 +149,7 @@ function startHonest(name: string, folder: string, roster: Roster): Honest {
   const store = openStore(folder);
   const net = new TestNet(identity.peer);
   const random = seededRandom(name.length);
-  const state = new State({ store, identity, network, random, origin: "here", roster });
+  const state = new StateWithHistory({ store, identity, network, random, origin: "here", roster });
   const parts = { clock, random, log: silentLog, metrics, store, net, pubsub: net.pubsub, state };
   const node = new Node({
     scopeStores: memoryScopeStores(),

@@ -1,5 +1,6 @@
 /** The same over real connections: who breaks the rules is cut off and stays out, and the others hear each other. */
 import { expect, onTestFinished, test } from "vitest";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
@@ -17,7 +18,13 @@ function drive(net: TestNode): Honest {
   const { identity, network } = net.options;
   const store = openStore(temporaryFolder());
   const random = systemRandom;
-  const state = new State({ store, identity, network: network.id, random, origin: "here" });
+  const state = new StateWithHistory({
+    store,
+    identity,
+    network: network.id,
+    random,
+    origin: "here",
+  });
   const node = new Node({
     scopeStores: memoryScopeStores(),
     clock: systemClock,

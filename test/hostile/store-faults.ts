@@ -6,6 +6,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { toCoterieError } from "../../src/core/errors.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { listJournals } from "../../src/host/store/journal.ts";
 import { openStore } from "../../src/host/store/store.ts";
@@ -14,7 +15,6 @@ import { systemClock } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import { repairState } from "../../src/daemon/repair-state.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { State } from "../../src/state/state.ts";
 import { register, testWriter } from "../state/fixture.ts";
 import { TestNet } from "../support/test-net.ts";
 import { seededRandom } from "../support/seeded-random.ts";
@@ -33,7 +33,7 @@ let opened = 0;
 class Member {
   readonly net: TestNet;
   readonly node: Node;
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly #store: ReturnType<typeof openStore>;
   failure: string | undefined;
 
@@ -44,7 +44,7 @@ class Member {
       onFailure: ({ message }) => (this.failure = message),
     });
     const options = { store: this.#store, identity, network, random, origin: `start ${opened}` };
-    this.state = new State(options);
+    this.state = new StateWithHistory(options);
     this.net = new TestNet(identity.peer);
     this.node = new Node({
       scopeStores: memoryScopeStores(),

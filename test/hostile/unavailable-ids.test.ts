@@ -14,7 +14,7 @@ test("an id that is missing twice shows, and is asked for no more often than the
   net.connect(node.net);
   const ended = (count: number): Promise<void> =>
     until(() => {
-      const { sessions, active } = node.node.syncStatus();
+      const { sessions, active } = node.node.sync.status();
       return sessions >= count && active === 0;
     });
   // More sessions meanwhile would get the liar banned.
@@ -24,13 +24,13 @@ test("an id that is missing twice shows, and is asked for no more often than the
     node.clock.resume();
   };
   await ended(1);
-  expect(node.node.syncStatus().missingTwice).toBe(0);
-  const before = node.node.syncStatus().sessions;
+  expect(node.node.sync.status().missingTwice).toBe(0);
+  const before = node.node.sync.status().sessions;
   await suspend(5_000);
   await ended(before + 1);
-  expect(node.node.syncStatus().missingTwice).toBe(0);
+  expect(node.node.sync.status().missingTwice).toBe(0);
   await suspend(31_000);
-  await until(() => node.node.syncStatus().missingTwice > 0);
-  expect(node.node.syncStatus().missingTwice).toBeLessThanOrEqual(40);
+  await until(() => node.node.sync.status().missingTwice > 0);
+  expect(node.node.sync.status().missingTwice).toBeLessThanOrEqual(40);
   expect(node.net.banned.size).toBe(0);
 });

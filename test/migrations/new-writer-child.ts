@@ -3,13 +3,19 @@ import { openState } from "../../src/daemon/open-state.ts";
 import { loadNode } from "../../src/daemon/setup.ts";
 import { scopeStores } from "../../src/host/store/scope-stores.ts";
 import { systemRandom } from "../../src/host/system.ts";
-import { openStoreMetadata } from "../../src/state/storage/metadata.ts";
+import { openLastingWriter } from "../../src/state/author/lasting-writer.ts";
 
 const node = await loadNode(process.argv[2]!);
 await openState(node, { keepsSchema: true }).store.close();
 const stores = scopeStores(node.paths);
 for (const { scope, generation } of stores.list()) {
   const { store, origin } = stores.open(scope, generation);
-  openStoreMetadata(store, systemRandom, { origin, keepsSchema: true });
+  openLastingWriter({
+    store,
+    random: systemRandom,
+    identity: node.identity,
+    origin,
+    keepsSchema: true,
+  });
   await store.close();
 }

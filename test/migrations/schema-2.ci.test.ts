@@ -79,7 +79,7 @@ test("a quota that the state would exceed is raised", () => {
   const store = memoryStore();
   const state = openTestState(store);
   const entries = [register("large", "x".repeat(200_000))];
-  state.write([{ namespace: "default", entries }], Date.now());
+  state.author.write([{ namespace: "default", entries }], Date.now());
   const network = readFileSync(join(founder().root, "../ben/network.json"), "utf8");
   const configAfter = (config: string) => {
     const migration = fromSchema2.begin({

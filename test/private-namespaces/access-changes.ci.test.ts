@@ -52,7 +52,7 @@ test("after a failed handoff, a copy fetches at once what it has not taken meanw
   bob.held.sync.receipts.give = async () => {
     await bob.clock.sleep(1_000);
     const batches = [{ namespace: scopeNamespace, entries: [register("missed", "v")] }];
-    bob.held.sync.copy.state.write(batches, bob.clock.wallMs());
+    bob.held.sync.copy.state.author.write(batches, bob.clock.wallMs());
     return false;
   };
   expect(await group.finish(ann.held.handOff([bob.peer]))).toBe(false);

@@ -72,7 +72,7 @@ function annsCopy(
   else if (isReady) open().markReady(genesis);
   const copy = open();
   const { state } = copy;
-  state.write([{ namespace, entries: [register("other")] }], wallMs + dayMs);
+  state.author.write([{ namespace, entries: [register("other")] }], wallMs + dayMs);
   const saved: string[] = [];
   const pushed: Uint8Array[] = [];
   const deletions = new ScopeDeletions({
@@ -87,7 +87,7 @@ function annsCopy(
     policy: () => policy,
     gracePeriodMs: () => 30 * dayMs,
     replication: {
-      write: async (_, entries) => state.write([{ namespace, entries }], nowMs)[0]!.stamp,
+      write: async (_, entries) => state.author.write([{ namespace, entries }], nowMs)[0]!.stamp,
     },
     saveDropped: async (values) =>
       void saved.push(...values.map((value) => `${value.namespace} ${value.entry.key}`)),

@@ -131,7 +131,7 @@ describe("a handoff", () => {
     await meet(both);
     const { state } = both.ann.held.sync.copy;
     const entries = [register("unpushed", "v")];
-    state.write([{ namespace: scopeNamespace, entries }], both.ann.clock.wallMs());
+    state.author.write([{ namespace: scopeNamespace, entries }], both.ann.clock.wallMs());
     if (bobs) vi.spyOn(both.bob.held.sync.copy, "isReady", "get").mockReturnValue(false);
     return both;
   }
@@ -275,7 +275,7 @@ describe("a copy that is to be purged", () => {
     },
     "its last write is in the future": ({ ann }) => {
       const batches = [{ namespace: scopeNamespace, entries: [register("last", "v")] }];
-      ann.held.sync.copy.state.write(batches, ann.clock.wallMs() + hourMs);
+      ann.held.sync.copy.state.author.write(batches, ann.clock.wallMs() + hourMs);
     },
   };
 

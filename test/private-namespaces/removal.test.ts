@@ -138,7 +138,7 @@ test("a put that is not signed yet counts, but no deletion, path or overwritten 
   receive(copy, 6, 0, [register("deleted", "v"), register("kept", "v"), path]);
   receive(copy, 6, 1, [register("deleted")]);
   const [write] = removalWrites(policyOf(), [admin], newCopy(), wallMs);
-  copy.state.writeUnsigned(scopeNamespace, register("unsigned", "v"), wallMs);
+  copy.state.author.writeUnsigned(scopeNamespace, register("unsigned", "v"), wallMs);
   expect(unseenKeys(copy, removedWith(write!.fields, 0))).toEqual(["kept", "unsigned"]);
 });
 

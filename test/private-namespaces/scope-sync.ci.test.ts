@@ -62,7 +62,7 @@ function awaitAnn({ ann, sync }: Pair): void {
 
 function writeAhead({ sync }: Pair, isShared = true): void {
   const batches = [{ namespace: scopeNamespace, entries: [register("ahead", "v")] }];
-  sync.copy.state.write(batches, wallMs + hourMs, isShared);
+  sync.copy.state.author.write(batches, wallMs + hourMs, isShared);
 }
 
 describe("a session", () => {

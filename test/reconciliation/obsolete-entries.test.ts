@@ -60,7 +60,7 @@ function newNode(bundles: Uint8Array[] = [], given: Partial<ObsoleteDeps> = {}) 
     state,
     replication: {
       write: async (namespace, entries) => {
-        const [batch] = state.write([{ namespace, entries }], wallMs + node.clockMs);
+        const [batch] = state.author.write([{ namespace, entries }], wallMs + node.clockMs);
         node.signed += batch!.entries;
         return batch!.stamp;
       },

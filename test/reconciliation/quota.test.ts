@@ -6,11 +6,11 @@ import { meet, startNode, type TestNode, until } from "../support/test-node.ts";
 const KiB = 1024;
 
 function bytesMoved(nodes: readonly TestNode[]): number {
-  return nodes.reduce((sum, { node }) => sum + node.syncStatus().bytesIn, 0);
+  return nodes.reduce((sum, { node }) => sum + node.sync.status().bytesIn, 0);
 }
 
 async function sessionsOf(nodes: readonly TestNode[], count: number): Promise<void> {
-  const sessions = (): number => nodes[0]!.node.syncStatus().sessions;
+  const sessions = (): number => nodes[0]!.node.sync.status().sessions;
   const wanted = sessions() + count;
   await until(() => sessions() >= wanted, 1_000_000);
 }

@@ -74,7 +74,7 @@ function newPeer(name: string, equalMs = 0, known = 0) {
     },
     replication: {
       write: async (namespace, entries) =>
-        state.write([{ namespace, entries }], returnMs)[0]!.stamp,
+        state.author.write([{ namespace, entries }], returnMs)[0]!.stamp,
     },
     saveDropped: async (dropped) => {
       if (disk.isFull) throw new Error("the disk is full");
@@ -216,7 +216,10 @@ test.each([
 test("a value is not dropped while its successor is on the way", async () => {
   const { stayed, away } = afterAbsence(2);
   const overwrite = () =>
-    stayed.state.write([{ namespace: "default", entries: [register("1", "new")] }], returnMs);
+    stayed.state.author.write(
+      [{ namespace: "default", entries: [register("1", "new")] }],
+      returnMs,
+    );
   overwrite();
   // The successor is overwritten in turn after it was listed, so this session does not bring it.
   const alter = (frame: Frame): Frame => {
@@ -244,7 +247,10 @@ test("a node that has dropped a value does not take back the one before it", asy
   const { stayed, away } = afterAbsence(2);
   await expectReturn(away, stayed);
   const third = newPeer("third", returnMs);
-  third.state.write([{ namespace: "default", entries: [register("1", "older")] }], wallMs - 1);
+  third.state.author.write(
+    [{ namespace: "default", entries: [register("1", "older")] }],
+    wallMs - 1,
+  );
   await expectReturn(third, away);
 });
 
@@ -271,7 +277,7 @@ test("a node that is not outdated drops nothing, whatever a member claims", asyn
 function afterArchiving(): { stayed: Peer; away: Peer } {
   const { stayed, away } = afterAbsence(2, returnMs);
   moveHorizon(stayed.store, 0n, 0n);
-  stayed.state.write([{ namespace: "default", entries: [register("1")] }], wallMs + 5);
+  stayed.state.author.write([{ namespace: "default", entries: [register("1")] }], wallMs + 5);
   moveHorizon(stayed.store, stampOf(wallMs + 6), stampOf(returnMs));
   stayed.state.remove(oldestDeletions(stayed.store, 1));
   return { stayed, away };
@@ -313,7 +319,7 @@ test("a node that holds back a deleted value is not taken to have that deletion"
 const hasConfirmed = (other: Peer, by: Peer) => readConfirmation(by.store, other.name).stamp > 0n;
 
 function put({ state }: Peer, key: string): void {
-  state.write([{ namespace: "default", entries: [register(key, "v")] }], returnMs);
+  state.author.write([{ namespace: "default", entries: [register(key, "v")] }], returnMs);
 }
 
 test.each<[string, boolean[], (opener: Peer, other: Peer) => Link | void]>([

@@ -1,13 +1,13 @@
 /** Sessions with a peer that has accepted the writes of an untrusted member, as releases up to 0.7.0 do. */
 import { expect, test } from "vitest";
 import { limits } from "../../src/core/limits.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { systemClock } from "../../src/host/system.ts";
 import type { SyncInput } from "../../src/reconciliation/effects.ts";
 import { decodeFrame } from "../../src/reconciliation/frames.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { Recency } from "../../src/reconciliation/recency.ts";
 import { Sync } from "../../src/reconciliation/sync.ts";
-import { State } from "../../src/state/state.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signGrant } from "../../src/trust/statement.ts";
 import { withUntrustedTag } from "../../src/trust/untrusted.ts";
@@ -22,7 +22,7 @@ const vps = testWriter("vps");
 function newPeer(name: string, known: { roster?: Roster } = {}) {
   const parts = { store: memoryStore(), random: seededRandom(1), log: silentLog };
   const { identity } = testWriter(name);
-  const state = new State({ ...parts, ...known, identity, network, origin: name });
+  const state = new StateWithHistory({ ...parts, ...known, identity, network, origin: name });
   const recency = new Recency({
     ...parts,
     state,

@@ -60,7 +60,7 @@ test("a listing of names loads only values that may have expired, and hides thos
     withLifetime(register("k101", large), 10),
     withLifetime(register("k102", large), 1e6),
   );
-  node.state.nowMs = () => wallMs + 1_000;
+  vi.spyOn(node.state, "nowMs").mockReturnValue(wallMs + 1_000);
   const reads = spyOnEntries();
   const { items } = listRegisterNames(node.state, ns, all, ({ keyRef }) => keyRef.key <= "k102");
   expect(items.map(({ key }) => key)).toEqual(keys.slice(2));
@@ -99,7 +99,12 @@ test("a follower passes the changes of other keys without reading them, and miss
   const { state } = node;
   const clock = steppedClock();
   const onChange = (changed: (keys: readonly KeyRef[]) => void) => {
-    state.listen({ changed, forked: vi.fn(), writerRetired: vi.fn(), forksDetected: vi.fn() });
+    state.commits.listen({
+      changed,
+      forked: vi.fn(),
+      writerRetired: vi.fn(),
+      forksDetected: vi.fn(),
+    });
     return () => undefined;
   };
   const query = { namespace: ns, selects: ({ key }: KeyRef) => key === "mine" };
@@ -113,12 +118,12 @@ test("a follower passes the changes of other keys without reading them, and miss
   await next();
   const feedPage = vi.spyOn(state, "feedPage");
   node.write(register("other", "v"));
-  state.write([{ namespace: "elsewhere", entries: [register("mine", "v")] }], wallMs);
+  state.author.write([{ namespace: "elsewhere", entries: [register("mine", "v")] }], wallMs);
   expect([clock.step(), clock.step()]).toEqual([true, false]);
   expect(await next()).toMatchObject({ changes: [], through: state.revision(), isLast: true });
   expect(feedPage).not.toHaveBeenCalled();
 
-  state.write([{ namespace: "elsewhere", entries: [register("mine", "w")] }], wallMs);
+  state.author.write([{ namespace: "elsewhere", entries: [register("mine", "w")] }], wallMs);
   node.write(register("mine", "v"), register("other", "w"));
   const reads = spyOnEntries();
   expect((await next()).changes.map(({ keyRef }) => keyRef)).toEqual([registerKeyRef(ns, "mine")]);

@@ -94,7 +94,7 @@ describe("the change feed", () => {
           const entries = one.keys.map((key) =>
             register(key, one.deletes ? undefined : `own ${clockMs}`),
           );
-          state.write([{ namespace: "default", entries }], clockMs++);
+          state.author.write([{ namespace: "default", entries }], clockMs++);
         } else {
           const entries = [register(one.key, `alice ${clockMs}`)];
           const stamp = stampOf(clockMs + one.aheadMs, clockMs % 100);
@@ -130,7 +130,7 @@ describe("the change feed", () => {
   test("holds one row a live entry, in the order of the last changes", () => {
     const { state } = open();
     for (const key of ["a", "b", "c", "a", "b", "a"]) {
-      state.write([{ namespace: "default", entries: [register(key)] }], wallMs);
+      state.author.write([{ namespace: "default", entries: [register(key)] }], wallMs);
     }
     const changes = state.changesAfter(0n, 100);
     expect(changes.map(({ keyRef }) => keyRef.key)).toEqual(["c", "b", "a"]);
@@ -146,14 +146,14 @@ describe("the change feed", () => {
   test("never gives a number twice, though what had it is gone and the state was opened again", () => {
     const { store, state } = open();
     for (let round = 0; round < 3; round++) {
-      state.write([{ namespace: "default", entries: [register("k")] }], wallMs);
+      state.author.write([{ namespace: "default", entries: [register("k")] }], wallMs);
     }
     const late = makeBatch({ writer: alice, stamp: stampOf(wallMs - 1), entries: [register("k")] });
     state.ingest(late.bundle(), somePeer, wallMs);
     const again = openState(store);
     const before = again.revision();
     expect(before).toBe(state.revision());
-    again.write([{ namespace: "default", entries: [register("k")] }], wallMs);
+    again.author.write([{ namespace: "default", entries: [register("k")] }], wallMs);
     const [change, ...others] = again.changesAfter(0n, 10);
     expect(change!.revision).toBeGreaterThan(before);
     expect(others).toEqual([]);
@@ -165,7 +165,7 @@ describe("the change feed", () => {
   ])("misses nothing that follows a power failure, if the disk %s at the start", (_, writes) => {
     const { store, state } = open();
     const write = (to: State, key: string): void => {
-      to.write([{ namespace: "default", entries: [register(key, "v")] }], wallMs);
+      to.author.write([{ namespace: "default", entries: [register(key, "v")] }], wallMs);
     };
     write(state, "a");
     const flushed = failingStore(memoryStore());
@@ -190,7 +190,7 @@ describe("the change feed", () => {
 
   test("can be read after a start on a full disk", () => {
     const { store, state } = open();
-    state.write([{ namespace: "default", entries: [register("a", "v")] }], wallMs);
+    state.author.write([{ namespace: "default", entries: [register("a", "v")] }], wallMs);
     const full: Store = {
       ...store,
       transaction: () => {

@@ -129,7 +129,7 @@ class Replica {
   }
 
   check(): string[] {
-    return checkTables(this.store, [this.state.writer.toHex()])
+    return checkTables(this.store, [this.state.author.writer.toHex()])
       .map((entry) => `${entry.namespace} ${entry.hash}`)
       .toSorted();
   }
@@ -202,7 +202,7 @@ async function run(
       if (part !== undefined) here.state.ingest(part, somePeer, wallMs);
     } else {
       const batches = step.batches.map((entries) => ({ namespace: "default", entries }));
-      for (const { bundle } of here.state.write(batches, clockMs++)) written.push(bundle);
+      for (const { bundle } of here.state.author.write(batches, clockMs++)) written.push(bundle);
     }
   }
   for (const here of nodes) here.check();

@@ -4,6 +4,7 @@ import { type Identity, identityFromSeed, sha256 } from "../../src/core/identity
 import { peerIdOf } from "../../src/core/ids.ts";
 import type { PeerId, Random, Store } from "../../src/core/ports.ts";
 import { encodeValue } from "../../src/core/value.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { encodeBundle } from "../../src/state/format/bundle.ts";
 import { mergeClasses, encodeEntry, type Entry } from "../../src/state/format/entry.ts";
 import {
@@ -16,7 +17,7 @@ import {
   zeroHash,
 } from "../../src/state/format/header.ts";
 import { LeafSet, PrunedTree } from "../../src/state/format/merkle.ts";
-import { State } from "../../src/state/state.ts";
+import type { SliceSize } from "../../src/state/storage/slices.ts";
 import { network } from "../trust/fixture.ts";
 import { seededRandom } from "../support/seeded-random.ts";
 
@@ -120,11 +121,24 @@ export type OpenOptions = {
   readonly writer?: TestWriter;
   readonly random?: Random;
   readonly origin?: string;
+  readonly sweepSlice?: SliceSize;
 };
 
-export function openState(store: Store, options: OpenOptions = {}): State {
-  const { writer = testWriter("here"), random = seededRandom(1), origin = "here" } = options;
-  return new State({ store, identity: writer.identity, network, random, origin });
+export function openState(store: Store, options: OpenOptions = {}): StateWithHistory {
+  const {
+    writer = testWriter("here"),
+    random = seededRandom(1),
+    origin = "here",
+    sweepSlice,
+  } = options;
+  return new StateWithHistory({
+    store,
+    identity: writer.identity,
+    network,
+    random,
+    origin,
+    ...(sweepSlice && { sweepSlice }),
+  });
 }
 
 /** Everything in the store as hexadecimal, for comparing before and after. */

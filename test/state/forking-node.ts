@@ -34,17 +34,17 @@ export class ForkingNode {
     this.store = store;
     const random = seededRandom(++opened);
     this.state = openState(store, { writer: testWriter(name), random, origin });
-    this.state.listen({
+    this.state.commits.listen({
       changed: () => {},
       forked: () => {},
       writerRetired: (writer) => this.closed.push(writer.toHex()),
       forksDetected: (records) => this.due.push(...records),
     });
-    this.due.push(...this.state.missingForkRecords());
+    this.due.push(...this.state.author.missingForkRecords());
   }
 
   get writer(): string {
-    return this.state.writer.toHex();
+    return this.state.author.writer.toHex();
   }
 
   /** The store as it is now. */
@@ -58,7 +58,7 @@ export class ForkingNode {
   }
 
   write(atMs: number, ...entries: readonly Write[]): Uint8Array {
-    const [batch] = this.state.write([{ namespace: ns, entries }], wallMs + atMs);
+    const [batch] = this.state.author.write([{ namespace: ns, entries }], wallMs + atMs);
     for (const reason of batch!.refused.values()) throw reason;
     this.wrote.push(batch!.bundle);
     return batch!.bundle;
@@ -82,7 +82,7 @@ export class ForkingNode {
   recordForks(): boolean {
     const entries = this.due.splice(0).map(writeIfAbsent);
     if (entries.length === 0) return false;
-    const [batch] = this.state.write([{ namespace: "sys", entries }], wallMs + 59_000);
+    const [batch] = this.state.author.write([{ namespace: "sys", entries }], wallMs + 59_000);
     if (batch!.entries > 0) this.wrote.push(batch!.bundle);
     return true;
   }

@@ -90,7 +90,10 @@ describe("stamps of a state", () => {
     const folder = temporaryFolder();
     let store = openStore(folder);
     const slot = { class: mergeClasses.perWriter, type: "counter", key: "k" };
-    const [own] = openState(store).write([{ namespace: "default", entries: [slot] }], wallMs);
+    const [own] = openState(store).author.write(
+      [{ namespace: "default", entries: [slot] }],
+      wallMs,
+    );
     // an earlier entry of a later epoch: only the node's mark remembers the stamp of its own
     const earlier = makeBatch({ writer: alice, stamp: 7n, entries: [{ ...slot, epoch: 1n }] });
     const state = openState(store);
@@ -98,7 +101,7 @@ describe("stamps of a state", () => {
     expect(stateHash(state).entries).toBe(1);
     await store.close();
     store = openStore(folder);
-    const [next] = openState(store).write(
+    const [next] = openState(store).author.write(
       [{ namespace: "x", entries: [slot] }],
       wallMs - minute / 2,
     );
@@ -122,7 +125,10 @@ describe("stamps of a state", () => {
     }
     await store.close();
     store = openStore(folder);
-    const [own] = openState(store).write([{ namespace: "c", entries: [register("k")] }], wallMs);
+    const [own] = openState(store).author.write(
+      [{ namespace: "c", entries: [register("k")] }],
+      wallMs,
+    );
     expect(own!.stamp).toBe(stamp + 1n);
     await store.close();
   });
@@ -135,7 +141,7 @@ describe("stamps of a state", () => {
       expect(state.clock.leadMs(wallMs)).toBeLessThanOrEqual(minute);
     }
     expect(state.clock.leadMs(wallMs)).toBe(minute);
-    const [own] = state.write([{ namespace: "default", entries: [register("k")] }], wallMs);
+    const [own] = state.author.write([{ namespace: "default", entries: [register("k")] }], wallMs);
     expect(own!.stamp).toBe(timestampLimit(wallMs) + 1n);
     await store.close();
   });

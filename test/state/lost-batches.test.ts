@@ -28,7 +28,10 @@ function written() {
   const store = Object.assign(memoryStore(), { reportInconsistency: report });
   const state = openState(store);
   // A small value would have a copy in its index row.
-  state.write([{ namespace: "default", entries: [register("a", "v".repeat(2_000))] }], 1_000);
+  state.author.write(
+    [{ namespace: "default", entries: [register("a", "v".repeat(2_000))] }],
+    1_000,
+  );
   const remove = (key: Uint8Array): void => store.transaction((tx) => tx.remove(key));
   const read = () => [...liveEntries(store, keyRef)];
   return { store, state, report, remove, read };
@@ -55,7 +58,8 @@ test("a batch that has no number yet is not lost", () => {
 
 test("an entry that was superseded after its row was read is not lost", () => {
   const { store, state, report } = written();
-  const write = (entry: Write) => state.write([{ namespace: "app", entries: [entry] }], 1_000);
+  const write = (entry: Write) =>
+    state.author.write([{ namespace: "app", entries: [entry] }], 1_000);
   write(logAppend("log", { kind: "text", bytes: Uint8Array.of(65) }));
   const rows = [...store.range({ ...keyRows, limit: 1 })];
   const stale = { get: store.get.bind(store), range: () => rows, reportInconsistency: report };

@@ -1,6 +1,7 @@
 /** Quotas of the replicated state: what a node may write, and what others accept from a node that ignores its quota. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { refusalName } from "../../src/state/quota.ts";
 import { shardOf } from "../../src/state/storage/shards.ts";
@@ -24,7 +25,7 @@ const KiB = 1024;
 const quotaBytes = 400 * KiB;
 
 function open(name: string, quota = quotaBytes): State {
-  return new State({
+  return new StateWithHistory({
     store: memoryStore(),
     identity: testWriter(name).identity,
     network,
@@ -36,7 +37,7 @@ function open(name: string, quota = quotaBytes): State {
 
 /** Writes one batch and returns the codes of the refused writes. */
 function write(state: State, entries: readonly Write[], options = {}): string[] {
-  const [batch] = state.write([{ namespace: "default", entries, ...options }], wallMs);
+  const [batch] = state.author.write([{ namespace: "default", entries, ...options }], wallMs);
   return [...batch!.refused.values()].map(({ code }) => code);
 }
 
@@ -137,7 +138,7 @@ test("short-lived keys stop new values first, and the values that are left can s
     expect(write(ann, [register(`${keys}`)])).toEqual([]);
   expect(keys).toBeGreaterThan(500);
   expect(keys).toBeLessThan(600);
-  const [batch] = ann.write([{ namespace: "default", entries: [large("new")] }], wallMs);
+  const [batch] = ann.author.write([{ namespace: "default", entries: [large("new")] }], wallMs);
   expect(batch!.refused.get(0)?.message).toMatch(/the deletions of this member take 0.14\d MiB/);
   expect(write(ann, deletions(0))).toHaveLength(128);
   expect(write(ann, [register("kept")])).toEqual([]);
@@ -199,7 +200,7 @@ test("statements about members are sent and accepted, whoever wrote them", () =>
   for (let count = 0; count < 30; count++) write(hog, [large(`${count}`)]);
   copyAll(hog, a);
   const grant = statementEntry(grantTo("newcomer", ranks.member, root));
-  hog.write([{ namespace: "roster", entries: [grant] }], wallMs);
+  hog.author.write([{ namespace: "roster", entries: [grant] }], wallMs);
 
   const replica = new LocalReplica(hog, (error) => expect.fail(error.message));
   const refusals = new Set(a.quota.refusals().map(refusalName));

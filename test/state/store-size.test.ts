@@ -18,7 +18,10 @@ describe("history leaves nothing behind", () => {
     const store = memoryStore();
     const state = openState(store);
     const rows = Array.from({ length: 3 * stateLimits.ownHeadersKept }, (_, count) => {
-      state.write([{ namespace: "default", entries: [register("k", `${count}`)] }], wallMs + count);
+      state.author.write(
+        [{ namespace: "default", entries: [register("k", `${count}`)] }],
+        wallMs + count,
+      );
       return sizeOf(store).rows;
     });
     expect(rows.at(-1)).toBe(rows[stateLimits.ownHeadersKept]);
@@ -29,7 +32,10 @@ describe("history leaves nothing behind", () => {
     const sizes = Array.from({ length: 4 }, (_, place) => {
       const state = openState(store, { origin: `place ${place}`, random: seededRandom(place) });
       for (let count = 0; count < 20; count++) {
-        state.write([{ namespace: "default", entries: [register("k", `${count}`)] }], wallMs);
+        state.author.write(
+          [{ namespace: "default", entries: [register("k", `${count}`)] }],
+          wallMs,
+        );
       }
       return sizeOf(store).rows;
     });
@@ -42,8 +48,8 @@ describe("history leaves nothing behind", () => {
     const state = openState(store);
     const large = "x".repeat(100_000);
     const entries = [register("large", large), register("a", "1"), register("b", "2")];
-    state.write([{ namespace: "default", entries }], wallMs);
-    state.write([{ namespace: "default", entries: [register("large", "small")] }], wallMs);
+    state.author.write([{ namespace: "default", entries }], wallMs);
+    state.author.write([{ namespace: "default", entries: [register("large", "small")] }], wallMs);
     expect(sizeOf(store).bytes).toBeLessThan(10_000);
   });
 });

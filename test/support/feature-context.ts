@@ -8,13 +8,13 @@ import { publicKeyOf } from "../../src/core/ids.ts";
 import type { PeerId } from "../../src/core/ports.ts";
 import type { Tags } from "../../src/core/tags.ts";
 import type { FeatureContext } from "../../src/features/framework/feature.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { createLog } from "../../src/host/observability/log.ts";
 import { createMetrics, readProcessStats } from "../../src/host/observability/metrics.ts";
 import type { RunningNet } from "../../src/net/types.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
-import { State } from "../../src/state/state.ts";
 import { Admission } from "../../src/membership/admission.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import {
@@ -88,7 +88,10 @@ export async function createFeatureContext({
     invitation: undefined,
     saveGrant: () => undefined,
   });
-  const state = given.state ?? new State({ ...parts, network: network.id, origin: "here", roster });
+  const nowMs = (): number => node.clocks.medianMs();
+  const state =
+    given.state ??
+    new StateWithHistory({ ...parts, network: network.id, origin: "here", roster, nowMs });
   const node = new Node({
     scopeStores: memoryScopeStores(),
     ...parts,

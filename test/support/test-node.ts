@@ -4,11 +4,11 @@ import { Prng } from "../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../sim/engine/virtual-clock.ts";
 import { type Identity, sha256 } from "../../src/core/identity.ts";
 import type { Log, Metrics, Store } from "../../src/core/ports.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import type { MemberList } from "../../src/membership/members.ts";
 import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { State } from "../../src/state/state.ts";
 import { testWriter } from "../state/fixture.ts";
 import { failingStore, type FailingStore } from "./failing-store.ts";
 import { memoryScopeStores, memoryStore } from "./memory-store.ts";
@@ -104,7 +104,7 @@ export type TestNode = {
   readonly metrics: Metrics;
   readonly store: TestStore;
   readonly net: TestNet;
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly members: MemberList;
   readonly node: Node;
 };
@@ -121,13 +121,14 @@ export function startNode(
   const store = holdableStore(memoryStore());
   const net = startNet(name);
   const random = seededRandom(name.length);
-  const state = new State({
+  const state = new StateWithHistory({
     store,
     identity,
     network,
     random,
     origin: "here",
     quotaBytes: () => quotaBytes,
+    nowMs: (): number => node.clocks.medianMs(),
   });
   const parts = {
     clock,

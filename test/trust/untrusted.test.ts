@@ -3,6 +3,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Tags } from "../../src/core/tags.ts";
 import { getRegister } from "../../src/crdt/register.ts";
+import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { matchesRule } from "../../src/membership/access.ts";
 import { statementEntry } from "../../src/state/format/statements.ts";
 import { State } from "../../src/state/state.ts";
@@ -110,7 +111,12 @@ function bundleOf(statement: Statement, nonce: number): Uint8Array {
 
 function stateWith(roster: Roster): State {
   const parts = { store: memoryStore(), random: seededRandom(1), roster };
-  return new State({ ...parts, identity: testWriter("here").identity, network, origin: "here" });
+  return new StateWithHistory({
+    ...parts,
+    identity: testWriter("here").identity,
+    network,
+    origin: "here",
+  });
 }
 
 test("its own records arrive without a complaint, and its other writes are not even kept for later", () => {

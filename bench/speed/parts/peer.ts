@@ -7,13 +7,13 @@ import { encodeUtf8 } from "../../../src/core/codec.ts";
 import { fromHex } from "../../../src/core/hex.ts";
 import { identityFromSeed, sha256 } from "../../../src/core/identity.ts";
 import type { NetworkKeys } from "../../../src/core/ports.ts";
+import { StateWithHistory } from "../../../src/history/state-with-history.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { createMetrics } from "../../../src/host/observability/metrics.ts";
 import { type RunningNet, startNet } from "../../../src/net/network.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { Node } from "../../../src/node.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";
-import { State } from "../../../src/state/state.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { answerCalls } from "./calls.ts";
 import { type Accumulator, rangeFingerprint } from "../../../src/state/storage/fingerprints.ts";
@@ -51,7 +51,7 @@ function entriesOf(prefix: string, from: number, count: number): Entry[] {
 
 export class Peer {
   readonly #settings: PeerSettings;
-  readonly #state: State;
+  readonly #state: StateWithHistory;
   readonly #store: ReturnType<typeof openStore>;
   #net: RunningNet | undefined;
   #node: Node | undefined;
@@ -59,7 +59,7 @@ export class Peer {
   constructor(settings: PeerSettings) {
     this.#settings = settings;
     this.#store = openStore(join(settings.folder, "store"));
-    this.#state = new State({
+    this.#state = new StateWithHistory({
       store: this.#store,
       identity: identityFromSeed(sha256(encodeUtf8(settings.name))),
       network: this.#keys.id,
@@ -135,7 +135,7 @@ export class Peer {
         const entries = entriesOf(prefix, from, Math.min(batch, count - from));
         batches.push({ namespace, entries });
       }
-      this.#state.write(batches, systemClock.wallMs());
+      this.#state.author.write(batches, systemClock.wallMs());
     }
     await this.#store.flushed();
     return now() - startedAt;
@@ -172,7 +172,7 @@ export class Peer {
 
   usage(): { cpuMs: number; syncBytes: number } {
     const { user, system } = process.cpuUsage();
-    const sync = this.#node?.syncStatus();
+    const sync = this.#node?.sync.status();
     return {
       cpuMs: (user + system) / 1000,
       syncBytes: sync === undefined ? 0 : sync.bytesIn + sync.bytesOut,

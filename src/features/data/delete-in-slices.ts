@@ -18,7 +18,10 @@ export async function deleteInSlices(
 ): Promise<bigint> {
   const survey = new EpochSurvey(state.erasures.author);
   const breathe = createYielder(clock);
-  for (const slice of slicesOf(state.live(keyRefOf(namespace, deletion)), state.sweeper.slice)) {
+  for (const slice of slicesOf(
+    state.live(keyRefOf(namespace, deletion)),
+    state.commits.sweeper.slice,
+  )) {
     survey.add(slice);
     await breathe();
     signal?.throwIfAborted();
@@ -28,7 +31,7 @@ export async function deleteInSlices(
     return entry && withMarks(entry, survey.marks);
   };
   const stamp = await node.write(namespace, [{ ...deletion, make }], signal);
-  const { busy } = state.sweeper;
+  const { busy } = state.commits.sweeper;
   if (busy !== undefined) await settledWithin(clock, sweepWaitMs, busy);
   return stamp;
 }

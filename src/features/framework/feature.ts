@@ -18,6 +18,7 @@ import type {
   Store,
 } from "../../core/ports.ts";
 import type { Answerer, DataSet } from "../../durability/data-set.ts";
+import type { StateWithHistory } from "../../history/state-with-history.ts";
 import type { DataDirPaths } from "../../host/data-dir/data-dir.ts";
 import type { DaemonLog } from "../../host/observability/log.ts";
 import type { ProcessStats } from "../../host/observability/metrics.ts";
@@ -26,7 +27,6 @@ import type { Admission } from "../../membership/admission.ts";
 import type { MemberList } from "../../membership/members.ts";
 import type { Membership } from "../../membership/membership.ts";
 import type { Node } from "../../node.ts";
-import type { State } from "../../state/state.ts";
 import type { Joins } from "./join-schema.ts";
 import type { Problem } from "./problem.ts";
 
@@ -148,7 +148,7 @@ export type FeatureContext = {
   readonly net: RunningNet;
   /** Writes to the replicated state, and tells of its changes. */
   readonly node: Node;
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly members: MemberList;
   readonly membership: Membership;
   /** Decides who is a member, and signs for it. */

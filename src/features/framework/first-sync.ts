@@ -47,7 +47,7 @@ export const needsFirstSync = ({ name, path }: Route): boolean =>
   (path.includes("{ns}") && !blindWrites.has(name));
 
 export function afterFirstSync(context: FirstSyncContext, route: Route): Route {
-  const { firstSync } = context.node;
+  const { firstSync } = context.node.sync;
   if (!firstSync.isFilling || !needsFirstSync(route)) return route;
   const handle: Route["handle"] = (request) => {
     if (!firstSync.isFilling) return route.handle(request);
@@ -82,13 +82,13 @@ async function until(
 }
 
 function hasSource({ net, node }: FirstSyncContext): boolean {
-  return net.connected().some((peer) => node.isClear(peer) || !node.firstSync.hasDirectory);
+  return net.connected().some((peer) => node.isClear(peer) || !node.sync.firstSync.hasDirectory);
 }
 
 /** A node that is not admitted has an error that says more. One that meets only a keeper needs no public keys until they are asked for. */
 export function firstSyncProblems(context: FirstSyncContext): Problem[] {
   const { admission, node } = context;
-  const { hasDirectory, isFilling } = node.firstSync;
+  const { hasDirectory, isFilling } = node.sync.firstSync;
   const isPending = isFilling && (!hasDirectory || hasSource(context));
   return isPending && admission.isAdmitted ? [published(unfinished(context))] : [];
 }
@@ -102,7 +102,7 @@ function causeOf(context: FirstSyncContext): [cause: string, fix: string] {
   const { admission, node, state } = context;
   const behindMs = Math.max(...node.clocks.offsets().values());
   if (!admission.isAdmitted) return ["it is not admitted yet", "see why with: coterie status"];
-  if (!hasSource(context) && node.firstSync.hasDirectory) {
+  if (!hasSource(context) && node.sync.firstSync.hasDirectory) {
     return [
       "it has met only untrusted members, which have no public keys",
       "run it while a trusted member is online; if all are lost, remove each with: coterie members remove NAME",
@@ -114,7 +114,8 @@ function causeOf(context: FirstSyncContext): [cause: string, fix: string] {
       "run it while another member is online; if all are lost, save what it has with: coterie backup FILE; then read that with: coterie export --from-backup FILE",
     ];
   }
-  if (!node.writable) return ["its disk is full or read-only", "see why with: coterie status"];
+  if (!node.disk.isWritable)
+    return ["its disk is full or read-only", "see why with: coterie status"];
   if (state.quota.refusals().length > 0)
     return ["the network's state exceeds its quota", "raise the setting state.quota"];
   if (behindMs > limits.futureToleranceMs) {

@@ -3,12 +3,12 @@ import { namespaceParam } from "../../api/router.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { parsePrivateName, type PrivateName } from "../../core/ids.ts";
 import type { Clock } from "../../core/ports.ts";
+import type { StateWithHistory } from "../../history/state-with-history.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { nameWithId, scopeNamespace } from "../../private-namespaces/genesis.ts";
 import type { HeldScope } from "../../private-namespaces/held-scope.ts";
 import type { Policy } from "../../private-namespaces/policy.ts";
 import { checkWritable, type Replication } from "../../state/writes/local-writes.ts";
-import type { State } from "../../state/state.ts";
 import type { FeatureContext } from "./feature.ts";
 import {
   lost,
@@ -29,7 +29,7 @@ export type OpenNamespace = {
   readonly shownAs: string;
   /** Its name in `state`. */
   readonly namespace: string;
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly node: Replication;
   readonly clock: Clock;
   /** For streams: a signal that also aborts when this copy no longer answers for the namespace. */
@@ -51,7 +51,7 @@ export function openNamespace(
   const namespace = namespaceParam(params);
   if (purpose === "write") checkMeantPublic(context, namespace);
   if (purpose === "write" || purpose === "restore") checkWritable(namespace, state);
-  else if (namespace === state.openNamespace) state.seal();
+  else if (namespace === state.openNamespace) state.author.closeBatch();
   // Its operator can still read the leftovers.
   if (
     state.isUntrusted &&

@@ -74,7 +74,7 @@ export function admitAuthors(
   const grants = others.map((peer) =>
     signGrant({ identity, proof }, { subject: publicKeyOf(peer), rank: ranks.member, signedAtMs }),
   );
-  state.write(
+  state.author.write(
     [proof, ...grants].map((each) => ({
       namespace: rosterNamespace,
       entries: [statementEntry(each)],

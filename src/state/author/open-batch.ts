@@ -1,6 +1,6 @@
 /**
- * Puts that are in the store but not signed yet. They share one timestamp, and become one batch when it is sealed. Nothing else changes
- * the state in between, so a start that finds their rows seals the batch that the crash prevented. See docs/internals/state.md.
+ * Puts that are in the store but not signed yet. They share one timestamp, and become one batch when it is closed. Nothing else changes
+ * the state in between, so a start that finds their rows signs the batch that the crash prevented. See docs/internals/state.md.
  */
 import {
   BinaryReader,
@@ -31,7 +31,7 @@ export class OpenBatch {
     this.#store = store;
     const rows = readOpenRows(store);
     this.#rows = rows.map(({ key }) => key);
-    // a repair can also find rows of batches that were sealed
+    // a repair can also find rows of batches that were closed
     const [newest] = rows.toSorted((a, b) => Number(b.stamp - a.stamp));
     if (newest === undefined) return;
     const { namespace, stamp } = newest;
@@ -91,7 +91,7 @@ export class OpenBatch {
   close<T>(commit: (batch: UnsignedBatch, rows: readonly Uint8Array[]) => T): T | undefined {
     const batch = this.#batch;
     if (batch === undefined) return undefined;
-    this.#batch = undefined; // or a read during the commit would seal it again
+    this.#batch = undefined; // or a read during the commit would close it again
     try {
       const committed = commit(batch, this.#rows);
       [this.#rows, this.#bytes] = [[], 0];

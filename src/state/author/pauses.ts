@@ -10,7 +10,7 @@ import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
 import { writerBytes } from "../../core/ids.ts";
 import type { Store, StoreReader } from "../../core/ports.ts";
 import type { SignedHeader } from "../format/bundle.ts";
-import { type HybridClock, timestampMs } from "../hybrid-clock.ts";
+import { timestampMs } from "../hybrid-clock.ts";
 import { stateLimits } from "../limits.ts";
 import { unlessReadOnly } from "../storage/metadata.ts";
 import { metaKey } from "../storage/tables.ts";
@@ -20,22 +20,23 @@ const runningKey = metaKey("running/1");
 const replacedKey = metaKey("running/1/replaced");
 const notesPerLongPause = 4;
 
-type WriterOwner = {
-  readonly clock: HybridClock;
-  readonly writer: Uint8Array;
-  renewWriter(): void;
-};
+type WriterOwner = { readonly writer: Uint8Array; renewWriter(): void };
 type Running = { readonly atMs: number; readonly renewals: number };
 
 /** Call this at a start, before the first write. */
-export function renewWriterAfterPause(store: Store, state: WriterOwner, wallMs: number): void {
+export function renewWriterAfterPause(
+  store: Store,
+  author: WriterOwner,
+  lastStamp: bigint,
+  wallMs: number,
+): void {
   const { atMs, renewals } = readRunning(store);
-  const lastMs = Math.max(atMs, timestampMs(state.clock.last));
+  const lastMs = Math.max(atMs, timestampMs(lastStamp));
   if (lastMs === 0 || wallMs - lastMs <= (renewals + 1) * stateLimits.longPauseMs) return;
   unlessReadOnly(() => {
-    const replaced = state.writer;
-    state.renewWriter();
-    const row = new BinaryWriter().bytes(state.writer).bytes(replaced).u64(state.clock.last);
+    const replaced = author.writer;
+    author.renewWriter();
+    const row = new BinaryWriter().bytes(author.writer).bytes(replaced).u64(lastStamp);
     store.transaction((tx) => tx.put(replacedKey, row.finish()));
     saveRunning(store, { atMs: wallMs, renewals: renewals + 1 });
   });

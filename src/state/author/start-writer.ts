@@ -18,8 +18,6 @@ export class StartWriter {
   #inDoubt: Uint8Array | undefined;
   /** The members whose states have equalled this one since the start. */
   readonly #equalled = new Set<PeerId>();
-  /** The members that can have entries of this store. A node sets it. */
-  peers: () => readonly PeerId[] = () => [];
 
   /** `inherited` is the writer that an earlier process used, if there was one. */
   constructor(store: StoreReader, temporary: RunWriter, inherited: Uint8Array | undefined) {
@@ -32,9 +30,9 @@ export class StartWriter {
     if (this.#inDoubt !== undefined) this.#equalled.add(peer);
   }
 
-  choose(lasting: Uint8Array, wallMs: number): Uint8Array {
+  choose(lasting: Uint8Array, wallMs: number, witnesses: () => readonly PeerId[]): Uint8Array {
     if (this.#inDoubt === undefined || !equals(lasting, this.#inDoubt)) return lasting;
-    if (this.peers().some((peer) => this.#isAwaited(peer, wallMs))) return this.temporary.bytes;
+    if (witnesses().some((peer) => this.#isAwaited(peer, wallMs))) return this.temporary.bytes;
     this.#inDoubt = undefined;
     return lasting;
   }

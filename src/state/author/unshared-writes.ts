@@ -14,10 +14,10 @@ import { authorBytes } from "../../core/ids.ts";
 import { limits } from "../../core/limits.ts";
 import type { Store, StoreReader, StoreWriter } from "../../core/ports.ts";
 import { predecessorOf, withPredecessor } from "../format/extensions.ts";
+import type { HistoryPort } from "../history-port.ts";
 import { readBatchRecord } from "../storage/batch-log.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
 import { decodeEntry, type Entry, recordType } from "../format/entry.ts";
-import type { History } from "../../history/history.ts";
 import { type HybridClock, timestampAt, timestampMax, timestampMs } from "../hybrid-clock.ts";
 import { extendLifetime } from "../lifetimes.ts";
 import type { LiveEntriesWriter } from "../storage/live-entries-writer.ts";
@@ -44,12 +44,12 @@ const startsMax = 64;
 type UnsharedWritesDeps = {
   readonly store: Store;
   readonly clock: HybridClock;
-  readonly history: History;
+  readonly history: Pick<HistoryPort, "onMoved">;
   /** @internal */
   readonly spans: OwnSpans;
   /** @internal Runs in the transaction after which no write is signed again. */
   readonly onShared: (tx: StoreWriter) => void;
-  readonly seal: () => void;
+  readonly closeBatch: () => void;
   /** @internal A sweep knows its epoch only by its timestamp, which may move. */
   readonly finishSweeps: () => void;
   readonly signer: () => Signer;
@@ -115,8 +115,8 @@ export class UnsharedWrites {
 
   /** Signs the writes again with corrected timestamps, if necessary. Throws errors of the store. */
   move(correction: Correction): readonly Move[] {
-    const { store, clock, changed, seal, spans } = this.#deps;
-    seal();
+    const { store, clock, changed, closeBatch, spans } = this.#deps;
+    closeBatch();
     const starts = readStarts(store);
     const moves = movesFor(starts, clock.last, correction);
     if (moves.length === 0) return moves;
@@ -172,7 +172,7 @@ export class UnsharedWrites {
       signAndApply(tx, live, { ...signer(), nonce }, { namespace, entries, stamp: move(stamp) });
     }
     live.finish();
-    for (const key of keys) history.move(tx, key, known, move);
+    for (const key of keys) history.onMoved(tx, key, known, move);
     return keys;
   }
 }

@@ -17,8 +17,7 @@ import {
   readHorizon,
 } from "../storage/deletions.ts";
 import { stateLimits } from "../limits.ts";
-import { metaKeys, readNumber, unlessReadOnly } from "../storage/metadata.ts";
-import { noteRunning } from "../author/pauses.ts";
+import { metaKeys, readNumber } from "../storage/metadata.ts";
 import type { State } from "../state.ts";
 import { bytesPerEntry } from "../storage/usage.ts";
 
@@ -76,12 +75,11 @@ export class DeletionCollector {
 
   /** This is the one timer that each store has anyway. Some systems count sleep as monotonic time, so a late check proves no more. */
   #noteRunning(): void {
-    const { clock, store, state } = this.#deps;
+    const { clock, state } = this.#deps;
     const nowMs = clock.monotonicMs();
-    state.spans.onRan(Math.min(nowMs - this.#checkedMs, 2 * checkMsMax));
-    state.runWriter.checkClock(clock);
+    const ranMs = Math.min(nowMs - this.#checkedMs, 2 * checkMsMax);
     this.#checkedMs = nowMs;
-    unlessReadOnly(() => noteRunning(store, clock.wallMs()));
+    state.author.onRunning(clock, ranMs);
   }
 
   /** Returns when to continue, in milliseconds. */

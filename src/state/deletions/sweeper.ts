@@ -6,9 +6,7 @@ import { CoterieError } from "../../core/errors.ts";
 import type { Clock, Store, StoreWriter } from "../../core/ports.ts";
 import { freeingSpace } from "../../core/headroom.ts";
 import { decodeEntry, mergeClasses } from "../format/entry.ts";
-import type { Erasures } from "../../history/erasures.ts";
-import { SlicedErasure } from "../../history/sliced-erasure.ts";
-import { stateLimits } from "../limits.ts";
+import type { HistoryPort } from "../history-port.ts";
 import type { Arrival, LiveEntriesWriter } from "../storage/live-entries-writer.ts";
 import { type LiveEntry, storedEntries } from "../storage/live-entries.ts";
 import { type SliceSize, slicesOf } from "../storage/slices.ts";
@@ -25,7 +23,8 @@ import { epochOf } from "../write.ts";
 
 type SweeperDeps = {
   readonly store: Store;
-  readonly erasures: Erasures;
+  readonly history: Pick<HistoryPort, "onSweep">;
+  readonly slice: SliceSize;
   readonly openWriter: (tx: StoreWriter) => LiveEntriesWriter;
   /** Called inside the transaction that removes the entries. */
   readonly onRemoved: (entries: readonly LiveEntry[]) => void;
@@ -37,8 +36,7 @@ type Host = { readonly clock: Clock; readonly onError: (error: CoterieError) => 
 const retryMs = 5_000;
 
 export class Sweeper {
-  /** The simulator lowers it. */
-  slice: SliceSize = stateLimits.sweepSlice;
+  readonly slice: SliceSize;
   readonly #deps: SweeperDeps;
   /** Without it no sweep begins, so a new epoch removes all old entries at once. */
   #host: Host | undefined;
@@ -49,6 +47,7 @@ export class Sweeper {
 
   constructor(deps: SweeperDeps) {
     this.#deps = deps;
+    this.slice = deps.slice;
   }
 
   /** Finishes the sweeps that a crash has left at once, since 0.8.0 may have added writers that they do not list. */
@@ -135,9 +134,9 @@ export class Sweeper {
   }
 
   *#stepsOf(sweep: Sweep): Generator<void> {
-    const { store, erasures, onRemoved } = this.#deps;
+    const { history, onRemoved } = this.#deps;
     const { keyRef } = sweep;
-    const erasure = new SlicedErasure(store, erasures, sweep);
+    const erasure = history.onSweep(sweep);
     yield* erasure.plan(this.#hiddenBy(sweep));
     for (const entries of this.#hiddenBy(sweep)) {
       this.#transact(keyRef, (tx, live) => {

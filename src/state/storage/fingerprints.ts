@@ -266,10 +266,10 @@ const stateHashTag = domainTag("coterie/digest");
 /** Equal digests mean equal live entries. `digest` is hexadecimal. */
 export type StateHash = { readonly entries: number; readonly digest: string };
 
-type Sealable = { readonly signed: StoreReader; trySeal(): void };
+type OpenState = { readonly signed: StoreReader; readonly author: { tryCloseBatch(): void } };
 
-export function stateHash(source: Sealable | { readonly store: StoreReader }): StateHash {
-  if ("signed" in source) source.trySeal();
+export function stateHash(source: OpenState | { readonly store: StoreReader }): StateHash {
+  if ("signed" in source) source.author.tryCloseBatch();
   const sum = stateFingerprint("signed" in source ? source.signed : source.store);
   const digest = sha256(concatBytes(stateHashTag, sum.encode()));
   return { entries: sum.count, digest: digest.toHex() };

@@ -31,7 +31,7 @@ import { metaKey, prefixEnd } from "./tables.ts";
 export class LocalWriter {
   readonly author: Uint8Array;
   #writer: Uint8Array;
-  /** The namespaces in which the stored position is ahead, see writes/reservation.ts. Forgetting one only skips some numbers. */
+  /** The namespaces in which the stored position is ahead, see author/reservation.ts. Forgetting one only skips some numbers. */
   readonly #reserved = new Set<string>();
 
   constructor(author: Uint8Array, nonce: Uint8Array) {

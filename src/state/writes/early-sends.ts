@@ -1,9 +1,10 @@
 /** Tells writes that wait for copies when their batches may leave, and keeps a reservation for as long as such puts follow each other. */
 import { CoterieError } from "../../core/errors.ts";
 import type { Clock } from "../../core/ports.ts";
+import type { LocalBatch } from "../author/author.ts";
 import { mergeClasses } from "../format/entry.ts";
 import { stateLimits } from "../limits.ts";
-import type { LocalBatch, State } from "../state.ts";
+import type { State } from "../state.ts";
 import { isDeferred, type Write } from "../write.ts";
 
 /** A batch may `never` leave if it is empty, or while its timestamp can still be moved (unshared-writes.ts). */
@@ -39,7 +40,7 @@ export class EarlySends {
       isReady?.() === true && batch.entries > 0 ? "after the flush" : "never";
     let onFlushed: (() => void) | undefined;
     if (departure !== "never" && writes.every(mayBeForgotten)) {
-      if (state.reservation.covers(batch.namespace)) departure = "now";
+      if (state.author.reservation.covers(batch.namespace)) departure = "now";
       onFlushed = this.#extend(batch.namespace, nowMs);
     }
     let isDelivered = true;
@@ -53,14 +54,14 @@ export class EarlySends {
     if (this.#cancelRelease === undefined) return;
     this.#cancelRelease();
     this.#cancelRelease = undefined;
-    unlessRefused(() => this.#deps.state.reservation.release());
+    unlessRefused(() => this.#deps.state.author.reservation.release());
   }
 
   #extend(namespace: string, nowMs: number): (() => void) | undefined {
     const { clock, state } = this.#deps;
     this.#cancelRelease?.();
     this.#cancelRelease = clock.after(stateLimits.reservedMs, () => this.release());
-    return unlessRefused(() => state.reservation.extend(namespace, nowMs));
+    return unlessRefused(() => state.author.reservation.extend(namespace, nowMs));
   }
 }
 

@@ -8,12 +8,13 @@ import { limits } from "../../core/limits.ts";
 import type { Clock, Metrics, Store } from "../../core/ports.ts";
 import { removedError } from "../../trust/removed.ts";
 import { untrustedError } from "../../trust/untrusted.ts";
+import type { LocalBatch, Witnesses } from "../author/author.ts";
 import { mergeClasses, type Entry, entryBytesUpperBound } from "../format/entry.ts";
 import { EarlySends, type OnSigned } from "./early-sends.ts";
 import { PublishQueue } from "./publish-queue.ts";
 import { PutStream } from "./put-stream.ts";
 import type { RecentBatches } from "../recent-batches.ts";
-import type { LocalBatch, State } from "../state.ts";
+import type { State } from "../state.ts";
 import type { KeyRef } from "../storage/tables.ts";
 import { type FlushResult, type QueuedEntry, WriteBatcher } from "./write-queue.ts";
 import { mayUntrustedWrite } from "../untrusted-writes.ts";
@@ -66,6 +67,7 @@ export type LocalWritesDeps = {
   readonly metrics: Metrics;
   readonly store: Store;
   readonly state: State;
+  readonly witnesses?: Witnesses;
   readonly recentBatches?: RecentBatches;
   /** Called for each batch that is on disk, in order. */
   readonly publish: (batch: LocalBatch) => void;
@@ -138,11 +140,11 @@ export class LocalWrites {
     this.#early = new EarlySends(deps);
     const publish = (batch: LocalBatch): void => {
       // Timestamps may have moved during the flush. The others would then get the write twice.
-      if (batch.moveCount === deps.state.unshared.moveCount) deps.publish(batch);
+      if (batch.moveCount === deps.state.author.unshared.moveCount) deps.publish(batch);
     };
     this.#published = new PublishQueue({ ...deps, publish });
     this.#puts = new PutStream({ ...deps, publish: (batch) => this.#published.add(batch) });
-    deps.state.sweeper.start({ clock: deps.clock, onError: deps.onCommitResult });
+    deps.state.commits.sweeper.start({ clock: deps.clock, onError: deps.onCommitResult });
   }
 
   /**
@@ -183,7 +185,7 @@ export class LocalWrites {
   stop(): void {
     this.#stopped = true;
     this.#puts.stop();
-    this.#deps.state.sweeper.stop();
+    this.#deps.state.commits.sweeper.stop();
     this.#published.flush();
     this.#early.release();
     this.#cancelFlush?.();
@@ -251,7 +253,7 @@ export class LocalWrites {
       const offers = written.map((batch, at) =>
         this.#early.offer(batch, batches[at]!.entries, time.nowMs),
       );
-      await (this.#deps.state.flushSigned() ?? this.#deps.store.flushed());
+      await (this.#deps.state.author.flushSigned() ?? this.#deps.store.flushed());
       for (const { onFlushed } of offers) onFlushed?.();
       this.#puts.onReplied(put !== undefined);
       // writes of one key cannot share a batch, so waiting for them gains nothing
@@ -290,7 +292,7 @@ export class LocalWrites {
       return { ...batch, entries: entries.map(({ write }) => write) };
     });
     const arrival = { via: "local", receivedMs: clock.wallMs() } as const;
-    const written = state.write(plain, time.nowMs, time.isShared);
+    const written = state.author.write(plain, time.nowMs, time.isShared, this.#deps.witnesses);
     for (const { bundle, entries } of written) if (entries > 0) recentBatches?.add(bundle, arrival);
     return written;
   }

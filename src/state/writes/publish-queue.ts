@@ -3,8 +3,8 @@
  * as it would for an open batch. The other members then take many batches in one transaction.
  */
 import type { Clock } from "../../core/ports.ts";
+import type { LocalBatch } from "../author/author.ts";
 import { stateLimits } from "../limits.ts";
-import type { LocalBatch } from "../state.ts";
 
 type PublishQueueDeps = { readonly clock: Clock; readonly publish: (batch: LocalBatch) => void };
 

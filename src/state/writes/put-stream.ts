@@ -1,12 +1,12 @@
 /**
- * Decides which puts join the open batch, seals it in time, and publishes it. Only a run of puts in quick succession opens one. A client
+ * Decides which puts join the open batch, closes it in time, and publishes it. Only a run of puts in quick succession opens one. A client
  * that waits for each put to be seen gains nothing from that, so batches of one put double the run that the next needs.
  */
 import { toCoterieError } from "../../core/errors.ts";
+import type { LocalBatch } from "../author/author.ts";
 import type { Entry } from "../format/entry.ts";
 import { stateLimits } from "../limits.ts";
 import type { LocalWritesDeps, WriteTime } from "./local-writes.ts";
-import type { LocalBatch } from "../state.ts";
 
 const { openBatchMs, putGapMs, putRun } = stateLimits;
 const retryMs = 1_000;
@@ -20,12 +20,12 @@ export class PutStream {
   #wasSingle = false;
   #repliedMs = -Infinity;
   #opened: WriteTime | undefined;
-  #cancelSeal: (() => void) | undefined;
+  #cancelClose: (() => void) | undefined;
 
   constructor(deps: LocalWritesDeps) {
     this.#deps = deps;
-    this.#unsubscribe = deps.state.onSeal((batch) => void this.#onSeal(batch));
-    if (deps.state.openNamespace !== undefined) this.#sealAfter(0);
+    this.#unsubscribe = deps.state.author.onBatchClosed((batch) => void this.#onClosed(batch));
+    if (deps.state.openNamespace !== undefined) this.#closeAfter(0);
   }
 
   /** Returns the put's timestamp, or undefined if it needs a batch of its own. Throws errors of the store. */
@@ -34,11 +34,12 @@ export class PutStream {
     this.#run = clock.monotonicMs() - this.#repliedMs <= putGapMs ? this.#run + 1 : 0;
     if (this.#run < this.#runNeeded) return undefined;
     const { nowMs, isShared } = this.#opened ?? time;
-    if (isShared !== time.isShared || Math.abs(time.nowMs - nowMs) > openBatchMs) state.seal();
-    const stamp = state.writeUnsigned(namespace, entry, time.nowMs, time.isShared);
+    if (isShared !== time.isShared || Math.abs(time.nowMs - nowMs) > openBatchMs)
+      state.author.closeBatch();
+    const stamp = state.author.writeUnsigned(namespace, entry, time.nowMs, time.isShared);
     if (stamp !== undefined) {
       this.#opened ??= time;
-      this.#sealAfter(openBatchMs); // in case the flush is slow, or fails
+      this.#closeAfter(openBatchMs); // in case the flush is slow, or fails
     }
     return stamp;
   }
@@ -46,32 +47,32 @@ export class PutStream {
   /** Call it after each reply, with false unless that was to a single put. */
   onReplied(wasPut: boolean): void {
     this.#repliedMs = wasPut ? this.#deps.clock.monotonicMs() : -Infinity;
-    if (this.#opened !== undefined) this.#sealAfter(putGapMs);
+    if (this.#opened !== undefined) this.#closeAfter(putGapMs);
   }
 
   stop(): void {
     this.#unsubscribe();
-    this.#seal();
-    this.#cancelSeal?.();
+    this.#close();
+    this.#cancelClose?.();
   }
 
-  #sealAfter(delayMs: number): void {
-    this.#cancelSeal?.();
-    this.#cancelSeal = this.#deps.clock.after(delayMs, () => this.#seal());
+  #closeAfter(delayMs: number): void {
+    this.#cancelClose?.();
+    this.#cancelClose = this.#deps.clock.after(delayMs, () => this.#close());
   }
 
-  #seal(): void {
+  #close(): void {
     try {
-      this.#deps.state.seal();
+      this.#deps.state.author.closeBatch();
     } catch (error) {
       this.#deps.onCommitResult(toCoterieError(error));
-      this.#sealAfter(retryMs);
+      this.#closeAfter(retryMs);
     }
   }
 
-  async #onSeal(batch: LocalBatch): Promise<void> {
+  async #onClosed(batch: LocalBatch): Promise<void> {
     const { clock, metrics, onCommitResult, publish, recentBatches, state } = this.#deps;
-    this.#cancelSeal?.();
+    this.#cancelClose?.();
     this.#opened = undefined;
     if (batch.entries > 1) this.#runNeeded = putRun.min;
     else if (this.#wasSingle)
@@ -80,8 +81,8 @@ export class PutStream {
     metrics.count("write.sealed");
     recentBatches?.add(batch.bundle, { via: "local", receivedMs: clock.wallMs() });
     try {
-      await Promise.resolve(); // the write that caused the seal shares its flush
-      await state.flushSigned();
+      await Promise.resolve(); // the write that has closed the batch shares its flush
+      await state.author.flushSigned();
       publish(batch);
     } catch (error) {
       onCommitResult(toCoterieError(error));

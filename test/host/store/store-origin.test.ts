@@ -71,7 +71,7 @@ test("where birth times repeat, a replaced data file gets a new writer, and an u
     const { store, state } = openState(await loadNode(dataDir), { keepsSchema });
     store.transaction(() => undefined);
     await store.close();
-    return state.writer;
+    return state.author.writer;
   };
   isLinux.mockReturnValue(false);
   const first = await writer();

@@ -154,7 +154,7 @@ test("replacing large values shrinks the store although their batches stay", asy
     const state = openState(store);
     for (let batch = 0; batch < 80; batch++) {
       const entries = Object.entries(values).map(([key, value]) => register(key + batch, value));
-      state.write([{ namespace: "default", entries }], wallMs);
+      state.author.write([{ namespace: "default", entries }], wallMs);
     }
   };
   const first = openStore(folder);

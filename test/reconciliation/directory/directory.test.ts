@@ -20,7 +20,7 @@ function member(name: string) {
   const state = openState(store, { writer: testWriter(name) });
   const replica = new LocalReplica(state, (error) => expect.unreachable(error.message));
   const put = (namespace: string, ...entries: ReturnType<typeof register>[]) =>
-    state.write([{ namespace, entries }], wallMs);
+    state.author.write([{ namespace, entries }], wallMs);
   const bundles = () => state.batchRecordsAfter(0, Infinity).map(({ bundle }) => bundle);
   const keys = () => state.changesAfter(0n, 10_000).map(({ keyRef }) => keyRef.key);
   return { store, state, replica, put, bundles, keys };

@@ -8,9 +8,10 @@ import {
   registerKeyRef,
   registerKeys,
 } from "../../../src/crdt/register.ts";
+import type { LocalBatch } from "../../../src/state/author/author.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { readOpenRows } from "../../../src/state/author/open-batch.ts";
-import type { LocalBatch, State } from "../../../src/state/state.ts";
+import type { State } from "../../../src/state/state.ts";
 import { failingStore } from "../../support/failing-store.ts";
 import { digestOf, meet, startNode, type TestNode, until } from "../../support/test-node.ts";
 import { memoryStore } from "../../support/memory-store.ts";
@@ -19,9 +20,9 @@ import { makeBatch, openState, register, somePeer, testWriter, wallMs } from "..
 
 function watched(store: Store = memoryStore()) {
   const [state, sealed] = [openState(store), [] as LocalBatch[]];
-  state.onSeal((batch) => sealed.push(batch));
+  state.author.onBatchClosed((batch) => sealed.push(batch));
   const put = (key: string, value = "v") =>
-    state.writeUnsigned("default", register(key, value), wallMs);
+    state.author.writeUnsigned("default", register(key, value), wallMs);
   return { store, state, sealed, put };
 }
 
@@ -36,10 +37,13 @@ test.each<[string, (state: State) => unknown]>([
   ["a backup", (state) => state.batchRecordsAfter(0, 1_000)],
   [
     "another write",
-    (state) => state.write([{ namespace: "x", entries: [register("c", "v")] }], wallMs),
+    (state) => state.author.write([{ namespace: "x", entries: [register("c", "v")] }], wallMs),
   ],
-  ["a put to another namespace", (state) => state.writeUnsigned("x", register("c", "v"), wallMs)],
-  ["a repeated key", (state) => state.writeUnsigned("default", register("b", "w"), wallMs)],
+  [
+    "a put to another namespace",
+    (state) => state.author.writeUnsigned("x", register("c", "v"), wallMs),
+  ],
+  ["a repeated key", (state) => state.author.writeUnsigned("default", register("b", "w"), wallMs)],
   [
     "an incoming batch",
     (state) =>
@@ -56,7 +60,7 @@ test.each<[string, (state: State) => unknown]>([
   observe(state);
   expect(sealed).toMatchObject([{ entries: 2, stamp }]);
   expect(read(state, "a")).toEqual({ text: "v", stamp });
-  checkTables(state.signed, [state.writer.toHex()]);
+  checkTables(state.signed, [state.author.writer.toHex()]);
 });
 
 test("a start signs what a crash left open, exactly as the crashed process would have", () => {
@@ -70,7 +74,7 @@ test("a start signs what a crash left open, exactly as the crashed process would
     ] as const)
       put(key, value);
   }
-  whole.state.seal();
+  whole.state.author.closeBatch();
   const { state, sealed, store } = watched(crashed.store);
   expect(read(state, "a")?.text).toBe("new");
   expect(sealed).toEqual(whole.sealed.slice(1));
@@ -84,11 +88,11 @@ test("a seal that the disk refuses loses nothing", () => {
   put("a");
   store.failAfter(0);
   expect(() => put("refused")).toThrow("no space left");
-  expect(() => state.seal()).toThrow("no space left");
+  expect(() => state.author.closeBatch()).toThrow("no space left");
   expect(() => read(state, "a")).toThrow("no space left");
   store.failAfter(Infinity);
   expect([read(state, "a")?.text, read(state, "refused")]).toEqual(["v", undefined]);
-  checkTables(store, [state.writer.toHex()]);
+  checkTables(store, [state.author.writer.toHex()]);
 });
 
 describe("while the disk refuses a seal", () => {
@@ -97,7 +101,7 @@ describe("while the disk refuses a seal", () => {
   function refusing() {
     const store = failingStore(memoryStore());
     const { state, put } = watched(store);
-    state.write([{ namespace: "other", entries: [register("c", "v")] }], wallMs);
+    state.author.write([{ namespace: "other", entries: [register("c", "v")] }], wallMs);
     put("a");
     store.failAfter(0);
     return { store, state };

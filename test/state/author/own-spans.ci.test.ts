@@ -4,10 +4,11 @@ import { expect, test } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
 import { syncLimits } from "../../../src/reconciliation/limits.ts";
 import { VersionExchange } from "../../../src/reconciliation/version-exchange.ts";
+import { noncesInPlace } from "../../../src/state/author/lasting-writer.ts";
 import { timestampMax } from "../../../src/state/hybrid-clock.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
-import { metaKeys, noncesInPlace, renewStoreId } from "../../../src/state/storage/metadata.ts";
-import { noteRunning, renewWriterAfterPause } from "../../../src/state/author/pauses.ts";
+import { metaKeys, renewStoreId } from "../../../src/state/storage/metadata.ts";
+import { noteRunning } from "../../../src/state/author/pauses.ts";
 import { metaKey } from "../../../src/state/storage/tables.ts";
 import {
   encodeVersion,
@@ -43,17 +44,17 @@ class Machine {
     this.nowMs += afterMs;
     this.store = store;
     this.state = openState(store, this);
-    renewWriterAfterPause(store, this.state, this.nowMs);
+    this.state.author.onStart(this.nowMs);
   }
 
   put(isShared = true) {
     const batch = { namespace: "default", entries: [register("k", "v")] };
-    const [written] = this.state.write([batch], ++this.nowMs, isShared);
-    return { ...written!, writer: this.state.writer };
+    const [written] = this.state.author.write([batch], ++this.nowMs, isShared);
+    return { ...written!, writer: this.state.author.writer };
   }
 
   get vector() {
-    return new VersionVector(this.store, () => this.state.writer);
+    return new VersionVector(this.store, () => this.state.author.writer);
   }
 }
 
@@ -74,7 +75,7 @@ test("a store vouches for exactly the values of its own past, whichever snapshot
     let past = [...all];
     const snapshots = [{ store: copyOf(ann.store), past }];
     for (const [kind, number] of life) {
-      if (kind === "share") ann.state.unshared.share();
+      if (kind === "share") ann.state.author.unshared.share();
       else if (kind === "restart") ann.restart(number);
       else if (kind === "snapshot") snapshots.push({ store: copyOf(ann.store), past });
       else if (kind === "roll back") {
@@ -86,7 +87,7 @@ test("a store vouches for exactly the values of its own past, whichever snapshot
         past = [...past, all.at(-1)!];
       }
     }
-    ann.state.unshared.share();
+    ann.state.author.unshared.share();
     const sent = vouchingOf(ann.vector.next(1_000));
     for (const value of all) {
       expect(vouchesFor(ann.store, value)).toBe(past.includes(value));
@@ -105,7 +106,7 @@ test.for([
     const ann = new Machine();
     const { writer } = ann.put();
     ann.nowMs += 60 * minuteMs;
-    ann.state.spans.onRan(ranMs);
+    ann.state.author.onRunning({ wallMs: () => ann.nowMs, monotonicMs: () => 0 }, ranMs);
     ann.put();
     expect(vouchesFor(ann.store, { writer, stamp: stampOf(wallMs + minuteMs) })).toBe(vouches);
   },
@@ -113,7 +114,7 @@ test.for([
 
 test("an open batch from before a start is not vouched for, since a snapshot may have only part of it", () => {
   const ann = new Machine();
-  const stamp = ann.state.writeUnsigned("default", register("open", "v"), wallMs)!;
+  const stamp = ann.state.author.writeUnsigned("default", register("open", "v"), wallMs)!;
   ann.restart(1_000);
   const later = ann.put();
   expect(vouchesFor(ann.store, { ...later, stamp })).toBe(false);
@@ -123,7 +124,7 @@ test("an open batch from before a start is not vouched for, since a snapshot may
 test("unshared writes vouch for no earlier time, to which a copy of the store may have moved them", () => {
   const ann = new Machine();
   const value = ann.put(false);
-  ann.state.unshared.share();
+  ann.state.author.unshared.share();
   expect(vouchesFor(ann.store, value)).toBe(true);
   expect(vouchesFor(ann.store, { ...value, stamp: value.stamp - 1n })).toBe(false);
 });
@@ -137,7 +138,7 @@ test("a store that was repaired does not vouch for its unshared writes, which it
   const ann = new Machine();
   const value = ann.put(false);
   ann.store.transaction((tx) => renewStoreId(tx, ann.random));
-  ann.state.unshared.share();
+  ann.state.author.unshared.share();
   expect(vouchesFor(ann.store, value)).toBe(false);
 });
 
@@ -145,14 +146,14 @@ test("a span of unshared writes ends where an earlier release has moved them", (
   const ann = new Machine();
   const [first, last] = [ann.put(false), ann.put(false)];
   ann.store.transaction((tx) => tx.put(metaKeys.stamp, encodeVersion(first.stamp)));
-  ann.state.unshared.share();
+  ann.state.author.unshared.share();
   expect([first, last].map((value) => vouchesFor(ann.store, value))).toEqual([true, false]);
 });
 
 test("a new writer id does not extend the span of the one before it", () => {
   const ann = new Machine();
   const before = ann.put();
-  ann.state.renewWriter();
+  ann.state.author.renewWriter();
   const after = ann.put();
   expect(vouchesFor(ann.store, after)).toBe(true);
   expect(vouchesFor(ann.store, { ...before, stamp: after.stamp })).toBe(false);
@@ -234,7 +235,7 @@ test("idle weeks are no pause", () => {
   const { writer } = ann.put();
   noteRunning(ann.store, wallMs + 35 * dayMs);
   ann.restart(35 * dayMs + minuteMs);
-  expect(ann.state.writer).toEqual(writer);
+  expect(ann.state.author.writer).toEqual(writer);
 });
 
 test("a long pause keeps a store's votes, until a write from that time shows that it was a rollback", () => {
@@ -243,7 +244,7 @@ test("a long pause keeps a store's votes, until a write from that time shows tha
   const snapshot = copyOf(ann.store);
   const forgotten = ann.put();
   ann.restart(35 * dayMs, snapshot);
-  expect(ann.state.writer).not.toEqual(remembered.writer);
+  expect(ann.state.author.writer).not.toEqual(remembered.writer);
   ann.state.ingest(remembered.bundle, somePeer, ann.nowMs);
   expect(noncesInPlace(ann.store)).toHaveLength(2);
   ann.state.ingest(forgotten.bundle, somePeer, ann.nowMs);

@@ -19,7 +19,7 @@ test.each([0, -40_000])("a forgotten put forks nothing with a clock step of %i m
   node.nowMs += stepMs;
   node.putAndFlush("later");
   node.receive(forgotten);
-  expect([node.value, node.state.forks, node.hasFirstWriter]).toEqual(["later", 0, true]);
+  expect([node.value, node.state.commits.forks, node.hasFirstWriter]).toEqual(["later", 0, true]);
 });
 
 test("a forgotten put returns once if nothing has replaced it", () => {
@@ -28,7 +28,11 @@ test("a forgotten put returns once if nothing has replaced it", () => {
   const forgotten = node.putEarly("forgotten");
   node.losePower();
   expect([node.receive(forgotten), node.receive(forgotten)]).toEqual([1, 0]);
-  expect([node.value, node.state.forks, node.hasFirstWriter]).toEqual(["forgotten", 0, true]);
+  expect([node.value, node.state.commits.forks, node.hasFirstWriter]).toEqual([
+    "forgotten",
+    0,
+    true,
+  ]);
 });
 
 test("300 power failures in a row take no writer id, and keep the timestamps near the clock", () => {
@@ -42,7 +46,7 @@ test("300 power failures in a row take no writer id, and keep the timestamps nea
     node.receive(forgotten);
     node.nowMs += 100;
   }
-  expect([node.state.forks, node.hasFirstWriter]).toEqual([0, true]);
+  expect([node.state.commits.forks, node.hasFirstWriter]).toEqual([0, true]);
   expect(getMultiValue(node.state, "default", "multi")?.count).toBe(1);
   expect(timestampMs(node.state.clock.last) - node.nowMs).toBeLessThan(stateLimits.reservedMs);
 });
@@ -58,31 +62,31 @@ test("a start on a full disk keeps what was reserved, also through another power
   node.disk.faults.full = false;
   node.putAndFlush("later");
   node.receive(forgotten);
-  expect([node.value, node.state.forks, node.hasFirstWriter]).toEqual(["later", 0, true]);
+  expect([node.value, node.state.commits.forks, node.hasFirstWriter]).toEqual(["later", 0, true]);
 });
 
 test("an open batch that a start seals does not give up the reserved time", () => {
   const node = new EarlySender();
   node.putAndFlush("first");
-  node.state.writeUnsigned("default", register("open", "v"), node.nowMs);
+  node.state.author.writeUnsigned("default", register("open", "v"), node.nowMs);
   node.flush();
   node.nowMs += 500;
   const forgotten = node.putEarly("forgotten");
   node.losePower();
-  node.state.seal();
+  node.state.author.closeBatch();
   node.flush();
   node.losePower();
   node.nowMs = wallMs;
   node.putAndFlush("later");
   node.receive(forgotten);
-  expect([node.value, node.state.forks]).toEqual(["later", 0]);
+  expect([node.value, node.state.commits.forks]).toEqual(["later", 0]);
 });
 
 test("a start skips nothing after a release", () => {
   const node = new EarlySender();
   node.putAndFlush("first");
   node.putAndFlush("second");
-  node.state.reservation.release();
+  node.state.author.reservation.release();
   node.flush();
   node.losePower();
   expect(timestampMs(node.state.clock.last)).toBe(wallMs);
@@ -102,16 +106,20 @@ const beyond: Record<string, (node: EarlySender) => unknown> = {
     for (let left = stateLimits.reservedBatches; left > 0n; left--) node.write(register("k", "v"));
   },
   "a pause": (node) => (node.nowMs += stateLimits.reservedMs + 1),
-  "a release": (node) => node.state.reservation.release(),
+  "a release": (node) => node.state.author.reservation.release(),
   "a release during the flush": (node) => {
-    const onFlushed = node.state.reservation.extend("default", node.nowMs);
-    node.state.reservation.release();
+    const onFlushed = node.state.author.reservation.extend("default", node.nowMs);
+    node.state.author.reservation.release();
     onFlushed();
   },
-  "a new writer": (node) => node.state.renewWriter(),
+  "a new writer": (node) => node.state.author.renewWriter(),
   "moved timestamps": (node) => {
-    node.state.write([{ namespace: "other", entries: [register("k", "v")] }], wallMs + 1e6, false);
-    node.state.unshared.move({ aheadMs: 1e6, nowMs: wallMs });
+    node.state.author.write(
+      [{ namespace: "other", entries: [register("k", "v")] }],
+      wallMs + 1e6,
+      false,
+    );
+    node.state.author.unshared.move({ aheadMs: 1e6, nowMs: wallMs });
   },
 };
 
@@ -120,14 +128,14 @@ test.each(Object.keys(beyond))("no batch is covered after %s", (name) => {
   node.putAndFlush("first");
   beyond[name]!(node);
   node.write(register("k", "next"));
-  expect(node.state.reservation.covers("default")).toBe(false);
+  expect(node.state.author.reservation.covers("default")).toBe(false);
 });
 
 test("no batch is covered by a reservation that is not flushed, or is for another namespace", () => {
   const node = new EarlySender();
   node.write(register("k", "first"));
-  const onFlushed = node.state.reservation.extend("default", node.nowMs);
-  expect(node.state.reservation.covers("default")).toBe(false);
+  const onFlushed = node.state.author.reservation.extend("default", node.nowMs);
+  expect(node.state.author.reservation.covers("default")).toBe(false);
   onFlushed();
-  expect(node.state.reservation.covers("other")).toBe(false);
+  expect(node.state.author.reservation.covers("other")).toBe(false);
 });

@@ -13,8 +13,8 @@ import { openState, register, somePeer, testWriter, wallMs } from "../fixture.ts
 /** All of them have the same key and random generator, like clones of a running machine. */
 const clone = () => openState(memoryStore());
 const write = (state: State, entry: Write, atMs = wallMs) =>
-  state.write([{ namespace: "default", entries: [entry] }], atMs)[0]!;
-const basisOf = (state: State) => ({ epoch: 0n, writer: state.runWriter.bytes });
+  state.author.write([{ namespace: "default", entries: [entry] }], atMs)[0]!;
+const basisOf = (state: State) => ({ epoch: 0n, writer: state.author.runWriter.bytes });
 const edit = (state: State, basis = basisOf(state), atMs = wallMs) =>
   write(
     state,
@@ -22,8 +22,8 @@ const edit = (state: State, basis = basisOf(state), atMs = wallMs) =>
     atMs,
   );
 
-function checkClock({ runWriter }: State, wall: number, monotonic: number): void {
-  runWriter.checkClock({ ...systemClock, wallMs: () => wall, monotonicMs: () => monotonic });
+function checkClock({ author }: State, wall: number, monotonic: number): void {
+  author.runWriter.checkClock({ ...systemClock, wallMs: () => wall, monotonicMs: () => monotonic });
 }
 
 test("a node that receives a clone's edit neither edits nor compacts under their writer id again", () => {
@@ -35,7 +35,9 @@ test("a node that receives a clone's edit neither edits nor compacts under their
   expect(write(ann, docCheckpoint("doc", shared, range, [])).entries).toBe(0);
   expect(edit(ann, shared).entries).toBe(0);
   expect(edit(ann).entries).toBe(1);
-  expect(ann.runWriter.bytes.subarray(0, authorBytes)).toEqual(ann.writer.subarray(0, authorBytes));
+  expect(ann.author.runWriter.bytes.subarray(0, authorBytes)).toEqual(
+    ann.author.writer.subarray(0, authorBytes),
+  );
 });
 
 test("a temporary writer id outlasts the entries of others, and the echo of its own", () => {
@@ -65,16 +67,16 @@ test("runs that have ended leave rows only until their edits are shared, and non
   const run = (number: number, isShared: boolean): number => {
     checkClock(ann, wallMs + number * 2 * stateLimits.runClockStepMsMax, 0);
     const entries = [docAppend("doc", basisOf(ann), Uint8Array.of(1), () => undefined)];
-    ann.write([{ namespace: "default", entries }], wallMs, isShared);
+    ann.author.write([{ namespace: "default", entries }], wallMs, isShared);
     return rowsUnder(ann, metaKey("chain/"));
   };
   write(ann, register("key", "v"));
   expect([true, true, false, false].map((isShared, at) => run(at, isShared))).toEqual([2, 2, 3, 4]);
-  ann.unshared.share();
+  ann.author.unshared.share();
   expect(rowsUnder(ann, metaKey("chain/"))).toBe(2);
   edit(ann);
   write(ann, register("key", "w"));
-  expect([ann.forks, rowsUnder(ann, Uint8Array.of(tables.versions))]).toEqual([0, 1]);
+  expect([ann.commits.forks, rowsUnder(ann, Uint8Array.of(tables.versions))]).toEqual([0, 1]);
 });
 
 test.for([
@@ -86,7 +88,7 @@ test.for([
     const store = memoryStore();
     const ann = openState(store);
     const entries = [docAppend("doc", basisOf(ann), Uint8Array.of(1), () => undefined)];
-    ann.write([{ namespace: "default", entries }], wallMs, isShared);
+    ann.author.write([{ namespace: "default", entries }], wallMs, isShared);
     expect(rowsUnder(openState(store, { random: seededRandom(2) }), metaKey("chain/"))).toBe(rows);
   },
 );
@@ -111,7 +113,7 @@ test("two resumptions of one snapshot take different writer ids", () => {
   const [first, second] = [1, 2].map((hours) => {
     const ann = clone();
     checkClock(ann, wallMs + hours * 3_600_000, 0);
-    return ann.runWriter.bytes;
+    return ann.author.runWriter.bytes;
   });
   expect(first).not.toEqual(second);
 });

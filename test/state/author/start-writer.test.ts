@@ -19,10 +19,11 @@ function entriesAfterRestart(
     noteConfirmation(store, peer, { batchNumber: 1, stamp: stampOf(wallMs - days * dayMs) }, dayMs);
   const states = [1, 2].map((run) => {
     const state = run === 1 ? created : openState(store, { random: seededRandom(run) });
-    state.startWriter.peers = () => Object.keys(met);
-    for (const peer of equalled) state.startWriter.onEqual(peer);
+    for (const peer of equalled) state.author.onEqual(peer);
     for (const by of [1n, 2n])
-      state.write([{ namespace: ns, entries: [counterAdd("k", by)] }], wallMs);
+      state.author.write([{ namespace: ns, entries: [counterAdd("k", by)] }], wallMs, true, () =>
+        Object.keys(met),
+      );
     return state;
   });
   expect(getCounter(states[1]!, ns, "k")?.value).toBe(6n);
@@ -50,7 +51,14 @@ test("a lasting writer that was renewed in this run has forgotten nothing", () =
   const store = memoryStore();
   openState(store);
   const state = openState(store, { random: seededRandom(2) });
-  state.startWriter.peers = () => ["bob"];
-  state.renewWriter();
-  expect(state.startWriter.choose(state.writer, wallMs)).toEqual(state.writer);
+  state.author.renewWriter();
+  state.author.write(
+    [{ namespace: "default", entries: [counterAdd("k", 1n)] }],
+    wallMs,
+    true,
+    () => ["bob"],
+  );
+  expect([...state.live(counterKeyRef("default", "k"))]).toMatchObject([
+    { writer: state.author.writer },
+  ]);
 });

@@ -30,7 +30,7 @@ const hour = 3_600_000;
 const namespace = "default";
 
 function write(state: State, ms: number, writes: readonly Write[], isShared = false): void {
-  const [batch] = state.write([{ namespace, entries: writes }], ms, isShared);
+  const [batch] = state.author.write([{ namespace, entries: writes }], ms, isShared);
   expect([...batch!.refused.values()]).toEqual([]);
 }
 
@@ -54,7 +54,7 @@ function contents(state: State): unknown {
 }
 
 function stamps(state: State): number[] {
-  checkTables(state.signed, [state.writer.toHex()]);
+  checkTables(state.signed, [state.author.writer.toHex()]);
   const replica = new LocalReplica(state, (error) => expect.fail(error.message));
   return replica
     .items(shardOf(namespace), startBound, endBound, 1_000)
@@ -102,9 +102,9 @@ describe("writes without contact, while the clock was two hours ahead", () => {
     writeEverything(state, wallMs + 2 * hour);
     const expected = contents(state);
     const count = stamps(state).length;
-    expect(state.unshared.exist).toBe(true);
+    expect(state.author.unshared.exist).toBe(true);
 
-    const moved = state.unshared.move({ aheadMs: 2 * hour, nowMs: wallMs + 10 });
+    const moved = state.author.unshared.move({ aheadMs: 2 * hour, nowMs: wallMs + 10 });
     expect(moved).toEqual([{ after: stampOf(wallMs - hour, 1), by: stampOf(2 * hour) }]);
     expect(contents(state)).toEqual(expected);
     expect(stamps(state)).toHaveLength(count);
@@ -116,7 +116,7 @@ describe("writes without contact, while the clock was two hours ahead", () => {
     copyAll(state, other, wallMs);
     expect(contents(other)).toEqual(expected);
     expect(stateHash(other).digest).toBe(stateHash(state).digest);
-    expect([state.forks, other.forks]).toEqual([0, 0]);
+    expect([state.commits.forks, other.commits.forks]).toEqual([0, 0]);
     // the other way round: what was written elsewhere since then wins
     write(other, wallMs + 20, [register("k", "later"), setField(other, "a", "later")]);
     copyAll(other, state, wallMs + 20);
@@ -130,11 +130,11 @@ describe("writes without contact, while the clock was two hours ahead", () => {
   test("survive a restart, and can be corrected twice", () => {
     const store = memoryStore();
     writeEverything(openState(store), wallMs + 2 * hour);
-    openState(store).unshared.move({ aheadMs: hour, nowMs: wallMs + hour });
+    openState(store).author.unshared.move({ aheadMs: hour, nowMs: wallMs + hour });
     const state = openState(store);
     const expected = contents(state);
     expect(Math.max(...stamps(state))).toBe(wallMs + hour + 8);
-    state.unshared.move({ aheadMs: hour, nowMs: wallMs + 10 });
+    state.author.unshared.move({ aheadMs: hour, nowMs: wallMs + 10 });
     expect([contents(state), Math.max(...stamps(state))]).toEqual([expected, wallMs + 8]);
   });
 
@@ -142,7 +142,7 @@ describe("writes without contact, while the clock was two hours ahead", () => {
     const state = openState(memoryStore());
     write(state, wallMs - hour, [register("known", "1")], true);
     write(state, wallMs + 2 * hour, [register("k", "old")]);
-    state.unshared.move({ aheadMs: 0, nowMs: wallMs });
+    state.author.unshared.move({ aheadMs: 0, nowMs: wallMs });
     expect(stamps(state)).toEqual([wallMs - hour, wallMs - hour]);
   });
 
@@ -150,18 +150,18 @@ describe("writes without contact, while the clock was two hours ahead", () => {
     const state = openState(memoryStore());
     write(state, wallMs - 2_000, [register("known", "1")], true);
     write(state, wallMs, [register("before", "1")]);
-    state.unshared.onClockForward();
+    state.author.unshared.onClockForward();
     write(state, wallMs + hour + 1_000, [register("after", "1")]);
-    state.unshared.move({ aheadMs: hour, nowMs: wallMs + 2_000 });
+    state.author.unshared.move({ aheadMs: hour, nowMs: wallMs + 2_000 });
     expect(stamps(state)).toEqual([wallMs + 1_000, wallMs, wallMs - 2_000]);
   });
 
   test("are not moved once others may have them", () => {
     const state = openState(memoryStore());
     write(state, wallMs, [register("k", "1")]);
-    state.unshared.share();
-    expect(state.unshared.exist).toBe(false);
-    expect(state.unshared.move({ aheadMs: hour, nowMs: wallMs - hour })).toEqual([]);
+    state.author.unshared.share();
+    expect(state.author.unshared.exist).toBe(false);
+    expect(state.author.unshared.move({ aheadMs: hour, nowMs: wallMs - hour })).toEqual([]);
     expect(stamps(state)).toEqual([wallMs]);
   });
 });
@@ -172,7 +172,7 @@ test("a write of a class that this version does not read keeps its content when 
   const body = Uint8Array.of(1, 2, 3);
   const entry = { class: mergeClasses.appendOnly, type: "future", key: "k", body, range };
   write(state, wallMs + hour, [entry]);
-  state.unshared.move({ aheadMs: hour, nowMs: wallMs });
+  state.author.unshared.move({ aheadMs: hour, nowMs: wallMs });
   const [live] = state.live({ namespace, class: entry.class, type: "future", key: "k" });
   expect(live?.range).toEqual({ from: stampOf(wallMs - 2), to: stampOf(wallMs - 1) });
 });

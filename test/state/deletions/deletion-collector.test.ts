@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { counterAdd, counterDelete } from "../../../src/crdt/counter.ts";
+import { StateWithHistory } from "../../../src/history/state-with-history.ts";
 import { lastBatchNumber } from "../../../src/state/storage/batch-log.ts";
 import { noteConfirmation } from "../../../src/state/deletions/confirmations.ts";
 import { archivedDeletion } from "../../../src/state/deletions/deletion-archive.ts";
@@ -15,7 +16,6 @@ import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { encodeVersion } from "../../../src/state/deletions/version-vector.ts";
 import { metaKeys, renewStoreId } from "../../../src/state/storage/metadata.ts";
-import { State } from "../../../src/state/state.ts";
 import { keyRefOf } from "../../../src/state/storage/tables.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
@@ -27,7 +27,11 @@ const dayMs = 86_400_000;
 function newNode({ quotaBytes = 2 ** 30, members = ["bob"], mayCollect = true } = {}) {
   const store = memoryStore();
   const options = { store, identity: testWriter("ann").identity, network, origin: "here" };
-  const state = new State({ ...options, random: seededRandom(1), quotaBytes: () => quotaBytes });
+  const state = new StateWithHistory({
+    ...options,
+    random: seededRandom(1),
+    quotaBytes: () => quotaBytes,
+  });
   let deleted = 0;
   const errors: string[] = [];
   onTestFinished(() => expect(errors).toEqual([]));
@@ -40,7 +44,7 @@ function newNode({ quotaBytes = 2 ** 30, members = ["bob"], mayCollect = true } 
     delete(count: number, day = 0, batchSize = 1) {
       for (let left = count; left > 0; left -= batchSize) {
         const entries = Array.from({ length: batchSize }, () => register(`${deleted++}`));
-        state.write([{ namespace: "default", entries }], wallMs + day * dayMs);
+        state.author.write([{ namespace: "default", entries }], wallMs + day * dayMs);
       }
     },
     confirm(day: number, member = "bob") {
@@ -182,7 +186,7 @@ test.each([
   const node = newNode({ members: [] });
   node.delete(1);
   const write = (one: typeof entry) =>
-    node.state.write([{ namespace: "default", entries: [one] }], wallMs)[0]!;
+    node.state.author.write([{ namespace: "default", entries: [one] }], wallMs)[0]!;
   write(counterAdd("c", 1n));
   const key = deletionKey(write(entry).stamp, {
     batchNumber: lastBatchNumber(node.store),

@@ -12,8 +12,8 @@ import {
   logPages,
 } from "../../../src/crdt/log.ts";
 import { deleteInSlices } from "../../../src/features/data/delete-in-slices.ts";
+import type { StateWithHistory } from "../../../src/history/state-with-history.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import type { State } from "../../../src/state/state.ts";
 import { firstSweep } from "../../../src/state/storage/sweep-rows.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { Node, ns, text } from "../../crdt/writing-node.ts";
@@ -40,11 +40,13 @@ const appends = (count: number, from = 0) => lines(count, from).map((line) => lo
 function ann({ entries = 0, historyBytes = 2 ** 20, store = memoryStore() } = {}) {
   const clock = steppedClock();
   const errors: CoterieError[] = [];
-  const open = (): State => {
-    const state = openState(store, { writer: testWriter("ann") });
+  const open = (): StateWithHistory => {
+    const state = openState(store, {
+      writer: testWriter("ann"),
+      sweepSlice: { entries, bytes: Infinity },
+    });
     state.keepHistory({ ageMs: 86_400_000, bytes: historyBytes }, wallMs - 1);
-    state.sweeper.slice = { entries, bytes: Infinity };
-    if (entries > 0) state.sweeper.start({ clock, onError: (error) => errors.push(error) });
+    if (entries > 0) state.commits.sweeper.start({ clock, onError: (error) => errors.push(error) });
     return state;
   };
   const node = {
@@ -53,7 +55,9 @@ function ann({ entries = 0, historyBytes = 2 ** 20, store = memoryStore() } = {}
     clock,
     errors,
     write: (...writes: Write[]) =>
-      writes.map((write) => node.state.write([{ namespace: ns, entries: [write] }], wallMs)[0]!),
+      writes.map(
+        (write) => node.state.author.write([{ namespace: ns, entries: [write] }], wallMs)[0]!,
+      ),
     take: (...bundles: Uint8Array[]) => node.state.ingestAll(bundles, somePeer, wallMs),
     /** A crash: the timers of the last run never fire. */
     restart() {
@@ -77,7 +81,7 @@ const erased = ({ state }: Ann) =>
   });
 const holds = ({ state }: Pick<Ann, "state">) =>
   Array.from(state.history.unseen.list(), ({ stamp, unproven }) => ({ stamp, unproven }));
-const ownWriters = ({ state }: Ann) => [state.writer.toHex()];
+const ownWriters = ({ state }: Ann) => [state.author.writer.toHex()];
 
 const step = fc.record({
   kind: fc.constantFrom(
@@ -223,7 +227,7 @@ test("no step reads more rows for a longer log", async () => {
       namespace: ns,
     };
     const deleted = deleteInSlices({ ...open, clock: systemClock }, logDelete("k"));
-    await expect.poll(() => node.state.sweeper.busy !== undefined).toBe(true);
+    await expect.poll(() => node.state.commits.sweeper.busy !== undefined).toBe(true);
     measure(() => node.write(logAppend("k", text("new"))));
     expect(measure(() => itemsIn(node))).toEqual(["new"]);
     while (measure(() => node.clock.step()));
@@ -256,7 +260,7 @@ test("a deletion that was surveyed in slices proves to the author that it had se
 test("a sweep that the disk refuses is reported, lets others go on, and ends later", async () => {
   const node = ann({ entries: 3 });
   unseenDeletion(node);
-  const { busy } = node.state.sweeper;
+  const { busy } = node.state.commits.sweeper;
   const { transaction } = node.store;
   node.store.transaction = () => {
     throw new CoterieError("STORE_FULL", "full");
@@ -272,15 +276,15 @@ test("a sweep that the disk refuses is reported, lets others go on, and ends lat
 test("a stop leaves no hidden entry, and neither does a correction of the clock", () => {
   const stopped = ann({ entries: 3 });
   unseenDeletion(stopped);
-  stopped.state.sweeper.stop();
+  stopped.state.commits.sweeper.stop();
   expect([stopped.state.valueCount(ns), stopped.clock.step()]).toEqual([0, false]);
 
   const node = ann({ entries: 3 });
   node.write(...appends(10));
   const aheadMs = 86_400_000;
   for (const write of [logDelete("k"), logAppend("k", text("new"))])
-    node.state.write([{ namespace: ns, entries: [write] }], wallMs + 2 * aheadMs, false);
-  node.state.unshared.move({ aheadMs, nowMs: wallMs + aheadMs });
+    node.state.author.write([{ namespace: ns, entries: [write] }], wallMs + 2 * aheadMs, false);
+  node.state.author.unshared.move({ aheadMs, nowMs: wallMs + aheadMs });
   node.settle();
   expect(itemsIn(node)).toEqual(["new"]);
 });
@@ -381,7 +385,7 @@ test("short logs and other types are deleted at once", () => {
     node.take(...other.bundles);
   }
   node.write(...appends(3), logDelete("k"), counterDelete("k"));
-  expect([node.state.valueCount(ns), node.state.sweeper.busy]).toEqual([0, undefined]);
+  expect([node.state.valueCount(ns), node.state.commits.sweeper.busy]).toEqual([0, undefined]);
 });
 
 test("a sweep waits for a disk that lags behind", async () => {

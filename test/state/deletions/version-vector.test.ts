@@ -15,10 +15,13 @@ function newStore() {
   const state = openState(store);
   return {
     state,
-    write: (entry: Write) => state.write([{ namespace: "default", entries: [entry] }], wallMs),
+    write: (entry: Write) =>
+      state.author.write([{ namespace: "default", entries: [entry] }], wallMs),
     names: () =>
       new Set(
-        new VersionVector(store, () => state.writer).next(9).map(({ writer }) => writer.join()),
+        new VersionVector(store, () => state.author.writer)
+          .next(9)
+          .map(({ writer }) => writer.join()),
       ),
   };
 }
@@ -38,8 +41,8 @@ test("each new writer id begins with a first span, which has its name", () => {
   const writers = new Set<string>();
   for (let count = 0; count < 2; count++) {
     write(register("k", "v"));
-    writers.add(state.writer.join());
-    state.renewWriter();
+    writers.add(state.author.writer.join());
+    state.author.renewWriter();
   }
   expect(names()).toEqual(writers);
 });

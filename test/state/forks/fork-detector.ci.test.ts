@@ -56,7 +56,7 @@ describe("no nonce is minted", () => {
   test("when others claim to have seen more of the writer than it wrote", () => {
     const node = new ForkingNode("a");
     node.write(0, put(node, "mine"));
-    const context = [{ writer: node.state.writer, stamp: stampOf(wallMs + 5) }];
+    const context = [{ writer: node.state.author.writer, stamp: stampOf(wallMs + 5) }];
     const entry = { class: 2, type: "multi", key: "m", body: Uint8Array.of(1, 120), context };
     const stamp = stampOf(wallMs + 10);
     node.take(makeBatch({ writer: testWriter("b"), stamp, entries: [entry as Entry] }).bundle());
@@ -74,7 +74,11 @@ describe("a store copied elsewhere", () => {
     settle(here, there, judge);
     for (const node of [here, there, judge]) {
       expect(node.registers()).toEqual({ before: "1", here: "1", there: "1" });
-      expect([node.count(), node.fork("a"), node.state.forks]).toEqual([111n, undefined, 0]);
+      expect([node.count(), node.fork("a"), node.state.commits.forks]).toEqual([
+        111n,
+        undefined,
+        0,
+      ]);
     }
     expect(here.closed).toEqual([]);
   });
@@ -138,7 +142,7 @@ describe("a store restored in place from an older copy", () => {
         ["before", "since", "after"],
       ]);
       expect([each.fork("a"), each.proofs().length]).toEqual(["forked", 1]);
-      expect(each.state.forks).toBeGreaterThan(0);
+      expect(each.state.commits.forks).toBeGreaterThan(0);
     }
     const third = new ForkingNode("c");
     settle(third, peer, node);

@@ -166,7 +166,7 @@ describe("what looks like a proof", () => {
       return makeBatch({ writer: testWriter("b"), namespace: "sys", entries: [entry] }).bundle();
     };
     const { writer } = node;
-    node.take(own(node.state.writer.slice(32)));
+    node.take(own(node.state.author.writer.slice(32)));
     expect(node.closed).toEqual([writer]);
     node.take(own(new Uint8Array(8).fill(9)));
     node.recordForks();

@@ -84,7 +84,7 @@ class Machine {
     const batches = names.map((namespace) => ({ namespace, entries: [register(key, "value")] }));
     const sums = this.sums();
     try {
-      const written = this.#state.write(batches, this.clockMs);
+      const written = this.#state.author.write(batches, this.clockMs);
       this.#unflushed.push(...written.map(({ bundle }) => verifyBundle(bundle, network)));
     } catch (error) {
       if (!(error instanceof CoterieError)) throw error;
@@ -102,7 +102,7 @@ class Machine {
 
   /** Writes what `wipe` has superseded beforehand: of these nothing but the mark tells the stamps. */
   writeDead(namespace: string): void {
-    const [written] = this.#state.write([{ namespace, entries: [slot] }], this.clockMs);
+    const [written] = this.#state.author.write([{ namespace, entries: [slot] }], this.clockMs);
     this.#unflushed.push(verifyBundle(written!.bundle, network));
   }
 
@@ -162,7 +162,7 @@ class Machine {
         expect(this.liveStamps(namespace, key)).toEqual(here.map(({ stamp }) => stamp));
       }
     }
-    expect(this.#state.forks).toBe(0);
+    expect(this.#state.commits.forks).toBe(0);
   }
 }
 

@@ -72,7 +72,7 @@ test("keys overwritten and deleted behind and ahead of it, in batches that are p
     const entries = keys.map((key) => {
       return register(`key ${key}`, (key + round) % 5 === 0 ? undefined : `at ${round}`);
     });
-    state.write([{ namespace: "default", entries }], wallMs + round);
+    state.author.write([{ namespace: "default", entries }], wallMs + round);
   };
   const all = [...Array(100).keys()];
   for (let round = 0; round < 20; round++)
@@ -98,7 +98,7 @@ test("a step takes about as many bytes as it may, and one arrival at least", () 
   const state = openState(memoryStore());
   const value = "x".repeat(1_000);
   for (let count = 0; count < 50; count++) {
-    state.write([{ namespace: "default", entries: [register(`k${count}`, value)] }], wallMs);
+    state.author.write([{ namespace: "default", entries: [register(`k${count}`, value)] }], wallMs);
   }
   expect(state.batchRecordsAfter(0, 1)).toHaveLength(1);
   const slice = state.batchRecordsAfter(0, 10_000);

@@ -24,7 +24,7 @@ const count = (state: State): number => stateHash(state).entries;
 function collect(state: State, store: Store, nowMs: number): void {
   moveHorizon(store, horizonAt(nowMs, graceMs), latestHorizon(nowMs, graceMs));
   state.remove(expiredDeletions(store, 1_000));
-  checkTables(store, [state.writer.toHex()]);
+  checkTables(store, [state.author.writer.toHex()]);
 }
 
 /** Passes everything that lives in one state to another. */
@@ -45,8 +45,8 @@ describe("a deletion", () => {
     const store = memoryStore();
     const state = openState(store, { writer: testWriter("a") });
     const before = stateHash(state);
-    state.write([{ namespace: ns, entries: [register("k", "v")] }], wallMs);
-    state.write([{ namespace: ns, entries: [register("k")] }], wallMs + 1);
+    state.author.write([{ namespace: ns, entries: [register("k", "v")] }], wallMs);
+    state.author.write([{ namespace: ns, entries: [register("k")] }], wallMs + 1);
     collect(state, store, wallMs + graceMs - dayMs);
     expect(count(state)).toBe(1);
     collect(state, store, wallMs + graceMs + 2 * dayMs);
@@ -57,7 +57,7 @@ describe("a deletion", () => {
     const store = memoryStore();
     const state = openState(store, { writer: testWriter("a") });
     const write = (entry: ReturnType<typeof setAdd>, ms: number): void =>
-      void state.write([{ namespace: ns, entries: [entry] }], ms);
+      void state.author.write([{ namespace: ns, entries: [entry] }], ms);
     write(setAdd(state, ns, "s", "e"), wallMs);
     write(setRemove(state, ns, "s", "e"), wallMs + 1);
     const laterMs = wallMs + graceMs + 2 * dayMs;
@@ -72,16 +72,16 @@ describe("a deletion", () => {
     const state = openState(store, { writer: testWriter("a") });
     collect(state, store, wallMs + 365 * dayMs);
     collect(state, store, wallMs);
-    state.write([{ namespace: ns, entries: [register("k", "v")] }], wallMs);
-    state.write([{ namespace: ns, entries: [register("k")] }], wallMs + 1);
+    state.author.write([{ namespace: ns, entries: [register("k", "v")] }], wallMs);
+    state.author.write([{ namespace: ns, entries: [register("k")] }], wallMs + 1);
     expect(getRegister(state, ns, "k")).toBeUndefined();
   });
 
   test("that opened an epoch is kept, so that no older entry overwrites later ones", () => {
     const store = memoryStore();
     const state = openState(store, { writer: testWriter("a") });
-    state.write([{ namespace: ns, entries: [counterAdd("c", 1n)] }], wallMs);
-    state.write([{ namespace: ns, entries: [counterDelete("c")] }], wallMs + 1);
+    state.author.write([{ namespace: ns, entries: [counterAdd("c", 1n)] }], wallMs);
+    state.author.write([{ namespace: ns, entries: [counterDelete("c")] }], wallMs + 1);
     collect(state, store, wallMs + 2 * graceMs);
     expect(count(state)).toBe(1);
   });
@@ -90,8 +90,9 @@ describe("a deletion", () => {
 test("states stay equal, whichever node collects first and whatever it is sent afterwards", () => {
   const [one, other] = pair() as [{ store: Store; state: State }, { store: Store; state: State }];
   for (const [index, key] of ["a", "b", "c"].entries()) {
-    one.state.write([{ namespace: ns, entries: [register(key, "v")] }], wallMs + index);
-    if (key !== "c") one.state.write([{ namespace: ns, entries: [register(key)] }], wallMs + 5);
+    one.state.author.write([{ namespace: ns, entries: [register(key, "v")] }], wallMs + index);
+    if (key !== "c")
+      one.state.author.write([{ namespace: ns, entries: [register(key)] }], wallMs + 5);
   }
   const laterMs = wallMs + graceMs + 2 * dayMs;
   pass(one.state, other.state, laterMs);

@@ -16,14 +16,14 @@ function written(order: readonly string[]) {
     register("large", "x".repeat(1_000)),
     register("deleted"),
   ];
-  state.write(
+  state.author.write(
     [
       { namespace: "default", entries },
       { namespace: "default", entries: [register(keys[0]!, "later")] },
     ],
     wallMs,
   );
-  checkTables(store, [state.writer.toHex()]);
+  checkTables(store, [state.author.writer.toHex()]);
   const rows = [
     ...store.range({ from: Uint8Array.of(tables.keys), to: Uint8Array.of(tables.keys + 1) }),
   ];

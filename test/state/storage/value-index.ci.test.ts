@@ -28,14 +28,14 @@ const keyOf = (number: number): string => `${number}`.padStart(6, "0").padEnd(80
 function writeAll(state: State, numbers: readonly number[], make: (key: string) => Write): void {
   for (let at = 0; at < numbers.length; at += 100) {
     const entries = numbers.slice(at, at + 100).map((number) => make(keyOf(number)));
-    expect(state.write([{ namespace: ns, entries }], wallMs)[0]!.refused.size).toBe(0);
+    expect(state.author.write([{ namespace: ns, entries }], wallMs)[0]!.refused.size).toBe(0);
   }
 }
 
 const upTo = (length: number): number[] => Array.from({ length }, (_, number) => number);
 const registersOf = (state: State): string[] =>
   listRegistersOfAnySize(state, ns, { prefix: "", limit: 1_000 }).items.map(({ key }) => key);
-const ownWriters = (state: State): string[] => [Buffer.from(state.writer).toString("hex")];
+const ownWriters = (state: State): string[] => [Buffer.from(state.author.writer).toString("hex")];
 
 type Type = {
   readonly put: (state: State, key: string) => Write;

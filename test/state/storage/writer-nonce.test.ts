@@ -1,8 +1,10 @@
 import { equals } from "uint8arrays/equals";
 import { expect, test } from "vitest";
-import { metaKeys, noncesInPlace, openStoreMetadata } from "../../../src/state/storage/metadata.ts";
+import { noncesInPlace, openLastingWriter } from "../../../src/state/author/lasting-writer.ts";
+import { metaKeys } from "../../../src/state/storage/metadata.ts";
 import { memoryStore } from "../../support/memory-store.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
+import { testWriter } from "../fixture.ts";
 
 /** The first letter of an origin is its place. `lacks` is a row that is lost before the start. */
 type Start = {
@@ -32,11 +34,12 @@ test.for<[string, Start[], "its nonce" | "its votes" | "nothing"]>([
   ["the loss of its origin", [{}, { lacks: "origin" }], "nothing"],
 ])("what a store keeps after %s", ([, starts, expected]) => {
   const [store, random] = [memoryStore(), seededRandom(1)];
+  const { identity } = testWriter("here");
   expect(noncesInPlace(store)).toEqual([]);
   const nonces = starts.map(({ origin = "a1", lacks, ...rest }) => {
     if (lacks !== undefined) store.transaction((tx) => tx.remove(metaKeys[lacks]));
     const place = { text: "", isSameAs: (former: string) => former[0] === origin[0] };
-    return openStoreMetadata(store, random, { origin, place, ...rest }).nonce;
+    return openLastingWriter({ store, random, identity, origin, place, ...rest }).own.nonce;
   });
   const at = noncesInPlace(store).findIndex((nonce) => equals(nonce, nonces[0]!));
   expect(at === 0 ? "its nonce" : at > 0 ? "its votes" : "nothing").toBe(expected);

@@ -40,7 +40,7 @@ function write(state: State, namespaces: readonly string[], ms = wallMs): Verifi
     namespace,
     entries: [register(`key ${index}`, `at ${ms}`)],
   }));
-  return state.write(batches, ms).map(({ bundle }) => verifyBundle(bundle, network));
+  return state.author.write(batches, ms).map(({ bundle }) => verifyBundle(bundle, network));
 }
 
 describe("the headers of a writer", () => {
@@ -91,7 +91,7 @@ describe("the headers of a writer", () => {
 });
 
 describe("the nonce of a writer", () => {
-  const nonceOf = (state: State): string => state.writer.subarray(32).toHex();
+  const nonceOf = (state: State): string => state.author.writer.subarray(32).toHex();
 
   test("stays while the store lies where it was, and is a new one where it was copied to", () => {
     const store = open();
@@ -139,7 +139,7 @@ describe("a fork", () => {
     const store = open();
     const state = openState(store);
     let told = 0;
-    state.listen({
+    state.commits.listen({
       changed: () => {},
       writerRetired: () => {},
       forksDetected: () => {},
@@ -161,9 +161,9 @@ describe("a fork", () => {
         state.ingest(bundle, somePeer, wallMs);
       }
     }
-    expect(openState(store).forks).toBe(state.forks);
+    expect(openState(store).commits.forks).toBe(state.commits.forks);
     checkTables(store, []);
-    return { forks: state.forks, told, live: stateHash(state).entries };
+    return { forks: state.commits.forks, told, live: stateHash(state).entries };
   }
 
   const [one, two] = [stampOf(wallMs, 1), stampOf(wallMs, 2)];
@@ -215,7 +215,7 @@ describe("a fork", () => {
   test("is not made by this node once it knows that a copy of it used its next place", () => {
     const store = open();
     const state = openState(store);
-    const here = { identity: testWriter("here").identity, nonce: state.writer.slice(32) };
+    const here = { identity: testWriter("here").identity, nonce: state.author.writer.slice(32) };
     const copy = makeBatch({
       writer: here,
       entries: [register("by the copy")],
@@ -223,9 +223,9 @@ describe("a fork", () => {
     });
     state.ingest(copy.bundle(), somePeer, wallMs);
     write(state, ["default"]);
-    expect(state.forks).toBe(0);
-    expect(openState(store).writer).toEqual(state.writer);
-    expect(state.writer.slice(32).toHex()).not.toBe(here.nonce.toHex());
+    expect(state.commits.forks).toBe(0);
+    expect(openState(store).author.writer).toEqual(state.author.writer);
+    expect(state.author.writer.slice(32).toHex()).not.toBe(here.nonce.toHex());
   });
 });
 
@@ -235,7 +235,7 @@ describe("a write that the store refuses half-way", () => {
     const store = failingStore(inner);
     const state = openState(store);
     const told: string[] = [];
-    state.listen({
+    state.commits.listen({
       changed: (keys) => {
         told.push(`changed ${keys.map(({ namespace, key }) => `${namespace}/${key}`).join()}`);
       },
@@ -267,7 +267,7 @@ describe("a write that the store refuses half-way", () => {
     store.failAfter(undefined);
     const [next] = write(state, ["a"], wallMs + 2);
     expect(next!.header.seq).toBe(4n);
-    checkTables(inner, [state.writer.toHex()]);
+    checkTables(inner, [state.author.writer.toHex()]);
     const [after] = write(openState(inner), ["new"], wallMs);
     expect(after!.header.seq).toBe(2n);
     expect(after!.header.stamp).toBeGreaterThan(next!.header.stamp);
@@ -293,11 +293,11 @@ describe("a write that the store refuses half-way", () => {
         expect(error).toMatchObject({ code: "STORE_FULL" });
       }
       expect(dump(inner)).toEqual(before);
-      expect([stateHash(state).entries, state.forks, state.clock.leadMs(wallMs)]).toEqual([
+      expect([stateHash(state).entries, state.commits.forks, state.clock.leadMs(wallMs)]).toEqual([
         0, 0, 0,
       ]);
     }
-    expect([stateHash(state).entries, state.forks, state.clock.leadMs(wallMs)]).toEqual([
+    expect([stateHash(state).entries, state.commits.forks, state.clock.leadMs(wallMs)]).toEqual([
       4, 1, 30_000,
     ]);
     checkTables(inner, []);
@@ -325,11 +325,11 @@ describe("namespaces", () => {
     const store = open();
     const state = openState(store);
     write(state, ["a", "b"]);
-    state.write([{ namespace: "a", entries: [register("key 0")] }], wallMs);
+    state.author.write([{ namespace: "a", entries: [register("key 0")] }], wallMs);
     expect([state.namespaces(), state.valueCount("a")]).toEqual([["b"], 0]);
     write(state, ["a"]);
     expect([state.namespaces(), state.valueCount("a")]).toEqual([["a", "b"], 1]);
-    checkTables(store, [state.writer.toHex()]);
+    checkTables(store, [state.author.writer.toHex()]);
   });
 
   test("of which some begin like others are kept apart", () => {
@@ -339,6 +339,6 @@ describe("namespaces", () => {
     write(state, names);
     for (const name of names) expect(state.valueCount(name)).toBe(1);
     expect(openState(store).namespaces()).toEqual(names.toSorted());
-    checkTables(store, [state.writer.toHex()]);
+    checkTables(store, [state.author.writer.toHex()]);
   });
 });

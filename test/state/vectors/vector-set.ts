@@ -11,6 +11,7 @@ import type { Store } from "../../../src/core/ports.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { encodeUserEvent, eventsTopic } from "../../../src/features/network/events/event.ts";
 import { encodeBundleMessage, stateTopic } from "../../../src/gossip/messages.ts";
+import { StateWithHistory } from "../../../src/history/state-with-history.ts";
 import { encodeMetadata, memberKey } from "../../../src/membership/metadata.ts";
 import { mergeClasses, encodeEntry, type Entry } from "../../../src/state/format/entry.ts";
 import { Accumulator, stateHash } from "../../../src/state/storage/fingerprints.ts";
@@ -129,7 +130,7 @@ const boundaryKey = "boundary 447";
 
 /** Fills an empty store with rows of every table. */
 export function fill(store: Store): State {
-  const state = new State({
+  const state = new StateWithHistory({
     store,
     identity: alice.identity,
     network,
@@ -142,9 +143,12 @@ export function fill(store: Store): State {
     { ...entries["class perWriter"]!, key: "b" },
     { ...entries["class appendOnly, an item"]!, key: "c" },
   ];
-  state.write([{ namespace: "default", entries: list }], atMs);
-  state.write([{ namespace: "sys", entries: list.slice(0, 1) }], atMs);
-  state.write([{ namespace: "default", entries: [{ ...list[0]!, key: boundaryKey }] }], atMs);
+  state.author.write([{ namespace: "default", entries: list }], atMs);
+  state.author.write([{ namespace: "sys", entries: list.slice(0, 1) }], atMs);
+  state.author.write(
+    [{ namespace: "default", entries: [{ ...list[0]!, key: boundaryKey }] }],
+    atMs,
+  );
   return state;
 }
 
@@ -156,7 +160,7 @@ export function computeStore(store: Store): Readonly<Record<string, string>> {
   const state = fill(store);
   for (const name of [sumKey, sumKey, "a"]) {
     const one = { ...entries["register, text"]!, key: name };
-    state.write([{ namespace: "default", entries: [one] }], atMs);
+    state.author.write([{ namespace: "default", entries: [one] }], atMs);
   }
   const rows = store.range({ from: Uint8Array.of(0), to: Uint8Array.of(0xff) });
   return Object.fromEntries([...rows].map(({ key, value }) => [key.toHex(), value.toHex()]));

@@ -7,6 +7,7 @@ import { fromHex } from "../../../src/core/hex.ts";
 import type { Store } from "../../../src/core/ports.ts";
 import { verifyUserEvent } from "../../../src/features/network/events/event.ts";
 import { decodeBundleMessage } from "../../../src/gossip/messages.ts";
+import { StateWithHistory } from "../../../src/history/state-with-history.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { encryptionProtocol, legacyPrologueTag } from "../../../src/net/libp2p/legacy-handshake.ts";
 import { noisePrologue } from "../../../src/net/libp2p/encryption.ts";
@@ -14,7 +15,6 @@ import { decodeMetadata } from "../../../src/membership/metadata.ts";
 import { verifyBundle } from "../../../src/state/format/bundle.ts";
 import { decodeEntry } from "../../../src/state/format/entry.ts";
 import { decodeHeader, verifyHeader } from "../../../src/state/format/header.ts";
-import { State } from "../../../src/state/state.ts";
 import { seededRandom } from "../../support/seeded-random.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { checkTables } from "../check-tables.ts";
@@ -131,7 +131,7 @@ describe("what was encoded then is understood now:", () => {
 
   test("a whole store, which opens and goes on", () => {
     const store = stored(vectors.store);
-    const state = new State({
+    const state = new StateWithHistory({
       store,
       identity: alice.identity,
       network,
@@ -140,7 +140,7 @@ describe("what was encoded then is understood now:", () => {
     });
     expect(checkTables(store, [vectors["writer alice"].slice(0, 64)]).length).toBe(11);
     expect(state.namespaces()).toEqual(["default", "sys"]);
-    const [written] = state.write(
+    const [written] = state.author.write(
       [{ namespace: "default", entries: [entries["register, text"]!] }],
       atMs,
     );

@@ -4,28 +4,34 @@ import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts"
 import { SimDisk } from "../../../sim/machine/sim-disk.ts";
 import { decodeUtf8 } from "../../../src/core/codec.ts";
 import { getRegister } from "../../../src/crdt/register.ts";
-import { State } from "../../../src/state/state.ts";
+import { StateWithHistory } from "../../../src/history/state-with-history.ts";
+import type { StateDeps } from "../../../src/state/state-deps.ts";
+import type { State } from "../../../src/state/state.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { network, register, testWriter, wallMs } from "../fixture.ts";
+
+type Open = (deps: StateDeps) => State;
+const openCurrent: Open = (deps) => new StateWithHistory(deps);
 
 /** A state that puts one key, on a disk whose power failures take all that was not flushed. */
 export class EarlySender {
   readonly #random = new Prng(1);
   readonly disk: SimDisk = new SimDisk("disk", this.#random, { flushesEarly: false });
-  state: State = this.#start(State);
+  state: State = this.#start(openCurrent);
   nowMs: number = wallMs;
-  readonly #firstWriter = this.state.writer.toHex();
+  readonly #firstWriter = this.state.author.writer.toHex();
 
   get value(): string {
     return decodeUtf8(getRegister(this.state, "default", "k")!.value.bytes);
   }
 
   get hasFirstWriter(): boolean {
-    return this.state.writer.toHex() === this.#firstWriter;
+    return this.state.author.writer.toHex() === this.#firstWriter;
   }
 
   write(write: Write): Uint8Array {
-    return this.state.write([{ namespace: "default", entries: [write] }], this.nowMs)[0]!.bundle;
+    return this.state.author.write([{ namespace: "default", entries: [write] }], this.nowMs)[0]!
+      .bundle;
   }
 
   flush(): void {
@@ -34,7 +40,7 @@ export class EarlySender {
 
   putAndFlush(value: string): Uint8Array {
     const bundle = this.write(register("k", value));
-    const onFlushed = this.state.reservation.extend("default", this.nowMs);
+    const onFlushed = this.state.author.reservation.extend("default", this.nowMs);
     this.flush();
     onFlushed();
     return bundle;
@@ -42,7 +48,7 @@ export class EarlySender {
 
   putEarly(value: string): Uint8Array {
     const bundle = this.write(register("k", value));
-    expect(this.state.reservation.covers("default")).toBe(true);
+    expect(this.state.author.reservation.covers("default")).toBe(true);
     return bundle;
   }
 
@@ -51,15 +57,15 @@ export class EarlySender {
     return this.state.ingest(bundle, "member", this.nowMs + 60_000).applied;
   }
 
-  /** `Next` is the state of the release that starts then. */
-  losePower(Next: typeof State = State): void {
+  /** `open` opens the state of the release that starts then. */
+  losePower(open = openCurrent): void {
     this.disk.replaceRows([...this.disk.flushedRows()]);
-    this.state = this.#start(Next);
+    this.state = this.#start(open);
   }
 
-  #start(Next: typeof State): State {
+  #start(open: Open): State {
     const store = this.disk.open(new ProcessClock(new VirtualTime(this.#random), () => wallMs));
     const { identity } = testWriter("here");
-    return new Next({ store, identity, network, random: this.#random, origin: "here" });
+    return open({ store, identity, network, random: this.#random, origin: "here" });
   }
 }

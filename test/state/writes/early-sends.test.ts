@@ -1,8 +1,8 @@
 /** Which batches may leave before their flush, and for which gossip may wait. */
 import { expect, test, vi } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
+import type { LocalBatch } from "../../../src/state/author/author.ts";
 import { mergeClasses } from "../../../src/state/format/entry.ts";
-import type { LocalBatch } from "../../../src/state/state.ts";
 import { type Write, writeIfAbsent } from "../../../src/state/write.ts";
 import { type Departure, EarlySends } from "../../../src/state/writes/early-sends.ts";
 import { steppedClock } from "../../support/stepped-clock.ts";
@@ -54,7 +54,7 @@ function sender() {
   const early = new EarlySends({ clock, state: node.state, isReady: () => true });
   /** Commits a batch with a put that waits for copies, and flushes it. */
   const departureOf = (...others: Write[]) => {
-    const [batch] = node.state.write(
+    const [batch] = node.state.author.write(
       [{ namespace: "default", entries: [put, ...others] }],
       node.nowMs,
     );
@@ -85,7 +85,7 @@ test("a batch with a put that waits for no copy never leaves early", () => {
 
 test("a reservation that the disk refuses only costs the early send, and a bug is not hidden", () => {
   const { node, departureOf } = sender();
-  const extend = vi.spyOn(node.state.reservation, "extend");
+  const extend = vi.spyOn(node.state.author.reservation, "extend");
   const failWith = (error: Error) =>
     extend.mockImplementation(() => {
       throw error;

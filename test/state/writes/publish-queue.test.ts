@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { Prng } from "../../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../../sim/engine/virtual-clock.ts";
+import type { LocalBatch } from "../../../src/state/author/author.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
-import type { LocalBatch } from "../../../src/state/state.ts";
 import { PublishQueue } from "../../../src/state/writes/publish-queue.ts";
 
 test("only a run of delivered batches waits, and any other batch ends the wait", async () => {

@@ -51,7 +51,7 @@ export async function measureOperations(
   const node = await loadNode(dataDir);
   const roster = new Roster(node.network.id);
   const { store, state } = openState(node, { roster });
-  const versions = new VersionVector(store, () => state.writer);
+  const versions = new VersionVector(store, () => state.author.writer);
   const helloMs = medianMs(() => {
     versions.next(syncLimits.syncVersionsMax);
     state.quota.refusals();

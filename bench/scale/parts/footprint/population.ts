@@ -37,7 +37,7 @@ export async function populate(dataDir: string, others: readonly TestWriter[]): 
   const issuer = roster.issuer(node.identity)!;
   const terms = { rank: ranks.member, invitation: testWriter("ticket").identity.publicKey };
   const { store, state } = openState(node, { roster });
-  const versions = new VersionVector(store, () => state.writer);
+  const versions = new VersionVector(store, () => state.author.writer);
   for (let from = 0; from < others.length; from += membersPerTransaction) {
     const some = others.slice(from, from + membersPerTransaction);
     const nowMs = Date.now();
@@ -46,7 +46,7 @@ export async function populate(dataDir: string, others: readonly TestWriter[]): 
       const grant = signGrant(issuer, { ...terms, subject: identity.publicKey, signedAtMs: nowMs });
       return { namespace: rosterNamespace, entries: [statementEntry(grant)] };
     });
-    state.write(grants, nowMs);
+    state.author.write(grants, nowMs);
     const bundles = some.flatMap((writer) => ownBundles(writer, node.network.id, stamp));
     const results = state.ingestAll(bundles, node.identity.peer, nowMs);
     const refused = results.find(({ applied }) => applied === 0);

@@ -30,7 +30,7 @@ export const feature: Feature<CouncilApi> = {
       marks: new MarkFolder(context.paths.votes, context.log),
       log: context.log,
       self: identity.peer,
-      writer: () => state.writer.toHex(),
+      writer: () => state.author.writer.toHex(),
       isAdmin: (peer) => admission.roster.hasRank(peer, ranks.admin),
     });
     const links = new Links({

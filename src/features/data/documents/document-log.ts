@@ -47,7 +47,7 @@ export class DocumentLog {
     this.#state = state;
     this.#clock = clock;
     this.#keyRef = keyRef;
-    this.#moves = state.unshared.moveCount;
+    this.#moves = state.author.unshared.moveCount;
   }
 
   /** Reads the whole document, so all its updates count as recent until `trim`. Throws `TOO_LARGE`. */
@@ -106,7 +106,7 @@ export class DocumentLog {
         changesLeft = Infinity;
       }
     }
-    return this.#moves === this.#state.unshared.moveCount;
+    return this.#moves === this.#state.author.unshared.moveCount;
   }
 
   #readFeed(limit: number, breathe: Breathe): Promise<boolean> {

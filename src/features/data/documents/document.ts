@@ -216,8 +216,8 @@ export class OpenDocument {
     const { state, clock } = this.#deps;
     this.#log = await (this.#log?.update() ??
       DocumentLog.open(state, clock, docKeyRef(this.#namespace, this.#key)));
-    state.runWriter.checkClock(clock);
-    const log = this.#log.view(state.runWriter.bytes);
+    state.author.runWriter.checkClock(clock);
+    const log = this.#log.view(state.author.runWriter.bytes);
     this.#load = { entries: log.entries, bytes: log.bytes, memoryBytes: log.memoryBytes };
     this.#onLoad(this.#load);
     return log;

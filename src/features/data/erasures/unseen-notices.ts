@@ -2,12 +2,12 @@
 import { plural } from "../../../cli/format.ts";
 import { defaultNamespace } from "../../../core/ids.ts";
 import { setKeyParts } from "../../../crdt/set.ts";
+import type { StateWithHistory } from "../../../history/state-with-history.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { nameWithId } from "../../../private-namespaces/genesis.ts";
 import { typedKeyOf } from "../../../history/erasure-rows.ts";
 import type { Hold } from "../../../history/unseen-work.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
-import type { State } from "../../../state/state.ts";
 import type { ResolverContext } from "../../framework/namespace-resolver.ts";
 import type { ReportedNotice } from "../../safety/notices/notices.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
@@ -21,7 +21,7 @@ const readMax = 1_000;
 const nouns: Readonly<Record<string, string>> = { register: "key", multi: "key", doc: "document" };
 
 /** `shownAs` is set for a private namespace. */
-type Place = { readonly state: State; readonly shownAs?: string };
+type Place = { readonly state: StateWithHistory; readonly shownAs?: string };
 type Unseen = { readonly key: string; readonly message: string };
 
 function* placesOf(context: ResolverContext): Generator<Place> {

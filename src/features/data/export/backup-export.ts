@@ -2,11 +2,11 @@
 import { tmpdir } from "node:os";
 import type { Decryption } from "../../../cli/age/decrypt.ts";
 import { CoterieError } from "../../../core/errors.ts";
+import type { StateWithHistory } from "../../../history/state-with-history.ts";
 import { createLog } from "../../../host/observability/log.ts";
 import { createMetrics } from "../../../host/observability/metrics.ts";
 import { systemClock, systemRandom } from "../../../host/system.ts";
 import { nameWithId, scopeNamespace } from "../../../private-namespaces/genesis.ts";
-import type { State } from "../../../state/state.ts";
 import type { OnProgress } from "../../safety/backup/backup-file.ts";
 import { explainFull, scratchFolder } from "../../safety/backup/scratch-folder.ts";
 import { UnpackedBackup } from "../../safety/backup/unpacked-backup.ts";
@@ -67,7 +67,7 @@ const noWrites = {
   onChange: () => () => undefined,
 };
 
-function readOnlyDocuments(state: State): Documents {
+function readOnlyDocuments(state: StateWithHistory): Documents {
   const clock = systemClock;
   const { log } = createLog({ clock, level: "error", format: "text", write: () => undefined });
   const host = { clock, log, random: systemRandom, metrics: createMetrics() };

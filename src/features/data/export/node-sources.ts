@@ -31,7 +31,7 @@ export function nodeSources(
     return { ...openNamespace(context, { ns }), readDocument: (key) => texts.read(ns, key) };
   };
   if (namespaces !== undefined) return namespaces.map(open);
-  context.state.seal(); // the open batch may hold a namespace's first keys
+  context.state.author.closeBatch(); // the open batch may hold a namespace's first keys
   const { scopes } = context.node;
   const bound = scopes.policies.all().filter((policy) => isBound(context, policy));
   const privates = scopes.policies.all().map((policy): Source | LeftOut => {

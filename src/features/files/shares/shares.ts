@@ -126,7 +126,7 @@ export function createShareState({
       // A deletion that was collected leaves no entry, so another member has to lack the name too.
       const nowMs = clock.monotonicMs();
       const sinceMs = missingSinceMs.getOrInsert(name, nowMs);
-      return (node.inSyncAgoMs() ?? Infinity) < nowMs - sinceMs;
+      return (node.sync.inSyncAgoMs() ?? Infinity) < nowMs - sinceMs;
     },
     holders: (root) => holderReports(state, root).map(({ author }) => author),
     leaving: (root) =>

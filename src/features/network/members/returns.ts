@@ -32,7 +32,7 @@ export class MemberReturns {
     const nowMs = clock.monotonicMs();
     const sinceMs = this.#sinceMs.getOrInsert(peer, nowMs);
     const waitMs = members.isConnected(peer) ? neighbourWaitMsMax : gossipWaitMs;
-    if (node.outOfSyncForMs(peer) === 0 || nowMs - sinceMs >= waitMs) return false;
+    if (node.sync.outOfSyncForMs(peer) === 0 || nowMs - sinceMs >= waitMs) return false;
     this.#waiting.add(peer);
     this.#cancel ??= clock.after(pollMs, () => {
       this.#cancel = undefined;

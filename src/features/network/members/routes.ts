@@ -207,7 +207,7 @@ export function memberRoutes(context: FeatureContext) {
   const networkId = network.id.toHex();
   const nameOf = (peer: PeerId): string | null => members.name(peer) ?? null;
   const syncOf = (peer: PeerId): Pick<Peer, "outOfSyncForMs"> => {
-    const outOfSyncForMs = context.node.outOfSyncForMs(peer);
+    const outOfSyncForMs = context.node.sync.outOfSyncForMs(peer);
     return outOfSyncForMs === undefined ? {} : { outOfSyncForMs };
   };
   const namedRelay = (relay: PeerId | null): Peer["relay"] =>
@@ -227,7 +227,7 @@ export function memberRoutes(context: FeatureContext) {
           peerId: net.self,
           name: context.config().node.name,
           network: { id: networkId, name: network.name },
-          writer: context.state.writer.toHex(),
+          writer: context.state.author.writer.toHex(),
           addresses: net.addresses(),
         }),
     }),

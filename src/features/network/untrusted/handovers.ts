@@ -38,7 +38,7 @@ export class Handovers {
     });
     this.#stopServing = this.#calls.serve(async (_peer, request) => {
       const wasHeld = leftoversOf(context.store).stage === "held";
-      const answer = await node.handover.answer(request);
+      const answer = await node.sync.handover.answer(request);
       if (wasHeld) this.eraseIfReleased();
       return answer;
     });
@@ -83,11 +83,11 @@ export class Handovers {
 
   async #takeFrom(peer: PeerId, signal: AbortSignal): Promise<void> {
     const { log, node } = this.#context;
-    const offer = await node.handover.ask(this.#calls, peer, signal);
+    const offer = await node.sync.handover.ask(this.#calls, peer, signal);
     const { entries } = offer;
     if (entries > 0) {
       this.untaken.set(peer, { ...this.untaken.get(peer), entries });
-      await node.handover.take(this.#calls, peer, offer, signal);
+      await node.sync.handover.take(this.#calls, peer, offer, signal);
       log.info("took the user data that an untrusted member still had", { peer, entries });
     }
     this.untaken.delete(peer);

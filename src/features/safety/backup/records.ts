@@ -35,7 +35,7 @@ export type BackupContext = Pick<
   readonly daemon: Pick<DaemonControl, "features">;
   readonly node: {
     readonly scopes: Pick<Scopes, "held" | "unreadable" | "checkReadable">;
-    readonly firstSync: { readonly isFilling: boolean };
+    readonly sync: { readonly firstSync: { readonly isFilling: boolean } };
   };
 };
 
@@ -68,7 +68,7 @@ export async function* backupRecords(context: BackupContext): AsyncGenerator<Bac
   };
   const unsynced =
     lastSync === "unknown" ||
-    context.node.firstSync.isFilling ||
+    context.node.sync.firstSync.isFilling ||
     scopes.some(({ current }) => !current.isReady);
   // A stream of bytes can carry an error only until its first record.
   const files = await readFiles(context, info);

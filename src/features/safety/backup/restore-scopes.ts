@@ -2,6 +2,7 @@ import { badFormat } from "../../../core/codec.ts";
 import { fromHex } from "../../../core/hex.ts";
 import type { Identity } from "../../../core/identity.ts";
 import type { Store } from "../../../core/ports.ts";
+import { StateWithHistory } from "../../../history/state-with-history.ts";
 import type { DataDirPaths } from "../../../host/data-dir/data-dir.ts";
 import { scopeStores } from "../../../host/store/scope-stores.ts";
 import { systemRandom } from "../../../host/system.ts";
@@ -33,7 +34,12 @@ export class ScopeRestorer {
       this.#stores.set(scope, opened.store);
       this.#states.set(
         scope,
-        new State({ ...opened, identity: this.#identity, network, random: systemRandom }),
+        new StateWithHistory({
+          ...opened,
+          identity: this.#identity,
+          network,
+          random: systemRandom,
+        }),
       );
     }
     this.#states.get(scope)!.apply(verified);

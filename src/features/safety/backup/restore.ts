@@ -17,6 +17,7 @@ import { invariant } from "../../../core/invariant.ts";
 import { formatNetworkFile, parseNetworkFile } from "../../../core/network-file.ts";
 import type { Store } from "../../../core/ports.ts";
 import { parseJsonFields } from "../../../core/value.ts";
+import { StateWithHistory } from "../../../history/state-with-history.ts";
 import {
   dataDirPaths,
   type DataDirPaths,
@@ -36,7 +37,6 @@ import { systemClock, systemRandom } from "../../../host/system.ts";
 import { namespaceDigest } from "../../../migrations/schema-2/backup-end.ts";
 import type { NodeFiles, StoreMigration } from "../../../migrations/step.ts";
 import type { StateHash } from "../../../state/storage/fingerprints.ts";
-import { State } from "../../../state/state.ts";
 import { rosterNamespace } from "../../../state/format/statements.ts";
 import { saveRecency } from "../../../reconciliation/last-sync.ts";
 import {
@@ -316,7 +316,7 @@ async function restoreStore(
     // a migration signs as the node of the backup, under a nonce that the first start replaces
     const target = { store, identity: step ? content.identity : identity, network };
     const origin = step ? "migration" : JSON.stringify(storeOrigin(paths.root));
-    const state = new State({ ...target, random: systemRandom, origin });
+    const state = new StateWithHistory({ ...target, random: systemRandom, origin });
     const filled = await (step
       ? migrateBundles(backup, content, store, step.begin({ ...target, state }))
       : applyRecords(backup, content, store, new StateRestorer(store, state, info)));

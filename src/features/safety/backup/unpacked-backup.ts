@@ -2,13 +2,13 @@ import type { Decryption } from "../../../cli/age/decrypt.ts";
 import { fromHex } from "../../../core/hex.ts";
 import type { Store } from "../../../core/ports.ts";
 import { getRegister, registerKeys } from "../../../crdt/register.ts";
+import { StateWithHistory } from "../../../history/state-with-history.ts";
 import { dataDirPaths } from "../../../host/data-dir/data-dir.ts";
 import { scopeStores } from "../../../host/store/scope-stores.ts";
 import { openStore } from "../../../host/store/store.ts";
 import { systemRandom } from "../../../host/system.ts";
 import { genesisOf, type ScopeId } from "../../../private-namespaces/genesis.ts";
 import { parseFields } from "../../../private-namespaces/policies.ts";
-import { State } from "../../../state/state.ts";
 import { BackupFile, type OnProgress, readBackupContent } from "./backup-file.ts";
 import type { BackupInfo } from "./format.ts";
 import { reader, unpack } from "./restore.ts";
@@ -16,9 +16,13 @@ import { reader, unpack } from "./restore.ts";
 /** The states of a backup, for reading. They are restored into a folder that gets none of the node's keys. */
 export class UnpackedBackup {
   readonly info: BackupInfo;
-  readonly state: State;
+  readonly state: StateWithHistory;
   /** The private namespaces, whose names need not be unique. */
-  readonly scopes: { readonly id: ScopeId; readonly name: string; readonly state: State }[] = [];
+  readonly scopes: {
+    readonly id: ScopeId;
+    readonly name: string;
+    readonly state: StateWithHistory;
+  }[] = [];
   readonly #stores: Store[] = [];
 
   /** Needs no passphrase. Throws `BAD_BACKUP`, `STORE_VERSION`, and errors of the store. */
@@ -45,10 +49,16 @@ export class UnpackedBackup {
     }
   }
 
-  #stateOf(store: Store, id: string): State {
+  #stateOf(store: Store, id: string): StateWithHistory {
     this.#stores.push(store);
     const network = fromHex(id);
-    return new State({ store, network, identity: reader, random: systemRandom, origin: "backup" });
+    return new StateWithHistory({
+      store,
+      network,
+      identity: reader,
+      random: systemRandom,
+      origin: "backup",
+    });
   }
 
   /** From its genesis, which the id is a hash of. If `sys` has lost that, the start of the id. */

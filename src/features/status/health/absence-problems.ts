@@ -19,7 +19,7 @@ export function absenceProblems(context: FeatureContext): Problem[] {
 
 /** Laptops that meet only through a keeper stay outdated, which matters only to their public values. */
 function outdated({ clock, members, node, state }: FeatureContext): Problem[] {
-  const lastSync = node.outdatedSince();
+  const lastSync = node.sync.outdatedSince();
   if (lastSync === undefined) return [];
   const others = members.list(clock.wallMs()).filter(({ self }) => !self);
   const trusted = others.filter(({ peer }) => node.isClear(peer)).length;

@@ -37,13 +37,15 @@ type KeysAtRisk = { readonly names: readonly string[]; readonly isComplete: bool
 export function forkProblems(context: FeatureContext): Problem[] {
   const stores = storesOf(context);
   const sightings = stores.flatMap(({ state }) => sightingsIn(context, state));
-  if (sightings.length === 0) return context.state.forks > 0 ? [forkWithoutWindow(context)] : [];
+  if (sightings.length === 0)
+    return context.state.commits.forks > 0 ? [forkWithoutWindow(context)] : [];
   const sinceMs = context.clock.wallMs() - shownForMs;
   const recent = sightings.filter(({ until }) => timestampMs(until) > sinceMs);
   const byMember = Map.groupBy(recent, ({ writer }) => peerIdOf(authorOfWriter(writer)));
   return [...byMember].flatMap(([peer, ofMember]) => {
     const keys = keysAtRisk(stores, ofMember);
-    const isHarmless = keys.names.length === 0 && ofMember.every(({ state }) => state.forks === 0);
+    const isHarmless =
+      keys.names.length === 0 && ofMember.every(({ state }) => state.commits.forks === 0);
     return isHarmless ? [] : [forkProblem(context, peer, keys)];
   });
 }

@@ -87,7 +87,7 @@ function stateWarnings({ clock, daemon, node, state }: FeatureContext): Problem[
   const { quarantined } = state;
   return stateProblems({
     state: { quarantined, namespaces: state.namespaces(limits.namespacesMax) },
-    sync: node.syncStatus(),
+    sync: node.sync.status(),
     clock: { neighbours: node.clocks.neighbours, leadMs: state.clock.leadMs(clock.wallMs()) },
     faultsEnabled: daemon.faultsEnabled,
   });
@@ -110,7 +110,7 @@ function comparedMembers(context: FeatureContext): ComparedMember[] {
     name: memberName(context, peer),
     isNeighbour: connected && status === "alive",
     isDown: status !== "alive",
-    mayDiffer: node.outOfSyncForMs(peer) !== 0 || differing.has(peer),
+    mayDiffer: node.sync.outOfSyncForMs(peer) !== 0 || differing.has(peer),
     isBlind: !node.isClear(peer),
   }));
 }
@@ -119,13 +119,13 @@ function nodeFacts(context: FeatureContext, problems: readonly Problem[]): NodeF
   const { node } = context;
   return {
     refusal: refusalOf(context),
-    writable: node.writable,
+    writable: node.disk.isWritable,
     isUntrusted: context.state.isUntrusted,
     clock: { offsetMs: node.clocks.offsetMs() ?? null, neighbours: node.clocks.neighbours },
     quotaProblems: quotaProblems(context),
     ...memberFacts(context),
     unsyncedForMs: unsyncedForMs(context),
-    stalledForMs: node.stalledForMs(),
+    stalledForMs: node.sync.stalledForMs(),
     problems,
   };
 }
@@ -203,8 +203,8 @@ export function memberFacts({
     status,
     connected: connected && !faults.silent.includes(peer),
     linkFault: linkFaultOf(faults, peer),
-    outOfSyncForMs: node.outOfSyncForMs(peer),
-    stuckForMs: node.stuckForMs(peer),
+    outOfSyncForMs: node.sync.outOfSyncForMs(peer),
+    stuckForMs: node.sync.stuckForMs(peer),
     isIncompatible: refused.get(peer) !== undefined || (net.protocolVersion(peer) ?? own) !== own,
     oldRelease: refused.get(peer),
     runsTwice: seen.includes(peer),
@@ -232,7 +232,7 @@ function linkFaultOf(faults: LinkFaults, peer: PeerId): OtherMember["linkFault"]
  */
 function unsyncedForMs({ net, node }: FeatureContext): number {
   const connectedMs = Math.max(0, ...net.peers().map((peer) => peer.connectedMs));
-  return Math.min(connectedMs, node.inTouchAgoMs() ?? connectedMs);
+  return Math.min(connectedMs, node.sync.inTouchAgoMs() ?? connectedMs);
 }
 
 export function healthGauges(context: FeatureContext): Gauge[] {

@@ -98,13 +98,13 @@ function nodeStatus(
         .namespaces(limits.namespacesMax)
         .map((name) => ({ name, values: state.valueCount(name) })),
       quarantined: state.quarantined,
-      forks: state.forks,
-      writable: node.writable,
+      forks: state.commits.forks,
+      writable: node.disk.isWritable,
       bytes: state.quota.usage().values,
       writes: metrics.duration("write.durable").counts.reduce((sum, count) => sum + count, 0),
       quotaProblems: quotaProblems(context),
     },
-    sync: node.syncStatus(),
+    sync: node.sync.status(),
     clock: {
       offsetMs: node.clocks.offsetMs() ?? null,
       neighbours: node.clocks.neighbours,
@@ -152,7 +152,7 @@ function hasCopy({ clock, identity, state }: FeatureContext, startedMs: number):
     .flatMap(({ key }) => [...state.live(registerKeyRef("sys", key))])
     .some(({ writer, stamp }) => {
       const isOurs = equals(writer.subarray(0, authorBytes), identity.publicKey);
-      return isOurs && !equals(writer, state.writer) && timestampMs(stamp) > startedAt;
+      return isOurs && !equals(writer, state.author.writer) && timestampMs(stamp) > startedAt;
     });
 }
 
@@ -178,7 +178,7 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
       clockOffsetMs: node.clocks.offsetMs() ?? null,
       clocksCompared: node.clocks.neighbours,
       clockLeadMs: state.clock.leadMs(clock.wallMs()),
-      writable: node.writable,
+      writable: node.disk.isWritable,
       quotaProblems: quotaProblems(context),
       incompatible: incompatibleMembers(memberFacts(context).others).map(problemView),
       hasCopy: hasCopy(context, startedMs),

@@ -70,7 +70,7 @@ function nodeGauges({ clock, members, net, node, state, store }: FeatureContext)
     {
       name: "coterie_store_writable",
       help: "0 if the last write to the store failed, as on a full disk, else 1.",
-      value: node.writable ? 1 : 0,
+      value: node.disk.isWritable ? 1 : 0,
     },
     {
       name: "coterie_clock_offset_seconds",

@@ -43,7 +43,7 @@ export async function countEntries(state: State, pause: Pause): Promise<Map<stri
   const { exactRowsMax } = usageLimits;
   const tallies = new Map<string, Tally>();
   const large: string[] = [];
-  state.trySeal();
+  state.author.tryCloseBatch();
   for (const namespace of namespacesIn(state.signed, tables.keys)) {
     const entries = firstEntries(state.signed, namespace, exactRowsMax + 1);
     if (entries.length > exactRowsMax) large.push(namespace);

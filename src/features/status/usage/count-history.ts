@@ -1,5 +1,5 @@
 /** Finds the bytes of each namespace's history. Short histories are read, and a sample divides the rest of the total among the long ones. */
-import type { State } from "../../../state/state.ts";
+import type { StateWithHistory } from "../../../history/state-with-history.ts";
 import { tables } from "../../../state/storage/tables.ts";
 import { emptyTally, type Tally } from "./count-entries.ts";
 import { usageLimits } from "./limits.ts";
@@ -7,7 +7,7 @@ import { apportion, namespacesIn, type Pause, samplePositions } from "./sampling
 
 export async function addHistory(
   tallies: Map<string, Tally>,
-  state: State,
+  state: StateWithHistory,
   pause: Pause,
 ): Promise<void> {
   const { history } = state;

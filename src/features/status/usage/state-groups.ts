@@ -5,11 +5,11 @@ import { toCoterieError } from "../../../core/errors.ts";
 import { systemNamespaces } from "../../../core/ids.ts";
 import type { Store } from "../../../core/ports.ts";
 import { parseByteSize } from "../../../core/units.ts";
+import type { StateWithHistory } from "../../../history/state-with-history.ts";
 import { scopePaths } from "../../../host/store/scope-stores.ts";
 import { scopeNamespace } from "../../../private-namespaces/genesis.ts";
 import type { HeldScope } from "../../../private-namespaces/held-scope.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
-import type { State } from "../../../state/state.ts";
 import type { Usage } from "../../../state/storage/usage.ts";
 import { frozenName } from "../../framework/namespace-resolver.ts";
 import { advice } from "./advice.ts";
@@ -115,7 +115,7 @@ export async function privateGroup(survey: Survey, held: HeldScope, policy: Poli
 }
 
 /** A store that is damaged, or is purged meanwhile, still counts with its size. */
-async function talliesOf({ clock, meter, signal }: Survey, state: State, name: string) {
+async function talliesOf({ clock, meter, signal }: Survey, state: StateWithHistory, name: string) {
   const breathe = createYielder(clock);
   const pause = async (): Promise<void> => {
     await breathe();

@@ -18,10 +18,12 @@ import { VoteWitness } from "../../../../src/features/data/council/voting/vote-w
 import { CoterieError } from "../../../../src/core/errors.ts";
 import type { Clock, PeerId, Random } from "../../../../src/core/ports.ts";
 import { storePlace } from "../../../../src/host/store/store-origin.ts";
+import { openLastingWriter } from "../../../../src/state/author/lasting-writer.ts";
 import { openStoreMetadata } from "../../../../src/state/storage/metadata.ts";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { SimDisk } from "../../../../sim/machine/sim-disk.ts";
 import { ProcessClock, VirtualTime } from "../../../../sim/engine/virtual-clock.ts";
+import { testWriter } from "../../../state/fixture.ts";
 import { silentLog } from "../../../support/silent-log.ts";
 import { MemoryMarks } from "./memory-marks.ts";
 
@@ -121,10 +123,14 @@ export class Machine {
     };
     const store = this.disk.open(clock);
     const place = storePlace(this.#origin, this.#surroundings);
-    const { nonce } = openStoreMetadata(store, prng, {
+    openStoreMetadata(store, prng);
+    const { nonce } = openLastingWriter({
+      store,
+      random: prng,
+      identity: testWriter("voter").identity,
       origin: JSON.stringify(this.#origin),
       place,
-    });
+    }).own;
     this.localVoters = new LocalVoters({
       clock: this.trustedClock(clock),
       random,

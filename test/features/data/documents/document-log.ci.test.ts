@@ -11,11 +11,11 @@ import { DocumentLog } from "../../../../src/features/data/documents/document-lo
 import { Documents } from "../../../../src/features/data/documents/documents.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
 import { createDocWorker } from "../../../../src/features/data/documents/worker-client.ts";
+import type { StateWithHistory } from "../../../../src/history/state-with-history.ts";
 import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import type { WorkerThread } from "../../../../src/host/process/worker-thread.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import { mergeClasses } from "../../../../src/state/format/entry.ts";
-import type { State } from "../../../../src/state/state.ts";
 import type { Write } from "../../../../src/state/write.ts";
 import {
   makeBatch,
@@ -57,7 +57,7 @@ function newWorld(): World {
 class Member {
   readonly counted = countingStore();
   readonly metrics = createMetrics();
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly documents: Documents;
   /** All that it has signed. */
   readonly bundles: Uint8Array[] = [];
@@ -91,7 +91,7 @@ class Member {
   }
 
   write(entries: readonly Write[]): bigint {
-    const [batch] = this.state.write([{ namespace: ns, entries }], ++this.#world.nowMs);
+    const [batch] = this.state.author.write([{ namespace: ns, entries }], ++this.#world.nowMs);
     if (batch!.entries > 0) this.bundles.push(batch!.bundle);
     for (const listener of this.#listeners) listener([docKeyRef(ns, key)]);
     return batch!.stamp;
@@ -161,10 +161,13 @@ async function act(members: Member[], { who, kind, place, removed, insert }: Ste
 }
 
 /** Takes back the writer's latest entry, or replaces it by an invalid checkpoint. */
-function forgedCheckpoint(who: number, state: State): Uint8Array {
+function forgedCheckpoint(who: number, state: StateWithHistory): Uint8Array {
   const { epoch } = readDoc(state, ns, key);
   const to = state.clock.last || 1n;
-  const writer = { ...testWriter(`member ${who}`), nonce: state.runWriter.bytes.subarray(32) };
+  const writer = {
+    ...testWriter(`member ${who}`),
+    nonce: state.author.runWriter.bytes.subarray(32),
+  };
   const body = to % 3n === 0n ? Uint8Array.of(1) : encodeDocCheckpoint([]);
   const entry = { ...docFields, epoch: epoch || undefined, body, range: { from: to, to } };
   return makeBatch({ writer, entries: [entry], stamp: to + 1n }).bundle();
@@ -295,7 +298,7 @@ test("a log has the last updates of a whole read, even if entries arrive while i
       const { pieces: all } = readDoc(state, ns, key);
       const rows = [...state.live(docKeyRef(ns, key))];
       const skipped = log.trim();
-      const { pieces, entries, bytes } = log.view(state.writer);
+      const { pieces, entries, bytes } = log.view(state.author.writer);
       expect(pieces).toEqual(all.slice(skipped));
       expect([entries, bytes]).toEqual([
         rows.length,
@@ -392,10 +395,13 @@ test("a small document in a busy store is neither rebuilt nor searched for in al
 test("a document follows a correction of its timestamps", async () => {
   const ann = new Member("ann", newWorld());
   const { state } = ann;
-  const update = updateOf(docClientId(state.writer, key), letter("a", 0, undefined, undefined));
-  state.write([{ namespace: ns, entries: [{ ...docFields, body: update }] }], wallMs, false);
+  const update = updateOf(
+    docClientId(state.author.writer, key),
+    letter("a", 0, undefined, undefined),
+  );
+  state.author.write([{ namespace: ns, entries: [{ ...docFields, body: update }] }], wallMs, false);
   await ann.text();
-  state.unshared.move({ aheadMs: 3_600_000, nowMs: wallMs - 3_600_000 });
+  state.author.unshared.move({ aheadMs: 3_600_000, nowMs: wallMs - 3_600_000 });
   const stamp = stampOf(wallMs - 3_600_000);
   expect(await ann.documents.get(ns, key)).toMatchObject({ text: "a", entries: 1, stamp });
 });

@@ -43,7 +43,7 @@ export function docNode(name: string): DocNodeFixture {
     metrics,
     sent: () => bundles.splice(0),
     async write(namespace, entries) {
-      const [batch] = state.write([{ namespace, entries }], wallMs);
+      const [batch] = state.author.write([{ namespace, entries }], wallMs);
       for (const reason of batch!.refused.values()) throw reason;
       if (batch!.entries > 0) bundles.push(batch!.bundle);
       return batch!.stamp;

@@ -85,7 +85,7 @@ test("an item that comes late takes its place in the order", async () => {
 test("what is not its writer's text counts as refused and changes nothing", async () => {
   const node = docNode("here");
   await insert(node, 0, "mine");
-  const stolen = docClientId(node.state.writer, key);
+  const stolen = docClientId(node.state.author.writer, key);
   alien(node, "thief", updateOf(stolen, letter("stolen", 4, undefined, undefined)));
   alien(node, "noise", Uint8Array.of(1, 2, 3), wallMs + 6);
   expect(await node.documents.get(ns, key)).toMatchObject({ text: "mine", refused: 2, partly: 0 });
@@ -280,7 +280,7 @@ slowTest("a document of very many entries is read in slices, and at once only so
     sleep: async () => void rests++,
   };
   const log = await DocumentLog.open(node.state, clock, docKeyRef(ns, key));
-  expect(log.view(node.state.writer)).toMatchObject({ entries: 100, exists: true });
+  expect(log.view(node.state.author.writer)).toMatchObject({ entries: 100, exists: true });
   expect(rests).toBeGreaterThan(10);
   expect(await text(node)).toBe("x".repeat(100));
 });
@@ -314,7 +314,7 @@ test("a document that changes while it is read in slices is read as of one momen
     sleep: async () => {
       if (++writes > 12) return;
       await node.write(ns, [docDelete(key)]);
-      const client = docClientId(node.state.writer, key);
+      const client = docClientId(node.state.author.writer, key);
       const entry = { class: mergeClasses.appendOnly, type: "doc", key };
       const { stamp } = rows(node)[0]!;
       const update = updateOf(client, letter("y", 0, undefined, undefined));
@@ -322,7 +322,7 @@ test("a document that changes while it is read in slices is read as of one momen
     },
   };
   const log = await DocumentLog.open(node.state, clock, docKeyRef(ns, key));
-  const { pieces } = log.view(node.state.writer);
+  const { pieces } = log.view(node.state.author.writer);
   expect(new Set([pieces.length, rows(node).length - 1])).toEqual(new Set([1]));
 });
 

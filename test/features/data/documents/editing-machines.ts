@@ -12,11 +12,11 @@ import {
   createDocWorker,
   type DocEdit,
 } from "../../../../src/features/data/documents/worker-client.ts";
+import type { StateWithHistory } from "../../../../src/history/state-with-history.ts";
 import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import type { WorkerThread } from "../../../../src/host/process/worker-thread.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { LocalReplica } from "../../../../src/reconciliation/local-replica.ts";
-import type { State } from "../../../../src/state/state.ts";
 import { endBound, startBound } from "../../../../src/state/storage/tables.ts";
 import { openState, somePeer, testWriter, wallMs } from "../../../state/fixture.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
@@ -46,7 +46,7 @@ export function worldsOfFile(): () => World {
 }
 
 export class Machine {
-  #state!: State;
+  #state!: StateWithHistory;
   #documents!: Documents;
   readonly #name: string;
   readonly #world: World;
@@ -85,7 +85,7 @@ export class Machine {
       log: quiet,
       node: {
         write: async (namespace, entries) =>
-          this.#state.write([{ namespace, entries }], ++this.#world.nowMs)[0]!.stamp,
+          this.#state.author.write([{ namespace, entries }], ++this.#world.nowMs)[0]!.stamp,
         onChange: () => () => undefined,
       },
     });

@@ -8,11 +8,11 @@ import { Documents } from "../../../../src/features/data/documents/documents.ts"
 import { EditorCopy } from "../../../../src/features/data/documents/editor-copy.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
 import { createDocWorker } from "../../../../src/features/data/documents/worker-client.ts";
+import type { StateWithHistory } from "../../../../src/history/state-with-history.ts";
 import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import type { WorkerThread } from "../../../../src/host/process/worker-thread.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { LocalReplica } from "../../../../src/reconciliation/local-replica.ts";
-import type { State } from "../../../../src/state/state.ts";
 import { endBound, startBound } from "../../../../src/state/storage/tables.ts";
 import { openState, somePeer, testWriter, wallMs } from "../../../state/fixture.ts";
 import { memoryStore } from "../../../support/memory-store.ts";
@@ -42,7 +42,7 @@ function newWorld(): World {
 }
 
 class Machine {
-  state!: State;
+  state!: StateWithHistory;
   documents!: Documents;
   readonly #name: string;
   readonly #world: World;
@@ -81,7 +81,7 @@ class Machine {
       log: quiet,
       node: {
         write: async (namespace, entries) =>
-          this.state.write([{ namespace, entries }], ++this.#world.nowMs)[0]!.stamp,
+          this.state.author.write([{ namespace, entries }], ++this.#world.nowMs)[0]!.stamp,
         onChange: () => () => undefined,
       },
     });
@@ -98,9 +98,9 @@ class Machine {
 
   /** Like a virtual machine, it goes back with a run's writer in memory, and finds that the clock has moved on. */
   resume(): void {
-    const { runWriter } = this.state;
+    const { runWriter } = this.state.author;
     this.rollBack();
-    Object.assign(this.state, { runWriter });
+    Object.assign(this.state.author, { runWriter });
     this.#world.nowMs += 10_000;
     this.#suspendedMs += 10_000;
   }

@@ -12,11 +12,11 @@ import {
 import type { Client } from "../../../../src/client/client.ts";
 import { ImportProgress } from "../../../../src/features/data/kv/import/import-progress.ts";
 import type { KvOp } from "../../../../src/features/data/kv/write-operations.ts";
-import type { LocalBatch, State } from "../../../../src/state/state.ts";
+import type { Author, LocalBatch } from "../../../../src/state/author/author.ts";
 import { chunked, collect, type Fixture, startFixture } from "../../../support/api-server.ts";
 import { expectSchema } from "../../../support/schema-check.ts";
 
-let writes: MockInstance<State["write"]>;
+let writes: MockInstance<Author["write"]>;
 let fixture: Fixture;
 let client: Client;
 let run = 0;
@@ -25,7 +25,7 @@ let ns = "";
 beforeAll(async () => {
   fixture = await startFixture();
   client = fixture.client;
-  writes = vi.spyOn(fixture.context.state, "write");
+  writes = vi.spyOn(fixture.context.state.author, "write");
 });
 afterAll(() => fixture.close());
 beforeEach(() => {
@@ -52,13 +52,13 @@ describe("an atomic batch", () => {
 
   test("is one signed batch, whatever its size and whatever else is written", async () => {
     const sealed: LocalBatch[] = [];
-    fixture.context.state.onSeal((batch) => sealed.push(batch));
+    fixture.context.state.author.onBatchClosed((batch) => sealed.push(batch));
     const others = Array.from({ length: 20 }, (_, index) =>
       client.request("PUT /v1/kv/{ns}/{key}", { ns, key: `o${index}`, ...valueBody(text("x")) }),
     );
     const large = "x".repeat(7_000);
     await Promise.all([post(keys(128, large)), ...others]);
-    fixture.context.state.seal();
+    fixture.context.state.author.closeBatch();
     const batches = [...writtenBatches(), ...sealed];
     const whole = batches.filter(({ entries }) => entries === 128);
     expect(whole).toHaveLength(1);

@@ -196,8 +196,8 @@ describe("watch", () => {
     expect((await events.next()).value).toHaveLength(2);
     await put("a", 2);
     // A reader that has seen what a change overwrites does not wait for the disk.
-    fixture.context.state.seal();
-    const waits = vi.spyOn(fixture.context.state, "flushSuperseded");
+    fixture.context.state.author.closeBatch();
+    const waits = vi.spyOn(fixture.context.state.commits, "flushSuperseded");
     expect((await events.next()).value).toHaveLength(1);
     expect(waits).toHaveLastReturnedWith(undefined);
     await events.return();

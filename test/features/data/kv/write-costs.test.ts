@@ -20,7 +20,8 @@ const hundred = (prefix: string, text?: string) =>
 function open() {
   const store = memoryStore();
   const state = openState(store);
-  const write = (entries: Entry[]) => state.write([{ namespace: "default", entries }], wallMs);
+  const write = (entries: Entry[]) =>
+    state.author.write([{ namespace: "default", entries }], wallMs);
   const reads = vi.spyOn(BatchRecord.prototype, "entry");
   onTestFinished(() => reads.mockRestore());
   return { store, state, write, reads };

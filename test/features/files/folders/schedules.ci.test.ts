@@ -280,7 +280,9 @@ describe("time away", () => {
     await settle();
     bob.clockOffsetMs = 0;
     const { state } = bob.running!;
-    expect(state.unshared.move({ aheadMs: 10 * dayMs, nowMs: bob.wallMs() })).not.toEqual([]);
+    expect(state.author.unshared.move({ aheadMs: 10 * dayMs, nowMs: bob.wallMs() })).not.toEqual(
+      [],
+    );
     save(bob, "x", "later");
     await settle();
     bob.isShared = true;

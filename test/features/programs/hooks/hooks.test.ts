@@ -270,7 +270,7 @@ test("a change of the node's health is reported once it has lasted", async () =>
   const scene = await startScene({ clock });
   const running = new Map([[admin.name, await admin.start(scene.context)]]);
   vi.spyOn(scene.context.daemon, "features").mockReturnValue(running);
-  vi.spyOn(scene.context.node, "writable", "get").mockImplementation(() => healthy);
+  vi.spyOn(scene.context.node.disk, "isWritable", "get").mockImplementation(() => healthy);
   await scene.hooks.add(shell(scene, "health-changed", "cat >> seen"));
   for (const now of [false, true]) {
     healthy = now;

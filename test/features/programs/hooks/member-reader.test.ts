@@ -59,7 +59,7 @@ function take({ admission, members, membership }: TestContext, [change, index, r
 function checkAfterAbsences(begin: (context: TestContext) => () => Promise<void>): Promise<void> {
   const property = fc.property(absences, async (all) => {
     const context = await createFeatureContext();
-    vi.spyOn(context.node, "outOfSyncForMs").mockReturnValue(0);
+    vi.spyOn(context.node.sync, "outOfSyncForMs").mockReturnValue(0);
     try {
       const check = begin(context);
       for (const steps of all) {
@@ -218,7 +218,7 @@ test.each([
   const watch = watchMembers(context, signal, ({ peerId }) => peerId === peer);
   await watch.next();
   const [read, line] = [follow(context, event).read(1, signal), watch.next()];
-  const asked = vi.spyOn(context.node, "outOfSyncForMs");
+  const asked = vi.spyOn(context.node.sync, "outOfSyncForMs");
   context.members.setConnected(peer, true, 5);
   take(context, ["alive", 0, ""]);
   await expect.poll(() => asked.mock.calls.length).toBeGreaterThan(4);

@@ -107,7 +107,7 @@ test("a backup to a device is not read back, and a missing folder is named", asy
 });
 
 const write = (state: State, key: string, value?: string): unknown =>
-  state.write([{ namespace: "default", entries: [register(key, value)] }], Date.now());
+  state.author.write([{ namespace: "default", entries: [register(key, value)] }], Date.now());
 const collect = (state: State): unknown => state.remove(oldestDeletions(state.signed, 1));
 
 /** Takes one step after each slice of batches. */

@@ -6,11 +6,11 @@ import { formatNetworkFile } from "../../../../src/core/network-file.ts";
 import { encodeBackup } from "../../../../src/features/safety/backup/format.ts";
 import { backupRecords } from "../../../../src/features/safety/backup/records.ts";
 import type { FeatureContext } from "../../../../src/features/framework/feature.ts";
+import { StateWithHistory } from "../../../../src/history/state-with-history.ts";
 import { openStore } from "../../../../src/host/store/store.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import { initNode, type LoadedNode, loadNode, readConfig } from "../../../../src/daemon/setup.ts";
 import { stateHash, type StateHash } from "../../../../src/state/storage/fingerprints.ts";
-import { State } from "../../../../src/state/state.ts";
 import { register } from "../../../state/fixture.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
@@ -24,13 +24,13 @@ export function writeKeyFiles({ identity, network, paths }: FeatureContext): voi
 /** Opens what a data directory holds, for `work`. */
 export async function withState<T>(
   node: LoadedNode,
-  work: (state: State) => T | Promise<T>,
+  work: (state: StateWithHistory) => T | Promise<T>,
 ): Promise<T> {
   const store = openStore(node.paths.store);
   try {
     const { identity, network } = node;
     const options = { store, identity, network: network.id, random: systemRandom };
-    return await work(new State({ ...options, origin: node.paths.root }));
+    return await work(new StateWithHistory({ ...options, origin: node.paths.root }));
   } finally {
     await store.close();
   }
@@ -44,13 +44,18 @@ export type Backed = {
 };
 
 /** Writes `keys` of about 1 KiB from number `from` on, in batches of a hundred. */
-export function writeKeys(state: State, from: number, keys: number, wallMs: number): void {
+export function writeKeys(
+  state: StateWithHistory,
+  from: number,
+  keys: number,
+  wallMs: number,
+): void {
   for (let first = from; first < from + keys; first += 100) {
     const count = Math.min(100, from + keys - first);
     const entries = Array.from({ length: count }, (_, index) => {
       return register(`key ${first + index}`, "x".repeat(1_000));
     });
-    state.write([{ namespace: "default", entries }], wallMs);
+    state.author.write([{ namespace: "default", entries }], wallMs);
   }
 }
 
@@ -62,7 +67,7 @@ const nothing: Meanwhile = { pause: async () => undefined, stop: () => undefined
 export async function backedUp(
   keys: number,
   wallMs?: number,
-  begin?: (state: State) => Meanwhile,
+  begin?: (state: StateWithHistory) => Meanwhile,
 ): Promise<Backed> {
   const dataDir = join(temporaryFolder(), "node");
   await initNode({ dataDir, name: "falcon", networkName: "home" });
@@ -77,7 +82,7 @@ export async function backUp(
   dataDir: string,
   keys: number,
   wallMs: number = systemClock.wallMs(),
-  begin: (state: State) => Meanwhile = () => nothing,
+  begin: (state: StateWithHistory) => Meanwhile = () => nothing,
 ): Promise<Backed> {
   const node = await loadNode(dataDir);
   const { config } = await readConfig(dataDir);
@@ -87,7 +92,7 @@ export async function backUp(
     const running = {
       node: {
         scopes: { held: () => [], unreadable: () => [], checkReadable: () => undefined },
-        firstSync: { isFilling: false },
+        sync: { firstSync: { isFilling: false } },
       },
       daemon,
     };

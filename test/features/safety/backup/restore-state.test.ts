@@ -23,7 +23,7 @@ const batch = makeBatch({
 function backedUpState() {
   const state = openState(memoryStore(), { writer: testWriter("ann") });
   state.ingest(batch, somePeer, wallMs);
-  state.write([{ namespace: "default", entries: [register("a")] }], wallMs + 1);
+  state.author.write([{ namespace: "default", entries: [register("a")] }], wallMs + 1);
   state.remove(oldestDeletions(state.signed, 1));
   return state;
 }

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { encodeTicket } from "../../../../src/core/ticket.ts";
 import { restoreBackup, verifyBackup } from "../../../../src/features/safety/backup/restore.ts";
+import type { StateWithHistory } from "../../../../src/history/state-with-history.ts";
 import { acquireLock } from "../../../../src/host/data-dir/lock.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { ensureNode, initNode, joinNode, loadNode } from "../../../../src/daemon/setup.ts";
 import { stateHash } from "../../../../src/state/storage/fingerprints.ts";
 import { startChild } from "../../../support/child-process.ts";
-import type { State } from "../../../../src/state/state.ts";
 import { registerKeyRef } from "../../../../src/crdt/register.ts";
 import { register } from "../../../state/fixture.ts";
 import { ranks } from "../../../../src/trust/statement.ts";
@@ -34,7 +34,7 @@ function changed(bytes: Uint8Array): string {
 }
 
 /** Does something when the first of many batches have been read for a backup, and the last ones not yet. */
-function halfway(state: State, work: () => void): Meanwhile {
+function halfway(state: StateWithHistory, work: () => void): Meanwhile {
   writeKeys(state, 1, 2_000, systemClock.wallMs());
   let pauses = 0;
   return { pause: async () => void (++pauses === 12 && work()), stop: () => undefined };
@@ -74,9 +74,9 @@ describe("a restore", () => {
     const node = await loadNode(dataDir);
     const nonce = await withState(node, (state) => {
       expect(stateHash(state)).toEqual(backed.digest);
-      return state.writer.subarray(32).toHex();
+      return state.author.writer.subarray(32).toHex();
     });
-    const old = await withState(backed.node, (state) => state.writer.subarray(32).toHex());
+    const old = await withState(backed.node, (state) => state.author.writer.subarray(32).toHex());
     expect(nonce).not.toBe(old);
   });
 
@@ -124,7 +124,10 @@ describe("a restore", () => {
 
   test("also works if old deletions were collected during the backup", async () => {
     const { file, digest } = await backedUp(1, systemClock.wallMs(), (state) => {
-      state.write([{ namespace: "default", entries: [register("key 0")] }], systemClock.wallMs());
+      state.author.write(
+        [{ namespace: "default", entries: [register("key 0")] }],
+        systemClock.wallMs(),
+      );
       const deletion = [...state.live(registerKeyRef("default", "key 0"))];
       return halfway(state, () => state.remove(deletion));
     });

@@ -2,7 +2,8 @@
 import { decodeUtf8, encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import type { Clock, Log, PeerId, Random, Store } from "../../../../core/ports.ts";
-import { noncesInPlace, unlessReadOnly } from "../../../../state/storage/metadata.ts";
+import { noncesInPlace } from "../../../../state/author/lasting-writer.ts";
+import { unlessReadOnly } from "../../../../state/storage/metadata.ts";
 import { metaKey } from "../../../../state/storage/tables.ts";
 import { Acceptor } from "./acceptor.ts";
 import { councilLimits } from "../limits.ts";

@@ -112,7 +112,7 @@ export class Feed {
     this.#work ??= { sinceMs: clock.wallMs(), revision: state.revision() };
     if (this.#backlog.readyCount >= folderLimits.batchPaths) return;
     const changes = state.changesAfter(this.#revision, folderLimits.batchPaths);
-    const own = state.writer;
+    const own = state.author.writer;
     for (const { keyRef, revision, writer } of changes) {
       this.#deps.liveCache.onChanged(keyRef.key);
       if (!isPathKey(keyRef) || (revision > this.#ownAfter && equals(writer, own))) continue;
@@ -132,7 +132,7 @@ export class Feed {
     if (work === undefined) return;
     if (work.revision < this.#revision) work.revision = this.#revision;
     const breathe = createYielder(clock);
-    const own = state.writer;
+    const own = state.author.writer;
     let saves = 0;
     for (let left = batchesAhead; left > 0 && work.revision < state.revision(); left--) {
       const changes = state.changesAfter(work.revision, folderLimits.batchPaths);

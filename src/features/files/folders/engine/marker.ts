@@ -88,7 +88,7 @@ export class Marker {
     if ((await disk.inspect([""])).found[0]?.kind !== "directory") {
       throw new CoterieError("NOT_FOUND", "the folder's directory does not exist");
     }
-    state.renewWriter(); // the directory may lack versions that this node wrote
+    state.author.renewWriter(); // the directory may lack versions that this node wrote
     await index.reset();
     this.#counter = Math.max(this.#counter, (await replay()) + 1);
     await index.store.flushed();

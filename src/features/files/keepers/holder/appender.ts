@@ -84,7 +84,7 @@ export class Appender {
       }
       const vector =
         isWhole && records.size === backlog.size ? sync.deletions.sealedVector() : undefined;
-      await sync.copy.state.flushSigned();
+      await sync.copy.state.author.flushSigned();
       isLast = await this.#commit(records, {
         areAllDue: records.size === due.length,
         isUrgent,

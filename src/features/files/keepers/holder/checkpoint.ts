@@ -99,7 +99,7 @@ export class Checkpoint {
     const deletions = new Map<Batch, Item[]>();
     for (const slice of sync.copy.state.batchSlices(64 * 1024)) {
       checkClocks(this.#parts);
-      await sync.copy.state.flushSigned();
+      await sync.copy.state.author.flushSigned();
       for (const { bundle } of slice) {
         const batch = new Batch(bundle);
         const { unsent, other = [] } = Object.groupBy(batch.items(), (item) =>

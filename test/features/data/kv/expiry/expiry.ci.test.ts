@@ -33,9 +33,9 @@ async function nodeWithValue() {
 
 test("reads hide a value from its deadline on, except in the network's own records", async () => {
   const { node, state, expiresAt } = await nodeWithValue();
-  state.nowMs = () => expiresAt - 1;
+  vi.spyOn(state, "nowMs").mockReturnValue(expiresAt - 1);
   expect(getRegister(state, namespace, "k")).toMatchObject({ expiresAt });
-  state.nowMs = () => expiresAt;
+  vi.spyOn(state, "nowMs").mockReturnValue(expiresAt);
   expect(getRegister(state, namespace, "k")).toBeUndefined();
   expect(listRegisters(state, namespace, { prefix: "", limit: 9 }).items).toEqual([]);
   await node.write("sys", [withLifetime(plain("k"), 1)]);
@@ -65,11 +65,11 @@ test.each([false, true])("undo knows when a value had expired (deleted: %s)", as
   const place = await nodeWithValue();
   const { state, stamp, expiresAt } = place;
   const restored = { action: "restore", version: { stamp, lifetimeMs: hourMs } };
-  state.nowMs = () => expiresAt;
+  vi.spyOn(state, "nowMs").mockReturnValue(expiresAt);
   if (isDeleted) await place.write(expiryOf(value, stamp));
   expect(planUndo(place, "k", {})).toMatchObject(restored);
   expect(planUndo(place, "k", { since: expiresAt - 1 }).action).toBe("none");
-  state.write([{ namespace, entries: [plain("k")] }], expiresAt + 5);
+  state.author.write([{ namespace, entries: [plain("k")] }], expiresAt + 5);
   expect(planUndo(place, "k", {}).action).toBe("delete");
   expect(planUndo(place, "k", { since: expiresAt + 1 }).action).toBe("delete");
   expect(planUndo(place, "k", { since: expiresAt - 1 })).toMatchObject(restored);

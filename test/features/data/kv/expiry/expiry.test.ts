@@ -27,7 +27,7 @@ function newNode(given: Partial<Situation> = {}) {
   const state = openState(store);
   let onChange: (() => void) | undefined;
   const commit = (entries: Write[], atMs = wallMs + time.nowMs) => {
-    state.write([{ namespace, entries }], atMs);
+    state.author.write([{ namespace, entries }], atMs);
     onChange?.();
   };
   const write = vi.fn(async (_: string, entries: Write[]) => commit(entries));

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { encodeUtf8 } from "../../../../../src/core/codec.ts";
 import { openNode } from "../../../../../src/daemon/daemon.ts";
-import { State } from "../../../../../src/state/state.ts";
+import { Author } from "../../../../../src/state/author/author.ts";
 import {
   publishFreeSpace,
   readFreeSpace,
@@ -56,7 +56,7 @@ describe("free space", () => {
   });
 
   test("of a new node is in the same batch as its metadata", async () => {
-    const write = vi.spyOn(State.prototype, "write");
+    const write = vi.spyOn(Author.prototype, "write");
     onTestFinished(() => write.mockRestore());
     const settings = {
       "network.listen": ["/ip4/127.0.0.1/tcp/0"],

@@ -136,7 +136,7 @@ test("a name counts as removed by its deletion, or once a peer lacks it too", as
   );
   await shares.remove("photos");
   expect([shares.isRemoved("photos"), shares.isRemoved("lost")]).toEqual([true, false]);
-  const inSyncAgoMs = vi.spyOn(context.node, "inSyncAgoMs").mockReturnValue(3_600_000);
+  const inSyncAgoMs = vi.spyOn(context.node.sync, "inSyncAgoMs").mockReturnValue(3_600_000);
   expect(shares.isRemoved("lost")).toBe(false);
   inSyncAgoMs.mockReturnValue(0);
   await expect.poll(() => shares.isRemoved("lost")).toBe(true);

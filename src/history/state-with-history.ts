@@ -1,0 +1,43 @@
+/**
+ * A state with its history: what this node keeps of replaced and erased values, so that a user can undo. Every state is opened through
+ * this class, even one that keeps nothing, since the history also decides what a local entry says about those that it replaces.
+ *
+ * history.ts stores the versions, and erasures.ts decides what to keep. The state reaches both only through `HistoryPort`.
+ */
+import { timestampMs } from "../state/hybrid-clock.ts";
+import type { StateDeps } from "../state/state-deps.ts";
+import { State } from "../state/state.ts";
+import { unlessReadOnly } from "../state/storage/metadata.ts";
+import { Erasures } from "./erasures.ts";
+import { History, type HistoryLimits } from "./history.ts";
+import { SlicedErasure } from "./sliced-erasure.ts";
+
+export class StateWithHistory extends State {
+  readonly history: History;
+  readonly erasures: Erasures;
+
+  /** Throws as `State`. */
+  constructor(deps: StateDeps) {
+    const { store, identity } = deps;
+    const history = new History(store, identity.publicKey);
+    const erasures = new Erasures(store, history, identity.publicKey);
+    super(deps, {
+      annotate: (tx, namespace, entry, at, live) => erasures.link(tx, namespace, entry, at, live),
+      onArrival: (tx, arrival) => erasures.record(tx, arrival),
+      onReceived: (tx, bundle, result, fetchedMs) =>
+        history.recordReceived(tx, bundle, result, fetchedMs),
+      onMoved: (tx, keyRef, after, move) => history.move(tx, keyRef, after, move),
+      onSweep: (sweep) => new SlicedErasure(store, erasures, sweep),
+    });
+    this.history = history;
+    this.erasures = erasures;
+    // The first read closes an open batch that a crash has left, perhaps before `keepHistory`.
+    if (this.author.openBatch.batch !== undefined) history.resume();
+  }
+
+  /** Without this call it keeps no versions, as for reading a backup. */
+  keepHistory(bounds: HistoryLimits, wallMs: number): void {
+    const nowMs = Math.max(wallMs, timestampMs(this.clock.last) + 1);
+    unlessReadOnly(() => this.history.start(bounds, nowMs));
+  }
+}
