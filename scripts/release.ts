@@ -5,7 +5,7 @@
 import { copyFileSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { buildRelease, fixtureOf, lastRelease } from "../test/releases/build.ts";
+import { buildRelease, fixtureOf, lastRelease } from "../harness/releases/build.ts";
 import { writeNetwork } from "../test/releases/network.ts";
 import { readSurface } from "../test/releases/surface.ts";
 import { archiveFolder } from "./package/archive.ts";

@@ -12,7 +12,7 @@ import { entryLifetime } from "../src/features/data/put-lifetime.ts";
 import { decodeEntry } from "../src/state/format/entry.ts";
 import { predecessorOf, withLifetime } from "../src/state/format/extensions.ts";
 import type { LiveEntry } from "../src/state/storage/live-entries.ts";
-import { silentLog } from "../test/support/silent-log.ts";
+import { silentLog } from "../harness/silent-log.ts";
 import { cutLinks } from "./actors/link-faults.ts";
 import { createNodes } from "./scopes/nodes.ts";
 import { pairsAround } from "./scopes/plan.ts";

@@ -7,7 +7,7 @@ import { limits } from "../src/core/limits.ts";
 import { getRegister } from "../src/crdt/register.ts";
 import type { State } from "../src/state/state.ts";
 import { syncLimits } from "../src/reconciliation/limits.ts";
-import { testWriter } from "../test/state/fixture.ts";
+import { testWriter } from "../harness/state.ts";
 import { disagreement, outsiders } from "./checks/agreement.ts";
 import { checkListed, decide } from "./actors/decisions.ts";
 import { checkAll, type Checked } from "./checks/checks.ts";

@@ -1,5 +1,5 @@
 /** Splits a sparsely connected group in two, heals it, and then cuts the power of one member. */
-import { testWriter } from "../test/state/fixture.ts";
+import { testWriter } from "../harness/state.ts";
 import type { Pair, Plan } from "./plan.ts";
 import { simulate } from "./simulation.ts";
 

@@ -5,10 +5,10 @@ import type { Gate, PeerId } from "../src/core/ports.ts";
 import { GateSession } from "../src/trust/gate.ts";
 import { Roster } from "../src/trust/roster.ts";
 import { type Grant, type Issuer, type Rank, ranks, signGrant } from "../src/trust/statement.ts";
-import { testWriter } from "../test/state/fixture.ts";
-import { nowMs, root } from "../test/trust/fixture.ts";
+import { testWriter } from "../harness/state.ts";
+import { nowMs, root } from "../harness/trust.ts";
 
-export { network } from "../test/trust/fixture.ts";
+export { network } from "../harness/trust.ts";
 
 /** The first of these nodes can be removed by nobody but the root key, which is not used here. */
 export const owners = 2;

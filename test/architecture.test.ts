@@ -250,7 +250,7 @@ function faultsOf(path: string, text: string): string[] {
 }
 
 test("the source tree is in order", () => {
-  const paths = sourcePaths("{bench,scripts,sim,src,testnet,test}/**/*.{ts,tsx}");
+  const paths = sourcePaths("{bench,harness,scripts,sim,src,testnet,test}/**/*.{ts,tsx}");
   expect(paths.length).toBeGreaterThan(20);
   const found = paths.flatMap((path) => faultsOf(path, readFileSync(join(root, path), "utf8")));
   expect(found).toEqual([]);
@@ -298,7 +298,7 @@ test("no cycle of imports crosses a folder", () => {
     "b/b.ts": 'import("../a/a.ts");',
   };
   expect(cyclesAcrossFolders(planted)).toHaveLength(2);
-  expect(cyclesAcrossFolders(textsOf("{bench,sim,src,testnet}/**/*.{ts,tsx}"))).toEqual([]);
+  expect(cyclesAcrossFolders(textsOf("{bench,harness,sim,src,testnet}/**/*.{ts,tsx}"))).toEqual([]);
 });
 
 /** Where an import leaves one entry of a directory for another: the two entries. */

@@ -30,13 +30,13 @@ test.each(pages)("the files that %s names exist", (page) => {
 
 test("the source files that pages and comments name exist", () => {
   const sources = globSync(
-    ["*.ts", "{bench,examples,scripts,sim,src,test,testnet}/**/*.{ts,tsx}"],
+    ["*.ts", "{bench,examples,harness,scripts,sim,src,test,testnet}/**/*.{ts,tsx}"],
     {
       cwd: root,
     },
   )
     .map((path) => path.replaceAll("\\", "/"))
-    .filter((path) => !path.startsWith("test/releases/fixtures/"));
+    .filter((path) => !path.startsWith("harness/releases/fixtures/"));
   // A path may begin at any folder.
   const known = new Set(
     sources.flatMap((path) => path.split("/").map((_, at, parts) => parts.slice(at).join("/"))),

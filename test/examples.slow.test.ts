@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeClient } from "../src/client/node-client.ts";
-import { launchPair, type Pair } from "./support/daemon-pair.ts";
-import { type DaemonProcess, plainEnvironment, root, until } from "./support/daemon-process.ts";
+import { launchPair, type Pair } from "../harness/daemon-pair.ts";
+import { type DaemonProcess, plainEnvironment, root, until } from "../harness/daemon-process.ts";
 import { failsUnderWine, needsUnix } from "./support/skipping.ts";
 
 let pair: Pair;

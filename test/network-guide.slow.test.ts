@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { root } from "./support/daemon-process.ts";
+import { root } from "../harness/daemon-process.ts";
 import { needsUnix } from "./support/skipping.ts";
 import { temporaryFolder } from "./support/temporary-folder.ts";
 import { launcher, outcomeOf, patient, Testnet } from "./support/testnet.ts";

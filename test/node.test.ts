@@ -4,7 +4,7 @@ import { limits } from "../src/core/limits.ts";
 import { encodeBundleMessage, stateTopic } from "../src/gossip/messages.ts";
 import { getRegister } from "../src/crdt/register.ts";
 import { stateLimits } from "../src/state/limits.ts";
-import { makeBatch, register, stampOf, testWriter } from "./state/fixture.ts";
+import { makeBatch, register, stampOf, testWriter } from "../harness/state.ts";
 import { codedError } from "./support/coded-error.ts";
 import { digestOf, meet, network, startNode, type TestNode, until } from "./support/test-node.ts";
 

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import type { UntypedClient } from "../src/api/client/request.ts";
-import { coterie } from "./support/coterie-command.ts";
+import { coterie } from "../harness/coterie-command.ts";
 import { daemonOfTest } from "./support/daemon-of-test.ts";
-import { root } from "./support/daemon-process.ts";
-import { slowTest } from "./support/suite.ts";
+import { root } from "../harness/daemon-process.ts";
+import { slowTest } from "../harness/suite.ts";
 import { temporaryFolder } from "./support/temporary-folder.ts";
 
 test("a plugin adds a route, a command and a section of the status", async () => {

@@ -9,10 +9,10 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { delimiter, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { plainEnvironment, program, root, until } from "./support/daemon-process.ts";
+import { plainEnvironment, program, root, until } from "../harness/daemon-process.ts";
 import { temporaryFolder } from "./support/temporary-folder.ts";
 import { needsUnix } from "./support/skipping.ts";
-import { bySuite, slowTest } from "./support/suite.ts";
+import { bySuite, slowTest } from "../harness/suite.ts";
 
 type Scripts = Readonly<Record<string, string>>;
 const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {

@@ -2,10 +2,10 @@
 import { readFileSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { coterie } from "./support/coterie-command.ts";
+import { coterie } from "../harness/coterie-command.ts";
 import { daemonOfTest } from "./support/daemon-of-test.ts";
-import { connected, joining } from "./support/daemon-pair.ts";
-import { type DaemonProcess, root } from "./support/daemon-process.ts";
+import { connected, joining } from "../harness/daemon-pair.ts";
+import { type DaemonProcess, root } from "../harness/daemon-process.ts";
 import { temporaryFolder } from "./support/temporary-folder.ts";
 
 const guide = readFileSync(join(root, "docs/guides/recovery.md"), "utf8");

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { root } from "./support/daemon-process.ts";
+import { root } from "../harness/daemon-process.ts";
 import { projects } from "./support/projects.ts";
 
 const read = (file: string): string => readFileSync(join(root, file), "utf8");

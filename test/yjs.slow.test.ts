@@ -5,8 +5,8 @@ import type { Client } from "../src/client/client.ts";
 import { docClientsMax } from "../src/crdt/text.ts";
 import { type BindingStatus, TextBinding } from "../src/yjs.ts";
 import { type Fixture, startFixture } from "./support/api-server.ts";
-import { until } from "./support/daemon-process.ts";
-import { seededRandom } from "./support/seeded-random.ts";
+import { until } from "../harness/daemon-process.ts";
+import { seededRandom } from "../harness/seeded-random.ts";
 import { unreliable } from "./support/unreliable-client.ts";
 
 let fixture: Fixture;

@@ -7,9 +7,9 @@ import { execFile, spawn } from "node:child_process";
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { launchPair } from "../../test/support/daemon-pair.ts";
-import { program, until } from "../../test/support/daemon-process.ts";
-import { sshd } from "../../test/support/roaming/tunnel.ts";
+import { launchPair } from "../../harness/daemon-pair.ts";
+import { program, until } from "../../harness/daemon-process.ts";
+import { sshd } from "../../harness/roaming/tunnel.ts";
 import { printLoad, requireThat, withTemporaryFolder } from "../support/measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

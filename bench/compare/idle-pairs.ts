@@ -4,9 +4,9 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { buildRelease, lastRelease } from "../../test/releases/build.ts";
-import { joining } from "../../test/support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
+import { joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, root } from "../../harness/daemon-process.ts";
 import { settleMs } from "./parts/groups.ts";
 import { cpuSecondsOf, untilListed } from "../support/daemon-group.ts";
 import {

@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { parseFlags } from "../../scripts/flags.ts";
 import { median } from "../../src/core/percentile.ts";
-import { buildRelease, lastRelease } from "../../test/releases/build.ts";
-import { launchDaemon, programIn, root } from "../../test/support/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
+import { launchDaemon, programIn, root } from "../../harness/daemon-process.ts";
 import {
   printLoad,
   requireThat,

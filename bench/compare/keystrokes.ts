@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseFlags } from "../../scripts/flags.ts";
 import { percentile } from "../../src/core/percentile.ts";
-import { buildRelease, lastRelease } from "../../test/releases/build.ts";
-import { type BoundText, openEditorOf } from "../../test/releases/editor-library.ts";
-import { launchPair } from "../../test/support/daemon-pair.ts";
-import { root, until } from "../../test/support/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
+import { type BoundText, openEditorOf } from "../../harness/releases/editor-library.ts";
+import { launchPair } from "../../harness/daemon-pair.ts";
+import { root, until } from "../../harness/daemon-process.ts";
 import {
   type Measurement,
   report,

@@ -7,9 +7,9 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { buildRelease } from "../../test/releases/build.ts";
-import { root } from "../../test/support/daemon-process.ts";
-import { bugs, type Exercise } from "../../test/testnet/run/maelstrom/solutions/bugs.ts";
+import { buildRelease } from "../../harness/releases/build.ts";
+import { root } from "../../harness/daemon-process.ts";
+import { bugs, type Exercise } from "../../harness/maelstrom/solutions/bugs.ts";
 import { findFailure, type ScenarioReport } from "../../testnet/run/scenario/recorder.ts";
 import { headline } from "../../testnet/run/scenario/summary.ts";
 import {
@@ -58,7 +58,7 @@ const { values, positionals } = parseFlags({
 const seed = wholeNumber("--seed", values.seed, 1);
 const concurrency = wholeNumber("--jobs", values.jobs, 1);
 const launcher = join(values.release ? buildRelease(values.release) : root, "bin/coterie.js");
-const solutions = join(root, "test/testnet/run/maelstrom/solutions.ts");
+const solutions = join(root, "harness/maelstrom/solutions.ts");
 const runMsMax = 300_000;
 
 /** A run without a bug is a control. */

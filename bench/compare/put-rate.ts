@@ -5,8 +5,8 @@
  */
 import { join } from "node:path";
 import { parseFlags } from "../../scripts/flags.ts";
-import { buildRelease, lastRelease } from "../../test/releases/build.ts";
-import { root } from "../../test/support/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { type Cluster, randomKey, threeDaemons } from "./parts/writes.ts";
 import { printReleaseRatios } from "../support/release-ratios.ts";
 import { timed, times } from "../support/runs.ts";

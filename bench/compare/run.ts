@@ -1,5 +1,5 @@
 /** `npm run bench -- compare [NAME...] [--runs 5] [--release COMMIT]`: Coterie beside real peers, as medians of alternating runs. Needs Linux. */
-import { buildRelease, recordedReleases, lastRelease } from "../../test/releases/build.ts";
+import { buildRelease, recordedReleases, lastRelease } from "../../harness/releases/build.ts";
 import { printLoad } from "../support/measurement.ts";
 import { withOwnLoopback } from "../support/own-loopback.ts";
 import { compare, printHead } from "../support/side-by-side.ts";

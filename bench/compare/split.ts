@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
-import { checkoutOf } from "../../test/roaming/builds.ts";
+import { checkoutOf } from "../../harness/roaming/builds.ts";
 import { cpuSecondsOf } from "../support/daemon-group.ts";
 import { formAcrossLink } from "../support/healing/daemons.ts";
 import {
@@ -30,7 +30,7 @@ import {
 } from "../support/measurement.ts";
 import { withOwnLoopback } from "../support/own-loopback.ts";
 import { parseFlags } from "../../scripts/flags.ts";
-import { lastRelease } from "../../test/releases/build.ts";
+import { lastRelease } from "../../harness/releases/build.ts";
 
 const release = lastRelease;
 const allParts = ["split", "outage", "frozen"];

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { historyText, simulate } from "../../test/testnet/judge/checkers/transactions/database.ts";
+import { historyText, simulate } from "../../harness/transaction-database.ts";
 import {
   checkHistory,
   type ModelName,

@@ -10,8 +10,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 import { percentile } from "../../src/core/percentile.ts";
 import { DocProvider } from "../../src/yjs.ts";
-import { launchPair } from "../../test/support/daemon-pair.ts";
-import { type DaemonProcess, until } from "../../test/support/daemon-process.ts";
+import { launchPair } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, until } from "../../harness/daemon-process.ts";
 import { firstLine } from "../../testnet/lab/background-process.ts";
 import {
   type Measurement,

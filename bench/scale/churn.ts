@@ -5,8 +5,8 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { median } from "../../src/core/percentile.ts";
-import { coterieJson } from "../../test/support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon, until } from "../../test/support/daemon-process.ts";
+import { coterieJson } from "../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../harness/daemon-process.ts";
 import { call } from "../support/http.ts";
 import {
   type Measurement,

@@ -1,7 +1,7 @@
 /** `npm run bench -- expiry [--keys 100000] [--lead 120] [--kill-author]`: many keys expire at one moment among five daemons. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
-import type { DaemonProcess } from "../../test/support/daemon-process.ts";
+import type { DaemonProcess } from "../../harness/daemon-process.ts";
 import { call } from "../support/http.ts";
 import { formGroup, untilEach } from "../support/daemon-group.ts";
 import {

@@ -9,8 +9,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { endLine, headerLine, type Item, itemLine } from "../../src/features/data/export/format.ts";
-import { coterieJson } from "../../test/support/coterie-command.ts";
-import { launchDaemon, program } from "../../test/support/daemon-process.ts";
+import { coterieJson } from "../../harness/coterie-command.ts";
+import { launchDaemon, program } from "../../harness/daemon-process.ts";
 import {
   type Measurement,
   report,

@@ -5,7 +5,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../src/core/percentile.ts";
-import { checkoutOf } from "../../test/roaming/builds.ts";
+import { checkoutOf } from "../../harness/roaming/builds.ts";
 import {
   connectionsOf,
   formGroup,

@@ -19,7 +19,7 @@ import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import { bytesPerEntry } from "../../src/state/storage/usage.ts";
 import { signBatch } from "../../src/state/storage/writer.ts";
 import type { Write } from "../../src/state/write.ts";
-import { network, openState, testWriter } from "../../test/state/fixture.ts";
+import { network, openState, testWriter } from "../../harness/state.ts";
 import { type Measurement, report, rounded, withTemporaryFolder } from "../support/measurement.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";
 

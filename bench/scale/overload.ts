@@ -3,7 +3,7 @@
  * two, and heal. Each build's group is formed once. The groups run at the same time on a core each, and change cores between runs.
  */
 import { join } from "node:path";
-import { checkoutOf } from "../../test/roaming/builds.ts";
+import { checkoutOf } from "../../harness/roaming/builds.ts";
 import { formIsolated } from "../support/healing/daemons.ts";
 import { falseFailures, toHeal } from "../support/healing/faults.ts";
 import { allowedCores, pin, runOverloaded } from "../support/healing/overload.ts";
@@ -17,7 +17,7 @@ import {
 } from "../support/measurement.ts";
 import { withOwnLoopback } from "../support/own-loopback.ts";
 import { parseFlags } from "../../scripts/flags.ts";
-import { lastRelease } from "../../test/releases/build.ts";
+import { lastRelease } from "../../harness/releases/build.ts";
 
 const release = lastRelease;
 const { values } = parseFlags({

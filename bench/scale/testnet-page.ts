@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { type Browser, chromium } from "playwright-core";
-import { chromiumProblem, executablePath } from "../../test/support/chromium.ts";
+import { chromiumProblem, executablePath } from "../../harness/chromium.ts";
 import { LiveTestnet } from "../../testnet/lab/processes/nodes.ts";
 import {
   commandContext,

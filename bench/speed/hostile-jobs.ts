@@ -6,8 +6,8 @@
 import { execFileSync } from "node:child_process";
 import { parseByteSize } from "../../src/core/units.ts";
 import { openFolders } from "../../src/features/programs/jobs/executors/job-folder.ts";
-import { hostilePrograms, runHostile } from "../../test/features/programs/jobs/hostile-programs.ts";
-import { JobRunner } from "../../test/features/programs/jobs/run-job.ts";
+import { hostilePrograms, runHostile } from "../../harness/jobs/hostile-programs.ts";
+import { JobRunner } from "../../harness/jobs/run-job.ts";
 import { printLoad, withTemporaryFolder } from "../support/measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

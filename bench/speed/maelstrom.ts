@@ -8,8 +8,8 @@ import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errnoOf } from "../../src/host/files.ts";
-import { buildRelease, lastRelease } from "../../test/releases/build.ts";
-import { root } from "../../test/support/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
+import { root } from "../../harness/daemon-process.ts";
 import type { ScenarioReport } from "../../testnet/run/scenario/recorder.ts";
 import { type Measurement, report, withTemporaryFolder } from "../support/measurement.ts";
 import { withOwnLoopback } from "../support/own-loopback.ts";
@@ -89,7 +89,7 @@ function measureManyClients(cwd: string): Measurement {
     "--bin",
     process.execPath,
     "--",
-    join(root, "test/testnet/run/maelstrom/store.ts"),
+    join(root, "harness/maelstrom/store.ts"),
     "slow",
   ];
   const startedAt = performance.now();

@@ -1,9 +1,9 @@
 /** Runs a day in the office through each pair of proxy and reverse proxy. */
 import { CoterieError } from "../../src/core/errors.ts";
 import { parseDuration } from "../../src/core/units.ts";
-import { launchersOf } from "../../test/roaming/builds.ts";
-import { type OfficeSetup, officeWorld, runOfficeDay } from "../../test/roaming/office-day.ts";
-import { RoamingNet } from "../../test/support/roaming/roaming-net.ts";
+import { launchersOf } from "../../harness/roaming/builds.ts";
+import { type OfficeSetup, officeWorld, runOfficeDay } from "../../harness/roaming/office-day.ts";
+import { RoamingNet } from "../../harness/roaming/roaming-net.ts";
 import { type Measurement, report } from "../support/measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

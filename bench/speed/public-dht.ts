@@ -14,9 +14,14 @@ import {
   type Laptop,
   replicate,
   until,
-} from "../../test/roaming/public-dht/lab.ts";
-import { formGroup, growBackOff, joinLine, upLine } from "../../test/roaming/public-dht/stories.ts";
-import { launchersOf } from "../../test/roaming/builds.ts";
+} from "../../harness/roaming/public-dht/lab.ts";
+import {
+  formGroup,
+  growBackOff,
+  joinLine,
+  upLine,
+} from "../../harness/roaming/public-dht/stories.ts";
+import { launchersOf } from "../../harness/roaming/builds.ts";
 import {
   type Measurement,
   report,
@@ -25,7 +30,7 @@ import {
   withTemporaryFolder,
 } from "../support/measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
-import { lastRelease } from "../../test/releases/build.ts";
+import { lastRelease } from "../../harness/releases/build.ts";
 
 type Results = AsyncGenerator<Measurement>;
 

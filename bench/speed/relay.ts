@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { countTo } from "../../src/cli/options.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { launchersOf } from "../../test/roaming/builds.ts";
-import { serverAndLaptops } from "../../test/roaming/worlds.ts";
+import { launchersOf } from "../../harness/roaming/builds.ts";
+import { serverAndLaptops } from "../../harness/roaming/worlds.ts";
 import { workloadDir } from "../../testnet/lab/record/testnet.ts";
-import { RoamingNet } from "../../test/support/roaming/roaming-net.ts";
-import { indirectPaths, verify } from "../../test/support/roaming/verify.ts";
+import { RoamingNet } from "../../harness/roaming/roaming-net.ts";
+import { indirectPaths, verify } from "../../harness/roaming/verify.ts";
 import { type Measurement, report, requireThat, rounded } from "../support/measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

@@ -2,10 +2,10 @@
 import { countTo } from "../../src/cli/options.ts";
 import { percentile } from "../../src/core/percentile.ts";
 import { parseDuration } from "../../src/core/units.ts";
-import { launchersOf } from "../../test/roaming/builds.ts";
+import { launchersOf } from "../../harness/roaming/builds.ts";
 import { randomSeed, seedMax } from "../../testnet/lab/faults/random-faults.ts";
-import { planOf, stepsMax } from "../../test/support/roaming/plan.ts";
-import { type PlanResult, runPlan } from "../../test/support/roaming/run-plan.ts";
+import { planOf, stepsMax } from "../../harness/roaming/plan.ts";
+import { type PlanResult, runPlan } from "../../harness/roaming/run-plan.ts";
 import { type Measurement, report } from "../support/measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

@@ -2,7 +2,7 @@
  * Transfers over a slow link, shaped by the kernel, between nodes whose firewalls admit only the main port. Needs Linux, tc and nft.
  * `npm run bench -- slow-link [--kbit 256] [--mb 4] [--work file|import|folder] [--open-ports] [--json]`
  */
-import { transferOverSlowLink } from "../../test/net/slow-link.ts";
+import { transferOverSlowLink } from "../../harness/slow-link.ts";
 import { type Measurement, report, withTemporaryFolder } from "../support/measurement.ts";
 import { parseFlags } from "../../scripts/flags.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { median } from "../../src/core/percentile.ts";
-import { type DaemonProcess, launchDaemon, program } from "../../test/support/daemon-process.ts";
+import { type DaemonProcess, launchDaemon, program } from "../../harness/daemon-process.ts";
 import {
   type Measurement,
   report,

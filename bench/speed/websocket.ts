@@ -12,13 +12,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { stringify } from "smol-toml";
 import { countTo } from "../../src/cli/options.ts";
 import { median } from "../../src/core/percentile.ts";
-import { connected, joining, launchPair, type Pair } from "../../test/support/daemon-pair.ts";
-import {
-  type DaemonProcess,
-  launchDaemon,
-  root,
-  until,
-} from "../../test/support/daemon-process.ts";
+import { connected, joining, launchPair, type Pair } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, root, until } from "../../harness/daemon-process.ts";
 import {
   type Measurement,
   report,

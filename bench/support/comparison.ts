@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { readRecord } from "../../testnet/lab/record/testnet.ts";
 import { coterieOf } from "./runs.ts";
-import { buildRelease, lastRelease } from "../../test/releases/build.ts";
-import { root } from "../../test/support/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
+import { root } from "../../harness/daemon-process.ts";
 
 export type Row = {
   readonly what: string;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../src/client/client.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { type DaemonProcess, launchDaemon, root } from "../../test/support/daemon-process.ts";
+import { type DaemonProcess, launchDaemon, root } from "../../harness/daemon-process.ts";
 import { call, putTo } from "./http.ts";
 import { halvesOf, type Link } from "./healing/split-group.ts";
 import { requireThat } from "./measurement.ts";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, openSync, writeSync } from "node:fs";
-import { type DaemonProcess, programIn, root } from "../../test/support/daemon-process.ts";
+import { type DaemonProcess, programIn, root } from "../../harness/daemon-process.ts";
 
 export async function timed(work: () => Promise<unknown>): Promise<number> {
   const beganMs = performance.now();

@@ -1,7 +1,7 @@
 /** Runs both sides of a comparison in turn, and prints their medians as a table. */
 import { spawnSync } from "node:child_process";
 import { median } from "../../src/core/percentile.ts";
-import { buildRelease } from "../../test/releases/build.ts";
+import { buildRelease } from "../../harness/releases/build.ts";
 import { type Comparison, type Measure, printRow, type Row } from "./comparison.ts";
 import { withTemporaryFolder } from "./measurement.ts";
 import { number } from "./report.ts";

@@ -20,7 +20,7 @@ export type Run = {
 };
 
 const linked = ["node_modules", ".releases"];
-const unbundled = /^(?:test|sim|docs|bench|scripts\/mutate\/explained)\//;
+const unbundled = /^(?:test|harness|sim|docs|bench|scripts\/mutate\/explained)\//;
 
 export class Sandbox {
   readonly #folder: string;

@@ -17,7 +17,7 @@ import { mergeClasses, type Entry } from "../../src/state/format/entry.ts";
 import { encodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
 import { unknownRecency } from "../../src/reconciliation/recency.ts";
 import { fingerprintOf } from "../../src/reconciliation/negentropy.ts";
-import { makeBatch, register, stampOf, testWriter } from "../../test/state/fixture.ts";
+import { makeBatch, register, stampOf, testWriter } from "../../harness/state.ts";
 import type { AttackKind } from "../plan.ts";
 import type { Prng } from "../engine/prng.ts";
 import { DiallingNet } from "../transport/dialling-net.ts";

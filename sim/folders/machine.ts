@@ -16,7 +16,7 @@ import { ScopeDeletions } from "../../src/private-namespaces/scope-deletions.ts"
 import { LocalWrites } from "../../src/state/writes/local-writes.ts";
 import { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";
-import { silentLog } from "../../test/support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { SimCalls } from "../transport/sim-calls.ts";
 import { SimDisk } from "../machine/sim-disk.ts";

@@ -14,7 +14,7 @@ import { takePackSeal, writePackSeal } from "../../src/features/files/shares/cop
 import { isWholeOnDisk } from "../../src/features/files/shares/dag/whole-on-disk.ts";
 import { fileLimits } from "../../src/features/files/shares/limits.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
-import { silentLog } from "../../test/support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { ProcessClock, VirtualTime } from "../engine/virtual-clock.ts";
 import { SimDisk } from "../machine/sim-disk.ts";
 import type { StoryResult } from "./restores.ts";

@@ -7,7 +7,7 @@ import { recoverFromKeepers, removeKeeper } from "../../src/features/files/keepe
 import type { KeeperRecovery } from "../../src/features/files/keepers/schema.ts";
 import { spareOf } from "../../src/features/files/keepers/server/spares.ts";
 import { rulePrefix } from "../../src/private-namespaces/policy.ts";
-import { rootKey } from "../../test/trust/fixture.ts";
+import { rootKey } from "../../harness/trust.ts";
 import { treeOf } from "../folders/user.ts";
 import { ampleBytes, Group, signal, turnMs } from "./group.ts";
 import { flipBit, Hostility } from "./hostile.ts";

@@ -2,7 +2,7 @@
 import type { PeerId } from "../../src/core/ports.ts";
 import { ranks, signGrant } from "../../src/trust/statement.ts";
 import { untrustedTagName } from "../../src/trust/untrusted.ts";
-import { nowMs, root } from "../../test/trust/fixture.ts";
+import { nowMs, root } from "../../harness/trust.ts";
 import { SimNode } from "../machine/sim-node.ts";
 import type { Outcome } from "../simulation.ts";
 import { SimCalls } from "../transport/sim-calls.ts";

@@ -9,7 +9,7 @@ import { decodeRequest, encodeResponse } from "../../src/features/files/keepers/
 import { spareOf, withoutSpareSuffix } from "../../src/features/files/keepers/server/spares.ts";
 import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
-import { rootKey } from "../../test/trust/fixture.ts";
+import { rootKey } from "../../harness/trust.ts";
 import type { Prng } from "../engine/prng.ts";
 import { SimDisk } from "../machine/sim-disk.ts";
 import { sealEnvelope } from "./envelopes.ts";

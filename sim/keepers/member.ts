@@ -25,7 +25,7 @@ import { withKeepers } from "../../src/features/files/keepers/sealed-data.ts";
 import type { HeldScope } from "../../src/private-namespaces/held-scope.ts";
 import type { Policy } from "../../src/private-namespaces/policy.ts";
 import type { ScopeCopy } from "../../src/private-namespaces/scope-copy.ts";
-import { silentLog } from "../../test/support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import type { Prng } from "../engine/prng.ts";
 import { diskOf, type Drive, watcherOf } from "../folders/drive.ts";
 import { chunkBytes } from "../folders/machine.ts";

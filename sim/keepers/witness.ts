@@ -23,7 +23,7 @@ import {
 import { Batch, type Item } from "../../src/features/files/keepers/holder/items.ts";
 import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
 import type { WriterStamp } from "../../src/state/write.ts";
-import { rootKey } from "../../test/trust/fixture.ts";
+import { rootKey } from "../../harness/trust.ts";
 import { chunkBytes } from "../folders/machine.ts";
 import { openEnvelope } from "./envelopes.ts";
 import type { Files } from "./keeper-disk.ts";

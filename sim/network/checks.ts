@@ -3,8 +3,8 @@ import { pathKindOf } from "../../src/net/connections/connections.ts";
 import { isSmall } from "../../src/net/neighbours/selection.ts";
 import type { PeerStream } from "../../src/net/swarm.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { connectedTo, type Expectation } from "../../test/support/roaming/oracle.ts";
-import type { Pair } from "../../test/support/roaming/world.ts";
+import { connectedTo, type Expectation } from "../../harness/roaming/oracle.ts";
+import type { Pair } from "../../harness/roaming/world.ts";
 import type { Machine } from "./machine.ts";
 import type { SwarmConnection } from "./swarm-connection.ts";
 

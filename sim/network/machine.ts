@@ -12,7 +12,7 @@ import {
   type Role,
   serverPort,
   websiteName,
-} from "../../test/support/roaming/world.ts";
+} from "../../harness/roaming/world.ts";
 import type { Prng } from "../engine/prng.ts";
 import { type Process, SimNode, type SimNodeParts } from "../machine/sim-node.ts";
 import { RoutedNet } from "./routed-net.ts";

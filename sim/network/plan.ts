@@ -1,18 +1,14 @@
-/** Draws a roaming plan (test/support/roaming/plan.ts), with what would take too long on real daemons: late joiners, and larger groups. */
-import {
-  type Expectation,
-  expectationOf,
-  ticketKnowledge,
-} from "../../test/support/roaming/oracle.ts";
+/** Draws a roaming plan (harness/roaming/plan.ts), with what would take too long on real daemons: late joiners, and larger groups. */
+import { type Expectation, expectationOf, ticketKnowledge } from "../../harness/roaming/oracle.ts";
 import {
   type Choose,
   randomSteps,
   randomWorld,
   usualWeights,
   withOffice,
-} from "../../test/support/roaming/plan.ts";
-import { afterStep, type Step } from "../../test/support/roaming/steps.ts";
-import type { World } from "../../test/support/roaming/world.ts";
+} from "../../harness/roaming/plan.ts";
+import { afterStep, type Step } from "../../harness/roaming/steps.ts";
+import type { World } from "../../harness/roaming/world.ts";
 import type { Prng } from "../engine/prng.ts";
 
 export type NetworkPlan = {

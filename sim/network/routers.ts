@@ -1,5 +1,5 @@
 /**
- * Where packets go in the world of a roaming plan, as test/support/roaming/rules.ts has it for real routers. It goes by IPs alone, and shares
+ * Where packets go in the world of a roaming plan, as harness/roaming/rules.ts has it for real routers. It goes by IPs alone, and shares
  * no rule with the oracle.
  */
 import { ipOf, isLoopback, isWeb, portOf } from "../../src/net/addresses.ts";
@@ -14,7 +14,7 @@ import {
   serverPort,
   tunnelHostIp,
   type World,
-} from "../../test/support/roaming/world.ts";
+} from "../../harness/roaming/world.ts";
 
 export type Route = {
   readonly to: number;

@@ -6,7 +6,7 @@
  * 2. In a lasting cut, everybody lists the whole other side as failed within `detectionMsMax`.
  * 3. Afterwards, everybody lists all members as alive within `healingMsMax`.
  */
-import { createWorld } from "../../test/support/roaming/world.ts";
+import { createWorld } from "../../harness/roaming/world.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import type { Cpu, Machine } from "./machine.ts";

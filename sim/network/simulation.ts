@@ -3,13 +3,9 @@
  * they move, sleep and restart behind routers. After each step they must do what the roaming test's oracle requires.
  */
 import { netLimits } from "../../src/net/limits.ts";
-import {
-  type Expectation,
-  expectationOf,
-  ticketKnowledge,
-} from "../../test/support/roaming/oracle.ts";
-import { afterStep, type Step, stepText } from "../../test/support/roaming/steps.ts";
-import { worldLines } from "../../test/support/roaming/world.ts";
+import { type Expectation, expectationOf, ticketKnowledge } from "../../harness/roaming/oracle.ts";
+import { afterStep, type Step, stepText } from "../../harness/roaming/steps.ts";
+import { worldLines } from "../../harness/roaming/world.ts";
 import type { Outcome, SimulationOptions } from "../simulation.ts";
 import { falseFailure, surplusConnections, unmetExpectation } from "./checks.ts";
 import type { Cpu, Machine } from "./machine.ts";

@@ -10,7 +10,7 @@ import { generateIdentity, identityToRecipient } from "age-encryption";
 import { BackupReader, encodeBackup } from "../../src/features/safety/backup/format.ts";
 import { sealedBytesMin } from "../../src/host/store/clean-stop.ts";
 import { State } from "../../src/state/state.ts";
-import { rot } from "../../test/support/bit-rot.ts";
+import { rot } from "../../harness/bit-rot.ts";
 import { Prng } from "../engine/prng.ts";
 import { Findings } from "../folders/findings.ts";
 import type { StoryResult } from "../folders/restores.ts";

@@ -6,7 +6,7 @@ import type { BlockSource } from "../../src/features/files/folders/engine/parts.
 import { SourceSearch } from "../../src/features/files/folders/source-search.ts";
 import type { BlockServer } from "../../src/features/files/transfer/server.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
-import { silentLog } from "../../test/support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import type { Machine, Running } from "../folders/machine.ts";
 import { World } from "../folders/world.ts";
 

@@ -1,6 +1,6 @@
 /** A whole node with real files in this process, which a story drives through the command line. */
 import type { OpenNode } from "../../src/daemon/node-options.ts";
-import { runPiped } from "../../test/support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 
 /** These override the file, so that no damage can make a node leave the loopback interface. */
 const settings = {

@@ -5,7 +5,7 @@ import { scopeLimits } from "../../src/private-namespaces/limits.ts";
 import { type Access, rulePrefix } from "../../src/private-namespaces/policy.ts";
 import type { Scopes } from "../../src/private-namespaces/scopes.ts";
 import { signRemoval } from "../../src/trust/statement.ts";
-import { nowMs, root } from "../../test/trust/fixture.ts";
+import { nowMs, root } from "../../harness/trust.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { SimNode } from "../machine/sim-node.ts";
 import { foundingGrant } from "../trust.ts";

@@ -1,6 +1,6 @@
 /** The nodes of a simulated namespace, none of them started. */
 import { limits } from "../../src/core/limits.ts";
-import { testWriter } from "../../test/state/fixture.ts";
+import { testWriter } from "../../harness/state.ts";
 import type { Model } from "../checks/model.ts";
 import type { Prng } from "../engine/prng.ts";
 import { SimNode } from "../machine/sim-node.ts";

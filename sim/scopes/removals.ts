@@ -19,7 +19,7 @@ import type { Scopes } from "../../src/private-namespaces/scopes.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { entryKeyPrefix } from "../../src/state/storage/tables.ts";
 import { ranks, signRemoval } from "../../src/trust/statement.ts";
-import { nowMs, root } from "../../test/trust/fixture.ts";
+import { nowMs, root } from "../../harness/trust.ts";
 import { cutLinks } from "../actors/link-faults.ts";
 import type { SimDisk } from "../machine/sim-disk.ts";
 import type { SimNode } from "../machine/sim-node.ts";

@@ -5,7 +5,7 @@ import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { copyDirectory } from "../../src/reconciliation/directory/copy.ts";
 import { ranks, signGrant } from "../../src/trust/statement.ts";
 import { withUntrustedTag } from "../../src/trust/untrusted.ts";
-import { nowMs, root } from "../../test/trust/fixture.ts";
+import { nowMs, root } from "../../harness/trust.ts";
 import { SimDisk } from "../machine/sim-disk.ts";
 import { type Process, SimNode } from "../machine/sim-node.ts";
 import type { Outcome } from "../simulation.ts";

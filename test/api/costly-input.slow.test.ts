@@ -8,7 +8,7 @@ import { limits } from "../../src/core/limits.ts";
 import { itemLine, parseLine } from "../../src/features/data/export/format.ts";
 import { chunked, collect } from "../support/api-server.ts";
 import { temporaryFolder } from "../support/cli-process.ts";
-import { type DaemonProcess, launchDaemon } from "../support/daemon-process.ts";
+import { type DaemonProcess, launchDaemon } from "../../harness/daemon-process.ts";
 
 const folder = temporaryFolder();
 let daemon: DaemonProcess;

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { apiLimits } from "../../src/api/limits.ts";
 import { type Client, createClient, openNode } from "../../src/index.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 async function open() {
   const node = await openNode({

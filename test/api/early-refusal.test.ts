@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { collect, startFixture } from "../support/api-server.ts";
 import { connections, upload } from "../support/upload.ts";
 import { endpointOf } from "../../src/host/platform/network/control-pipe.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 slowTest.each(connections)(
   "all routes with a body, on a connection that is %s",

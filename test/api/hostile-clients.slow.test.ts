@@ -16,7 +16,7 @@ import {
 import { countWatches } from "../support/feature-context.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { endpointOf } from "../../src/host/platform/network/control-pipe.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 
 let fixture: Fixture;
 beforeEach(async () => {

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { LocalPort } from "../../src/api/local-port.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { codedError } from "../support/coded-error.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 test("attempts to listen on a port that is in use leave nothing behind", async () => {
   const other = createServer().listen(0, "127.0.0.1");

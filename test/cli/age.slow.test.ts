@@ -10,7 +10,7 @@ import type { AgeOptions, Terminal } from "../../src/cli/age/options.ts";
 import { readChunks, readPassphrase } from "../../src/cli/input.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { unlock } from "../../src/host/data-dir/passphrase.ts";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const bytes = (latin1: string): Buffer => Buffer.from(latin1, "latin1");

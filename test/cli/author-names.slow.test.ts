@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runOnTerminal } from "../support/cli-terminal.ts";
+import { runOnTerminal } from "../../harness/cli-terminal.ts";
 import { namedDaemons } from "../support/named-daemons.ts";
 
 test("an author keeps its name after its removal and a restart", async () => {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { eventStream, jsonReply } from "../../src/api/reply.ts";
 import { CoterieError, type ErrorCode } from "../../src/core/errors.ts";
 import { type Fixture, startFixture } from "../support/api-server.ts";
-import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const namesRoute = "GET /v1/members/names";

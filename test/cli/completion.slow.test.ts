@@ -7,7 +7,7 @@ import { complete } from "../../src/cli/completion.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
-import { program as entry } from "../support/daemon-process.ts";
+import { program as entry } from "../../harness/daemon-process.ts";
 import { run, temporaryFolder } from "../support/cli-process.ts";
 import { needsProgram } from "../support/skipping.ts";
 

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { CoterieError } from "../../src/core/errors.ts";
 import { openNode } from "../../src/index.ts";
 import { type Fixture, startFixture } from "../support/api-server.ts";
-import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 let fixture: Fixture;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runOnTerminal } from "../support/cli-terminal.ts";
+import { runOnTerminal } from "../../harness/cli-terminal.ts";
 import { featureCommands } from "../support/feature-commands.ts";
 
 const { folder, here, outOf } = featureCommands();

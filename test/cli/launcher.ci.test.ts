@@ -3,7 +3,7 @@ import { cpSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { outcomeOf, temporaryFolder } from "../support/cli-process.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 
 /** A module that gives whatever runs it this version. */
 const posingAs = (version: string): string =>

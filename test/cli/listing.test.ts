@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 test("a listing that fails prints no half of a JSON document", async () => {

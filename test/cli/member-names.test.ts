@@ -7,7 +7,7 @@ import { activityText, memberText } from "../../src/features/files/folders/summa
 import { judgeGroup } from "../../src/features/status/health/group-health.ts";
 import { memberFacts } from "../../src/features/status/health/health-facts.ts";
 import { startFixture } from "../support/api-server.ts";
-import { runOnTerminal } from "../support/cli-terminal.ts";
+import { runOnTerminal } from "../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 test("commands tell members with equal names apart", async () => {

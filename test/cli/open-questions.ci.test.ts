@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { keeperGroup } from "../features/files/keepers/group.ts";
-import { runOnTerminal } from "../support/cli-terminal.ts";
+import { runOnTerminal } from "../../harness/cli-terminal.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
 
 /** Agrees to the command's question after `meanwhile`. Resolves with the exit code and the messages, as one line. */

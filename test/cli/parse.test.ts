@@ -7,7 +7,7 @@ import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { commands } from "../../src/commands.ts";
-import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../harness/cli-terminal.ts";
 
 async function accepted(...words: string[]) {
   const root = createProgram(commands, processIo());

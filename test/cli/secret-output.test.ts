@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { prepareDataDir } from "../../src/host/data-dir/data-dir.ts";
 import { askLsof } from "../../src/host/platform/files/descriptor-path.ts";
-import { write } from "../features/files/folders/folder-of-test.ts";
-import { runPiped, runRedirected } from "../support/cli-terminal.ts";
+import { write } from "../../harness/folder-of-test.ts";
+import { runPiped, runRedirected } from "../../harness/cli-terminal.ts";
 import { needsProgram, needsSymlinks, needsUnix } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

@@ -4,7 +4,7 @@ import { complete } from "../../src/cli/completion.ts";
 import { type CommandList, createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 
 const families = [
   ["ls", "list"],

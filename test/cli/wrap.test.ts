@@ -6,7 +6,7 @@ import { paintFor } from "../../src/cli/table.ts";
 import { fitLine } from "../../src/cli/wrap.ts";
 import { commands } from "../../src/commands.ts";
 import { tableText } from "../../testnet/commands/partition-test/report.ts";
-import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../harness/cli-terminal.ts";
 
 const tooWide = (text: string): string[] => text.split("\n").filter((line) => line.length > 80);
 const words = (text: string): string[] => text.trim().split(/\s+/);

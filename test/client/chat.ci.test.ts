@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../src/index.ts";
-import { plainEnvironment, root } from "../support/daemon-process.ts";
+import { plainEnvironment, root } from "../../harness/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
 import { failsUnderWine, needsUnix } from "../support/skipping.ts";
 

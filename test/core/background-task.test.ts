@@ -2,8 +2,8 @@ import { setImmediate as settle } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { BackgroundTask } from "../../src/core/background-task.ts";
 import { virtualClock } from "../net/fixture.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 /** Makes random calls, and after each millisecond compares the task with the requests that no run has served yet. */
 async function checkLaws(seed: number): Promise<void> {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { parseJson, sliceElements, sliceProperties } from "../../src/core/value.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 
 const space = fc.stringMatching(/^[ \t\r\n]{0,3}$/);
 

@@ -7,7 +7,7 @@ import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { DenyList } from "../../src/net/connections/connection-gater.ts";
 import { manualClock } from "../net/fixture.ts";
 import { TestNet } from "../support/test-net.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 const proven = { code: "BAD_FORMAT", reason: "test" } as const;
 const habit = { code: "REFUSED", reason: "test" } as const;

@@ -12,7 +12,7 @@ import {
 import { logAppend } from "../../src/crdt/log.ts";
 import { multiValueWrite } from "../../src/crdt/multi-value.ts";
 import { setAdd, setKey } from "../../src/crdt/set.ts";
-import { wallMs } from "../state/fixture.ts";
+import { wallMs } from "../../harness/state.ts";
 import { codedError } from "../support/coded-error.ts";
 import { meet, Node, ns, text, twoNodes } from "./writing-node.ts";
 

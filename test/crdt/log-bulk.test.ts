@@ -3,8 +3,8 @@ import { expect, test, vi } from "vitest";
 import { logAppendAll } from "../../src/crdt/log-bulk.ts";
 import { logAppend, logAppends, logCompact, logDelete } from "../../src/crdt/log.ts";
 import { Batch } from "../../src/features/files/keepers/holder/items.ts";
-import { wallMs } from "../state/fixture.ts";
-import { scaled } from "../support/suite.ts";
+import { wallMs } from "../../harness/state.ts";
+import { scaled } from "../../harness/suite.ts";
 import { Node, ns, text, twoNodes } from "./writing-node.ts";
 
 const appendAll = (lines: readonly string[]) => logAppendAll("k", lines.map(text));

@@ -20,10 +20,10 @@ import {
   parsePosition,
   readLogTail,
 } from "../../src/crdt/log.ts";
-import { makeBatch, somePeer, stampOf, testWriter, wallMs } from "../state/fixture.ts";
+import { makeBatch, somePeer, stampOf, testWriter, wallMs } from "../../harness/state.ts";
 import { codedError } from "../support/coded-error.ts";
 import { meet, Node, ns, text, twoNodes } from "./writing-node.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 import { takeViolations } from "../support/violations.ts";
 
 describe("a log", () => {

@@ -7,9 +7,9 @@ import {
   multiValueKeyRef,
   multiValueWrite,
 } from "../../src/crdt/multi-value.ts";
-import { makeBatch, somePeer, stampOf, testWriter, wallMs } from "../state/fixture.ts";
+import { makeBatch, somePeer, stampOf, testWriter, wallMs } from "../../harness/state.ts";
 import { meet, Node, ns, text, twoNodes } from "./writing-node.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 describe("a multi-value key", () => {
   test("keeps what was written apart, until somebody who has seen it all writes", () => {

@@ -16,7 +16,7 @@ import {
   recordDelete,
   recordKeyRef,
 } from "../../src/crdt/record.ts";
-import { testWriter, wallMs } from "../state/fixture.ts";
+import { testWriter, wallMs } from "../../harness/state.ts";
 import { codedError } from "../support/coded-error.ts";
 import { meet, Node, ns, text, twoNodes } from "./writing-node.ts";
 

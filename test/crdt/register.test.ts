@@ -6,8 +6,15 @@ import { decodeValue, encodeValue } from "../../src/core/value.ts";
 import { mergeClasses } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { getRegister, listRegisters, registerEntry } from "../../src/crdt/register.ts";
-import { makeBatch, openState, register, somePeer, testWriter, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import {
+  makeBatch,
+  openState,
+  register,
+  somePeer,
+  testWriter,
+  wallMs,
+} from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 const alice = testWriter("alice");
 

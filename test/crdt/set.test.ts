@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { getElement, listElements, listSets, setAdd, setRemove } from "../../src/crdt/set.ts";
-import { testWriter } from "../state/fixture.ts";
+import { testWriter } from "../../harness/state.ts";
 import { meet, Node, ns, twoNodes } from "./writing-node.ts";
 
 describe("a set", () => {

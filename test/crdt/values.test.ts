@@ -9,11 +9,11 @@ import { counterType, encodeCounterSums, getCounter } from "../../src/crdt/count
 import { logKeyRef, LogTail, logType } from "../../src/crdt/log.ts";
 import { getMultiValue, multiValueType } from "../../src/crdt/multi-value.ts";
 import { getElement, setKey, setType } from "../../src/crdt/set.ts";
-import { type Batch, network, openState, somePeer, stampOf, wallMs } from "../state/fixture.ts";
+import { type Batch, network, openState, somePeer, stampOf, wallMs } from "../../harness/state.ts";
 import { batchOf, plansOf, someEntry, someStamp } from "../state/hostile-entries.ts";
 import { liveSet, type Placed } from "../state/laws/reference-merge.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { scaled } from "../support/suite.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { scaled } from "../../harness/suite.ts";
 
 type Case = {
   readonly class: MergeClass;

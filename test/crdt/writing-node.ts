@@ -8,8 +8,8 @@ import { getCounter } from "../../src/crdt/counter.ts";
 import { logKeyRef, LogTail } from "../../src/crdt/log.ts";
 import { getMultiValue } from "../../src/crdt/multi-value.ts";
 import { listElements } from "../../src/crdt/set.ts";
-import { openState, somePeer, testWriter, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { openState, somePeer, testWriter, wallMs } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 export const ns = "default";
 export const text = (value: string) => ({ kind: "text" as const, bytes: encodeUtf8(value) });

@@ -8,10 +8,10 @@ import {
   holdNamespaces,
   toolEnvironment,
 } from "../../testnet/lab/netns/namespaces.ts";
-import { coterieJson } from "../support/coterie-command.ts";
+import { coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
-import type { DaemonProcess } from "../support/daemon-process.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
+import type { DaemonProcess } from "../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { skipAllFor } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

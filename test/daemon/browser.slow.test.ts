@@ -1,6 +1,6 @@
 /** What people see in a real browser, with two real daemons. */
 import { afterAll, beforeAll, describe } from "vitest";
-import { chromiumProblem, executablePath } from "../support/chromium.ts";
+import { chromiumProblem, executablePath } from "../../harness/chromium.ts";
 import { skipAllFor } from "../support/skipping.ts";
 import { type Setup, startSetup } from "./in-browser/setup.ts";
 import { testPage } from "./in-browser/ui.ts";

@@ -2,9 +2,9 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { coterie, coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { until } from "../support/daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import { escapingProcesses } from "../support/escaping-processes.ts";
 import { needsLinux } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

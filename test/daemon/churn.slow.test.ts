@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { root, until } from "../support/daemon-process.ts";
-import { buildRelease, lastRelease } from "../releases/build.ts";
+import { root, until } from "../../harness/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 import {
   expectKeys,
   foundGroup,

@@ -6,9 +6,14 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { join } from "node:path";
 import type { Random } from "../../src/core/ports.ts";
-import { joining } from "../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, startDaemon, until } from "../support/daemon-process.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { joining } from "../../harness/daemon-pair.ts";
+import {
+  type DaemonProcess,
+  launchDaemon,
+  startDaemon,
+  until,
+} from "../../harness/daemon-process.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 import { WriteHistory } from "./write-history.ts";
 import { loadNamespace, readAll, WriteLoad } from "./write-load.ts";
 

@@ -11,9 +11,9 @@ import {
   soon,
   treeOf,
   write,
-} from "../features/files/folders/folder-of-test.ts";
+} from "../../harness/folder-of-test.ts";
 import { pairOfFile } from "../features/files/folders/pair-of-file.ts";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import { needsSymlinks } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

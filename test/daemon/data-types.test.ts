@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { expect, test } from "vitest";
 import type { WatchEvent } from "../../src/features/data/kv/watch.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
-import { type DaemonProcess, until } from "../support/daemon-process.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, until } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 const text = (value: string) => ({ kind: "text" as const, bytes: Buffer.from(value) });
 

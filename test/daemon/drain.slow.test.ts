@@ -4,10 +4,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { dial, echo, tcpProgram } from "../features/programs/services/fixture.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { launchPair } from "../support/daemon-pair.ts";
-import { type DaemonProcess, until } from "../support/daemon-process.ts";
+import { launchPair } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, until } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { configure } from "../features/files/shares/shared-files.ts";
 

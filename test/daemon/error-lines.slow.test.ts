@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { coterie, type Outcome } from "../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon } from "../support/daemon-process.ts";
+import { coterie, type Outcome } from "../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));

@@ -7,7 +7,7 @@ import { usageLimits } from "../../src/features/status/usage/limits.ts";
 import { Layers } from "../../src/host/store/layers.ts";
 import { openNode, type OpenNode } from "../../src/index.ts";
 import { tables } from "../../src/state/storage/tables.ts";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const settings = { "network.listen": "/ip4/127.0.0.1/tcp/0", "network.mdns": false };

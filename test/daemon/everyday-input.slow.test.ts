@@ -7,9 +7,9 @@ import { processIo } from "../../src/cli/output.ts";
 import { loadConfig } from "../../src/config/config.ts";
 import { openTicks } from "../../src/features/programs/schedules/ticks.ts";
 import { temporaryFolder } from "../support/cli-process.ts";
-import { runPiped } from "../support/cli-terminal.ts";
-import { coterie } from "../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon } from "../support/daemon-process.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
+import { coterie } from "../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon } from "../../harness/daemon-process.ts";
 
 const folder = temporaryFolder();
 let daemon: DaemonProcess;

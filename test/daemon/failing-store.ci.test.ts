@@ -3,10 +3,10 @@ import { closeSync, openSync, readFileSync, statSync, truncateSync, writeSync } 
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { storeFiles } from "../../src/host/store/store-folder.ts";
-import { coterie } from "../support/coterie-command.ts";
-import { launchPair } from "../support/daemon-pair.ts";
+import { coterie } from "../../harness/coterie-command.ts";
+import { launchPair } from "../../harness/daemon-pair.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { fromSource, type DaemonProcess, root, until } from "../support/daemon-process.ts";
+import { fromSource, type DaemonProcess, root, until } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const up = ["up", "--no-mdns", "--listen", "/ip4/127.0.0.1/tcp/0"];

@@ -4,10 +4,10 @@ import { copyFileSync, cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { encodeBundleMessage, stateTopic } from "../../src/gossip/messages.ts";
-import { makeBatch, register } from "../state/fixture.ts";
+import { makeBatch, register } from "../../harness/state.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
-import { type DaemonProcess, until } from "../support/daemon-process.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, until } from "../../harness/daemon-process.ts";
 import { startHostileMember } from "../support/hostile-member.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

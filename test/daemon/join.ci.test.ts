@@ -22,13 +22,13 @@ import { configSet, ensureNode, joinNode, loadNode, readConfig } from "../../src
 import { admitSuccessor } from "../../src/daemon/switch-network.ts";
 import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
 import { setPassphrase } from "../../src/host/data-dir/passphrase.ts";
-import { runOnTerminal, runPiped } from "../support/cli-terminal.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { runOnTerminal, runPiped } from "../../harness/cli-terminal.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { plainEnvironment, program, until } from "../support/daemon-process.ts";
+import { plainEnvironment, program, until } from "../../harness/daemon-process.ts";
 import { needsLinux, needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 const settings = {
   "network.listen": ["/ip4/127.0.0.1/tcp/0"],

@@ -28,10 +28,10 @@ import { readNetwork } from "../../src/host/data-dir/node-files.ts";
 import { State } from "../../src/state/state.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { unpack } from "../releases/fixture.ts";
-import { openState, register, wallMs } from "../state/fixture.ts";
+import { openState, register, wallMs } from "../../harness/state.ts";
 import { startChild } from "../support/child-process.ts";
 import { codedError } from "../support/coded-error.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const newDir = (): string => join(temporaryFolder(), "node");

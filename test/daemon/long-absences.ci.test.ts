@@ -2,7 +2,7 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { until } from "../support/daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import {
   deleteDuringAbsence,
   expectKeys,

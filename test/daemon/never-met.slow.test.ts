@@ -1,10 +1,10 @@
 /** Members that were never online at the same time find each other without a third. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
-import { type DaemonProcess, until } from "../support/daemon-process.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, until } from "../../harness/daemon-process.ts";
 import { freePort } from "../support/free-port.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connect, type FollowEvent, openNode, type OpenNode } from "../../src/index.ts";
 import { systemClock } from "../../src/host/system.ts";
-import { until } from "../support/daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import type { Feature } from "../../src/features/framework/feature.ts";
 import { builtInFeatures } from "../../src/features/index.ts";

@@ -9,10 +9,10 @@ import { rosterNamespace, statementEntry } from "../../src/state/format/statemen
 import { oldestDeletions } from "../../src/state/storage/deletions.ts";
 import { metaKey, tables } from "../../src/state/storage/tables.ts";
 import { ranks } from "../../src/trust/statement.ts";
-import { network, openState, register, testWriter, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { grantTo, root } from "../trust/fixture.ts";
+import { network, openState, register, testWriter, wallMs } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { grantTo, root } from "../../harness/trust.ts";
 
 const featureTable = 32;
 const smallRows = {

@@ -14,10 +14,10 @@ import { Admission } from "../../src/membership/admission.ts";
 import { storedStatements } from "../../src/state/storage/stored-statements.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { node as bareNode, type TestNode } from "../net/fixture.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { until } from "../support/daemon-process.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { until } from "../../harness/daemon-process.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 type Running = { readonly client: Client };

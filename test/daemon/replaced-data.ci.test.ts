@@ -14,7 +14,7 @@ import { systemClock } from "../../src/host/system.ts";
 import { encodeSchema, metaKeys } from "../../src/state/storage/metadata.ts";
 import { codedError } from "../support/coded-error.ts";
 import { replaceBuiltins } from "../support/replace-builtins.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { takeViolations } from "../support/violations.ts";
 

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, testedBuild, lastRelease } from "../releases/build.ts";
+import { buildRelease, testedBuild, lastRelease } from "../../harness/releases/build.ts";
 import {
   foundGroup,
   inSync,
@@ -18,7 +18,7 @@ import {
   untilCollected,
   untilCopiesEqual,
 } from "../support/private-copies.ts";
-import { bySuite, slowTest } from "../support/suite.ts";
+import { bySuite, slowTest } from "../../harness/suite.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { oldLaptops } from "../releases/old-laptops.ts";
 

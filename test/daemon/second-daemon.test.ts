@@ -1,9 +1,9 @@
 import { valueBody } from "../../src/api/client/client.ts";
 import { expect, test } from "vitest";
 import { quote } from "../../src/cli/next-steps.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { program } from "../support/daemon-process.ts";
+import { program } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 test("a second daemon on one data directory is refused at once, and the first is unharmed", async () => {

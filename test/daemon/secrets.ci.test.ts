@@ -12,9 +12,9 @@ import { processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
 import { ifPresent } from "../../src/host/files.ts";
 import { lendingRefusal } from "../../src/host/platform/refusals.ts";
-import { joinFolder, settled, treeOf, write } from "../features/files/folders/folder-of-test.ts";
-import { runRedirected } from "../support/cli-terminal.ts";
-import { program } from "../support/daemon-process.ts";
+import { joinFolder, settled, treeOf, write } from "../../harness/folder-of-test.ts";
+import { runRedirected } from "../../harness/cli-terminal.ts";
+import { program } from "../../harness/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
 import { skipFor } from "../support/skipping.ts";
 

@@ -28,7 +28,7 @@ import { startChild } from "../support/child-process.ts";
 import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { expectMode, setMode } from "../support/file-mode.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 const newDir = (): string => join(temporaryFolder(), "node");
 const addressOf = (key: number): string =>

@@ -4,10 +4,10 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { documentLimits } from "../../src/features/data/documents/limits.ts";
-import { buildRelease, testedBuild, lastRelease } from "../releases/build.ts";
+import { buildRelease, testedBuild, lastRelease } from "../../harness/releases/build.ts";
 import { foundGroup, inSync, type Laptop, snapshot, switchOff } from "../support/laptops.ts";
 import { createNamespace, untilCopiesEqual } from "../support/private-copies.ts";
-import { bySuite, slowTest } from "../support/suite.ts";
+import { bySuite, slowTest } from "../../harness/suite.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const ports = { firstPort: 17_591 };

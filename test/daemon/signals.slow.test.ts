@@ -7,15 +7,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import type { LogRecord } from "../../src/features/status/admin/schema.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
 import {
   type DaemonProcess,
   launchDaemon,
   type StartingDaemon,
   until,
-} from "../support/daemon-process.ts";
+} from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));

@@ -16,7 +16,7 @@ import {
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { freeBytesOn } from "../../src/host/files.ts";
-import type { Place } from "../support/daemon-process.ts";
+import type { Place } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const MiB = 1024 * 1024;

@@ -4,8 +4,8 @@ import { mkdirSync, rmdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { identify, killProcess } from "../../src/host/process/process-tree.ts";
-import { testedBuild } from "../releases/build.ts";
-import { plainEnvironment, programIn } from "../support/daemon-process.ts";
+import { testedBuild } from "../../harness/releases/build.ts";
+import { plainEnvironment, programIn } from "../../harness/daemon-process.ts";
 import { needsUnix } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

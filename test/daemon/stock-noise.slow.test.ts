@@ -9,7 +9,7 @@ import { createLibp2p } from "libp2p";
 import { expect, onTestFinished, test } from "vitest";
 import { decodeTicket, encodeTicket } from "../../src/core/ticket.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { startDaemon, until } from "../support/daemon-process.ts";
+import { startDaemon, until } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 const prefixed = (field: string | Uint8Array) =>

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, createClient } from "../../src/client/client.ts";
-import { joining } from "../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
+import { joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../harness/daemon-process.ts";
 
 export type TheftOptions = {
   readonly folder: string;

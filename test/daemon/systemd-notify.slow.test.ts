@@ -7,8 +7,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { removeSeal, sealedBytesMin } from "../../src/host/store/clean-stop.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { metaKey } from "../../src/state/storage/tables.ts";
-import { coterie } from "../support/coterie-command.ts";
-import { launchDaemon } from "../support/daemon-process.ts";
+import { coterie } from "../../harness/coterie-command.ts";
+import { launchDaemon } from "../../harness/daemon-process.ts";
 import { needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

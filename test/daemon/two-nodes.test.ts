@@ -4,9 +4,9 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { coterie, follow, type Followed } from "../support/coterie-command.ts";
-import { launchPair, type Pair } from "../support/daemon-pair.ts";
-import { type DaemonProcess, root, until } from "../support/daemon-process.ts";
+import { coterie, follow, type Followed } from "../../harness/coterie-command.ts";
+import { launchPair, type Pair } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, root, until } from "../../harness/daemon-process.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 let pair: Pair;

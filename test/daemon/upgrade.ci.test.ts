@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { plainEnvironment, root } from "../support/daemon-process.ts";
+import { plainEnvironment, root } from "../../harness/daemon-process.ts";
 import { installCopy } from "../support/installed-copy.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { enterNamespaceWords } from "../../testnet/lab/netns/namespaces.ts";
 import type { Client } from "../../src/client/client.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

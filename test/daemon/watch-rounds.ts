@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { WatchEvent } from "../../src/features/data/kv/watch.ts";
 import { toCoterieError } from "../../src/core/errors.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../harness/daemon-process.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 
 /** What a watcher has seen of a daemon, through its deaths. */
 class Watcher {

@@ -17,8 +17,8 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
+} from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 import { Group, type Member } from "./group.ts";
 
 function stateWith(keys: readonly string[]): State {

@@ -2,8 +2,8 @@ import { expect, test, vi } from "vitest";
 import { Obstacle } from "../../src/durability/data-set.ts";
 import { stateData } from "../../src/durability/state-data.ts";
 import { keyRefOf } from "../../src/state/storage/tables.ts";
-import { openState, register } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { openState, register } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 import { takeViolations } from "../support/violations.ts";
 import { Group, type Member } from "./group.ts";
 

@@ -12,7 +12,7 @@ import { decodeRequest } from "../../src/durability/messages.ts";
 import { gossipLimits } from "../../src/gossip/limits.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import type { Write } from "../../src/state/write.ts";
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 
 class Trio extends Machines {
   readonly ann = this.add("laptop");

@@ -10,8 +10,8 @@ import type { Receipt } from "../../src/durability/audit-receipts.ts";
 import { stateData } from "../../src/durability/state-data.ts";
 import type { SyncRequest } from "../../src/durability/sync-run.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
-import { openState, register, testWriter, wallMs } from "../state/fixture.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { openState, register, testWriter, wallMs } from "../../harness/state.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 export class Group {
   readonly prng = new Prng(1);

@@ -10,8 +10,8 @@ import type { Scopes } from "../../src/private-namespaces/scopes.ts";
 import type { Entry } from "../../src/state/format/entry.ts";
 import { moveHorizon } from "../../src/state/storage/deletions.ts";
 import { keyRefOf } from "../../src/state/storage/tables.ts";
-import { openState, register, somePeer, stampOf, testWriter, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { openState, register, somePeer, stampOf, testWriter, wallMs } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 const { signal } = new AbortController();
 

@@ -9,9 +9,9 @@ import type { MergeClass } from "../../src/state/format/entry.ts";
 import type { State } from "../../src/state/state.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { endBound, startBound } from "../../src/state/storage/tables.ts";
-import { openState, register, somePeer, testWriter, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { bySuite, scaled } from "../support/suite.ts";
+import { openState, register, somePeer, testWriter, wallMs } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { bySuite, scaled } from "../../harness/suite.ts";
 
 const open = (name: string) => openState(memoryStore(), { writer: testWriter(name) });
 const answerBy = (state: State) => (question: Uint8Array) =>

@@ -4,7 +4,7 @@ import { strandedChanges } from "../../src/durability/stranded-changes.ts";
 import { noteConfirmation } from "../../src/state/deletions/confirmations.ts";
 import { lastBatchNumber } from "../../src/state/storage/batch-log.ts";
 import type { Store } from "../../src/core/ports.ts";
-import { stampOf } from "../state/fixture.ts";
+import { stampOf } from "../../harness/state.ts";
 import { Group, type Member } from "./group.ts";
 
 /** Bob's copy has three changes of the writer Ann, and one of the former writer Eve. */

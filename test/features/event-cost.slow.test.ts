@@ -16,7 +16,7 @@ import type { Entry } from "../../src/state/format/entry.ts";
 import { logAppend } from "../../src/crdt/log.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { watchKeys } from "../../src/crdt/watch.ts";
-import { makeBatch, somePeer, stampOf, testWriter, type TestWriter } from "../state/fixture.ts";
+import { makeBatch, somePeer, stampOf, testWriter, type TestWriter } from "../../harness/state.ts";
 import { until } from "../support/api-server.ts";
 import { countingStore } from "../support/counting-store.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../support/feature-context.ts";

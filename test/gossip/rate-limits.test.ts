@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { gossipLimits } from "../../src/gossip/limits.ts";
 import { GossipRateLimiter } from "../../src/gossip/rate-limits.ts";
-import { makeBatch, register, testWriter } from "../state/fixture.ts";
+import { makeBatch, register, testWriter } from "../../harness/state.ts";
 
 test("gossip of one author has a rate, and so has a peer with all its authors", () => {
   const limiter = new GossipRateLimiter();

@@ -2,8 +2,8 @@ import { expect, test, vi } from "vitest";
 import { verifySignatureInPool } from "../../src/core/identity.ts";
 import { SignatureQueue } from "../../src/gossip/signature-queue.ts";
 import { encodedHeaderOf } from "../../src/state/format/bundle.ts";
-import { openState, register, somePeer, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { openState, register, somePeer, wallMs } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 test("queued bundles are verified in the pool and keep their order, and forged ones are still refused", async () => {
   const state = openState(memoryStore());

@@ -13,7 +13,7 @@ import {
   stateTopic,
 } from "../../src/gossip/messages.ts";
 import { joinBatch, splitBatch } from "../../src/state/format/bundle.ts";
-import { type Batch, makeBatch, register, stampOf, testWriter } from "../state/fixture.ts";
+import { type Batch, makeBatch, register, stampOf, testWriter } from "../../harness/state.ts";
 import { codedError } from "../support/coded-error.ts";
 import type { TestNet } from "../support/test-net.ts";
 import {

@@ -27,7 +27,7 @@ import { typedKeyOf } from "../../src/history/erasure-rows.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import { lastBatchNumber } from "../../src/state/storage/batch-log.ts";
 import { meet, Node, ns, text } from "../crdt/writing-node.ts";
-import { makeBatch, register, somePeer, stampOf, testWriter, wallMs } from "../state/fixture.ts";
+import { makeBatch, register, somePeer, stampOf, testWriter, wallMs } from "../../harness/state.ts";
 
 const dayMs = 86_400_000;
 const limits = { ageMs: 7 * dayMs, bytes: 2 ** 20 };

@@ -10,9 +10,9 @@ import { moveHorizon } from "../../src/state/storage/deletions.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import { State } from "../../src/state/state.ts";
 import { tables } from "../../src/state/storage/tables.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { testWriter } from "../state/fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { testWriter } from "../../harness/state.ts";
 
 const namespace = "default";
 const timeOf = (minute: number): number => Date.UTC(2026, 0, 1, 0, minute);

@@ -4,9 +4,9 @@ import { registerEntry } from "../../src/crdt/register.ts";
 import { planUndo } from "../../src/features/data/kv/history/history.ts";
 import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { tables } from "../../src/state/storage/tables.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { testWriter } from "../state/fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { testWriter } from "../../harness/state.ts";
 
 const startMs = Date.UTC(2026, 0, 1);
 const roomy = { ageMs: 1e9, bytes: 1e9 };

@@ -14,7 +14,7 @@ import { codedError } from "../support/coded-error.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { expectMode, setMode } from "../support/file-mode.ts";
 import { needsUnix } from "../support/skipping.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 describe("writing a file", () => {
   test("replaces the old content, with private permissions", async () => {

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { MachineMonitor } from "../../src/host/machine.ts";
 import { linuxPower } from "../../src/host/platform/power/power.ts";
 import { systemClock } from "../../src/host/system.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { needsUnix } from "../support/skipping.ts";
 

@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { until } from "../support/daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import { startHostileMember } from "../support/hostile-member.ts";
 import { peerAttacks } from "./peer-attacks.ts";
 

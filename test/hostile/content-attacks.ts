@@ -9,7 +9,7 @@ import {
   stampOf,
   testWriter,
   writerBytesOf,
-} from "../state/fixture.ts";
+} from "../../harness/state.ts";
 import { type Attack, type Attacker, type Honest, network } from "./hostile-network.ts";
 import { claim, talkTo } from "./manual-session.ts";
 import { shardOf } from "../../src/state/storage/shards.ts";

@@ -4,10 +4,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { resultOf } from "../features/files/shares/shared-files.ts";
-import { coterie } from "../support/coterie-command.ts";
-import { joining } from "../support/daemon-pair.ts";
+import { coterie } from "../../harness/coterie-command.ts";
+import { joining } from "../../harness/daemon-pair.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { fromSource, until } from "../support/daemon-process.ts";
+import { fromSource, until } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 test("files survive their owner although a member falsely claims to have copies", async () => {

@@ -1,5 +1,5 @@
 /** Honest nodes that write while nine in ten of their neighbours attack them, and what came of it. */
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 import * as content from "./content-attacks.ts";
 import { Arena, type ArenaOptions, type Attack } from "./hostile-network.ts";
 import * as protocol from "./protocol-attacks.ts";

@@ -17,12 +17,12 @@ import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { waitUntil } from "../../src/host/wait.ts";
-import { testWriter, type TestWriter } from "../state/fixture.ts";
+import { testWriter, type TestWriter } from "../../harness/state.ts";
 import { grantTo } from "../support/feature-context.ts";
 import { TestNet } from "../support/test-net.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { silentLog } from "../support/silent-log.ts";
-import { memoryScopeStores } from "../support/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { silentLog } from "../../harness/silent-log.ts";
+import { memoryScopeStores } from "../../harness/memory-store.ts";
 
 export const network: Uint8Array = new Uint8Array(sha256(encodeUtf8("network under attack")));
 

@@ -7,10 +7,10 @@ import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { State } from "../../src/state/state.ts";
 import { chain, testNetwork, type TestNode, until } from "../net/fixture.ts";
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { silentLog } from "../support/silent-log.ts";
-import { memoryScopeStores } from "../support/memory-store.ts";
+import { silentLog } from "../../harness/silent-log.ts";
+import { memoryScopeStores } from "../../harness/memory-store.ts";
 
 type Honest = { readonly net: TestNode; readonly state: State; readonly node: Node };
 

@@ -9,7 +9,7 @@ import { type Client, createClient } from "../../src/client/client.ts";
 import { blocksProtocol } from "../../src/features/files/transfer/frames.ts";
 import { controlSocketPath } from "../../src/host/data-dir/data-dir.ts";
 import { type Child, startChild } from "../support/child-process.ts";
-import { until } from "../support/daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import { startHostileMember } from "../support/hostile-member.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { peerAttacks } from "./peer-attacks.ts";

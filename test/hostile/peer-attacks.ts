@@ -20,7 +20,7 @@ import {
 import type { LoadedNode } from "../../src/daemon/setup.ts";
 import { splitBatch } from "../../src/state/format/bundle.ts";
 import { cidOf } from "../features/files/transfer/memory-blocks.ts";
-import { makeBatch, register } from "../state/fixture.ts";
+import { makeBatch, register } from "../../harness/state.ts";
 
 export type HostileMember = { readonly net: RunningNet; readonly node: LoadedNode };
 

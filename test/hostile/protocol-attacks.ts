@@ -5,7 +5,7 @@ import { encodeBatchAnnouncement } from "../../src/gossip/messages.ts";
 import { splitBatch } from "../../src/state/format/bundle.ts";
 import { MessageWriter } from "../../src/reconciliation/negentropy.ts";
 import { endBound, startBound } from "../../src/state/storage/tables.ts";
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 import { batchOf, topic } from "./content-attacks.ts";
 import type { Attack, Attacker } from "./hostile-network.ts";
 import { answerWith, claim, type Talk, talkTo } from "./manual-session.ts";

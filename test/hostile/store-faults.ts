@@ -15,12 +15,12 @@ import { systemClock } from "../../src/host/system.ts";
 import { Node } from "../../src/node.ts";
 import { repairState } from "../../src/daemon/repair-state.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { register, testWriter } from "../state/fixture.ts";
+import { register, testWriter } from "../../harness/state.ts";
 import { TestNet } from "../support/test-net.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { network } from "../trust/fixture.ts";
-import { silentLog } from "../support/silent-log.ts";
-import { memoryScopeStores } from "../support/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { network } from "../../harness/trust.ts";
+import { silentLog } from "../../harness/silent-log.ts";
+import { memoryScopeStores } from "../../harness/memory-store.ts";
 
 const agreeMsMax = 20_000;
 const pageBytes = 4_096;

@@ -1,6 +1,6 @@
 /** Ids that a peer announces and does not give: remembered, asked for rarely, and seen in `status`. */
 import { expect, test } from "vitest";
-import { register, testWriter } from "../state/fixture.ts";
+import { register, testWriter } from "../../harness/state.ts";
 import { startNet, startNode, until } from "../support/test-node.ts";
 import { emptyClaims } from "./protocol-attacks.ts";
 

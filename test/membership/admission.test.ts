@@ -19,8 +19,8 @@ import { getRegister, registerEntry, registerKeyRef } from "../../src/crdt/regis
 import { until } from "../support/api-server.ts";
 import { failingStore } from "../support/failing-store.ts";
 import { createFeatureContext, grantTo, type TestContext } from "../support/feature-context.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { holder, keyOf, root } from "../trust/fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { holder, keyOf, root } from "../../harness/trust.ts";
 
 /** Shortens the wait for a grant. */
 const clock: Clock = {

@@ -5,8 +5,8 @@ import { Admission } from "../../src/membership/admission.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signRemoval, type Statement } from "../../src/trust/statement.ts";
 import { manualClock, node, testNetwork, until } from "../net/fixture.ts";
-import { silentLog } from "../support/silent-log.ts";
-import { grantTo, holder, keyOf, network, nowMs, root } from "../trust/fixture.ts";
+import { silentLog } from "../../harness/silent-log.ts";
+import { grantTo, holder, keyOf, network, nowMs, root } from "../../harness/trust.ts";
 
 const ann = holder("ann", ranks.owner, root);
 const bob = holder("bob", ranks.admin, ann);

@@ -10,7 +10,7 @@ import {
   type ProbeFrame,
   signRecord,
 } from "../../src/membership/messages.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 import { identityOf, network } from "./memory-cluster.ts";
 
 /** The index that stands for the detector's own node. */

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { MemberTable } from "../../src/membership/member-table.ts";
 import { Patience } from "../../src/membership/patience.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 
 test("a neighbour hears of every member in time, even if one exchange cannot hold them all", () => {
   const table = new MemberTable(new Uint8Array(32).fill(255), new Patience(), () => undefined);

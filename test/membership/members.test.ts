@@ -16,8 +16,8 @@ import {
   forksByMember,
   retiredWriterKey,
 } from "../../src/state/format/fork-proof.ts";
-import { testWriter, type TestWriter, writerBytesOf } from "../state/fixture.ts";
-import { scaled } from "../support/suite.ts";
+import { testWriter, type TestWriter, writerBytesOf } from "../../harness/state.ts";
+import { scaled } from "../../harness/suite.ts";
 
 const now = 1_800_000_000_000;
 const minute = 60_000;

@@ -6,7 +6,7 @@ import { limits } from "../../src/core/limits.ts";
 import type { ValidationResult } from "../../src/core/ports.ts";
 import { FailureDetector } from "../../src/membership/detector.ts";
 import type { DetectorEffect, DetectorInput, MemberStatus } from "../../src/membership/effects.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 
 export const network: Uint8Array = new Uint8Array(sha256(encodeUtf8("network of lives")));
 export function identityOf(name: string): Identity {

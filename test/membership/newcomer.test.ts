@@ -3,9 +3,9 @@ import { systemClock } from "../../src/host/system.ts";
 import { Newcomer } from "../../src/membership/newcomer.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks } from "../../src/trust/statement.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { silentLog } from "../support/silent-log.ts";
-import { grantTo, keyOf, network, root } from "../trust/fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { silentLog } from "../../harness/silent-log.ts";
+import { grantTo, keyOf, network, root } from "../../harness/trust.ts";
 
 test("a join is saved once, however many rosters follow", () => {
   const roster = new Roster(network);

@@ -7,7 +7,7 @@ import {
   encodeProbeFrame,
   signRecord,
 } from "../../src/membership/messages.ts";
-import { probeTargetsOf } from "./probe-targets.ts";
+import { probeTargetsOf } from "../../harness/probe-targets.ts";
 import { network, sees, sparse, suspicions, Cluster, type ClusterNode } from "./memory-cluster.ts";
 
 const suspicionOf = (who: ClusterNode): Uint8Array =>

@@ -9,7 +9,7 @@ import { openState } from "../../src/daemon/open-state.ts";
 import { loadNode } from "../../src/daemon/setup.ts";
 import { noSmallDisk, smallDisk } from "../daemon/small-disk.ts";
 import { expectedIn, unpack } from "../releases/fixture.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { schemasOf } from "./stored-rows.ts";

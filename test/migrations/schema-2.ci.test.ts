@@ -15,9 +15,9 @@ import { metaKeys } from "../../src/state/storage/metadata.ts";
 import { ranks } from "../../src/trust/statement.ts";
 import { getRegister } from "../../src/crdt/register.ts";
 import { unpack } from "../releases/fixture.ts";
-import { openState as openTestState, register, testWriter } from "../state/fixture.ts";
+import { openState as openTestState, register, testWriter } from "../../harness/state.ts";
 import { codedError } from "../support/coded-error.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 function founder() {
   const paths = dataDirPaths(join(unpack("4c7cefb", "network"), "ann"));

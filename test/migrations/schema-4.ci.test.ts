@@ -8,7 +8,7 @@ import { migrateNode, otherSchemaOf } from "../../src/migrations/index.ts";
 import { unpack } from "../releases/fixture.ts";
 import { codedError } from "../support/coded-error.ts";
 import { replaceBuiltins } from "../support/replace-builtins.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { takeViolations } from "../support/violations.ts";
 import { rowsOf } from "./stored-rows.ts";
 

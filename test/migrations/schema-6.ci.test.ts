@@ -5,7 +5,7 @@ import { openStore } from "../../src/host/store/store.ts";
 import { migrateSchema, readSchema } from "../../src/state/storage/metadata.ts";
 import { expectedIn, unpack } from "../releases/fixture.ts";
 import { privateData } from "../releases/private-data.ts";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { rowsOf, schemasOf } from "./stored-rows.ts";
 

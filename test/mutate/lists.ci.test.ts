@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { instrument, keyOf } from "../../scripts/mutate/mutants.ts";
 import { inTargets, pointTargets, readExplained } from "../../scripts/mutate/selection.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 
 /** Each name begins with the path of a file. */
 function mutantsIn(names: readonly string[]) {

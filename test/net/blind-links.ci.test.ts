@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { sha256 } from "../../src/core/identity.ts";
 import type { Gate } from "../../src/core/ports.ts";
 import { carelessGate } from "../../sim/trust.ts";
-import { network as trustNetwork } from "../trust/fixture.ts";
+import { network as trustNetwork } from "../../harness/trust.ts";
 import { insideOf, node, testIdentity, testNetwork, type TestNode, until } from "./fixture.ts";
 
 const { signal } = new AbortController();

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 import { distantAddress } from "../support/tcp-proxy.ts";
 import { node, testNetwork } from "./fixture.ts";
 

@@ -9,7 +9,7 @@ import type { Libp2pNode } from "../../src/net/libp2p/libp2p.ts";
 import { type NetDeps, type RunningNet, startNet } from "../../src/net/network.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 export type TestNode = RunningNet & {
   readonly metrics: Metrics;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { needsProgram, skipAllFor } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { transferOverSlowLink } from "./slow-link.ts";
+import { transferOverSlowLink } from "../../harness/slow-link.ts";
 
 skipAllFor(await namespacesRefusal());
 

@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 
 test("what browsers load uses nothing newer than the browsers that the manual names", () => {
   const files = globSync("dist/{web,ui,testnet-ui}/*.js", { cwd: root });

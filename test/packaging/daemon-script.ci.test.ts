@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { build } from "rolldown";
 import { expect, test } from "vitest";
 import { daemonScript } from "../../scripts/daemon-script.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { writeLateArchive } from "../../scripts/late-archive.ts";
 

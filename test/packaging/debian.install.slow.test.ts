@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { commandHelp, type Help, visible } from "../../scripts/reference/command-help.ts";
 import { commandIn } from "../../src/host/platform/autostart/systemd-unit.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { needsProgram } from "../support/skipping.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

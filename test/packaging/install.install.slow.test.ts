@@ -5,7 +5,7 @@ import { delimiter, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { expectFirstStepsToWork } from "../support/first-steps.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { entryPointsProgram } from "./entry-points.ts";

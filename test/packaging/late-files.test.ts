@@ -7,7 +7,7 @@ import { Script } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nodeProgram } from "../../src/host/platform/node-program.ts";
 import { keepLateFiles, keptBuild, lateFile } from "../../src/host/process/late-files.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { needsLinux } from "../support/skipping.ts";
 
 const dist = join(root, "dist");

@@ -15,12 +15,12 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test, type TestContext } from "vitest";
 import { nodePackages } from "../../scripts/package/node-packages.ts";
 import { canRunHyperDht } from "../../src/host/platform/native-code.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { skipFor } from "../support/skipping.ts";
 import { expectFirstStepsToWork } from "../support/first-steps.ts";
 import { followGuide } from "../roaming/public-dht/guide.ts";
-import { installPackage } from "../roaming/public-dht/lab.ts";
+import { installPackage } from "../../harness/roaming/public-dht/lab.ts";
 
 const run = promisify(execFile);
 const commandMs = 90_000;

@@ -14,7 +14,7 @@ import { unzipSync } from "fflate";
 import { expect, test } from "vitest";
 import { archiveFolder, checksumLine, zipFolder } from "../../scripts/package/archive.ts";
 import type { Component } from "../../scripts/sbom.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { expectFirstStepsToWork } from "../support/first-steps.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 

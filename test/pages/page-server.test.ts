@@ -7,7 +7,7 @@ import { CoterieError } from "../../src/core/errors.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock, systemRandom } from "../../src/host/system.ts";
 import { PageServer, type SavedPage } from "../../src/pages/page-server.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 const ping = defineRoute("GET /v1/ping", {
   summary: "Answer",

@@ -1,7 +1,7 @@
 /** What a copy does when its node's access changes, or its handoff fails. */
 import { expect, test, vi } from "vitest";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 import { Group, refillingReader, rule, sharded } from "./fixture.ts";
 
 test("a denied member's streams end, and its copy cannot be declared complete", async () => {

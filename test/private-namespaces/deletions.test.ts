@@ -20,9 +20,9 @@ import {
   testWriter,
   wallMs,
   writerBytesOf,
-} from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { silentLog } from "../support/silent-log.ts";
+} from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 const dayMs = 86_400_000;
 const nowMs = wallMs + 40 * dayMs;

@@ -22,8 +22,8 @@ import {
 import { ScopeStreams } from "../../src/private-namespaces/scope-streams.ts";
 import { entryKeyPrefix } from "../../src/state/storage/tables.ts";
 import { Roster } from "../../src/trust/roster.ts";
-import { register, stampOf, wallMs } from "../state/fixture.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { register, stampOf, wallMs } from "../../harness/state.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { TestNet } from "../support/test-net.ts";
 
 export const peerOf = (node: number): PeerId => nodeIdentity(node).peer;

@@ -10,7 +10,7 @@ import { registerEntry, registerKeyRef } from "../../src/crdt/register.ts";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import { scopeLimits } from "../../src/private-namespaces/limits.ts";
 import { rulePrefix } from "../../src/private-namespaces/policy.ts";
-import { bySuite } from "../support/suite.ts";
+import { bySuite } from "../../harness/suite.ts";
 
 async function startSharded(
   seed: number,

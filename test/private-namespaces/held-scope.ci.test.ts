@@ -2,7 +2,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import { scopeLimits } from "../../src/private-namespaces/limits.ts";
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 import { takeViolations } from "../support/violations.ts";
 import { admin, Group, type Holder, refillingReader, rule, sharded } from "./fixture.ts";
 

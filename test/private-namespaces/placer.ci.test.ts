@@ -7,7 +7,7 @@ import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { CopyNeeds } from "../../src/private-namespaces/copy-needs.ts";
 import { scopeLimits } from "../../src/private-namespaces/limits.ts";
 import { Placer } from "../../src/private-namespaces/placer.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { copyOn, id, peerOf, policyOf, type Setting, sharded } from "./fixture.ts";
 
 const [self, ann, bob] = [peerOf(4), peerOf(5), peerOf(6)];

@@ -7,7 +7,7 @@ import { type Access, Policy, type PolicyRegister } from "../../src/private-name
 import { overrulingWrites } from "../../src/private-namespaces/removal.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signGrant } from "../../src/trust/statement.ts";
-import { nowMs, root } from "../trust/fixture.ts";
+import { nowMs, root } from "../../harness/trust.ts";
 
 const [owner, , admin, creator, bob, carl, former] = Array.from(
   { length: 7 },

@@ -14,7 +14,7 @@ import type { ScopeCopy } from "../../src/private-namespaces/scope-copy.ts";
 import { noteConfirmation } from "../../src/state/deletions/confirmations.ts";
 import type { Entry } from "../../src/state/format/entry.ts";
 import { lastBatchNumber } from "../../src/state/storage/batch-log.ts";
-import { makeBatch, register, stampOf, testWriter, wallMs } from "../state/fixture.ts";
+import { makeBatch, register, stampOf, testWriter, wallMs } from "../../harness/state.ts";
 import { admin, copyOn, creator, Group, id, owner, peerOf, policyOf, rule } from "./fixture.ts";
 
 const [self, partner, third] = [peerOf(4), peerOf(5), peerOf(6)];

@@ -6,8 +6,8 @@ import { scopeLimits } from "../../src/private-namespaces/limits.ts";
 import type { Policies } from "../../src/private-namespaces/policies.ts";
 import { removalWrites } from "../../src/private-namespaces/removal.ts";
 import { Remover } from "../../src/private-namespaces/remover.ts";
-import { register } from "../state/fixture.ts";
-import { silentLog } from "../support/silent-log.ts";
+import { register } from "../../harness/state.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { takeViolations } from "../support/violations.ts";
 import {
   admin,

@@ -1,7 +1,7 @@
 /** A node whose stored copies fail to open at its start. */
 import { expect, test, vi } from "vitest";
 import { CoterieError, type ErrorCode } from "../../src/core/errors.ts";
-import { memoryScopeStores } from "../support/memory-store.ts";
+import { memoryScopeStores } from "../../harness/memory-store.ts";
 import { startNode, until } from "../support/test-node.ts";
 
 const [small, large] = ["a".repeat(64), "b".repeat(64)];

@@ -5,7 +5,7 @@ import type { SessionReport } from "../../src/reconciliation/effects.ts";
 import type { Greeting } from "../../src/private-namespaces/frames.ts";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import type { ScopeChannel } from "../../src/private-namespaces/scope-channel.ts";
-import { makeBatch, register, stampOf, testWriter, wallMs } from "../state/fixture.ts";
+import { makeBatch, register, stampOf, testWriter, wallMs } from "../../harness/state.ts";
 import { Group, id, rule, sharded } from "./fixture.ts";
 
 const hourMs = 3_600_000;

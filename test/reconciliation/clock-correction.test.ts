@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { timestampAt, timestampMs } from "../../src/state/hybrid-clock.ts";
 import { getRegister } from "../../src/crdt/register.ts";
-import { register, testWriter } from "../state/fixture.ts";
+import { register, testWriter } from "../../harness/state.ts";
 import { codedError } from "../support/coded-error.ts";
 import { digestOf, meet, startNode, type TestNode, until } from "../support/test-node.ts";
 

@@ -4,7 +4,7 @@ import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { fc, test } from "./property.ts";
 import { stampOf } from "./reference-replica.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 
 const hour = 3_600_000;
 const shards = ["main", "sys", "tasks"];

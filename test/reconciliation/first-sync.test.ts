@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { peerIdOf } from "../../src/core/ids.ts";
 import { FirstSync } from "../../src/reconciliation/first-sync.ts";
 import { saveRecency } from "../../src/reconciliation/last-sync.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 const keys = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte));
 const [self, ann, bob] = keys.map((key) => peerIdOf(key));

@@ -15,7 +15,7 @@ import { codedError } from "../support/coded-error.ts";
 import { bytes, frames } from "./arbitraries.ts";
 import { fc, test } from "./property.ts";
 import { sampleFrames } from "./sample-frames.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 import vectors from "./vectors.json" with { type: "json" };
 
 describe("fixed bytes", () => {

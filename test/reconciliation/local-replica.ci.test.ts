@@ -20,9 +20,9 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "../state/fixture.ts";
+} from "../../harness/state.ts";
 import { failingStore } from "../support/failing-store.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import { shardOf } from "../../src/state/storage/shards.ts";
 

@@ -10,7 +10,7 @@ import type { PeerId, Random } from "../../src/core/ports.ts";
 import type { SyncEffect, SyncInput } from "../../src/reconciliation/effects.ts";
 import { decodeFrame, type Frame } from "../../src/reconciliation/frames.ts";
 import { Sync } from "../../src/reconciliation/sync.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 import { entriesIn, ReferenceReplica, stampOf } from "./reference-replica.ts";
 
 /** What the daemon does by default. */

@@ -14,7 +14,7 @@ import { epochMs } from "./memory-network.ts";
 import { refFingerprint, type RefItem, RefNegentropy } from "./negentropy-reference.ts";
 import { fc, test } from "./property.ts";
 import { ReferenceReplica, stampOf } from "./reference-replica.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 import vectors from "./vectors.json" with { type: "json" };
 
 function finish<T>(job: Generator<void, T, void>): T {

@@ -19,9 +19,9 @@ import {
   testWriter,
   wallMs,
   writerBytesOf,
-} from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { silentLog } from "../support/silent-log.ts";
+} from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { takeViolations } from "../support/violations.ts";
 
 /** Times are in milliseconds after `wallMs`. */

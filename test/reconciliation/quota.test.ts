@@ -1,6 +1,6 @@
 /** Nodes that refuse the entries of a member over its quota do not send them to each other again and again. */
 import { expect, test } from "vitest";
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 import { meet, startNode, type TestNode, until } from "../support/test-node.ts";
 
 const KiB = 1024;

@@ -26,11 +26,11 @@ import {
   testWriter,
   wallMs,
   writerBytesOf,
-} from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { silentLog } from "../support/silent-log.ts";
-import { slowTest } from "../support/suite.ts";
+} from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { silentLog } from "../../harness/silent-log.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 const returnMs = wallMs + 2 * limits.gracePeriodMs;
 const { identity } = testWriter("many");

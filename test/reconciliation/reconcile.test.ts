@@ -15,7 +15,7 @@ import {
 import { epochMs } from "./memory-network.ts";
 import { fc, test } from "./property.ts";
 import { ReferenceReplica, stampOf } from "./reference-replica.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 
 function finish<T>(job: Generator<void, T, void>): T {
   for (;;) {

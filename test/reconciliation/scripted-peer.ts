@@ -9,7 +9,7 @@ import { decodeFrame, encodeFrame, type Frame } from "../../src/reconciliation/f
 import { unknownRecency } from "../../src/reconciliation/recency.ts";
 import { fingerprintOf } from "../../src/reconciliation/negentropy.ts";
 import { Sync } from "../../src/reconciliation/sync.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 import { epochMs, intervalMs } from "./memory-network.ts";
 import { entriesIn, ReferenceReplica } from "./reference-replica.ts";
 

@@ -7,7 +7,7 @@ import { syncLimits } from "../../src/reconciliation/limits.ts";
 import { epochMs, type Node, World } from "./memory-network.ts";
 import { encodeEntry, stampOf } from "./reference-replica.ts";
 import { digest, others, ScriptedPeer } from "./scripted-peer.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 const hour = 3_600_000;
 

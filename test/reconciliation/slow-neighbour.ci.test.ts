@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { timestampMs } from "../../src/state/hybrid-clock.ts";
-import { until } from "../support/daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import { foundGroup, inSync, switchOff } from "../support/laptops.ts";
 
 test("a laptop that starts beside a neighbour with a slow clock still writes the latest value", async (context) => {

@@ -11,11 +11,11 @@ import { Sync } from "../../src/reconciliation/sync.ts";
 import { Roster } from "../../src/trust/roster.ts";
 import { ranks, signGrant } from "../../src/trust/statement.ts";
 import { withUntrustedTag } from "../../src/trust/untrusted.ts";
-import { makeBatch, register, somePeer, testWriter, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { silentLog } from "../support/silent-log.ts";
-import { network, root } from "../trust/fixture.ts";
+import { makeBatch, register, somePeer, testWriter, wallMs } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { silentLog } from "../../harness/silent-log.ts";
+import { network, root } from "../../harness/trust.ts";
 
 const vps = testWriter("vps");
 

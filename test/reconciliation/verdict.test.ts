@@ -8,7 +8,7 @@ import {
   type Witness,
 } from "../../src/reconciliation/verdict.ts";
 import { type Entry, mergeClasses } from "../../src/state/format/entry.ts";
-import { register, stampOf, testWriter, wallMs, writerBytesOf } from "../state/fixture.ts";
+import { register, stampOf, testWriter, wallMs, writerBytesOf } from "../../harness/state.ts";
 
 const [writer, stamp, hash] = [writerBytesOf(testWriter("a")), stampOf(wallMs), new Uint8Array(32)];
 const value: JudgedEntry = { namespace: "default", entry: register("k", "v"), writer, stamp, hash };

@@ -1,10 +1,10 @@
 import { readdirSync } from "node:fs";
 import { expect, test } from "vitest";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { coterie, coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 
 test("a scheduled backup runs on the last release, and again after the upgrade", async () => {
   const [dataDir, folder] = [temporaryFolder(), temporaryFolder()];

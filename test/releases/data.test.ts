@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Client } from "../../src/client/client.ts";
-import { coterieJson } from "../support/coterie-command.ts";
+import { coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { expectedNodes, unpack } from "./fixture.ts";
 import { readValues } from "./network.ts";

@@ -1,8 +1,8 @@
 /** A laptop on 0.5.0 has lain in a drawer with unsent writes, while the others were upgraded. */
 import { expect, test, type TestContext } from "vitest";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { joining } from "../support/daemon-pair.ts";
-import { root } from "../support/daemon-process.ts";
+import { joining } from "../../harness/daemon-pair.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { installCopy } from "../support/installed-copy.ts";
 import { inSync, type Laptop, meetOn, switchOff } from "../support/laptops.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";

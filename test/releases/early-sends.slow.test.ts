@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { register } from "../state/fixture.ts";
+import { register } from "../../harness/state.ts";
 import { EarlySender } from "../state/writes/early-sender.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 
 test("the last release neither forks nor loses a write after a put that left early was forgotten", async () => {
   const source = pathToFileURL(join(buildRelease(lastRelease), "src/state/state.ts"));

@@ -1,9 +1,9 @@
 /** Editors and daemons of the last release beside those of this build. */
 import { expect, onTestFinished, test } from "vitest";
-import { root, until } from "../support/daemon-process.ts";
+import { root, until } from "../../harness/daemon-process.ts";
 import { namedDaemons } from "../support/named-daemons.ts";
-import { buildRelease, lastRelease } from "./build.ts";
-import { type BoundText, openEditorOf } from "./editor-library.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
+import { type BoundText, openEditorOf } from "../../harness/releases/editor-library.ts";
 
 const key = "minutes";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { valueBody } from "../../src/api/client/client.ts";
 import type { Client } from "../../src/client/client.ts";
 import { erasableTypes } from "../../src/features/data/erasure-schema.ts";
-import type { DaemonProcess } from "../support/daemon-process.ts";
+import type { DaemonProcess } from "../../harness/daemon-process.ts";
 import { recordingIn } from "./recording.ts";
 
 export const erasedNamespaces = ["default", "@pay"];

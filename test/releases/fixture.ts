@@ -3,7 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setClockOfTest } from "../support/clock-of-test.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { fixtureOf, lastRelease } from "./build.ts";
+import { fixtureOf, lastRelease } from "../../harness/releases/build.ts";
 import { hasModes } from "../../src/host/platform/files/private-files.ts";
 
 export const lastSurface = (): string[] =>

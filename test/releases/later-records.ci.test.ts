@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { erasableTypes } from "../../src/features/data/erasure-schema.ts";
-import { detailsOf, soon, treeOf } from "../features/files/folders/folder-of-test.ts";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { detailsOf, soon, treeOf } from "../../harness/folder-of-test.ts";
+import { coterie, coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { erasedLines, erasedNamespaces, readErasures } from "./erasures.ts";
 import { expectedIn, unpack } from "./fixture.ts";

@@ -1,12 +1,12 @@
 /** Keys with a lifetime through partitions, upgrades, restores and joins. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { coterieJson } from "../support/coterie-command.ts";
+import { coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { connected, joining } from "../support/daemon-pair.ts";
-import type { DaemonProcess } from "../support/daemon-process.ts";
+import { connected, joining } from "../../harness/daemon-pair.ts";
+import type { DaemonProcess } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 import { untilEqual } from "./network.ts";
 
 const build = buildRelease(lastRelease);

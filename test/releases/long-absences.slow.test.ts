@@ -1,6 +1,6 @@
 /** What 0.4.0 has left behind after long absences. */
 import { expect, test, vi } from "vitest";
-import { until } from "../support/daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import {
   deleteDuringAbsence,
   expectKeys,

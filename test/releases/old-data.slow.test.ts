@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, type TestContext, vi } from "vitest";
 import { connect } from "../../src/browser.ts";
-import { bytesOf, MiB } from "../features/files/shares/fixture.ts";
+import { bytesOf, MiB } from "../../harness/shares/fixture.ts";
 import { inSync, type Laptop, switchOn } from "../support/laptops.ts";
 import { soon } from "../support/named-daemons.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";

@@ -9,7 +9,7 @@ import type { TestContext } from "vitest";
 import { archiveFolder } from "../../scripts/package/archive.ts";
 import { foundGroup, type Laptop, newLaptops, switchOff } from "../support/laptops.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { buildRelease, fixtureOf } from "./build.ts";
+import { buildRelease, fixtureOf } from "../../harness/releases/build.ts";
 
 type Group<Names> = { [Index in keyof Names]: Laptop };
 

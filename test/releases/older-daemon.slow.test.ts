@@ -3,11 +3,11 @@ import { expect, test } from "vitest";
 import { explainOlderDaemon } from "../../src/cli/older-daemon.ts";
 import { oldestRelease } from "../../src/core/versions.ts";
 import { connect } from "../../src/index.ts";
-import { coterie } from "../support/coterie-command.ts";
+import { coterie } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { namedDaemons } from "../support/named-daemons.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 
 test("what the last release lacks is refused with the advice to restart", async () => {
   const dataDir = temporaryFolder();

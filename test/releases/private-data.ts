@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Client } from "../../src/client/client.ts";
-import { coterieJson } from "../support/coterie-command.ts";
-import { type DaemonProcess, until } from "../support/daemon-process.ts";
+import { coterieJson } from "../../harness/coterie-command.ts";
+import { type DaemonProcess, until } from "../../harness/daemon-process.ts";
 
 /** `folder` has an unpacked network. */
 export const hasPrivateData = (folder: string): boolean =>

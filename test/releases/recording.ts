@@ -1,7 +1,7 @@
 /** Daemons of a release that write a part of its fixture. */
 import { join } from "node:path";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon, until } from "../support/daemon-process.ts";
+import { coterie, coterieJson } from "../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../harness/daemon-process.ts";
 
 /** Each member has its data directory in `folder`. Disposing stops them cleanly. */
 export function recordingIn(folder: string, build: string) {

@@ -1,11 +1,11 @@
 import { expect, test, type TestContext } from "vitest";
 import { valueBody } from "../../src/api/client/client.ts";
 import { oldestRelease } from "../../src/core/versions.ts";
-import { coterie } from "../support/coterie-command.ts";
-import { root } from "../support/daemon-process.ts";
+import { coterie } from "../../harness/coterie-command.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { foundGroup, inSync, type Laptop } from "../support/laptops.ts";
 import { createNamespace, untilCopiesEqual } from "../support/private-copies.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 
 /** Omits the header, which names the node and the time. */
 async function exportOf(laptop: Laptop): Promise<string[]> {

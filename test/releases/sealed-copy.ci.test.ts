@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { soon, treeOf, write } from "../features/files/folders/folder-of-test.ts";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { soon, treeOf, write } from "../../harness/folder-of-test.ts";
+import { coterie, coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { unpack } from "./fixture.ts";
 import { sealedFiles, sealedPartsOf } from "./sealed-copy.ts";

@@ -2,10 +2,10 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { fetchBy, httpProgram } from "../features/programs/services/fixture.ts";
-import { runPiped } from "../support/cli-terminal.ts";
-import { root } from "../support/daemon-process.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 
 const old = buildRelease(lastRelease);
 

@@ -4,11 +4,11 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { expect, test, vi } from "vitest";
 import type { Trace } from "../../src/features/network/trace/schema.ts";
-import { coterie, coterieJson } from "../support/coterie-command.ts";
+import { coterie, coterieJson } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
-import { type DaemonProcess, root } from "../support/daemon-process.ts";
+import { type DaemonProcess, root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 import { memberNames, untilEqual } from "./network.ts";
 
 vi.setConfig({ testTimeout: 600_000 });

@@ -1,6 +1,6 @@
 /** What the last release offered to programs remains, apart from what the changelog removes. surface.ci.test.ts checks the types. */
 import { expect, test } from "vitest";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { lastSurface } from "./fixture.ts";
 import { readSurface } from "./surface.ts";

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { coterieJson } from "../support/coterie-command.ts";
-import { launchDaemon } from "../support/daemon-process.ts";
+import { coterieJson } from "../../harness/coterie-command.ts";
+import { launchDaemon } from "../../harness/daemon-process.ts";
 
 /** Releases differ in the shapes of what they print. */
 type Json = any;

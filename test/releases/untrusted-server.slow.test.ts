@@ -2,13 +2,13 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
-import { coterie } from "../support/coterie-command.ts";
-import { root } from "../support/daemon-process.ts";
+import { coterie } from "../../harness/coterie-command.ts";
+import { root } from "../../harness/daemon-process.ts";
 import type { Laptop } from "../support/laptops.ts";
 import { soon } from "../support/named-daemons.ts";
 import { foundIn, namesAndContents } from "../support/planted-secrets.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
-import { buildRelease, lastRelease } from "./build.ts";
+import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 import { oldLaptops } from "./old-laptops.ts";
 
 const planted = {

@@ -3,9 +3,9 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { runWithInput } from "../../testnet/lab/netns/namespaces.ts";
-import type { RoamingNet } from "../support/roaming/roaming-net.ts";
-import { pathOf } from "../support/roaming/verify.ts";
-import { hostIp } from "../support/roaming/world.ts";
+import type { RoamingNet } from "../../harness/roaming/roaming-net.ts";
+import { pathOf } from "../../harness/roaming/verify.ts";
+import { hostIp } from "../../harness/roaming/world.ts";
 import { echoServiceOf } from "../../testnet/judge/traffic/pair-probes.ts";
 import {
   checkMs,
@@ -14,7 +14,7 @@ import {
   startWorkingGroup,
   veryPatient,
 } from "./roaming-of-test.ts";
-import { places, serverAndLaptops } from "./worlds.ts";
+import { places, serverAndLaptops } from "../../harness/roaming/worlds.ts";
 
 const server = 0;
 const desk = 1;

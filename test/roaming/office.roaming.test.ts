@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { officeWorld, runOfficeDay } from "./office-day.ts";
+import { officeWorld, runOfficeDay } from "../../harness/roaming/office-day.ts";
 import { checkMs, createNet, needsProxies, needsRouters } from "./roaming-of-test.ts";
 
 beforeEach(needsRouters);

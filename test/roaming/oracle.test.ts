@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { expectationOf } from "../support/roaming/oracle.ts";
-import { afterStep, type Step } from "../support/roaming/steps.ts";
-import { isFalseAlarm } from "../support/roaming/verify.ts";
-import type { World } from "../support/roaming/world.ts";
-import { places, serverAndLaptops, withOffice } from "./worlds.ts";
+import { expectationOf } from "../../harness/roaming/oracle.ts";
+import { afterStep, type Step } from "../../harness/roaming/steps.ts";
+import { isFalseAlarm } from "../../harness/roaming/verify.ts";
+import type { World } from "../../harness/roaming/world.ts";
+import { places, serverAndLaptops, withOffice } from "../../harness/roaming/worlds.ts";
 
 /** The pairs that must work after the steps: `0-1` directly, `0~1` at least through a relay. */
 function required(world: World, ...steps: readonly Step[]): string {

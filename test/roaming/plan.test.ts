@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { expectationOf } from "../support/roaming/oracle.ts";
-import { planOf } from "../support/roaming/plan.ts";
-import { afterStep } from "../support/roaming/steps.ts";
-import { allPairs, isInOffice, officeOf } from "../support/roaming/world.ts";
+import { expectationOf } from "../../harness/roaming/oracle.ts";
+import { planOf } from "../../harness/roaming/plan.ts";
+import { afterStep } from "../../harness/roaming/steps.ts";
+import { allPairs, isInOffice, officeOf } from "../../harness/roaming/world.ts";
 
 const plans = Array.from({ length: 40 }, (_, seed) => planOf(seed, 5));
 

@@ -1,12 +1,12 @@
 import { expect, onTestFinished, type TestContext } from "vitest";
-import { RoamingNet } from "../support/roaming/roaming-net.ts";
-import { stateLines } from "../support/roaming/run-plan.ts";
-import { sshdPath } from "../support/roaming/tunnel.ts";
-import { verify } from "../support/roaming/verify.ts";
-import type { World } from "../support/roaming/world.ts";
+import { RoamingNet } from "../../harness/roaming/roaming-net.ts";
+import { stateLines } from "../../harness/roaming/run-plan.ts";
+import { sshdPath } from "../../harness/roaming/tunnel.ts";
+import { verify } from "../../harness/roaming/verify.ts";
+import type { World } from "../../harness/roaming/world.ts";
 import { namespacesRefusal } from "../support/namespaces.ts";
 import { needsProgram } from "../support/skipping.ts";
-import { launchersOf } from "./builds.ts";
+import { launchersOf } from "../../harness/roaming/builds.ts";
 
 /** `COTERIE_TEST_BUILDS=6784030` runs the tests on that release. */
 export const testedBuilds = process.env["COTERIE_TEST_BUILDS"] ?? "current";

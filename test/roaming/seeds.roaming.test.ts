@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
-import { planOf } from "../support/roaming/plan.ts";
-import { runPlan } from "../support/roaming/run-plan.ts";
-import { launchersOf } from "./builds.ts";
+import { planOf } from "../../harness/roaming/plan.ts";
+import { runPlan } from "../../harness/roaming/run-plan.ts";
+import { launchersOf } from "../../harness/roaming/builds.ts";
 import {
   checkMs,
   needsProxies,
@@ -10,8 +10,8 @@ import {
   testedBuilds,
   veryPatient,
 } from "./roaming-of-test.ts";
-import { serverAndLaptops } from "./worlds.ts";
-import { lastRelease } from "../releases/build.ts";
+import { serverAndLaptops } from "../../harness/roaming/worlds.ts";
+import { lastRelease } from "../../harness/releases/build.ts";
 
 /** Three consecutive seeds have one group of each size. */
 const seeds = [1, 2, 3].map((offset) => Number(process.env["PROPERTY_SEED"]) + offset);

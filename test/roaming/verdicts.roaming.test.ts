@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from "vitest";
-import { runPiped } from "../support/cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import {
   checkMs,
   expectWorking,
@@ -7,7 +7,7 @@ import {
   startWorkingGroup,
   veryPatient,
 } from "./roaming-of-test.ts";
-import { places, serverAndLaptops } from "./worlds.ts";
+import { places, serverAndLaptops } from "../../harness/roaming/worlds.ts";
 
 beforeEach(needsRouters);
 

@@ -2,10 +2,10 @@
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { runWithInput } from "../../testnet/lab/netns/namespaces.ts";
 import { startInBackground } from "../../testnet/lab/background-process.ts";
-import { hostIp, hostIpv6, routerIp, websiteName } from "../support/roaming/world.ts";
+import { hostIp, hostIpv6, routerIp, websiteName } from "../../harness/roaming/world.ts";
 import { needsProgram } from "../support/skipping.ts";
 import { createNet, needsProxies, needsRouters, veryPatient } from "./roaming-of-test.ts";
-import { places, serverAndLaptops, withOffice } from "./worlds.ts";
+import { places, serverAndLaptops, withOffice } from "../../harness/roaming/worlds.ts";
 
 const listener = `
 net.createServer((socket) => socket.destroy()).listen(4001, () => console.log("ready"));

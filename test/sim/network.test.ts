@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { simulateNetwork } from "../../sim/network/simulation.ts";
-import { afterStep, type Step } from "../support/roaming/steps.ts";
-import { createWorld } from "../support/roaming/world.ts";
-import { bySuite } from "../support/suite.ts";
+import { afterStep, type Step } from "../../harness/roaming/steps.ts";
+import { createWorld } from "../../harness/roaming/world.ts";
+import { bySuite } from "../../harness/suite.ts";
 
 test.each(bySuite([3], [2, 3, 4, 75]))(
   "roaming members find their paths: seed %i",

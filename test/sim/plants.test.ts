@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { plants } from "../../sim/planted-bugs.ts";
 import { regressions } from "../../sim/years/regressions.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 
 test("the text that each plant replaces is in its file", () => {
   const outdated = Object.entries({ ...plants, ...regressions }).flatMap(([name, plant]) =>

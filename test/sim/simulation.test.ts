@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { drawPlan } from "../../sim/plan.ts";
 import { shrink } from "../../sim/shrink.ts";
 import { simulate } from "../../sim/simulation.ts";
-import { bySuite, slowTest } from "../support/suite.ts";
+import { bySuite, slowTest } from "../../harness/suite.ts";
 
 const options = { nodesMax: 5 };
 

@@ -22,9 +22,9 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "./fixture.ts";
+} from "../../harness/state.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { slowTest } from "../support/suite.ts";
+import { slowTest } from "../../harness/suite.ts";
 
 const minute = 60_000;
 const alice = testWriter("alice");

@@ -17,7 +17,7 @@ import type { KeyRef } from "../../src/state/storage/tables.ts";
 import { WriteBatcher } from "../../src/state/writes/write-queue.ts";
 import { Node, ns, text } from "../crdt/writing-node.ts";
 import { steppedClock } from "../support/stepped-clock.ts";
-import { register, somePeer, wallMs } from "./fixture.ts";
+import { register, somePeer, wallMs } from "../../harness/state.ts";
 
 const large = "v".repeat(200_000);
 const keys = Array.from({ length: 40 }, (_, at) => `k${100 + at}`);

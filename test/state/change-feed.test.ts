@@ -5,7 +5,7 @@ import type { Store } from "../../src/core/ports.ts";
 import type { State } from "../../src/state/state.ts";
 import { getRegister, registerKeyRef, registerType } from "../../src/crdt/register.ts";
 import { failingStore } from "../support/failing-store.ts";
-import { memoryStore } from "../support/memory-store.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 import {
   makeBatch,
   openState,
@@ -14,7 +14,7 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "./fixture.ts";
+} from "../../harness/state.ts";
 
 const alice = testWriter("alice");
 const keys = ["a", "b", "c", "d", "e"];

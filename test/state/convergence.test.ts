@@ -13,8 +13,8 @@ import type { State } from "../../src/state/state.ts";
 import { endBound, startBound } from "../../src/state/storage/tables.ts";
 import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { getRegister, listRegisters } from "../../src/crdt/register.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 import { checkTables } from "./check-tables.ts";
 import {
@@ -26,11 +26,11 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "./fixture.ts";
+} from "../../harness/state.ts";
 import { batchOf, somePlan } from "./hostile-entries.ts";
 import { liveSet, type Placed } from "./laws/reference-merge.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { scaled } from "../support/suite.ts";
+import { scaled } from "../../harness/suite.ts";
 
 const registerKeys = ["a", "b", "é", "members/nobody"];
 

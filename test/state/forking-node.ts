@@ -11,9 +11,9 @@ import { logKeyRef, LogTail } from "../../src/crdt/log.ts";
 import { getMultiValue } from "../../src/crdt/multi-value.ts";
 import { listRegisters } from "../../src/crdt/register.ts";
 import { listElements } from "../../src/crdt/set.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { openState, somePeer, testWriter, wallMs } from "./fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { openState, somePeer, testWriter, wallMs } from "../../harness/state.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 
 export const ns = "default";

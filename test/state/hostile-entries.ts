@@ -10,7 +10,14 @@ import {
   type MergeClass,
 } from "../../src/state/format/entry.ts";
 import { zeroHash } from "../../src/state/format/header.ts";
-import { type Batch, makeBatch, stampOf, testWriter, wallMs, writerBytesOf } from "./fixture.ts";
+import {
+  type Batch,
+  makeBatch,
+  stampOf,
+  testWriter,
+  wallMs,
+  writerBytesOf,
+} from "../../harness/state.ts";
 
 /** Three writers, two of them of one author. */
 export const hostileWriters = [testWriter("mallory"), testWriter("mallory", 2), testWriter("eve")];

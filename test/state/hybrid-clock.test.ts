@@ -19,7 +19,7 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "./fixture.ts";
+} from "../../harness/state.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 
 const minute = 60_000;

@@ -10,8 +10,8 @@ import {
   startBound,
   tables,
 } from "../../src/state/storage/tables.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { openState, register } from "./fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { openState, register } from "../../harness/state.ts";
 import { logAppend, logDelete, logKeyRef } from "../../src/crdt/log.ts";
 import type { Write } from "../../src/state/write.ts";
 

@@ -13,12 +13,12 @@ import { LocalReplica } from "../../src/reconciliation/local-replica.ts";
 import { ranks } from "../../src/trust/statement.ts";
 import { logAppend, logCompact } from "../../src/crdt/log.ts";
 import { getRegister, listRegisters } from "../../src/crdt/register.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { scaled } from "../support/suite.ts";
-import { grantTo, root } from "../trust/fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { scaled } from "../../harness/suite.ts";
+import { grantTo, root } from "../../harness/trust.ts";
 import { checkTables } from "./check-tables.ts";
-import { network, register, somePeer, testWriter, wallMs } from "./fixture.ts";
+import { network, register, somePeer, testWriter, wallMs } from "../../harness/state.ts";
 
 const KiB = 1024;
 /** A member may use a quarter. */

@@ -2,9 +2,9 @@
 import { describe, expect, test } from "vitest";
 import type { Store } from "../../src/core/ports.ts";
 import { stateLimits } from "../../src/state/limits.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { openState, register, wallMs } from "./fixture.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { openState, register, wallMs } from "../../harness/state.ts";
 
 /** Rows of the whole store, and their bytes. */
 function sizeOf(store: Store): { rows: number; bytes: number } {

@@ -11,7 +11,7 @@ import type { Log } from "../../src/core/ports.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
 import { systemClock } from "../../src/host/system.ts";
 import { createFeatureContext } from "./feature-context.ts";
-import { program } from "./daemon-process.ts";
+import { program } from "../../harness/daemon-process.ts";
 import { replaceable } from "./api-server.ts";
 import { cannedHandlers, fakeState, type FakeState } from "./canned-answers.ts";
 

@@ -1,6 +1,6 @@
 /** Sets the date for one test, without libfaketime, so that it works on every system. */
 import { onTestFinished, vi } from "vitest";
-import { clockVariable } from "./daemon-process.ts";
+import { clockVariable } from "../../harness/daemon-process.ts";
 import { replaceBuiltins } from "./replace-builtins.ts";
 
 const realNow = Date.now;

@@ -1,5 +1,5 @@
 import type { Store, StoreReader } from "../../src/core/ports.ts";
-import { memoryStore } from "./memory-store.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 /** Counts the rows that are read, inside of transactions and outside. */
 export function countingStore(): { readonly store: Store; rows: number } {

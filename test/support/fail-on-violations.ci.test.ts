@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { root } from "./daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 const urlOf = (path: string): string => JSON.stringify(pathToFileURL(join(root, path)).href);
@@ -26,7 +26,7 @@ test("a violation that is caught fails its test, also in a process that the test
     join(cwd, "a.test.js"),
     `import { execFileSync } from "node:child_process";
      import { invariant } from ${urlOf("src/core/invariant.ts")};
-     import { plainEnvironment } from ${urlOf("test/support/daemon-process.ts")};
+     import { plainEnvironment } from ${urlOf("harness/daemon-process.ts")};
      test("here", () => { try { invariant(false, "of this process"); } catch {} });
      test("there", () => void execFileSync(process.execPath, ["command.mjs"], { env: plainEnvironment() }));
      test("nowhere", () => invariant(true, "that holds"));`,

@@ -2,7 +2,7 @@
 import type { TSchema } from "typebox";
 import { afterAll, beforeAll, expect } from "vitest";
 import { type Fake, startFake, temporaryFolder } from "./cli-process.ts";
-import { runPiped } from "./cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import { expectSchema } from "./schema-check.ts";
 
 export function featureCommands() {

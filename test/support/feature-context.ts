@@ -24,11 +24,11 @@ import {
   signGrant,
   type Statement,
 } from "../../src/trust/statement.ts";
-import { pluggedIn } from "./machine.ts";
-import { testWriter } from "../state/fixture.ts";
-import { network as testNetwork, root } from "../trust/fixture.ts";
+import { pluggedIn } from "../../harness/machine.ts";
+import { testWriter } from "../../harness/state.ts";
+import { network as testNetwork, root } from "../../harness/trust.ts";
 import { TestNet } from "./test-net.ts";
-import { memoryScopeStores, memoryStore } from "./memory-store.ts";
+import { memoryScopeStores, memoryStore } from "../../harness/memory-store.ts";
 
 export type TestContext = FeatureContext & {
   readonly net: ContextNet;

@@ -8,7 +8,7 @@ import { joinNode, type LoadedNode, loadNode } from "../../src/daemon/setup.ts";
 import { GateSession } from "../../src/trust/gate.ts";
 import { signJoinRequest } from "../../src/trust/invitation.ts";
 import { Roster } from "../../src/trust/roster.ts";
-import { silentLog } from "./silent-log.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 
 /** The gate of a newcomer that has a ticket, and admits everybody. */
 function memberGate({ identity, network, invitation }: LoadedNode): Gate {

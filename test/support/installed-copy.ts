@@ -1,7 +1,7 @@
 /** Copies of the built program that differ in what versions differ in. */
 import { cpSync, globSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { root } from "./daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 
 type Difference = {
   /** Must not precede the real version, since members infer from it which requests the copy answers. */

@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { expect, type TestContext } from "vitest";
 import { storeFiles } from "../../src/host/store/store-folder.ts";
 import { findClockLibrary } from "../../testnet/lab/processes/clock.ts";
-import { testedBuild } from "../releases/build.ts";
+import { testedBuild } from "../../harness/releases/build.ts";
 import { untilEqual } from "../releases/network.ts";
-import { coterie, coterieJson, type Outcome } from "./coterie-command.ts";
+import { coterie, coterieJson, type Outcome } from "../../harness/coterie-command.ts";
 import { daemonOfTest } from "./daemon-of-test.ts";
-import { joining } from "./daemon-pair.ts";
-import { type DaemonProcess, until } from "./daemon-process.ts";
+import { joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, until } from "../../harness/daemon-process.ts";
 import { needsLinux, needsProgram } from "./skipping.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 

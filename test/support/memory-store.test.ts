@@ -1,4 +1,4 @@
 import { describeStore } from "../host/store/store-contract.ts";
-import { memoryStore } from "./memory-store.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
 
 describeStore("in memory", { open: memoryStore, reopen: undefined });

@@ -1,10 +1,10 @@
 /** A network of one test, driven through the command line. */
 import { join } from "node:path";
 import { expect } from "vitest";
-import { runPiped } from "./cli-terminal.ts";
+import { runPiped } from "../../harness/cli-terminal.ts";
 import { daemonOfTest } from "./daemon-of-test.ts";
-import { connected } from "./daemon-pair.ts";
-import { type DaemonProcess, root } from "./daemon-process.ts";
+import { connected } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 export const soon = { timeout: 60_000, interval: 200 };

@@ -1,5 +1,5 @@
 import { systemClock } from "../../src/host/system.ts";
-import { makeBatch, somePeer, stampOf, testWriter } from "../state/fixture.ts";
+import { makeBatch, somePeer, stampOf, testWriter } from "../../harness/state.ts";
 import type { TestContext } from "./feature-context.ts";
 
 /** Peer id of the member that writes with `receiveFromOther`. */

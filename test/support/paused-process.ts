@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { isLinux } from "../../src/host/platform/os.ts";
-import { until } from "./daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 
 /** Each thread's state and context switches. Other systems only report the process's state and CPU time. */
 function activityOf(pid: number): string[] {

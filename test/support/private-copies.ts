@@ -1,6 +1,6 @@
 /** The copies that laptops (laptops.ts) have of a private namespace. */
 import { expect } from "vitest";
-import { until } from "./daemon-process.ts";
+import { until } from "../../harness/daemon-process.ts";
 import { inSync, type Laptop } from "./laptops.ts";
 
 export const showCopy = ({ daemon }: Laptop, name: string) =>

@@ -21,7 +21,7 @@ function filesOf(name: string): string[] {
 }
 
 function hasLongVariants(file: string): boolean {
-  return readFileSync(join(root, file), "utf8").includes("support/suite.ts");
+  return readFileSync(join(root, file), "utf8").includes("harness/suite.ts");
 }
 
 /** The slow suite is divided by folder, so that each part is short. The first match wins, and `core` has the rest. */

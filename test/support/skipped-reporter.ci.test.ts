@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { root } from "./daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 test.each([

@@ -9,11 +9,11 @@ import { createMetrics } from "../../src/host/observability/metrics.ts";
 import type { MemberList } from "../../src/membership/members.ts";
 import { Node } from "../../src/node.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
-import { testWriter } from "../state/fixture.ts";
+import { testWriter } from "../../harness/state.ts";
 import { failingStore, type FailingStore } from "./failing-store.ts";
-import { memoryScopeStores, memoryStore } from "./memory-store.ts";
-import { seededRandom } from "./seeded-random.ts";
-import { silentLog } from "./silent-log.ts";
+import { memoryScopeStores, memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { silentLog } from "../../harness/silent-log.ts";
 import { TestNet } from "./test-net.ts";
 
 export const network: Uint8Array = new Uint8Array(sha256(Buffer.from("network of drivers")));

@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, vi } from "vitest";
 import { unlessFailing } from "../../src/host/files.ts";
-import { testedBuild } from "../releases/build.ts";
+import { testedBuild } from "../../harness/releases/build.ts";
 
 export type Result = { readonly code: number | null; readonly out: string; readonly err: string };
 

@@ -3,7 +3,7 @@ import { text } from "node:stream/consumers";
 import { runCommand } from "../../src/cli/main.ts";
 import type { Io } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
-import { program } from "../support/daemon-process.ts";
+import { program } from "../../harness/daemon-process.ts";
 
 export type Outcome = { readonly code: number; readonly out: string; readonly err: string };
 

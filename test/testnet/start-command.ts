@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { testedBuild } from "../releases/build.ts";
+import { testedBuild } from "../../harness/releases/build.ts";
 import { temporaryFolder } from "../support/temporary-folder.ts";
 
 /** `last` is the verdict, and `seed` is the path of the report of seed 1 without its extension. */

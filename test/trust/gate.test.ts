@@ -15,7 +15,7 @@ import {
   type Statement,
 } from "../../src/trust/statement.ts";
 import { takeViolations } from "../support/violations.ts";
-import { grantTo, holder, keyOf, network, nowMs, root } from "./fixture.ts";
+import { grantTo, holder, keyOf, network, nowMs, root } from "../../harness/trust.ts";
 
 type Side = {
   readonly identity: Identity;

@@ -19,8 +19,8 @@ import {
   type Statement,
   withIssuers,
 } from "../../src/trust/statement.ts";
-import { grantTo, holder, keyOf, network, nowMs, root } from "./fixture.ts";
-import { bySuite, scaled } from "../support/suite.ts";
+import { grantTo, holder, keyOf, network, nowMs, root } from "../../harness/trust.ts";
+import { bySuite, scaled } from "../../harness/suite.ts";
 
 function standingOf(name: string, statements: readonly Statement[]): Standing | undefined {
   return evaluate(statements).byKey.get(bytesKey(keyOf(name).publicKey));

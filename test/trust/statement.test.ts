@@ -11,7 +11,7 @@ import {
   signInvitation,
   signRemoval,
 } from "../../src/trust/statement.ts";
-import { holder, keyOf, network, nowMs, origin, root } from "./fixture.ts";
+import { holder, keyOf, network, nowMs, origin, root } from "../../harness/trust.ts";
 
 const ann = holder("ann", ranks.owner, root);
 const ben = holder("ben", ranks.admin, ann);

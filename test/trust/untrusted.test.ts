@@ -20,10 +20,10 @@ import {
   type Statement,
 } from "../../src/trust/statement.ts";
 import { withUntrustedTag } from "../../src/trust/untrusted.ts";
-import { makeBatch, register, somePeer, testWriter, wallMs } from "../state/fixture.ts";
-import { memoryStore } from "../support/memory-store.ts";
-import { seededRandom } from "../support/seeded-random.ts";
-import { holder, keyOf, network, nowMs, root } from "./fixture.ts";
+import { makeBatch, register, somePeer, testWriter, wallMs } from "../../harness/state.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { seededRandom } from "../../harness/seeded-random.ts";
+import { holder, keyOf, network, nowMs, root } from "../../harness/trust.ts";
 
 const vps = testWriter("vps");
 const { peer, publicKey: subject } = vps.identity;

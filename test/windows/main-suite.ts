@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { dirname, join, relative } from "node:path";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 import { pinnedNode, rolldownBinding, tar } from "./windows-programs.ts";
 import { inCheckout, WinePrefix } from "./wine-prefix.ts";
 

@@ -19,11 +19,11 @@ import { userInfo } from "node:os";
 import { promisify } from "node:util";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { listJournals } from "../../src/host/store/journal.ts";
-import { joining } from "../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, program, until } from "../support/daemon-process.ts";
+import { joining } from "../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, program, until } from "../../harness/daemon-process.ts";
 import { windowsPath } from "./wine-prefix.ts";
 import { useWine } from "./wine.ts";
-import { soon, treeOf, write } from "../features/files/folders/folder-of-test.ts";
+import { soon, treeOf, write } from "../../harness/folder-of-test.ts";
 
 const { node, attempt, coterie, isRunning, path } = useWine();
 const json = async (...words: string[]) => JSON.parse(await coterie(...words, "--json"));

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs
 import { dirname, join } from "node:path";
 import { downloadPackage, type PinnedPackage } from "../../scripts/npm.ts";
 import { nodePackages } from "../../scripts/package/node-packages.ts";
-import { root } from "../support/daemon-process.ts";
+import { root } from "../../harness/daemon-process.ts";
 
 const pinned = nodePackages["win32-x64"]!;
 const name = "@rolldown/binding-win32-x64-msvc";

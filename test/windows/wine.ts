@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
-import { program } from "../support/daemon-process.ts";
+import { program } from "../../harness/daemon-process.ts";
 import { skipAllFor } from "../support/skipping.ts";
 import { pinnedNode } from "./windows-programs.ts";
 import { inCheckout, WinePrefix } from "./wine-prefix.ts";

@@ -1,8 +1,8 @@
 /** Coterie's machines, driven by the commands that a user runs. */
 import { join } from "node:path";
-import { coterieJson } from "../../../test/support/coterie-command.ts";
-import { connected } from "../../../test/support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, root } from "../../../test/support/daemon-process.ts";
+import { coterieJson } from "../../../harness/coterie-command.ts";
+import { connected } from "../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, root } from "../../../harness/daemon-process.ts";
 import { until } from "../parts/folder-pairs.ts";
 import { type Counters, folderName as name, type Machines } from "./machines.ts";
 

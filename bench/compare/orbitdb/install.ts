@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { npm } from "../../../scripts/npm.ts";
-import { root } from "../../../test/support/daemon-process.ts";
+import { root } from "../../../harness/daemon-process.ts";
 
 /** Returns the path of a module whose `load` imports one of the packages. Only the first call needs the npm registry. */
 export function installOrbitDb(): string {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { generateX25519Identity, identityToRecipient } from "age-encryption";
-import { launchDaemon, programIn, root } from "../../../test/support/daemon-process.ts";
+import { launchDaemon, programIn, root } from "../../../harness/daemon-process.ts";
 import { requireThat } from "../../support/measurement.ts";
 import { times } from "../../support/runs.ts";
 import { type Comparison, type Measure, startProgram } from "../../support/comparison.ts";

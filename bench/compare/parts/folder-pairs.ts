@@ -2,9 +2,9 @@
 import fs from "node:fs";
 import { join } from "node:path";
 import { waitUntil } from "../../../src/host/wait.ts";
-import { coterieJson } from "../../../test/support/coterie-command.ts";
-import { launchPair } from "../../../test/support/daemon-pair.ts";
-import { launchDaemon, root } from "../../../test/support/daemon-process.ts";
+import { coterieJson } from "../../../harness/coterie-command.ts";
+import { launchPair } from "../../../harness/daemon-pair.ts";
+import { launchDaemon, root } from "../../../harness/daemon-process.ts";
 import { requireThat } from "../../support/measurement.ts";
 import { startSyncthings } from "./syncthing.ts";
 

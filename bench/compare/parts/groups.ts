@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "../../../src/client/client.ts";
 import { median } from "../../../src/core/percentile.ts";
 import { controlSocketPath } from "../../../src/host/data-dir/data-dir.ts";
-import { root } from "../../../test/support/daemon-process.ts";
+import { root } from "../../../harness/daemon-process.ts";
 import { untilListed } from "../../support/daemon-group.ts";
 import { requireThat } from "../../support/measurement.ts";
 import { usedCpuSeconds } from "../../support/process-usage.ts";

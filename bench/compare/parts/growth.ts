@@ -13,7 +13,7 @@ import {
 import { timed } from "../../support/runs.ts";
 import { besideRelease, type Comparison } from "../../support/comparison.ts";
 import { idleCpuSeconds, idleInTestnet, settleMs, spreadInTestnet } from "./groups.ts";
-import { lastRelease } from "../../../test/releases/build.ts";
+import { lastRelease } from "../../../harness/releases/build.ts";
 
 const release = lastRelease;
 /** A thawed member concludes that it slept, and holds all suspicions for 15 s. It would be the last to notice the next fault. */

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../../src/core/percentile.ts";
-import { type DaemonProcess, launchDaemon } from "../../../test/support/daemon-process.ts";
+import { type DaemonProcess, launchDaemon } from "../../../harness/daemon-process.ts";
 import { rssMiBOf } from "../../support/process-usage.ts";
 import { timed, times } from "../../support/runs.ts";
 import type { Comparison, Measure } from "../../support/comparison.ts";

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { median } from "../../../src/core/percentile.ts";
-import { launchDaemon } from "../../../test/support/daemon-process.ts";
+import { launchDaemon } from "../../../harness/daemon-process.ts";
 import { requireThat } from "../../support/measurement.ts";
 import { coterie, times } from "../../support/runs.ts";
 import type { Comparison, Measure } from "../../support/comparison.ts";

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { median } from "../../../src/core/percentile.ts";
-import { launchDaemon, plainEnvironment, program } from "../../../test/support/daemon-process.ts";
+import { launchDaemon, plainEnvironment, program } from "../../../harness/daemon-process.ts";
 import { requireThat } from "../../support/measurement.ts";
 import { times } from "../../support/runs.ts";
 import type { Comparison } from "../../support/comparison.ts";

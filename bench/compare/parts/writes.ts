@@ -3,13 +3,8 @@ import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { median } from "../../../src/core/percentile.ts";
-import { connected, joining } from "../../../test/support/daemon-pair.ts";
-import {
-  type DaemonProcess,
-  launchDaemon,
-  root,
-  until,
-} from "../../../test/support/daemon-process.ts";
+import { connected, joining } from "../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, root, until } from "../../../harness/daemon-process.ts";
 import { rssMiBOf } from "../../support/process-usage.ts";
 import { timed, times } from "../../support/runs.ts";
 import { type Comparison, type Measure, startProgram } from "../../support/comparison.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { quote } from "../../../src/cli/next-steps.ts";
 import { toolEnvironment, withoutRoot } from "../../../testnet/lab/netns/namespaces.ts";
 import { firstLine } from "../../../testnet/lab/background-process.ts";
-import { ssh, sshd } from "../../../test/support/roaming/tunnel.ts";
+import { ssh, sshd } from "../../../harness/roaming/tunnel.ts";
 
 export const nearIp = "10.9.0.1";
 export const farIp = "10.9.0.2";

@@ -11,9 +11,9 @@ import { countTo } from "../../../src/cli/options.ts";
 import { median } from "../../../src/core/percentile.ts";
 import { initialWindowBytes } from "../../../src/net/connections/receive-window.ts";
 import { netLimits } from "../../../src/net/limits.ts";
-import { buildRelease, lastRelease } from "../../../test/releases/build.ts";
-import { joining, launchPair, type Pair } from "../../../test/support/daemon-pair.ts";
-import { launchDaemon, root, until } from "../../../test/support/daemon-process.ts";
+import { buildRelease, lastRelease } from "../../../harness/releases/build.ts";
+import { joining, launchPair, type Pair } from "../../../harness/daemon-pair.ts";
+import { launchDaemon, root, until } from "../../../harness/daemon-process.ts";
 import {
   type Measurement,
   report,

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { parseFlags } from "../../../scripts/flags.ts";
-import { type DaemonProcess, until } from "../../../test/support/daemon-process.ts";
-import { checkoutOf } from "../../../test/roaming/builds.ts";
+import { type DaemonProcess, until } from "../../../harness/daemon-process.ts";
+import { checkoutOf } from "../../../harness/roaming/builds.ts";
 import { cpuSecondsOf, formGroup, startMember, untilListed } from "../../support/daemon-group.ts";
 import { Results } from "../../support/healing/results.ts";
 import { cpuSeconds, type Figures } from "../../support/healing/split-group.ts";
@@ -16,7 +16,7 @@ import { printLoad, wholeNumber, withTemporaryFolder } from "../../support/measu
 import { enter, startNamespace } from "../../support/namespaces.ts";
 import { withOwnLoopback } from "../../support/own-loopback.ts";
 import { tcpSegmentsOf } from "../../support/process-usage.ts";
-import { lastRelease } from "../../../test/releases/build.ts";
+import { lastRelease } from "../../../harness/releases/build.ts";
 
 const { values } = parseFlags({
   options: {

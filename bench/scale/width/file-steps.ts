@@ -1,7 +1,7 @@
 /** Steps on files: shares, folders, keepers and jobs. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { until } from "../../../test/support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { allIf, type Stage, type Step } from "./stage.ts";
 
 const patience = ["--timeout", "5m"];

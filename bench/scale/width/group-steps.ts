@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
-import { until } from "../../../test/support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { openStreams } from "./key-steps.ts";
 import { countUpTo, printedLines, type Stage, type Step } from "./stage.ts";
 

@@ -2,7 +2,7 @@
 import { createReadStream, existsSync, readFileSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import type { NodeClient } from "../../../src/index.ts";
-import { until } from "../../../test/support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { countKeys, open } from "../../support/http.ts";
 import { countOf, countUpTo, lineCountOf, printedLines, type Stage, type Step } from "./stage.ts";
 

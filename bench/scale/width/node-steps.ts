@@ -1,7 +1,7 @@
 /** Steps that copy a whole node or namespace. */
 import { createReadStream, statSync } from "node:fs";
 import { NodeClient } from "../../../src/client/node-client.ts";
-import { launchDaemon, until } from "../../../test/support/daemon-process.ts";
+import { launchDaemon, until } from "../../../harness/daemon-process.ts";
 import { untilListed } from "../../support/daemon-group.ts";
 import { importKeys, storedKeys } from "./key-steps.ts";
 import { allIf, countOf, lineCountOf, privateNamespace, type Stage, type Step } from "./stage.ts";

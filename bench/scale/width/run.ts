@@ -3,8 +3,8 @@
  * and prints the costliest first. Needs Linux. bench/README.md explains the columns.
  */
 import { parseFlags, refuse } from "../../../scripts/flags.ts";
-import { buildRelease } from "../../../test/releases/build.ts";
-import { root } from "../../../test/support/daemon-process.ts";
+import { buildRelease } from "../../../harness/releases/build.ts";
+import { root } from "../../../harness/daemon-process.ts";
 import { type Measurement, report, rounded, wholeNumber } from "../../support/measurement.ts";
 import type { Cost } from "./meter.ts";
 import { measureImports, measureRatios, ownCpuSeconds, play } from "./play.ts";

@@ -4,8 +4,8 @@ import type { Cpu, Machine } from "../../../sim/network/machine.ts";
 import { RoutedWorld } from "../../../sim/network/routed-world.ts";
 import { Routers } from "../../../sim/network/routers.ts";
 import type { Outcome } from "../../../sim/simulation.ts";
-import { afterStep } from "../../../test/support/roaming/steps.ts";
-import { createWorld } from "../../../test/support/roaming/world.ts";
+import { afterStep } from "../../../harness/roaming/steps.ts";
+import { createWorld } from "../../../harness/roaming/world.ts";
 import type { Condition } from "./conditions.ts";
 
 /** `healing` follows the even split, and is measured with it. */

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { until } from "../../../test/support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { withTemporaryFolder } from "../../support/measurement.ts";
 import { type CallsTo, startPeer } from "./calls.ts";
 import type { Peer, PeerSettings } from "./peer.ts";

@@ -6,7 +6,7 @@ import { YjsText } from "../../../src/features/data/documents/yjs-text.ts";
 import { evaluate } from "../../../src/trust/standing.ts";
 import { ranks, signRemoval } from "../../../src/trust/statement.ts";
 import { mergeTexts } from "../../../src/crdt/merge-text.ts";
-import { grantTo, holder, nowMs, root } from "../../../test/trust/fixture.ts";
+import { grantTo, holder, nowMs, root } from "../../../harness/trust.ts";
 import type { Benchmark } from "../../support/report.ts";
 
 /** Each prepares its input, and returns the work to time. */

@@ -19,8 +19,8 @@ import { answerCalls } from "./calls.ts";
 import { type Accumulator, rangeFingerprint } from "../../../src/state/storage/fingerprints.ts";
 import { shardOf } from "../../../src/state/storage/shards.ts";
 import { startBound, endBound } from "../../../src/state/storage/tables.ts";
-import { silentLog } from "../../../test/support/silent-log.ts";
-import { memoryScopeStores } from "../../../test/support/memory-store.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
+import { memoryScopeStores } from "../../../harness/memory-store.ts";
 
 export type PeerSettings = {
   readonly name: string;

@@ -30,8 +30,8 @@ import type { Libp2pNode } from "../../../src/net/libp2p/libp2p.ts";
 import { type RunningNet, startNet } from "../../../src/net/network.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { answerCalls, Usage } from "./calls.ts";
-import { pluggedIn } from "../../../test/support/machine.ts";
-import { silentLog } from "../../../test/support/silent-log.ts";
+import { pluggedIn } from "../../../harness/machine.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 
 const MiB = 1024 * 1024;
 const plain = "/coterie-bench/plain/1.0.0";

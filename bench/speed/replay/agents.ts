@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as Y from "yjs";
 import { CoterieError } from "../../../src/core/errors.ts";
-import { connected, joining } from "../../../test/support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, until } from "../../../test/support/daemon-process.ts";
+import { connected, joining } from "../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../../harness/daemon-process.ts";
 import { type Report, storeBytes, timed, type Trace } from "./trace.ts";
 
 const key = "chat";

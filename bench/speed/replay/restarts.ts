@@ -6,10 +6,10 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
-import { testedBuild } from "../../../test/releases/build.ts";
-import { openEditorOf } from "../../../test/releases/editor-library.ts";
-import { launchPair } from "../../../test/support/daemon-pair.ts";
-import { launchDaemon, until } from "../../../test/support/daemon-process.ts";
+import { testedBuild } from "../../../harness/releases/build.ts";
+import { openEditorOf } from "../../../harness/releases/editor-library.ts";
+import { launchPair } from "../../../harness/daemon-pair.ts";
+import { launchDaemon, until } from "../../../harness/daemon-process.ts";
 import { requireThat, withTemporaryFolder } from "../../support/measurement.ts";
 import type { Report, Trace } from "./trace.ts";
 

@@ -1,7 +1,7 @@
 /** A recorded history and what is reported of its replay. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { DaemonProcess } from "../../../test/support/daemon-process.ts";
+import type { DaemonProcess } from "../../../harness/daemon-process.ts";
 
 /** Position, units to delete, text to insert. */
 export type Patch = [at: number, remove: number, insert: string];

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { launchDaemon } from "../../../test/support/daemon-process.ts";
+import { launchDaemon } from "../../../harness/daemon-process.ts";
 import { type Report, storeBytes, timed, type Trace } from "./trace.ts";
 
 export async function replayTyping(trace: Trace, page: number): Promise<Report> {

@@ -1,6 +1,6 @@
 /** Coterie's side of the benchmarks that split a group. */
 import { randomUUID } from "node:crypto";
-import type { DaemonProcess } from "../../../test/support/daemon-process.ts";
+import type { DaemonProcess } from "../../../harness/daemon-process.ts";
 import { call, open } from "../http.ts";
 import { cpuSecondsOf, formGroup, injectedLink, untilEach, writeOn } from "../daemon-group.ts";
 import { requireThat } from "../measurement.ts";

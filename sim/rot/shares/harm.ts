@@ -10,8 +10,8 @@ import {
   encodeRecordHeader,
   recordHeaderBytes,
 } from "../../../src/features/files/shares/blocks/pack-files.ts";
-import type { BadSectors } from "../../../test/features/files/shares/bad-sectors.ts";
-import { miscount, recordOf } from "../../../test/features/files/shares/damage.ts";
+import type { BadSectors } from "../../../harness/shares/bad-sectors.ts";
+import { miscount, recordOf } from "../../../harness/shares/damage.ts";
 import type { Prng } from "../../engine/prng.ts";
 import { type Damage, pageBytes, spoil } from "../damage.ts";
 import type { ShareMachine } from "./machine.ts";

@@ -14,12 +14,12 @@ import {
 } from "../../../src/features/files/transfer/transfer.ts";
 import { unlessFailing } from "../../../src/host/files.ts";
 import { systemClock as clock, systemRandom } from "../../../src/host/system.ts";
-import { openBlocks } from "../../../test/features/files/shares/fixture.ts";
-import { startMember } from "../../../test/features/files/shares/memory-member.ts";
-import type { Network } from "../../../test/features/files/shares/memory-network.ts";
-import { pluggedIn } from "../../../test/support/machine.ts";
-import { memoryStore } from "../../../test/support/memory-store.ts";
-import { silentLog } from "../../../test/support/silent-log.ts";
+import { openBlocks } from "../../../harness/shares/fixture.ts";
+import { startMember } from "../../../harness/shares/memory-member.ts";
+import type { Network } from "../../../harness/shares/memory-network.ts";
+import { pluggedIn } from "../../../harness/machine.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import type { Wires } from "./wires.ts";
 
 type Running = Awaited<ReturnType<typeof startMember>> & {

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { decode } from "@ipld/dag-pb";
 import { CID } from "multiformats/cid";
 import type { Share } from "../../../src/features/files/shares/schemas.ts";
-import { done } from "../../../test/features/files/shares/memory-member.ts";
+import { done } from "../../../harness/shares/memory-member.ts";
 import type { ShareMachine } from "./machine.ts";
 
 export type BlockKind = "the root" | "a directory block" | "an inner block" | "a file's block";

@@ -13,7 +13,7 @@ import {
 } from "../../../src/host/platform/autostart/startup-folder.ts";
 import { systemdUnit } from "../../../src/host/platform/autostart/systemd-unit.ts";
 import { systemdOf } from "../../../src/host/platform/autostart/systemd.ts";
-import { coterie } from "../../support/coterie-command.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
 import { needsLinux, needsProgram } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 

@@ -11,9 +11,9 @@ import { CoterieError, type ErrorCode, errorCodes } from "../../../src/core/erro
 import { Status, Doctor, Health } from "../../../src/features/status/health/schema.ts";
 import { KvItem, KvList } from "../../../src/features/data/kv/routes.ts";
 import { type Fake, run, startFake, temporaryFolder } from "../../support/cli-process.ts";
-import { runOnTerminal, runPiped } from "../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../harness/cli-terminal.ts";
 import { fakeState, peerB, ticket } from "../../support/canned-answers.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const folder = temporaryFolder();
 let fake: Fake;

@@ -3,7 +3,7 @@ import { StateWithHistory } from "../../../src/history/state-with-history.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { registerEntry } from "../../../src/crdt/register.ts";
 import { startFixture } from "../../support/api-server.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 
 test("doctor reports that a copy of this node runs, but not what it wrote before", async () => {
   const fixture = await startFixture();

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { initNode } from "../../../src/daemon/setup.ts";
-import { runPiped } from "../../support/cli-terminal.ts";
+import { runPiped } from "../../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 test("downgrade accepts only 0.9.0, and has nothing to convert", async () => {

@@ -7,7 +7,7 @@ import { checkRestart } from "../../../src/daemon/commands/start-again.ts";
 import { waitForExit } from "../../../src/host/process/process-tree.ts";
 import { outcomeOf, run, start, temporaryFolder } from "../../support/cli-process.ts";
 import { startChild } from "../../support/child-process.ts";
-import { runPiped } from "../../support/cli-terminal.ts";
+import { runPiped } from "../../../harness/cli-terminal.ts";
 import { ticket } from "../../support/canned-answers.ts";
 import { expectMode } from "../../support/file-mode.ts";
 import { needsUnix } from "../../support/skipping.ts";

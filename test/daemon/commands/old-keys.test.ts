@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runPiped } from "../../support/cli-terminal.ts";
+import { runPiped } from "../../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 test("passphrase set refuses while an upgrade's copy of the keys would stay in clear text", async () => {

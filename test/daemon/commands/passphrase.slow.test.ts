@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { exitCodes } from "../../../src/core/errors.ts";
 import { encodeTicket } from "../../../src/core/ticket.ts";
-import { coterie, type CommandOptions } from "../../support/coterie-command.ts";
+import { coterie, type CommandOptions } from "../../../harness/coterie-command.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 const key = (fill: number): Uint8Array => new Uint8Array(32).fill(fill);
 const ticket = encodeTicket({

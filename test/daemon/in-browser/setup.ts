@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { type Browser, chromium } from "playwright-core";
 import { build } from "rolldown";
 import { expect } from "vitest";
-import { testedBuild } from "../../releases/build.ts";
-import { coterie } from "../../support/coterie-command.ts";
-import { connected, joining } from "../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, root } from "../../support/daemon-process.ts";
+import { testedBuild } from "../../../harness/releases/build.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
+import { connected, joining } from "../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, root } from "../../../harness/daemon-process.ts";
 
 /** With what a web application needs to use the daemon. */
 export type Member = { daemon: DaemonProcess; readonly url: string; readonly token: string };

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { writeRedirect } from "../../../src/features/status/ui/redirect-file.ts";
-import { executablePath } from "../../support/chromium.ts";
+import { executablePath } from "../../../harness/chromium.ts";
 import { launchOne, type Setup } from "./setup.ts";
 import { press, signIn, submit } from "./ui-page.ts";
 

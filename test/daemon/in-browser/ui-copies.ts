@@ -10,8 +10,8 @@ import {
   soon,
   treeOf,
   write,
-} from "../../features/files/folders/folder-of-test.ts";
-import { coterie } from "../../support/coterie-command.ts";
+} from "../../../harness/folder-of-test.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
 import type { Setup } from "./setup.ts";
 import { press, signIn, submit, told } from "./ui-page.ts";
 

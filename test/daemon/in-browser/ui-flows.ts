@@ -3,15 +3,9 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import {
-  joinFolder,
-  settled,
-  soon,
-  treeOf,
-  write,
-} from "../../features/files/folders/folder-of-test.ts";
-import { coterie } from "../../support/coterie-command.ts";
-import { launchDaemon } from "../../support/daemon-process.ts";
+import { joinFolder, settled, soon, treeOf, write } from "../../../harness/folder-of-test.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
+import { launchDaemon } from "../../../harness/daemon-process.ts";
 import type { Setup } from "./setup.ts";
 import { press, signIn, submit, told } from "./ui-page.ts";
 

@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { joinFolder, soon, write } from "../../features/files/folders/folder-of-test.ts";
-import { coterie } from "../../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon } from "../../support/daemon-process.ts";
+import { joinFolder, soon, write } from "../../../harness/folder-of-test.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon } from "../../../harness/daemon-process.ts";
 import type { Setup } from "./setup.ts";
 import { press, signIn } from "./ui-page.ts";
 

@@ -1,7 +1,7 @@
 /** What the page of `coterie ui` says is exact, and stays true while it is open. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { coterie } from "../../support/coterie-command.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
 import { launchOne, type Setup } from "./setup.ts";
 import { press, signIn, submit } from "./ui-page.ts";
 

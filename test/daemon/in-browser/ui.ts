@@ -1,7 +1,7 @@
 /** The page of `coterie ui`. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { until } from "../../support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { soon } from "../../support/named-daemons.ts";
 import { launchOne, type Setup } from "./setup.ts";
 import { testAccessToPage } from "./ui-access.ts";

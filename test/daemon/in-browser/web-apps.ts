@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
-import { coterie } from "../../support/coterie-command.ts";
-import { root, until } from "../../support/daemon-process.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
+import { root, until } from "../../../harness/daemon-process.ts";
 import { addApplication, cut, editorProgram, laterCommands, type Setup } from "./setup.ts";
 
 export function testWebApps(setup: () => Setup): void {

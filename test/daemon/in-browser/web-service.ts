@@ -1,7 +1,7 @@
 /** A web application of one machine, used on another that does not run it. */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../../support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { startNotesApp } from "./notes-app.ts";
 import type { Setup } from "./setup.ts";
 

@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
-import { coterie } from "../../support/coterie-command.ts";
-import { root, until } from "../../support/daemon-process.ts";
+import { coterie } from "../../../harness/coterie-command.ts";
+import { root, until } from "../../../harness/daemon-process.ts";
 import { addApplication, cut, launchOne, type Setup } from "./setup.ts";
 
 const codeMirror = `

@@ -6,8 +6,8 @@ import type { TreeOptions } from "../../../src/features/files/user-tree.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { needsSymlinks } from "../../support/skipping.ts";
 import { member, signal } from "./shares/member-of-test.ts";
-import { Network } from "./shares/memory-network.ts";
-import { write } from "./folders/folder-of-test.ts";
+import { Network } from "../../../harness/shares/memory-network.ts";
+import { write } from "../../../harness/folder-of-test.ts";
 
 const notes = {
   ".coterie/id-1": "",

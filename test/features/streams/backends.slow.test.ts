@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { plainEnvironment, root } from "../../support/daemon-process.ts";
+import { plainEnvironment, root } from "../../../harness/daemon-process.ts";
 import { namedDaemons, soon } from "../../support/named-daemons.ts";
 import { needsUnix } from "../../support/skipping.ts";
 

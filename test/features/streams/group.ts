@@ -14,7 +14,7 @@ import { apiOf, type FeatureContext } from "../../../src/features/framework/feat
 import { anyBody } from "../../../src/state/write.ts";
 import { ranks, signGrant, signRemoval, type Statement } from "../../../src/trust/statement.ts";
 import type { TestContext } from "../../support/feature-context.ts";
-import { root } from "../../trust/fixture.ts";
+import { root } from "../../../harness/trust.ts";
 import { type Disk, Machine } from "./machine.ts";
 
 export const ns = "default";

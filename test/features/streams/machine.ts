@@ -20,10 +20,10 @@ import { feature as members } from "../../../src/features/network/members/index.
 import { dataDirPaths } from "../../../src/host/data-dir/data-dir.ts";
 import type { Statement } from "../../../src/trust/statement.ts";
 import { createFeatureContext, type TestContext } from "../../support/feature-context.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { TestNet } from "../../support/test-net.ts";
-import { testWriter } from "../../state/fixture.ts";
+import { testWriter } from "../../../harness/state.ts";
 
 /** A disk that is `low` takes only the writes that may use the store's headroom. */
 export type Disk = "free" | "low" | "full";

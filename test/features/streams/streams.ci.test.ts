@@ -7,7 +7,7 @@ import { afterAll, expect, test, vi } from "vitest";
 import { eventLimits } from "../../../src/features/network/events/limits.ts";
 import { type HookEvent, HookSettings } from "../../../src/features/programs/hooks/routes.ts";
 import { hostLimits } from "../../../src/host/limits.ts";
-import { bySuite } from "../../support/suite.ts";
+import { bySuite } from "../../../harness/suite.ts";
 import { Group, keys, names, type Step, types } from "./group.ts";
 import { HookPrograms, type Pace } from "./hook-programs.ts";
 import { Watchers } from "./watchers.ts";

@@ -8,7 +8,7 @@ import { DataDirGuard } from "../../../src/host/data-dir/guard.ts";
 import { acquireLock } from "../../../src/host/data-dir/lock.ts";
 import { addOwnDataDir } from "../../../src/host/data-dir/own-files.ts";
 import { isWindows } from "../../../src/host/platform/os.ts";
-import { write } from "../../features/files/folders/folder-of-test.ts";
+import { write } from "../../../harness/folder-of-test.ts";
 import { needsSymlinks } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 

@@ -6,7 +6,7 @@ import { type Child, startChild } from "../../support/child-process.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { needsUnix } from "../../support/skipping.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 async function contender(root: string): Promise<Child> {
   const child = startChild("host/data-dir/lock-child.ts", [root]);

@@ -7,7 +7,7 @@ import { removePassphrase, setPassphrase, unlock } from "../../../src/host/data-
 import { initNode, leaveNetwork, loadNode } from "../../../src/daemon/setup.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const secretFiles = (paths: DataDirPaths) => [paths.identity, paths.network, paths.rootKey];
 const isEncrypted = (path: string) =>

@@ -8,14 +8,14 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { findProcess } from "../../../src/host/platform/processes/unix-process-table.ts";
-import { coterie, coterieJson } from "../../support/coterie-command.ts";
-import { launchDaemon, until } from "../../support/daemon-process.ts";
+import { coterie, coterieJson } from "../../../harness/coterie-command.ts";
+import { launchDaemon, until } from "../../../harness/daemon-process.ts";
 import { fakePrograms, prints } from "../../support/fake-programs.ts";
 import { needsLinux } from "../../support/skipping.ts";
 import { patient, Testnet } from "../../support/testnet.ts";
 import { macOs } from "./recorded-output.ts";
 import { daemonOfTest } from "../../support/daemon-of-test.ts";
-import { write } from "../../features/files/folders/folder-of-test.ts";
+import { write } from "../../../harness/folder-of-test.ts";
 
 beforeEach(({ skip }) => needsLinux({ skip }));
 

@@ -3,7 +3,7 @@ import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { root } from "../../support/daemon-process.ts";
+import { root } from "../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 test("cached code is used, unless it is damaged or its source has changed", () => {

@@ -11,7 +11,7 @@ import { systemClock } from "../../../src/host/system.ts";
 import { until } from "../../support/api-server.ts";
 import { escapingProcesses } from "../../support/escaping-processes.ts";
 import { interruptedShutdowns } from "../../support/interrupted-shutdowns.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { needsLinux, needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { nodeCommand } from "../../support/fake-programs.ts";

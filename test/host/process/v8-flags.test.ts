@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { cachedDataVersionTag } from "node:v8";
 import { expect, test } from "vitest";
 import { openNode } from "../../../src/index.ts";
-import { root } from "../../support/daemon-process.ts";
+import { root } from "../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 test("the daemon changes V8's flags without a complaint, and caches code under the defaults", () => {

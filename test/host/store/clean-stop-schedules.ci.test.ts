@@ -13,13 +13,13 @@ import { sealedBytesMin, writeSeal } from "../../../src/host/store/clean-stop.ts
 import { checkStore } from "../../../src/host/store/store-folder.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { systemClock, version } from "../../../src/host/system.ts";
-import { rot } from "../../support/bit-rot.ts";
+import { rot } from "../../../harness/bit-rot.ts";
 import { breakStore } from "../../support/break-store.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { replaceBuiltins } from "../../support/replace-builtins.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { silentLog } from "../../support/silent-log.ts";
-import { bySuite } from "../../support/suite.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
+import { bySuite } from "../../../harness/suite.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 afterEach(() => void vi.restoreAllMocks());

@@ -6,9 +6,9 @@ import { Database } from "../../../src/host/store/database.ts";
 import { hasSeal, sealedBytesMin } from "../../../src/host/store/clean-stop.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { rot } from "../../support/bit-rot.ts";
+import { rot } from "../../../harness/bit-rot.ts";
 import { codedError } from "../../support/coded-error.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 afterEach(() => void vi.restoreAllMocks());

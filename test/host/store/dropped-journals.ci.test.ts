@@ -9,7 +9,7 @@ import { listJournals } from "../../../src/host/store/journal.ts";
 import { checkStore } from "../../../src/host/store/store-folder.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { codedError } from "../../support/coded-error.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { takeViolations } from "../../support/violations.ts";
 

@@ -6,8 +6,8 @@ import type { PageRow } from "../../../src/host/store/database.ts";
 import { KeyFilter } from "../../../src/host/store/key-filter.ts";
 import { Layers } from "../../../src/host/store/layers.ts";
 import { Memtable } from "../../../src/host/store/memtable.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { bySuite } from "../../support/suite.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
+import { bySuite } from "../../../harness/suite.ts";
 import { largeRowBytes } from "../../../src/host/store/recent-rows.ts";
 
 type Rows = Map<string, string>;

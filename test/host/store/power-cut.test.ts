@@ -9,9 +9,9 @@ import { scanStore } from "../../../src/host/store/store-folder.ts";
 import { openStore } from "../../../src/host/store/store.ts";
 import { replaceFlush } from "../../support/break-store.ts";
 import { codedError } from "../../support/coded-error.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const cuts = Number(process.env["COTERIE_POWER_CUTS"] ?? 60);
 const sectorBytes = 512;

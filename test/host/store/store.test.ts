@@ -10,7 +10,7 @@ import { codedError } from "../../support/coded-error.ts";
 import { needsOrdinaryUser } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { describeStore } from "./store-contract.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 for (const [name, options] of [
   ["on disk", {}],

@@ -10,7 +10,7 @@ import { storeOrigin } from "../../../src/host/store/store-origin.ts";
 import { scanStore } from "../../../src/host/store/store-folder.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { openState, register, wallMs } from "../../state/fixture.ts";
+import { openState, register, wallMs } from "../../../harness/state.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { removePointerMaps } from "./older-database.ts";

@@ -15,7 +15,7 @@ import { VerifiedRows } from "../../../src/host/store/verified-rows.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { replaceBuiltins } from "../../support/replace-builtins.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 afterEach(() => void vi.restoreAllMocks());

@@ -13,7 +13,7 @@ import {
 import { Verifier } from "../../../src/host/store/verifier.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { replaceBuiltins } from "../../support/replace-builtins.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 type Ending = (error: Error | null, output: Buffer) => void;

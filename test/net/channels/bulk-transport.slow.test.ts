@@ -9,7 +9,7 @@ import { netLimits } from "../../../src/net/limits.ts";
 import type { NetDeps } from "../../../src/net/network.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { chain, connectedAll, testNetwork, type TestNode, until } from "../fixture.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const signal = (): AbortSignal => AbortSignal.timeout(20_000);
 const transports = ["direct", "libp2p"] as const;

@@ -25,7 +25,7 @@ import {
   type TestNode,
   until,
 } from "../fixture.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 test("a full pool closes the oldest item of the user with the most, or one that is stale", () => {
   const clock = manualClock();

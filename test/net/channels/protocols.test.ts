@@ -8,7 +8,7 @@ import { syncProtocol } from "../../../src/net/protocol-ids.ts";
 import { netLimits } from "../../../src/net/limits.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { chain, connectedAll, insideOf, testNetwork, type TestNode, until } from "../fixture.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const signal = (): AbortSignal => AbortSignal.timeout(20_000);
 

@@ -13,7 +13,7 @@ import { netLimits } from "../../../src/net/limits.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { testIdentity } from "../fixture.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { expectMode } from "../../support/file-mode.ts";
 
 const peers = Array.from({ length: 3 }, () => testIdentity().peer);

@@ -9,7 +9,7 @@ import multicastDns from "multicast-dns";
 import { identityFromSeed } from "../../../src/core/identity.ts";
 import { encodeAnswer, Mdns, mdnsKey } from "../../../src/net/discovery/mdns.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 
 const [scenario = ""] = process.argv.slice(2);
 const found = new Set<string>();

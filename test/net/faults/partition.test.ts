@@ -9,7 +9,7 @@ import {
   type TestNode,
   until,
 } from "../fixture.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const names = (nodes: readonly TestNode[]): string[] => nodes.map(({ self }) => self);
 

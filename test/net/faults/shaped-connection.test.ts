@@ -5,7 +5,7 @@ import { ShapedConnection } from "../../../src/net/faults/shaped-connection.ts";
 import type { RawConnection } from "../../../src/net/libp2p/patches/intercept-reads.ts";
 import { netLimits } from "../../../src/net/limits.ts";
 import type { LinkShape } from "../../../src/net/types.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { virtualClock } from "../fixture.ts";
 
 type Chunk = { readonly atMs: number; readonly data: Uint8Array };

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { DhtDiscovery } from "../../../src/net/kademlia/dht-discovery.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
 import { Roster } from "../../../src/trust/roster.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { chain, connectedAll, insideOf, node, testNetwork, until } from "../fixture.ts";
 
 test("ten nodes that each know only their predecessor find each other through the DHT", async () => {

@@ -12,8 +12,8 @@ import type { PingableConnection } from "../../../src/net/libp2p/libp2p.ts";
 import { type GossipRouter, gossipsubProtocol } from "../../../src/net/libp2p/gossipsub.ts";
 import { startNet } from "../../../src/net/network.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { buildRelease, lastRelease } from "../../releases/build.ts";
-import { bySuite, slowTest } from "../../support/suite.ts";
+import { buildRelease, lastRelease } from "../../../harness/releases/build.ts";
+import { bySuite, slowTest } from "../../../harness/suite.ts";
 import { insideOf, node, testNetwork, type TestNode, until } from "../fixture.ts";
 
 const topic = "coterie/test";

@@ -17,7 +17,7 @@ import {
   type TestNode,
   until,
 } from "../fixture.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const topic = "coterie/test";
 

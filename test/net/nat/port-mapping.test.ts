@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Gateway } from "../../../src/net/nat/gateway.ts";
 import { PortMapping } from "../../../src/net/nat/port-mapping.ts";
 import { systemClock, systemRandom } from "../../../src/host/system.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 
 type Home = {
   /** Where the node listens. */

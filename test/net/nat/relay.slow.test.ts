@@ -15,7 +15,7 @@ import {
   sendFirstFrame,
 } from "../../../src/net/nat/messages.ts";
 import { relayRates } from "../../../src/net/nat/relay-service.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { insideOf, node, testNetwork, type TestNode, until } from "../fixture.ts";
 
 const { signal } = new AbortController();

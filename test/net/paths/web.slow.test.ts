@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { directAddress, isWeb, relayedAddress } from "../../../src/net/addresses.ts";
 import type { NetDeps } from "../../../src/net/types.ts";
 import { freePort } from "../../support/free-port.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 import { proxyAddress } from "../../support/tcp-proxy.ts";
 import {
   connectedAll,

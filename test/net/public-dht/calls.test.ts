@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { DhtCalls } from "../../../src/net/public-dht/calls.ts";
 import { DhtError } from "../../../src/net/public-dht/causes.ts";
 import { systemClock } from "../../../src/host/system.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 
 test.each([
   { absent: 1, callsMax: 125 },

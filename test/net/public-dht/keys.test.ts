@@ -5,7 +5,7 @@ import { openNote, sealNote } from "../../../src/net/public-dht/notes.ts";
 import { PairKeys } from "../../../src/net/public-dht/pair-keys.ts";
 import { Roster } from "../../../src/trust/roster.ts";
 import { ranks, signGrant, signInvitation, signRemoval } from "../../../src/trust/statement.ts";
-import { grantTo, keyOf, network, nowMs, root } from "../../trust/fixture.ts";
+import { grantTo, keyOf, network, nowMs, root } from "../../../harness/trust.ts";
 
 const dayMs = 86_400_000;
 const ann = keyOf("ann");

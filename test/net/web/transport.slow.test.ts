@@ -17,7 +17,7 @@ import { WebConnection, webSocketOptions } from "../../../src/net/web/connection
 import { listenWeb } from "../../../src/net/web/listener.ts";
 import { proxyOf } from "../../../src/net/web/transport.ts";
 import { createMetrics } from "../../../src/host/observability/metrics.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 import { insideOf, node, testNetwork, until, virtualClock } from "../fixture.ts";
 import { httpProxy, ignore, serve } from "./mock-servers.ts";
 

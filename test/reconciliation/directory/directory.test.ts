@@ -8,8 +8,8 @@ import { leftoversOf } from "../../../src/reconciliation/directory/leftovers.ts"
 import { DirectoryReplica } from "../../../src/reconciliation/directory/replica.ts";
 import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";
 import { endBound, startBound } from "../../../src/state/storage/tables.ts";
-import { dump, openState, register, stampOf, testWriter, wallMs } from "../../state/fixture.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { dump, openState, register, stampOf, testWriter, wallMs } from "../../../harness/state.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 
 const { signal } = new AbortController();
 const ann = testWriter("ann").identity.peer;

@@ -2,8 +2,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { root } from "../../support/daemon-process.ts";
-import { DhtLab, type Installation, replicate, until } from "./lab.ts";
+import { root } from "../../../harness/daemon-process.ts";
+import {
+  DhtLab,
+  type Installation,
+  replicate,
+  until,
+} from "../../../harness/roaming/public-dht/lab.ts";
 
 export async function followGuide(installation: Installation): Promise<void> {
   const guide = readFileSync(join(root, "docs/guides/public-dht.md"), "utf8");

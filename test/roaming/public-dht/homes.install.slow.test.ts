@@ -2,13 +2,18 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { canRunHyperDht } from "../../../src/host/platform/native-code.ts";
-import type { Place } from "../../support/roaming/world.ts";
-import { testedBuild } from "../../releases/build.ts";
+import type { Place } from "../../../harness/roaming/world.ts";
+import { testedBuild } from "../../../harness/releases/build.ts";
 import { namespacesRefusal } from "../../support/namespaces.ts";
 import { skipFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { DhtLab, installPackage, type Laptop, replicate } from "./lab.ts";
-import { formGroup, growBackOff, upLine } from "./stories.ts";
+import {
+  DhtLab,
+  installPackage,
+  type Laptop,
+  replicate,
+} from "../../../harness/roaming/public-dht/lab.ts";
+import { formGroup, growBackOff, upLine } from "../../../harness/roaming/public-dht/stories.ts";
 
 const options = { timeout: 600_000 };
 const polling = { timeout: 90_000, interval: 3_000 };

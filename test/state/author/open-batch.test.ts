@@ -14,9 +14,16 @@ import { readOpenRows } from "../../../src/state/author/open-batch.ts";
 import type { State } from "../../../src/state/state.ts";
 import { failingStore } from "../../support/failing-store.ts";
 import { digestOf, meet, startNode, type TestNode, until } from "../../support/test-node.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 import { checkTables } from "../check-tables.ts";
-import { makeBatch, openState, register, somePeer, testWriter, wallMs } from "../fixture.ts";
+import {
+  makeBatch,
+  openState,
+  register,
+  somePeer,
+  testWriter,
+  wallMs,
+} from "../../../harness/state.ts";
 
 function watched(store: Store = memoryStore()) {
   const [state, sealed] = [openState(store), [] as LocalBatch[]];

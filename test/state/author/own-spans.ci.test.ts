@@ -19,10 +19,10 @@ import {
   vouchingOf,
 } from "../../../src/state/deletions/version-vector.ts";
 import type { WriterStamp } from "../../../src/state/write.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { bySuite } from "../../support/suite.ts";
-import { openState, register, somePeer, stampOf, wallMs } from "../fixture.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
+import { bySuite } from "../../../harness/suite.ts";
+import { openState, register, somePeer, stampOf, wallMs } from "../../../harness/state.ts";
 
 const minuteMs = 60_000;
 const dayMs = 86_400_000;

@@ -4,7 +4,7 @@ import { getMultiValue, multiValueWrite } from "../../../src/crdt/multi-value.ts
 import { decodeBundle } from "../../../src/state/format/bundle.ts";
 import { timestampMs } from "../../../src/state/hybrid-clock.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
-import { register, wallMs } from "../fixture.ts";
+import { register, wallMs } from "../../../harness/state.ts";
 import { EarlySender } from "../writes/early-sender.ts";
 
 const seqOf = (bundle: Uint8Array): bigint => decodeBundle(bundle).header.seq;

@@ -6,9 +6,9 @@ import { stateLimits } from "../../../src/state/limits.ts";
 import type { State } from "../../../src/state/state.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { metaKey, prefixEnd, tables } from "../../../src/state/storage/tables.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { openState, register, somePeer, testWriter, wallMs } from "../fixture.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
+import { openState, register, somePeer, testWriter, wallMs } from "../../../harness/state.ts";
 
 /** All of them have the same key and random generator, like clones of a running machine. */
 const clone = () => openState(memoryStore());

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { counterAdd, counterKeyRef, getCounter } from "../../../src/crdt/counter.ts";
 import { noteConfirmation } from "../../../src/state/deletions/confirmations.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { openState, stampOf, wallMs } from "../fixture.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
+import { openState, stampOf, wallMs } from "../../../harness/state.ts";
 
 const dayMs = 86_400_000;
 

@@ -14,7 +14,7 @@ import { itemsOf, logAppend, logCompact, logDelete, logKeyRef } from "../../../s
 import { getMultiValue, multiValueWrite } from "../../../src/crdt/multi-value.ts";
 import { getRecord, recordChange } from "../../../src/crdt/record.ts";
 import { getRegister } from "../../../src/crdt/register.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 import { checkTables } from "../check-tables.ts";
 import {
   makeBatch,
@@ -24,7 +24,7 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "../fixture.ts";
+} from "../../../harness/state.ts";
 
 const hour = 3_600_000;
 const namespace = "default";

@@ -17,10 +17,18 @@ import { stateLimits } from "../../../src/state/limits.ts";
 import { encodeVersion } from "../../../src/state/deletions/version-vector.ts";
 import { metaKeys, renewStoreId } from "../../../src/state/storage/metadata.ts";
 import { keyRefOf } from "../../../src/state/storage/tables.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { takeViolations } from "../../support/violations.ts";
-import { makeBatch, network, register, somePeer, stampOf, testWriter, wallMs } from "../fixture.ts";
+import {
+  makeBatch,
+  network,
+  register,
+  somePeer,
+  stampOf,
+  testWriter,
+  wallMs,
+} from "../../../harness/state.ts";
 
 const dayMs = 86_400_000;
 

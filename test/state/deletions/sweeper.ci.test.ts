@@ -18,11 +18,19 @@ import { firstSweep } from "../../../src/state/storage/sweep-rows.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { Node, ns, text } from "../../crdt/writing-node.ts";
 import { countingStore } from "../../support/counting-store.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 import { steppedClock } from "../../support/stepped-clock.ts";
-import { scaled } from "../../support/suite.ts";
+import { scaled } from "../../../harness/suite.ts";
 import { checkTables } from "../check-tables.ts";
-import { dump, makeBatch, openState, somePeer, stampOf, testWriter, wallMs } from "../fixture.ts";
+import {
+  dump,
+  makeBatch,
+  openState,
+  somePeer,
+  stampOf,
+  testWriter,
+  wallMs,
+} from "../../../harness/state.ts";
 import { peerIdOf } from "../../../src/core/ids.ts";
 import { encodeValue } from "../../../src/core/value.ts";
 import { counterAdd, counterDelete } from "../../../src/crdt/counter.ts";

@@ -7,8 +7,8 @@ import {
   VersionVector,
 } from "../../../src/state/deletions/version-vector.ts";
 import type { Write } from "../../../src/state/write.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { openState, register, wallMs } from "../fixture.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { openState, register, wallMs } from "../../../harness/state.ts";
 
 function newStore() {
   const store = memoryStore();

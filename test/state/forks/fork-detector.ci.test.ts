@@ -7,7 +7,7 @@ import { counterAdd } from "../../../src/crdt/counter.ts";
 import { logAppend } from "../../../src/crdt/log.ts";
 import { multiValueWrite } from "../../../src/crdt/multi-value.ts";
 import { setAdd, setRemove } from "../../../src/crdt/set.ts";
-import { makeBatch, register, stampOf, testWriter, wallMs } from "../fixture.ts";
+import { makeBatch, register, stampOf, testWriter, wallMs } from "../../../harness/state.ts";
 import { ForkingNode, ns, settle } from "../forking-node.ts";
 
 const text = (value: string) => ({ kind: "text" as const, bytes: encodeUtf8(value) });

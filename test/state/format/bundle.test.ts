@@ -8,7 +8,15 @@ import { encodeEntry, type Entry } from "../../../src/state/format/entry.ts";
 import { headerHash, zeroHash } from "../../../src/state/format/header.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { codedError } from "../../support/coded-error.ts";
-import { leafSet, makeBatch, network, register, stampOf, testWriter, wallMs } from "../fixture.ts";
+import {
+  leafSet,
+  makeBatch,
+  network,
+  register,
+  stampOf,
+  testWriter,
+  wallMs,
+} from "../../../harness/state.ts";
 import { batchOf, somePlan } from "../hostile-entries.ts";
 
 const alice = testWriter("alice");

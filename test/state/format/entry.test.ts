@@ -11,7 +11,7 @@ import {
 } from "../../../src/state/format/entry.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { codedError } from "../../support/coded-error.ts";
-import { stampOf, testWriter, wallMs, writerBytesOf } from "../fixture.ts";
+import { stampOf, testWriter, wallMs, writerBytesOf } from "../../../harness/state.ts";
 
 /** Undefined for bytes that are refused; anything but a refusal as BAD_FORMAT fails the test. */
 function decoded(bytes: Uint8Array): Entry | undefined {

@@ -4,7 +4,14 @@ import { verifyBundle } from "../../../src/state/format/bundle.ts";
 import type { Entry } from "../../../src/state/format/entry.ts";
 import { forkProofEntry, forkProofKey } from "../../../src/state/format/fork-proof.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
-import { makeBatch, network, register, stampOf, testWriter, wallMs } from "../fixture.ts";
+import {
+  makeBatch,
+  network,
+  register,
+  stampOf,
+  testWriter,
+  wallMs,
+} from "../../../harness/state.ts";
 import { ForkingNode, settle } from "../forking-node.ts";
 
 describe("an equivocator", () => {

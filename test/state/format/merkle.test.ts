@@ -3,8 +3,8 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CoterieError } from "../../../src/core/errors.ts";
 import { LeafSet, PrunedTree } from "../../../src/state/format/merkle.ts";
-import { leafSet } from "../fixture.ts";
-import { scaled } from "../../support/suite.ts";
+import { leafSet } from "../../../harness/state.ts";
+import { scaled } from "../../../harness/suite.ts";
 
 function leavesOf(count: number, seed = 0): Uint8Array[] {
   return Array.from({ length: count }, (_, index) =>

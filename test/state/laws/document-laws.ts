@@ -18,7 +18,7 @@ import {
   docType,
   piecesOf,
 } from "../../../src/crdt/text.ts";
-import { stampOf, wallMs, writerBytesOf } from "../fixture.ts";
+import { stampOf, wallMs, writerBytesOf } from "../../../harness/state.ts";
 import { hostileWriters, type Plan } from "../hostile-entries.ts";
 import type { Law } from "./laws.ts";
 import { filled, onlyLive, sentOf } from "./merge-laws.ts";

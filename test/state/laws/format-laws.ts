@@ -23,7 +23,7 @@ import {
   zeroHash,
 } from "../../../src/state/format/header.ts";
 import { LeafSet } from "../../../src/state/format/merkle.ts";
-import { makeBatch, network } from "../fixture.ts";
+import { makeBatch, network } from "../../../harness/state.ts";
 import {
   batchOf,
   encodableEntry,

@@ -10,8 +10,15 @@ import type { MergeClass } from "../../../src/state/format/entry.ts";
 import type { State } from "../../../src/state/state.ts";
 import { endBound, type KeyRef, startBound } from "../../../src/state/storage/tables.ts";
 import { LocalReplica } from "../../../src/reconciliation/local-replica.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { type Batch, network, openState, somePeer, testWriter, wallMs } from "../fixture.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import {
+  type Batch,
+  network,
+  openState,
+  somePeer,
+  testWriter,
+  wallMs,
+} from "../../../harness/state.ts";
 import { batchOf, type Plan, plansOf, someEntry } from "../hostile-entries.ts";
 import type { Law } from "./laws.ts";
 import { digestOf, keepsRules, liveSet, type Placed } from "./reference-merge.ts";

@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { sha256 } from "../../../src/core/identity.ts";
 import { encodeEntry, type MergeClass, entryProblem } from "../../../src/state/format/entry.ts";
 import { supersedesEntry } from "../../../src/state/merge.ts";
-import { writerBytesOf } from "../fixture.ts";
+import { writerBytesOf } from "../../../harness/state.ts";
 import { hostileWriters, someEntry, someStamp } from "../hostile-entries.ts";
 import type { Law } from "./laws.ts";
 import { beats, keepsRules, liveSet, type Placed } from "./reference-merge.ts";

@@ -3,7 +3,7 @@ import * as fc from "fast-check";
 import { describe, test } from "vitest";
 import { lawsOfDocuments, lawsOfValues } from "./laws.ts";
 import { countFrom } from "../../support/counts.ts";
-import { scaled } from "../../support/suite.ts";
+import { scaled } from "../../../harness/suite.ts";
 
 describe("of values", () => {
   test.each(lawsOfValues)("$name", ({ property }) =>

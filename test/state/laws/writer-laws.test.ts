@@ -12,8 +12,8 @@ import { mergeClasses, type Entry } from "../../../src/state/format/entry.ts";
 import { zeroHash } from "../../../src/state/format/header.ts";
 import type { State } from "../../../src/state/state.ts";
 import { failingStore, type FailingStore } from "../../support/failing-store.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import {
   makeBatch,
   network,
@@ -22,10 +22,10 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "../fixture.ts";
+} from "../../../harness/state.ts";
 import { liveSet } from "./reference-merge.ts";
 import { stateHash } from "../../../src/state/storage/fingerprints.ts";
-import { slowTest } from "../../support/suite.ts";
+import { slowTest } from "../../../harness/suite.ts";
 
 const author = testWriter("here");
 const namespaces = ["a", "b"];

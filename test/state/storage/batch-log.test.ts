@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { openStore } from "../../../src/host/store/store.ts";
 import { stateHash } from "../../../src/state/storage/fingerprints.ts";
 import type { State } from "../../../src/state/state.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import {
   makeBatch,
@@ -14,9 +14,9 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "../fixture.ts";
+} from "../../../harness/state.ts";
 import { batchOf, plansOf, someEntry } from "../hostile-entries.ts";
-import { scaled } from "../../support/suite.ts";
+import { scaled } from "../../../harness/suite.ts";
 
 const endOfTimeMs = 2 ** 48;
 

@@ -11,9 +11,9 @@ import type { State } from "../../../src/state/state.ts";
 import { counterAdd, counterDelete } from "../../../src/crdt/counter.ts";
 import { getRegister } from "../../../src/crdt/register.ts";
 import { getElement, setAdd, setRemove } from "../../../src/crdt/set.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 import { checkTables } from "../check-tables.ts";
-import { openState, register, somePeer, testWriter, wallMs } from "../fixture.ts";
+import { openState, register, somePeer, testWriter, wallMs } from "../../../harness/state.ts";
 
 const dayMs = 86_400_000;
 const graceMs = 30 * dayMs;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { addCopies } from "../../../src/state/storage/entry-copies.ts";
 import { batchRecordKey, tables } from "../../../src/state/storage/tables.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 import { checkTables } from "../check-tables.ts";
-import { dump, openState, register, wallMs } from "../fixture.ts";
+import { dump, openState, register, wallMs } from "../../../harness/state.ts";
 
 const keys = Array.from({ length: 30 }, (_, index) => `key ${100 + index}`);
 const plainRowBytes = 47;

@@ -9,9 +9,9 @@ import { findNthItem, rangeFingerprint } from "../../../src/state/storage/finger
 import { RangeIndexWriter } from "../../../src/state/storage/range-index-writer.ts";
 import { locate, BoundaryHasher } from "../../../src/state/storage/range-index.ts";
 import { endBound, startBound } from "../../../src/state/storage/tables.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
-import { scaled } from "../../support/suite.ts";
+import { scaled } from "../../../harness/suite.ts";
 
 const namespace = "default";
 

@@ -6,7 +6,7 @@ import { verifyBundle } from "../../../src/state/format/bundle.ts";
 import type { Entry, MergeClass } from "../../../src/state/format/entry.ts";
 import { entriesSupersededBy, liveEntries } from "../../../src/state/storage/live-entries.ts";
 import { entryKey } from "../../../src/state/storage/tables.ts";
-import { memoryStore } from "../../support/memory-store.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { checkTables } from "../check-tables.ts";
 import {
@@ -17,10 +17,10 @@ import {
   stampOf,
   wallMs,
   writerBytesOf,
-} from "../fixture.ts";
+} from "../../../harness/state.ts";
 import { hostileWriters, someEntry, someStamp } from "../hostile-entries.ts";
 import { beats, liveSet, type Placed } from "../laws/reference-merge.ts";
-import { scaled } from "../../support/suite.ts";
+import { scaled } from "../../../harness/suite.ts";
 
 type Plan = { readonly writer: number; readonly stamp: bigint; readonly entries: readonly Entry[] };
 

@@ -3,8 +3,8 @@ import type { Store } from "../../../src/core/ports.ts";
 import { stateLimits } from "../../../src/state/limits.ts";
 import { Scrubber } from "../../../src/state/storage/scrubber.ts";
 import { virtualClock } from "../../net/fixture.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { silentLog } from "../../support/silent-log.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { silentLog } from "../../../harness/silent-log.ts";
 
 test("the whole store is read once a day, a little at a time, also after an error", async () => {
   const store = memoryStore();

@@ -13,10 +13,10 @@ import type { State } from "../../../src/state/state.ts";
 import { hasValueIndex } from "../../../src/state/storage/value-index.ts";
 import type { Write } from "../../../src/state/write.ts";
 import { countingStore } from "../../support/counting-store.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { scaled } from "../../support/suite.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { scaled } from "../../../harness/suite.ts";
 import { checkTables } from "../check-tables.ts";
-import { openState, register, somePeer, wallMs } from "../fixture.ts";
+import { openState, register, somePeer, wallMs } from "../../../harness/state.ts";
 import { batchOf, somePlan } from "../hostile-entries.ts";
 
 const ns = "default";

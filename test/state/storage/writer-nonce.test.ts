@@ -2,9 +2,9 @@ import { equals } from "uint8arrays/equals";
 import { expect, test } from "vitest";
 import { noncesInPlace, openLastingWriter } from "../../../src/state/author/lasting-writer.ts";
 import { metaKeys } from "../../../src/state/storage/metadata.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
-import { testWriter } from "../fixture.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
+import { testWriter } from "../../../harness/state.ts";
 
 /** The first letter of an origin is its place. `lacks` is a row that is lost before the start. */
 type Start = {

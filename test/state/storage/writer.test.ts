@@ -12,8 +12,8 @@ import type { State } from "../../../src/state/state.ts";
 import { getRegister } from "../../../src/crdt/register.ts";
 import { codedError } from "../../support/coded-error.ts";
 import { failingStore } from "../../support/failing-store.ts";
-import { memoryStore } from "../../support/memory-store.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { memoryStore } from "../../../harness/memory-store.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { checkTables } from "../check-tables.ts";
 import {
@@ -26,7 +26,7 @@ import {
   stampOf,
   testWriter,
   wallMs,
-} from "../fixture.ts";
+} from "../../../harness/state.ts";
 
 function open(): Store {
   const store = openStore(temporaryFolder());

@@ -17,7 +17,7 @@ import { mergeClasses, encodeEntry, type Entry } from "../../../src/state/format
 import { Accumulator, stateHash } from "../../../src/state/storage/fingerprints.ts";
 import { timestampText } from "../../../src/state/hybrid-clock.ts";
 import { State } from "../../../src/state/state.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import {
   type Batch,
   makeBatch,
@@ -25,7 +25,7 @@ import {
   type TestWriter,
   wholeTree,
   writerBytesOf,
-} from "../fixture.ts";
+} from "../../../harness/state.ts";
 import { shardOf } from "../../../src/state/storage/shards.ts";
 
 export const network: Uint8Array = new Uint8Array(32).fill(0x11);

@@ -15,7 +15,7 @@ import { decodeMetadata } from "../../../src/membership/metadata.ts";
 import { verifyBundle } from "../../../src/state/format/bundle.ts";
 import { decodeEntry } from "../../../src/state/format/entry.ts";
 import { decodeHeader, verifyHeader } from "../../../src/state/format/header.ts";
-import { seededRandom } from "../../support/seeded-random.ts";
+import { seededRandom } from "../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { checkTables } from "../check-tables.ts";
 import {

@@ -8,7 +8,7 @@ import { StateWithHistory } from "../../../src/history/state-with-history.ts";
 import type { StateDeps } from "../../../src/state/state-deps.ts";
 import type { State } from "../../../src/state/state.ts";
 import type { Write } from "../../../src/state/write.ts";
-import { network, register, testWriter, wallMs } from "../fixture.ts";
+import { network, register, testWriter, wallMs } from "../../../harness/state.ts";
 
 type Open = (deps: StateDeps) => State;
 const openCurrent: Open = (deps) => new StateWithHistory(deps);

@@ -6,7 +6,7 @@ import { mergeClasses } from "../../../src/state/format/entry.ts";
 import { type Write, writeIfAbsent } from "../../../src/state/write.ts";
 import { type Departure, EarlySends } from "../../../src/state/writes/early-sends.ts";
 import { steppedClock } from "../../support/stepped-clock.ts";
-import { register } from "../fixture.ts";
+import { register } from "../../../harness/state.ts";
 import { EarlySender } from "./early-sender.ts";
 
 type Offer = { isReady?: boolean; write?: Write; delivers?: boolean; batch?: Partial<LocalBatch> };

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { startNode } from "../../support/test-node.ts";
-import { register } from "../fixture.ts";
+import { register } from "../../../harness/state.ts";
 
 test("only a write that follows a crowd waits for others", async () => {
   const { node, clock } = startNode("a");

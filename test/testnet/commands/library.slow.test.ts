@@ -10,7 +10,7 @@ import { nodeState, processesOf } from "../../../testnet/lab/processes/nodes.ts"
 import { historyPath } from "../../../testnet/lab/record/history-file.ts";
 import { readRecord } from "../../../testnet/lab/record/testnet.ts";
 import { codedError } from "../../support/coded-error.ts";
-import { until } from "../../support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { needsUnix } from "../../support/skipping.ts";
 import { patient } from "../../support/testnet.ts";
 import { runMain } from "../run-command.ts";

@@ -7,7 +7,7 @@ import { humanDuration } from "../../../src/cli/format.ts";
 import type { Lookup } from "../../../src/features/network/members/dht-routes.ts";
 import { nodeState } from "../../../testnet/lab/processes/nodes.ts";
 import { cutOff } from "../../../testnet/commands/ui/routes.ts";
-import { chromiumProblem, executablePath } from "../../support/chromium.ts";
+import { chromiumProblem, executablePath } from "../../../harness/chromium.ts";
 import { patient, startTestnet, type Testnet } from "../../support/testnet.ts";
 
 async function openPage(testnet: Testnet): Promise<Page> {

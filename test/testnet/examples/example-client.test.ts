@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { checkHistory } from "../../../testnet/judge/checkers/check.ts";
-import { until } from "../../support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 const client = join(import.meta.dirname, "../../../examples/partition-tests/client.py");

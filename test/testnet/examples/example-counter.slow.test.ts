@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { firstLine } from "../../../testnet/lab/background-process.ts";
-import { until } from "../../support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { cpSync, readFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { until } from "../../support/daemon-process.ts";
+import { until } from "../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../support/namespaces.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { launcher, patient } from "../../support/testnet.ts";

@@ -7,7 +7,7 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { join } from "node:path";
 import { median } from "../../../../src/core/percentile.ts";
-import { buildRelease, recordedReleases, lastRelease } from "../../../../test/releases/build.ts";
+import { buildRelease, recordedReleases, lastRelease } from "../../../../harness/releases/build.ts";
 import { requireThat, withTemporaryFolder } from "../../../support/measurement.ts";
 import { number } from "../../../support/report.ts";
 import { timed } from "../../../support/runs.ts";

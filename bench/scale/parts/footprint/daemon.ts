@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../../../src/client/client.ts";
 import { median } from "../../../../src/core/percentile.ts";
 import { membershipLimits } from "../../../../src/membership/limits.ts";
-import { launchDaemon } from "../../../../test/support/daemon-process.ts";
+import { launchDaemon } from "../../../../harness/daemon-process.ts";
 import { times } from "../../../support/runs.ts";
 
 export type DaemonCosts = {

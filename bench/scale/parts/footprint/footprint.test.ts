@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { encodeMemberUpdate, signRecord } from "../../../../src/membership/messages.ts";
-import { network } from "../../../../test/state/fixture.ts";
+import { network } from "../../../../harness/state.ts";
 import { withTemporaryFolder } from "../../../support/measurement.ts";
 import { measureOperations } from "./operations.ts";
 import { otherMembers, populate } from "./population.ts";

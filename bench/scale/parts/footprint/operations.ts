@@ -13,7 +13,7 @@ import {
   pushPullFrames,
   signRecord,
 } from "../../../../src/membership/messages.ts";
-import { probeTargetsOf } from "../../../../test/membership/probe-targets.ts";
+import { probeTargetsOf } from "../../../../harness/probe-targets.ts";
 import { VersionVector } from "../../../../src/state/deletions/version-vector.ts";
 import { syncLimits } from "../../../../src/reconciliation/limits.ts";
 import { Roster } from "../../../../src/trust/roster.ts";

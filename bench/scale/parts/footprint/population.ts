@@ -16,7 +16,7 @@ import {
   type TestWriter,
   testWriter,
   writerBytesOf,
-} from "../../../../test/state/fixture.ts";
+} from "../../../../harness/state.ts";
 
 const membersPerTransaction = 250;
 const filesQuotaBytes = 10 * 2 ** 30;

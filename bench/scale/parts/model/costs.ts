@@ -4,7 +4,7 @@
  */
 import { encodeBundleMessage, stateTopic } from "../../../../src/gossip/messages.ts";
 import { encodeFrameLength } from "../../../../src/net/channels/frame-stream.ts";
-import { makeBatch, network, register, testWriter } from "../../../../test/state/fixture.ts";
+import { makeBatch, network, register, testWriter } from "../../../../harness/state.ts";
 
 export type Costs = {
   /** Handle the request, sign a batch, and commit it with its flush. */

@@ -4,14 +4,8 @@
  */
 import { netLimits } from "../../../../src/net/limits.ts";
 import { stateHash, stateFingerprint } from "../../../../src/state/storage/fingerprints.ts";
-import {
-  makeBatch,
-  openState,
-  register,
-  testWriter,
-  wallMs,
-} from "../../../../test/state/fixture.ts";
-import { memoryStore } from "../../../../test/support/memory-store.ts";
+import { makeBatch, openState, register, testWriter, wallMs } from "../../../../harness/state.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { costs } from "./costs.ts";
 import { join } from "./join.ts";

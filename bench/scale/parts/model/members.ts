@@ -7,7 +7,7 @@ import { encodeUtf8 } from "../../../../src/core/codec.ts";
 import { type Identity, identityFromSeed, sha256 } from "../../../../src/core/identity.ts";
 import type { PeerId } from "../../../../src/core/ports.ts";
 import { membershipLimits } from "../../../../src/membership/limits.ts";
-import { probeTargetsOf } from "../../../../test/membership/probe-targets.ts";
+import { probeTargetsOf } from "../../../../harness/probe-targets.ts";
 
 /** Who watches a member is decided among its closest three; that many are left when three of these have died. */
 const neighbourhoodMin = 6;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { Members } from "./members.ts";
 import { Overlay } from "./overlay.ts";
-import { slowTest } from "../../../../test/support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const members = new Members(1_000, 1);
 const nodes = [...members.identities.keys()];

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { probeTargetsOf } from "../../../../test/membership/probe-targets.ts";
+import { probeTargetsOf } from "../../../../harness/probe-targets.ts";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { costs } from "./costs.ts";
 import { boundMs, type DetectResult, runDetect } from "./detect.ts";

@@ -1,6 +1,6 @@
 /** What a user can do to a daemon under systemd, and may then expect. This uses no code of the product. */
 import { isDeepStrictEqual } from "node:util";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 
 export type Setup = {
   /** Whether the Debian package's unit lies beneath the user's own, with the same name. */

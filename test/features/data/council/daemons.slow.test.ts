@@ -10,8 +10,8 @@ import { councilPurpose } from "../../../../src/features/data/council/protocol.t
 import { waitForExit } from "../../../../src/host/process/process-tree.ts";
 import { pauseProcess } from "../../../support/paused-process.ts";
 import { startHostileMember } from "../../../support/hostile-member.ts";
-import { createCouncil } from "../../../support/council.ts";
-import { coterie, type Outcome } from "../../../support/coterie-command.ts";
+import { createCouncil } from "../../../../harness/council.ts";
+import { coterie, type Outcome } from "../../../../harness/coterie-command.ts";
 import {
   type DaemonProcess,
   launchDaemon,
@@ -19,8 +19,8 @@ import {
   program,
   root,
   until,
-} from "../../../support/daemon-process.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
+} from "../../../../harness/daemon-process.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
 import { temporaryFolder } from "../../../support/cli-process.ts";
 
 const folder = temporaryFolder();

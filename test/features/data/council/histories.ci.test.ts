@@ -4,7 +4,7 @@ import { runLeaseHistory } from "./leases/lease-histories.ts";
 import { runLife } from "./lives.ts";
 import { plantedBugs } from "./machines.ts";
 import { seedsFrom } from "../../../support/counts.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 test("histories are linearizable while machines fail, voters are replaced and deleted registers forgotten", async () => {
   const total = { voterChanges: 0, collections: 0 };

@@ -1,6 +1,6 @@
 /** A council of real daemons in which `deployed` is `v1`. */
 import type { TestContext } from "vitest";
-import { createCouncil } from "../../../support/council.ts";
+import { createCouncil } from "../../../../harness/council.ts";
 import { foundGroup, type Laptop } from "../../../support/laptops.ts";
 
 /** Test files run side by side, so each has its own ports. */

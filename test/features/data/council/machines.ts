@@ -23,8 +23,8 @@ import { openStoreMetadata } from "../../../../src/state/storage/metadata.ts";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { SimDisk } from "../../../../sim/machine/sim-disk.ts";
 import { ProcessClock, VirtualTime } from "../../../../sim/engine/virtual-clock.ts";
-import { testWriter } from "../../../state/fixture.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { testWriter } from "../../../../harness/state.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 import { MemoryMarks } from "./memory-marks.ts";
 
 export const plantedBugs = [

@@ -4,7 +4,7 @@ import { readFileSync, renameSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { councilLimits } from "../../../../src/features/data/council/limits.ts";
 import { mapRegisters } from "../../../../src/features/data/council/proposing/majority.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { inSync, type Laptop, switchOff, switchOn } from "../../../support/laptops.ts";
 import { councilFounder, deployed } from "./laptop-council.ts";
 

@@ -5,8 +5,8 @@ import type { Client } from "../../../../src/client/client.ts";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import { DocProvider } from "../../../../src/yjs.ts";
 import { type Fixture, startFixture } from "../../../support/api-server.ts";
-import { until } from "../../../support/daemon-process.ts";
-import { scaled } from "../../../support/suite.ts";
+import { until } from "../../../../harness/daemon-process.ts";
+import { scaled } from "../../../../harness/suite.ts";
 import { unreliable } from "../../../support/unreliable-client.ts";
 
 let fixture: Fixture;

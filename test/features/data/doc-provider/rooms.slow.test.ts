@@ -5,8 +5,8 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import * as Y from "yjs";
 import { connect } from "../../../../src/browser.ts";
 import { DocProvider, type DocProviderOptions } from "../../../../src/yjs.ts";
-import { testedBuild } from "../../../releases/build.ts";
-import { joining } from "../../../support/daemon-pair.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 vi.setConfig({ testTimeout: 400_000 });

@@ -27,7 +27,7 @@ import {
   piecesOf,
 } from "../../../../src/crdt/text.ts";
 import { DocNode, key, letter, updateOf, viewOf } from "./sample-updates.ts";
-import { scaled } from "../../../support/suite.ts";
+import { scaled } from "../../../../harness/suite.ts";
 
 const noEntries = Object.assign([], { select: () => [] });
 

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Client, createClient } from "../../../../src/client/client.ts";
 import { type Fake, startFake, temporaryFolder } from "../../../support/cli-process.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { expectMode } from "../../../support/file-mode.ts";
 
 const folder = temporaryFolder();

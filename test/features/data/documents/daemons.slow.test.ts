@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as Y from "yjs";
 import { DocProvider } from "../../../../src/yjs.ts";
-import { testedBuild } from "../../../releases/build.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, until } from "../../../support/daemon-process.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../../../harness/daemon-process.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const build = testedBuild();

@@ -26,13 +26,13 @@ import {
   testWriter,
   wallMs,
   writerBytesOf,
-} from "../../../state/fixture.ts";
+} from "../../../../harness/state.ts";
 import { startFake, temporaryFolder } from "../../../support/cli-process.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { countingStore } from "../../../support/counting-store.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
-import { scaled } from "../../../support/suite.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
+import { scaled } from "../../../../harness/suite.ts";
 import { quiet } from "./document-node.ts";
 import { letter, updateOf } from "./sample-updates.ts";
 import type { KeyRef } from "../../../../src/state/storage/tables.ts";

@@ -8,8 +8,8 @@ import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import type { WorkerThread } from "../../../../src/host/process/worker-thread.ts";
 import type { State } from "../../../../src/state/state.ts";
 import type { Write } from "../../../../src/state/write.ts";
-import { openState, somePeer, testWriter, wallMs } from "../../../state/fixture.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
+import { openState, somePeer, testWriter, wallMs } from "../../../../harness/state.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 
 const ignore = (): undefined => undefined;
 export const quiet: Log = {

@@ -14,11 +14,11 @@ import {
   testWriter,
   wallMs,
   writerBytesOf,
-} from "../../../state/fixture.ts";
+} from "../../../../harness/state.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { deliver, docNode, type DocNodeFixture } from "./document-node.ts";
 import { letter, updateOf } from "./sample-updates.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const ns = "default";
 const key = "notes";

@@ -18,9 +18,9 @@ import type { WorkerThread } from "../../../../src/host/process/worker-thread.ts
 import { systemClock } from "../../../../src/host/system.ts";
 import { LocalReplica } from "../../../../src/reconciliation/local-replica.ts";
 import { endBound, startBound } from "../../../../src/state/storage/tables.ts";
-import { openState, somePeer, testWriter, wallMs } from "../../../state/fixture.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { openState, somePeer, testWriter, wallMs } from "../../../../harness/state.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 import { quiet } from "./document-node.ts";
 
 const ns = "default";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import * as Y from "yjs";
 import { limits } from "../../../../src/core/limits.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 import { Editor, Machine, worldsOfFile } from "./editing-machines.ts";
 
 const newWorld = worldsOfFile();

@@ -9,7 +9,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as Y from "yjs";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 import { Editor, Machine, type Request, type World, worldsOfFile } from "./editing-machines.ts";
 
 const newWorld = worldsOfFile();

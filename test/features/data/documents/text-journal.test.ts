@@ -5,7 +5,7 @@ import * as Y from "yjs";
 import { encodeDocUpdate } from "../../../../src/crdt/text.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
 import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
-import { scaled } from "../../../support/suite.ts";
+import { scaled } from "../../../../harness/suite.ts";
 import { letter, updateOf } from "./sample-updates.ts";
 
 type Update = { readonly client: number; readonly update: Uint8Array };

@@ -5,7 +5,7 @@ import { documentLimits } from "../../../../src/features/data/documents/limits.t
 import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
 import type { DocPiece, DocStruct, YjsId } from "../../../../src/crdt/text.ts";
 import { DocNode, inOrder, letter, updateOf, viewOf } from "./sample-updates.ts";
-import { scaled } from "../../../support/suite.ts";
+import { scaled } from "../../../../harness/suite.ts";
 
 const act = fc.record({
   who: fc.nat(2),

@@ -2,9 +2,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, lastRelease } from "../../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../../../harness/releases/build.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { sharedFolder, treeOf } from "../../files/folders/folder-of-test.ts";
+import { sharedFolder, treeOf } from "../../../../harness/folder-of-test.ts";
 
 type Network = Awaited<ReturnType<typeof namedDaemons>>;
 

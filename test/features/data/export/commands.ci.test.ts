@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 import { expectMode } from "../../../support/file-mode.ts";
 
 /** Nodes of two networks. */

@@ -5,7 +5,7 @@ import { DroppedValues } from "../../../../src/features/data/export/dropped-valu
 import { parseLine } from "../../../../src/features/data/export/format.ts";
 import { type Entry, mergeClasses } from "../../../../src/state/format/entry.ts";
 import { withLifetime } from "../../../../src/state/format/extensions.ts";
-import { register, stampOf, wallMs } from "../../../state/fixture.ts";
+import { register, stampOf, wallMs } from "../../../../harness/state.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 function valueOf(entry: Entry, namespace = "default") {

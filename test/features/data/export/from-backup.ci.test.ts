@@ -1,12 +1,12 @@
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { recordedReleases } from "../../../releases/build.ts";
+import { recordedReleases } from "../../../../harness/releases/build.ts";
 import { expectedIn, unpack } from "../../../releases/fixture.ts";
 import { hasPrivateData } from "../../../releases/private-data.ts";
-import { coterie } from "../../../support/coterie-command.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 
 const fixture = (name: string): string => join(import.meta.dirname, "../../safety/backup", name);
 

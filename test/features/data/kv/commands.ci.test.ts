@@ -16,9 +16,9 @@ import {
   startFake,
   temporaryFolder,
 } from "../../../support/cli-process.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { isWindows } from "../../../../src/host/platform/os.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const folder = temporaryFolder();
 let fake: Fake;

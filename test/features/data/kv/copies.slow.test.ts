@@ -2,9 +2,9 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeClient } from "../../../../src/client/node-client.ts";
 import { temporaryFolder } from "../../../support/cli-process.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { launchPair } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { launchPair } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 
 const folder = temporaryFolder();
 const namespaces = ["default", "@pay", "@metrics"];

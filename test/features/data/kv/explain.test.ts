@@ -3,7 +3,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import type { Client } from "../../../../src/client/client.ts";
 import { encodeValue } from "../../../../src/core/value.ts";
 import { Explanation } from "../../../../src/features/data/kv/explain.ts";
-import { somePeer } from "../../../state/fixture.ts";
+import { somePeer } from "../../../../harness/state.ts";
 import { type Fixture, startFixture } from "../../../support/api-server.ts";
 import { otherMember, receiveFromOther } from "../../../support/other-member.ts";
 import { expectSchema } from "../../../support/schema-check.ts";

@@ -5,7 +5,7 @@ import { describe, expect, test } from "vitest";
 import { WriteResult } from "../../../../src/api/schema.ts";
 import { Explanation } from "../../../../src/features/data/kv/explain.ts";
 import { MultiItem, MultiList } from "../../../../src/features/data/kv/multi-values.ts";
-import { runOnTerminal } from "../../../support/cli-terminal.ts";
+import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
 import { featureCommands } from "../../../support/feature-commands.ts";
 
 const { folder, here, outOf, expectJson } = featureCommands();

@@ -10,7 +10,7 @@ import {
   type RegisterRecord,
 } from "../../../../src/crdt/register.ts";
 import { ask, errorCode, type Fixture, startFixture } from "../../../support/api-server.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 let fixture: Fixture;
 let namespace = 0;

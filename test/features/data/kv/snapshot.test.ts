@@ -6,10 +6,10 @@ import { systemClock } from "../../../../src/host/system.ts";
 import { mergeClasses } from "../../../../src/state/format/entry.ts";
 import { encodeFields } from "../../../../src/state/format/record-fields.ts";
 import { registerEntry } from "../../../../src/crdt/register.ts";
-import { makeBatch, somePeer, stampOf, testWriter } from "../../../state/fixture.ts";
+import { makeBatch, somePeer, stampOf, testWriter } from "../../../../harness/state.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";
 import { expectSchema } from "../../../support/schema-check.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 test("a snapshot has what was written, moved and deleted while it was read", async () => {
   const context = await createFeatureContext();

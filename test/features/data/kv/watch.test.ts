@@ -28,7 +28,7 @@ import {
 import { countWatches } from "../../../support/feature-context.ts";
 import { receiveFromOther } from "../../../support/other-member.ts";
 import { expectSchema } from "../../../support/schema-check.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 let fixture: Fixture;
 let client: Client;

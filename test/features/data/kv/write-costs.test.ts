@@ -8,8 +8,8 @@ import { type FeedSource, followChanges } from "../../../../src/state/change-fee
 import type { Entry } from "../../../../src/state/format/entry.ts";
 import { Quota } from "../../../../src/state/quota.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { openState, testWriter, wallMs } from "../../../state/fixture.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
+import { openState, testWriter, wallMs } from "../../../../harness/state.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 
 const author = testWriter("here").identity.publicKey;
 const plain = (key: string, text = "v") =>

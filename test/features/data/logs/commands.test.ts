@@ -7,7 +7,7 @@ import { describe, expect, test } from "vitest";
 import { NameList, WriteResult } from "../../../../src/api/schema.ts";
 import { LogItemView, LogTail } from "../../../../src/features/data/logs/routes.ts";
 import { start, temporaryFolder } from "../../../support/cli-process.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { expectSchema } from "../../../support/schema-check.ts";
 import { featureCommands } from "../../../support/feature-commands.ts";
 

@@ -4,11 +4,11 @@ import type { Client } from "../../../../src/client/client.ts";
 import { limits } from "../../../../src/core/limits.ts";
 import { LogItemView, LogTail } from "../../../../src/features/data/logs/routes.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { stampOf } from "../../../state/fixture.ts";
+import { stampOf } from "../../../../harness/state.ts";
 import { type Fixture, startFixture, until } from "../../../support/api-server.ts";
 import { receiveFromOther } from "../../../support/other-member.ts";
 import { expectSchema } from "../../../support/schema-check.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 let fixture: Fixture;
 let client: Client;

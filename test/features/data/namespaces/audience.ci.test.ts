@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 
 test("a forgotten @ publishes nothing, and public data of that name stays usable", async () => {

@@ -6,14 +6,14 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeClient } from "../../../../src/client/node-client.ts";
 import { resumeAfter } from "../../../releases/fixture.ts";
 import { ask } from "../../../support/api-server.ts";
-import { coterie, coterieJson } from "../../../support/coterie-command.ts";
-import { joining } from "../../../support/daemon-pair.ts";
+import { coterie, coterieJson } from "../../../../harness/coterie-command.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import {
   fromSource,
   type DaemonProcess,
   launchDaemon,
   until,
-} from "../../../support/daemon-process.ts";
+} from "../../../../harness/daemon-process.ts";
 import { nodeCommand } from "../../../support/fake-programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ask } from "../../../support/api-server.ts";
-import { connected } from "../../../support/daemon-pair.ts";
+import { connected } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { fromSource } from "../../../support/daemon-process.ts";
+import { fromSource } from "../../../../harness/daemon-process.ts";
 
 test("only writers get the history of a namespace, and only readers learn of its versions", async () => {
   const { daemons, start, stop, run, untilPrints } = await namedDaemons(["ann", "eve"], {

@@ -1,7 +1,7 @@
 /** Sharded namespaces whose holders lose access, whose creator goes, or whose name is taken twice. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { joining } from "../../../support/daemon-pair.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 test("copies that are left on readers are read, shown, exported and recovered", async () => {

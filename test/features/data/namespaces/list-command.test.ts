@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { jsonReply } from "../../../../src/api/reply.ts";
 import { limits } from "../../../../src/core/limits.ts";
 import { startFixture } from "../../../support/api-server.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 
 test("people see public namespaces, and scripts get them only by asking", async () => {
   const fixture = await startFixture();

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
-import { coterieJson } from "../../../support/coterie-command.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { coterieJson } from "../../../../harness/coterie-command.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 /** Ann has the only copy of `@m`, and a hook on it. Bob is drained. */

@@ -2,11 +2,11 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, testedBuild, lastRelease } from "../../../releases/build.ts";
-import { runOnTerminal } from "../../../support/cli-terminal.ts";
-import { joining } from "../../../support/daemon-pair.ts";
+import { buildRelease, testedBuild, lastRelease } from "../../../../harness/releases/build.ts";
+import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 import { advice } from "./advice.ts";
 
 const bothKept = /(?=.*@keys[^"]*may not have seen)(?=.*@counts[^"]*may not have seen)/s;

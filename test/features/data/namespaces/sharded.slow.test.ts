@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));

@@ -9,9 +9,9 @@ import * as Y from "yjs";
 import { connect } from "../../../../src/browser.ts";
 import { NodeClient } from "../../../../src/client/node-client.ts";
 import { DocProvider, type DocProviderOptions, TextBinding } from "../../../../src/yjs.ts";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { collect } from "../../../support/api-server.ts";
-import { joining } from "../../../support/daemon-pair.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 async function withNamespace(build = testedBuild(), others: string[] = []) {

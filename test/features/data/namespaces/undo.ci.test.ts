@@ -2,8 +2,8 @@
 import { appendFileSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, lastRelease } from "../../../releases/build.ts";
-import { joining } from "../../../support/daemon-pair.ts";
+import { buildRelease, lastRelease } from "../../../../harness/releases/build.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 import { advice } from "./advice.ts";
 

@@ -1,9 +1,9 @@
 import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { connected } from "../../../support/daemon-pair.ts";
+import { connected } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { write } from "../../files/folders/folder-of-test.ts";
+import { write } from "../../../../harness/folder-of-test.ts";
 
 test(
   "a daemon starts without copies that it cannot read, takes none for absent, and opens them later",

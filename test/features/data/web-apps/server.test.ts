@@ -11,11 +11,11 @@ import { loadConfig } from "../../../../src/config/config.ts";
 import { BackupReader } from "../../../../src/features/safety/backup/format.ts";
 import type { TokenTerms } from "../../../../src/features/data/web-apps/tokens.ts";
 import { collect, type Fixture, startFixture } from "../../../support/api-server.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { writeKeyFiles } from "../../safety/backup/fixture.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const page = "http://localhost:5173";
 type Headers = Readonly<Record<string, string>>;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, type TestContext } from "vitest";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { needsProgram } from "../../../support/skipping.ts";
-import { joinFolder, settled, treeOf, write } from "./folder-of-test.ts";
+import { joinFolder, settled, treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 const system = (program: string, ...words: string[]) => execFileSync(program, words);
 const name = "photos";

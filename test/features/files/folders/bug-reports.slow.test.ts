@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { configure } from "../shares/shared-files.ts";
-import { coterieJson } from "../../../support/coterie-command.ts";
+import { coterieJson } from "../../../../harness/coterie-command.ts";
 import { needsOrdinaryUser, needsSymlinks } from "../../../support/skipping.ts";
 import {
   detailsOf,
@@ -14,7 +14,7 @@ import {
   soon,
   treeOf,
   write,
-} from "./folder-of-test.ts";
+} from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
 
 const pair = pairOfFile();

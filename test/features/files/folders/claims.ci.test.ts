@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from "
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "./folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 async function twoNodes() {
   const all = await namedDaemons(["ann", "bob"]);

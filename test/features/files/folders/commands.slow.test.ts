@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ask } from "../../../support/api-server.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { coterie, coterieJson } from "../../../support/coterie-command.ts";
-import type { DaemonProcess } from "../../../support/daemon-process.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { coterie, coterieJson } from "../../../../harness/coterie-command.ts";
+import type { DaemonProcess } from "../../../../harness/daemon-process.ts";
 import { nodeCommand } from "../../../support/fake-programs.ts";
-import { joinFolder, settled, soon, treeOf, write } from "./folder-of-test.ts";
+import { joinFolder, settled, soon, treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 

@@ -10,7 +10,7 @@ import {
 } from "../../../../src/features/files/folders/store/versions.ts";
 import { scopeNamespace } from "../../../../src/private-namespaces/genesis.ts";
 import { mergeClasses } from "../../../../src/state/format/entry.ts";
-import { testWriter } from "../../../state/fixture.ts";
+import { testWriter } from "../../../../harness/state.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";
 import { during } from "./parts-of-test.ts";
 import { group } from "./sim-of-test.ts";

@@ -11,10 +11,17 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { coterie } from "../../../support/coterie-command.ts";
-import type { DaemonProcess } from "../../../support/daemon-process.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import type { DaemonProcess } from "../../../../harness/daemon-process.ts";
 import { needsUnix } from "../../../support/skipping.ts";
-import { detailsOf, settled, sharedFolder, soon, treeOf, write } from "./folder-of-test.ts";
+import {
+  detailsOf,
+  settled,
+  sharedFolder,
+  soon,
+  treeOf,
+  write,
+} from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
 
 const pair = pairOfFile();

@@ -2,9 +2,9 @@
 import fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import type { DaemonProcess } from "../../../support/daemon-process.ts";
-import { settled, sharedFolder, soon, treeOf, write } from "./folder-of-test.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import type { DaemonProcess } from "../../../../harness/daemon-process.ts";
+import { settled, sharedFolder, soon, treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
 
 const pair = pairOfFile();

@@ -1,7 +1,7 @@
 /** SQLite databases with one table of texts. */
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { treeOf } from "./folder-of-test.ts";
+import { treeOf } from "../../../../harness/folder-of-test.ts";
 
 export function create(file: string, mode = "wal"): void {
   using database = new DatabaseSync(file);

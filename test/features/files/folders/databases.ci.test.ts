@@ -3,11 +3,11 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { commit, create, namesIn, rowsIn } from "./databases-of-test.ts";
-import { detailsOf, settled, sharedFolder, treeOf } from "./folder-of-test.ts";
+import { detailsOf, settled, sharedFolder, treeOf } from "../../../../harness/folder-of-test.ts";
 
 async function pair(files: Record<string, string> = {}) {
   const group = await namedDaemons(["ann", "bob"], { ann: testedBuild(), bob: testedBuild() });

@@ -2,9 +2,9 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "./folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 const repository = {
   "app/.gitignore": ".env\nbuild/\n",

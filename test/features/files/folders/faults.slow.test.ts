@@ -12,11 +12,11 @@ import { findingText } from "../../../../testnet/judge/model/check-history.ts";
 import { FolderUser, readFiles } from "../../../../testnet/judge/model/folder-user.ts";
 import { noSmallDisk, smallDisk } from "../../../daemon/small-disk.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { joining } from "../../../support/daemon-pair.ts";
-import type { DaemonProcess, StartOptions } from "../../../support/daemon-process.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
+import type { DaemonProcess, StartOptions } from "../../../../harness/daemon-process.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { joinFolder, settled, soon, treeOf } from "./folder-of-test.ts";
+import { joinFolder, settled, soon, treeOf } from "../../../../harness/folder-of-test.ts";
 
 skipAllFor(noSmallDisk());
 

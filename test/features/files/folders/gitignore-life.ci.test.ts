@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { Machine, MachineOptions } from "../../../../sim/folders/machine.ts";
 import { move, remove, save, type Tree, treeOf } from "../../../../sim/folders/user.ts";
 import { liveVersions } from "../../../../src/features/files/folders/store/versions.ts";
-import { scaled } from "../../../support/suite.ts";
+import { scaled } from "../../../../harness/suite.ts";
 import { group, problemsOf } from "./sim-of-test.ts";
 import { countWork, growth } from "./work-counts.ts";
 

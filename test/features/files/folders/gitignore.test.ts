@@ -8,7 +8,7 @@ import { decodeTextFile } from "../../../../src/core/text-file.ts";
 import { Gitignore } from "../../../../src/features/files/folders/model/gitignore.ts";
 import { IgnoreRules } from "../../../../src/features/files/folders/model/ignore-rules.ts";
 import { childOf } from "../../../../src/features/files/folders/model/paths.ts";
-import { scaled } from "../../../support/suite.ts";
+import { scaled } from "../../../../harness/suite.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 function rulesOf(files: Record<string, string>, own = "", only: string[] = []): IgnoreRules {

@@ -7,7 +7,7 @@ import { Patterns } from "../../../../src/features/files/folders/model/ignore-ru
 import { ignoreFile } from "../../../../src/features/files/folders/model/paths.ts";
 import { liveVersions } from "../../../../src/features/files/folders/store/versions.ts";
 import { group, problemsOf } from "./sim-of-test.ts";
-import { scaled } from "../../../support/suite.ts";
+import { scaled } from "../../../../harness/suite.ts";
 
 const joined = (part: fc.Arbitrary<string>, maxLength: number, separator = "") =>
   fc.array(part, { minLength: 1, maxLength }).map((parts) => parts.join(separator));

@@ -5,7 +5,7 @@ import {
   FolderIndex,
   type NewBase,
 } from "../../../../src/features/files/folders/store/folder-index.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 import { versionOf } from "./versions-of-test.ts";
 
 export function indexOfTest() {

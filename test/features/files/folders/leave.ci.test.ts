@@ -12,7 +12,7 @@ import { SourceSearch } from "../../../../src/features/files/folders/source-sear
 import type { Notices } from "../../../../src/features/safety/notices/notices.ts";
 import { scopeNamespace } from "../../../../src/private-namespaces/genesis.ts";
 import type { Policy } from "../../../../src/private-namespaces/policy.ts";
-import { testWriter } from "../../../state/fixture.ts";
+import { testWriter } from "../../../../harness/state.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { versionOf } from "./versions-of-test.ts";

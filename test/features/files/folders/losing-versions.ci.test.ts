@@ -5,7 +5,13 @@ import { save, treeOf } from "../../../../sim/folders/user.ts";
 import { shortId } from "../../../../src/features/files/folders/explain.ts";
 import { losersBelow } from "../../../../src/features/files/folders/losing-versions.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { settled, sharedFolder, soon, treeOf as realTreeOf, write } from "./folder-of-test.ts";
+import {
+  settled,
+  sharedFolder,
+  soon,
+  treeOf as realTreeOf,
+  write,
+} from "../../../../harness/folder-of-test.ts";
 import { group } from "./sim-of-test.ts";
 
 const path = "d/plan.bin";

@@ -3,9 +3,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { expect, test, type TestContext } from "vitest";
-import { coterie } from "../../../support/coterie-command.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { needsProgram } from "../../../support/skipping.ts";
-import { sharedFolder, soon, treeOf, write } from "./folder-of-test.ts";
+import { sharedFolder, soon, treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
 
 const pair = pairOfFile();

@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { detailsOf, treeOf, write } from "./folder-of-test.ts";
+import { detailsOf, treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 test("a directory that joins keeps and sends a file that the folder once deleted", async () => {
   const { daemons, folder, run, untilPrints } = await namedDaemons(["ann", "bob"]);

@@ -2,7 +2,7 @@ import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll } from "vitest";
-import { launchPair, type Pair } from "../../../support/daemon-pair.ts";
+import { launchPair, type Pair } from "../../../../harness/daemon-pair.ts";
 
 /** Two daemons for all tests of a file. */
 export function pairOfFile(): Pair & { readonly folder: string } {

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { soon, treeOf, write } from "./folder-of-test.ts";
+import { soon, treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 test("leave only warns if a member that keeps a part of the folder serves this one's files", async () => {
   const { folder, run, output, untilPrints } = await namedDaemons(["ann", "bob"]);

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 

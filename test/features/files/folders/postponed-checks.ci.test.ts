@@ -8,9 +8,9 @@ import {
 } from "../../../../src/features/files/folders/store/json-table.ts";
 import { openStore } from "../../../../src/host/store/store.ts";
 import { openNode } from "../../../../src/index.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { soon, write } from "./folder-of-test.ts";
+import { soon, write } from "../../../../harness/folder-of-test.ts";
 
 test("a node postpones a large folder's checks before it closes the store", async () => {
   const dataDir = join(temporaryFolder(), "node");

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { needsProgram, needsUnix } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { settled, sharedFolder, soon, treeOf, write } from "./folder-of-test.ts";
+import { settled, sharedFolder, soon, treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
 
 const pair = pairOfFile();

@@ -2,9 +2,16 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runOnTerminal } from "../../../support/cli-terminal.ts";
+import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { detailsOf, settled, sharedFolder, soon, treeOf, write } from "./folder-of-test.ts";
+import {
+  detailsOf,
+  settled,
+  sharedFolder,
+  soon,
+  treeOf,
+  write,
+} from "../../../../harness/folder-of-test.ts";
 
 async function pair(files: Record<string, string>) {
   const { daemons } = await namedDaemons(["ann", "bob"]);

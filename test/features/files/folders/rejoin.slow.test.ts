@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { joinFolder, sharedFolder, treeOf, write } from "./folder-of-test.ts";
+import { joinFolder, sharedFolder, treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 test.each(["leaving", "leaving while paused", "a rollback"])(
   "after %s, nothing returns and history stays",

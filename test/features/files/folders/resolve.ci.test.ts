@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { originalOf } from "../../../../src/features/files/folders/model/paths.ts";
 import { collect } from "../../../support/api-server.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
-import { settled, treeOf, write } from "./folder-of-test.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
+import { settled, treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 const name = "notes";
 const top = realpathSync.native(mkdtempSync(join(tmpdir(), "coterie-test-")));

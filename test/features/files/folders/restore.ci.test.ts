@@ -8,9 +8,9 @@ import { hashOf } from "../../../../src/features/files/folders/model/content.ts"
 import type { Machine } from "../../../../sim/folders/machine.ts";
 import { restoreOn, simulateRestores } from "../../../../sim/folders/restores.ts";
 import { move, remove, save, treeOf as simTreeOf } from "../../../../sim/folders/user.ts";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { sharedFolder, treeOf } from "./folder-of-test.ts";
+import { sharedFolder, treeOf } from "../../../../harness/folder-of-test.ts";
 import { group } from "./sim-of-test.ts";
 
 const filesIn = (directory: string, count: number, content = (at: number) => `file ${at}`) =>

@@ -6,7 +6,7 @@ import { move, remove, save, treeOf, writeOpenFile } from "../../../../sim/folde
 import { planRestore } from "../../../../src/features/files/folders/restore-plan.ts";
 import { isUneditedCopy } from "../../../../testnet/judge/model/folder-user.ts";
 import { group, problemsOf, settleMs, withoutTags } from "./sim-of-test.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 
 const dayMs = 86_400_000;
 const everywhere = (trees: object[], tree: object) => expect(trees).toEqual(trees.map(() => tree));

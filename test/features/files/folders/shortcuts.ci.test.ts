@@ -23,7 +23,7 @@ import {
   FolderIndex,
   type NewBase,
 } from "../../../../src/features/files/folders/store/folder-index.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 
 const access = { mode: 0o644, uid: 1, gid: 1 };
 const statAt = (ctimeMs: number): FileStat => ({ ino: 7, size: 1, mtimeMs: 0.5, ctimeMs, access });

@@ -5,7 +5,7 @@ import { simulateFolder } from "../../../../sim/folders/simulation.ts";
 import { simulateStoreSeals } from "../../../../sim/folders/store-seals.ts";
 import { simulateWorkdays } from "../../../../sim/folders/workdays.ts";
 import { simulateFolderRot } from "../../../../sim/rot/folders.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 
 test.each(bySuite([2], [1, 2, 3, 4, 5, 6, 7, 8]))("seed %i keeps the invariants", async (seed) => {
   expect((await simulateFolder(seed)).violations).toEqual([]);

@@ -2,7 +2,7 @@
 import fs from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { settled, sharedFolder, soon, treeOf, write } from "./folder-of-test.ts";
+import { settled, sharedFolder, soon, treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "./pair-of-file.ts";
 
 const pair = pairOfFile();

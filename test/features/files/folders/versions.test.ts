@@ -9,7 +9,7 @@ import { mergeClasses } from "../../../../src/state/format/entry.ts";
 import { timestampText } from "../../../../src/state/hybrid-clock.ts";
 import type { State } from "../../../../src/state/state.ts";
 import { moveHorizon } from "../../../../src/state/storage/deletions.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 import { versionOf } from "./versions-of-test.ts";
 
 /** Each timestamp is how far that part of the store reaches. The base was written at 5. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { clashes, rivalValues } from "../../../crdt/reported-merges.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { sharedFolder, treeOf, write } from "./folder-of-test.ts";
+import { sharedFolder, treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 const filesOf = (version: "base" | "ann" | "bob"): Record<string, string> =>
   Object.fromEntries(clashes.map((clash, at) => [`${at}.md`, clash[version]]));

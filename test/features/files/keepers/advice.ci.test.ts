@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { keptNotes } from "./kept-notes.ts";
 
 test("no keeper asks for the root key, or advises entering it", async () => {

@@ -4,7 +4,7 @@ import { sealBlock } from "../../../../src/features/files/keepers/format/blocks.
 import { idOf } from "../../../../src/features/files/keepers/format/commit.ts";
 import { BlockReader } from "../../../../src/features/files/keepers/holder/block-reader.ts";
 import type { Parts } from "../../../../src/features/files/keepers/holder/parts.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 
 test("other work gets its turn while a pack of many tiny files is looked up and opened", async () => {
   const random = seededRandom(1);

@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
-import { buildRelease, lastRelease } from "../../../releases/build.ts";
+import { buildRelease, lastRelease } from "../../../../harness/releases/build.ts";
 import { soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "../folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { onlyLaptop } from "./lost-laptop.ts";
 
 const long = { timeout: 600_000 };

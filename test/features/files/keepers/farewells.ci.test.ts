@@ -1,6 +1,6 @@
 /** Commands that give up a copy never rely on a sealed one in silence, and never discard one in silence. */
 import { expect, test } from "vitest";
-import { runOnTerminal } from "../../../support/cli-terminal.ts";
+import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
 import { join } from "node:path";
 import { soon } from "../../../support/named-daemons.ts";
 import { keptNotes } from "./kept-notes.ts";

@@ -7,10 +7,10 @@ import { idOf } from "../../../../src/features/files/keepers/format/commit.ts";
 import { HistoryWriter } from "../../../../src/features/files/keepers/holder/history-writer.ts";
 import { encodeEntry, mergeClasses } from "../../../../src/state/format/entry.ts";
 import { ranks } from "../../../../src/trust/statement.ts";
-import { testWriter, writerBytesOf } from "../../../state/fixture.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
-import { grantTo, root } from "../../../trust/fixture.ts";
+import { testWriter, writerBytesOf } from "../../../../harness/state.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
+import { grantTo, root } from "../../../../harness/trust.ts";
 
 const [ann, bob] = [testWriter("ann"), testWriter("bob")];
 const grant = grantTo("ann", ranks.owner, root);

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "../folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { onlyLaptop } from "./lost-laptop.ts";
 
 test("after garbage has reached the keeper, a new machine gets the earlier tree back with the root key", async () => {

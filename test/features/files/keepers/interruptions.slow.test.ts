@@ -4,7 +4,7 @@ import { cpSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
 import { soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "../folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { keeperGroup, type KeeperGroup } from "./group.ts";
 
 const MiB = 1024 * 1024;

@@ -1,9 +1,9 @@
 /** Ann's laptop has the only readable copy of the folder `notes`, and vps keeps it. New machines have nothing but the root key. */
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { coterie } from "../../../support/coterie-command.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { soon } from "../../../support/named-daemons.ts";
-import { write } from "../folders/folder-of-test.ts";
+import { write } from "../../../../harness/folder-of-test.ts";
 import { keeperGroup } from "./group.ts";
 
 export async function onlyLaptop(

@@ -4,7 +4,7 @@ import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "../folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { keeperGroup } from "./group.ts";
 
 const byAnn = [

@@ -17,7 +17,7 @@ import {
   decodeRecords,
 } from "../../../../src/features/files/keepers/format/records.ts";
 import { soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "../folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { keeperGroup, type KeeperGroup } from "./group.ts";
 import { allAnswers, foundIn, namesAndContents, secret } from "../../../support/planted-secrets.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { simulateKeepers } from "../../../../sim/keepers/simulation.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 
 test.each(
   bySuite(

@@ -9,14 +9,14 @@ import { mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { hostIp } from "../../../support/roaming/world.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { root } from "../../../support/daemon-process.ts";
+import { hostIp } from "../../../../harness/roaming/world.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { root } from "../../../../harness/daemon-process.ts";
 import { soon } from "../../../support/named-daemons.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { createNet, needsRouters, veryPatient } from "../../../roaming/roaming-of-test.ts";
-import { serverAndLaptops } from "../../../roaming/worlds.ts";
-import { treeOf, write } from "../folders/folder-of-test.ts";
+import { serverAndLaptops } from "../../../../harness/roaming/worlds.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 
 beforeEach(needsRouters);
 

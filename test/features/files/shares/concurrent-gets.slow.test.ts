@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { coterieJson } from "../../../support/coterie-command.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { coterieJson } from "../../../../harness/coterie-command.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { MiB } from "./fixture.ts";
+import { MiB } from "../../../../harness/shares/fixture.ts";
 import { folderWith, holderAndCache } from "./served-share.ts";
 import { treeOf } from "./dag/unixfs-fixture.ts";
 

@@ -3,9 +3,9 @@ import { mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "no
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { codedError } from "../../../support/coded-error.ts";
-import { bytesOf, MiB } from "./fixture.ts";
+import { bytesOf, MiB } from "../../../../harness/shares/fixture.ts";
 import { member, plant, signal } from "./member-of-test.ts";
-import { Network } from "./memory-network.ts";
+import { Network } from "../../../../harness/shares/memory-network.ts";
 import { hasModes } from "../../../../src/host/platform/files/private-files.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 

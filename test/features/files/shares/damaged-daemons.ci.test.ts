@@ -2,10 +2,10 @@
 import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { bytesOf, KiB } from "./fixture.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { bytesOf, KiB } from "../../../../harness/shares/fixture.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 import { hashesOf, spoilBlock } from "./shared-files.ts";
 
 vi.setConfig({ testTimeout: 300_000 });

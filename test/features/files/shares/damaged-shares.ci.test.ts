@@ -6,11 +6,11 @@ import { CoterieError } from "../../../../src/core/errors.ts";
 import { CopyRepair } from "../../../../src/features/files/shares/copies/copy-repair.ts";
 import { Pins } from "../../../../src/features/files/shares/pins/pins.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { BadSectors } from "./bad-sectors.ts";
+import { BadSectors } from "../../../../harness/shares/bad-sectors.ts";
 import { idleGroup, v1, v2, v3, type Version } from "./copies/idle-group.ts";
 import { dagNode, treeOf, unixfs } from "./dag/unixfs-fixture.ts";
-import { damageBlock } from "./damage.ts";
-import { type Block, KiB, leaf } from "./fixture.ts";
+import { damageBlock } from "../../../../harness/shares/damage.ts";
+import { type Block, KiB, leaf } from "../../../../harness/shares/fixture.ts";
 import { done, options, patience, plant, severalScans, signal } from "./member-of-test.ts";
 
 const fanout = Uint8Array.of(0x30, 0x80, 0x02);

@@ -20,9 +20,9 @@ import { sha256Of } from "../../../../src/features/files/transfer/cid.ts";
 import { isPartialName } from "../../../../src/features/files/shares/download/partial-name.ts";
 import { fileLimits } from "../../../../src/features/files/shares/limits.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { bytesOf, KiB, MiB } from "./fixture.ts";
+import { bytesOf, KiB, MiB } from "../../../../harness/shares/fixture.ts";
 import { all, done, member, options, signal } from "./member-of-test.ts";
-import { Network } from "./memory-network.ts";
+import { Network } from "../../../../harness/shares/memory-network.ts";
 
 const oneCopy = { ...options, copies: { copiesMin: 1, copiesMax: 1 } };
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { collect, type Fixture, startFixture, textOf } from "../../../support/api-server.ts";
-import { write } from "../folders/folder-of-test.ts";
+import { write } from "../../../../harness/folder-of-test.ts";
 
 let fixture: Fixture;
 const list = (query: { path?: string; offset?: number }) =>

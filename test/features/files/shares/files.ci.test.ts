@@ -7,7 +7,7 @@ import { CoterieError } from "../../../../src/core/errors.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { chunked } from "../../../support/api-server.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { bytesOf, KiB, leaf, MiB } from "./fixture.ts";
+import { bytesOf, KiB, leaf, MiB } from "../../../../harness/shares/fixture.ts";
 import {
   all,
   done,
@@ -19,9 +19,9 @@ import {
   severalScans,
   signal,
 } from "./member-of-test.ts";
-import { Network } from "./memory-network.ts";
+import { Network } from "../../../../harness/shares/memory-network.ts";
 import { dagNode, unixfs } from "./dag/unixfs-fixture.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const three = { copies: { copiesMin: 3, copiesMax: 3 } };
 

@@ -7,11 +7,11 @@ import type { Random } from "../../../../src/core/ports.ts";
 import { resultOf } from "./shared-files.ts";
 import { countFrom } from "../../../support/counts.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import type { DaemonProcess } from "../../../support/daemon-process.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import type { DaemonProcess } from "../../../../harness/daemon-process.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { bytesOf, KiB } from "./fixture.ts";
+import { bytesOf, KiB } from "../../../../harness/shares/fixture.ts";
 
 const loadMsMax = 1_500;
 const sizeMax = 3_000 * KiB;

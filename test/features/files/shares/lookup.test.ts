@@ -5,9 +5,9 @@ import { lookUp } from "../../../../src/features/files/shares/http/lookup.ts";
 import { SizedCache } from "../../../../src/features/files/shares/sized-cache.ts";
 import { buildFolder } from "../../../../src/features/files/shares/dag/unixfs.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
-import { leaf, MiB } from "./fixture.ts";
+import { leaf, MiB } from "../../../../harness/shares/fixture.ts";
 import { done, member, options, plant } from "./member-of-test.ts";
-import { Network } from "./memory-network.ts";
+import { Network } from "../../../../harness/shares/memory-network.ts";
 import { readerOf, signal } from "./dag/unixfs-fixture.ts";
 
 const file = leaf(1, 10);

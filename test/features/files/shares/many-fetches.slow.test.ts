@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { joining } from "../../../support/daemon-pair.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { resultOf } from "./shared-files.ts";
 

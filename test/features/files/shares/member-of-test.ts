@@ -6,12 +6,12 @@ import type { Clock } from "../../../../src/core/ports.ts";
 import type { Replicator } from "../../../../src/features/files/shares/copies/replicator.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { blocksOfTest } from "./blocks/block-store-of-test.ts";
-import { bytesOf, KiB, MiB } from "./fixture.ts";
+import { bytesOf, KiB, MiB } from "../../../../harness/shares/fixture.ts";
 import { hasher } from "./hasher-of-test.ts";
-import { startMember } from "./memory-member.ts";
-import type { Network } from "./memory-network.ts";
+import { startMember } from "../../../../harness/shares/memory-member.ts";
+import type { Network } from "../../../../harness/shares/memory-network.ts";
 
-export { done } from "./memory-member.ts";
+export { done } from "../../../../harness/shares/memory-member.ts";
 
 export const { signal } = new AbortController();
 export const options = { replace: false, links: "refuse" } as const;

@@ -5,9 +5,9 @@ import { parseRootCid } from "../../../../src/features/files/transfer/cid.ts";
 import { openPinFile, pinFileName } from "../../../../src/features/files/shares/pins/pin-file.ts";
 import { pinFileProblems } from "../../../../src/features/files/shares/pins/pin-problems.ts";
 import { Pins } from "../../../../src/features/files/shares/pins/pins.ts";
-import { MiB } from "./fixture.ts";
+import { MiB } from "../../../../harness/shares/fixture.ts";
 import { done, member, options, plant, signal } from "./member-of-test.ts";
-import { Network } from "./memory-network.ts";
+import { Network } from "../../../../harness/shares/memory-network.ts";
 
 async function pair(quotaBytes = 64 * MiB) {
   const network = new Network();

@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { parseRootCid } from "../../../../src/features/files/transfer/cid.ts";
-import { leaf, node } from "./fixture.ts";
+import { leaf, node } from "../../../../harness/shares/fixture.ts";
 import { done, member, options, patience, plant, signal } from "./member-of-test.ts";
-import { Network } from "./memory-network.ts";
+import { Network } from "../../../../harness/shares/memory-network.ts";
 
 test("pinning protects unreferenced blocks from concurrent GC", async () => {
   const { blocks, files } = await member(new Network(), "a");

@@ -6,10 +6,10 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
-import { coterie } from "../../../support/coterie-command.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import { programIn, root } from "../../../support/daemon-process.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import { programIn, root } from "../../../../harness/daemon-process.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { noSmallDisk, smallDisk } from "../../../daemon/small-disk.ts";

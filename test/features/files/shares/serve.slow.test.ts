@@ -2,11 +2,11 @@ import { randomBytes } from "node:crypto";
 import { globSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { coterie, coterieJson } from "../../../support/coterie-command.ts";
+import { coterie, coterieJson } from "../../../../harness/coterie-command.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 import { fetchBy } from "../../programs/services/fixture.ts";
 import { folderWith, holderAndCache } from "./served-share.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const MiB = 2 ** 20;
 

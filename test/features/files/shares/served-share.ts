@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { coterieJson } from "../../../support/coterie-command.ts";
+import { coterieJson } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 export function folderWith(files: Record<string, string | Uint8Array>): string {

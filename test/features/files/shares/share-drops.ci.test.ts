@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { surplusPhotos } from "./share-drops.ts";
 
 vi.setConfig({ testTimeout: 300_000 });

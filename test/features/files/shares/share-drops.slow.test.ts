@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { surplusPhotos } from "./share-drops.ts";
 
 vi.setConfig({ testTimeout: 400_000 });

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { bytesOf, KiB } from "./fixture.ts";
+import { bytesOf, KiB } from "../../../../harness/shares/fixture.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 import { hashesOf, spoilBlock } from "./shared-files.ts";
 

@@ -2,8 +2,8 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { bytesOf, MiB } from "./fixture.ts";
-import { testedBuild } from "../../../releases/build.ts";
+import { bytesOf, MiB } from "../../../../harness/shares/fixture.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { configure } from "./shared-files.ts";
 

@@ -3,9 +3,9 @@ import { join, relative } from "node:path";
 import { expect, test } from "vitest";
 import { codedError } from "../../../support/coded-error.ts";
 import { setMode } from "../../../support/file-mode.ts";
-import { bytesOf, MiB } from "./fixture.ts";
+import { bytesOf, MiB } from "../../../../harness/shares/fixture.ts";
 import { done, member, options, plant, signal } from "./member-of-test.ts";
-import { Network } from "./memory-network.ts";
+import { Network } from "../../../../harness/shares/memory-network.ts";
 
 test("a share is replaced only by members that have got its latest version, or by force", async () => {
   const network = new Network();

@@ -2,11 +2,11 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { bytesOf, MiB } from "./fixture.ts";
-import { coterie } from "../../../support/coterie-command.ts";
+import { bytesOf, MiB } from "../../../../harness/shares/fixture.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import type { DaemonProcess } from "../../../support/daemon-process.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import type { DaemonProcess } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { configure, hashOf, resultOf } from "./shared-files.ts";
 

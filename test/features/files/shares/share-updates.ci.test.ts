@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { soon } from "../../../support/named-daemons.ts";
 import { sharedPhotos } from "./share-updates.ts";
 import { configure } from "./shared-files.ts";

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { bytesOf, MiB } from "./fixture.ts";
+import { bytesOf, MiB } from "../../../../harness/shares/fixture.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 import { configure, hashesOf } from "./shared-files.ts";
 

@@ -6,7 +6,7 @@ import type { Client } from "../../../../src/client/client.ts";
 import type { DiagnosisStep } from "../../../../src/features/files/shares/schemas.ts";
 import type { FilesProgress } from "../../../../src/features/files/transfer/progress.ts";
 import { configSet } from "../../../../src/daemon/setup.ts";
-import type { DaemonProcess } from "../../../support/daemon-process.ts";
+import type { DaemonProcess } from "../../../../harness/daemon-process.ts";
 
 /** The result that a stream of progress ends with. */
 export async function resultOf<Result>(

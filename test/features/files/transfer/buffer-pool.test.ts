@@ -6,7 +6,7 @@ import {
   type ReadBlock,
   readFile,
 } from "../../../../src/features/files/shares/dag/unixfs.ts";
-import { leaf, MiB } from "../shares/fixture.ts";
+import { leaf, MiB } from "../../../../harness/shares/fixture.ts";
 import { signal } from "../shares/dag/unixfs-fixture.ts";
 import { blocksOfTest } from "../shares/blocks/block-store-of-test.ts";
 

@@ -22,11 +22,11 @@ import { systemClock } from "../../../../src/host/system.ts";
 import { type TestNode, until } from "../../../net/fixture.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { blocksOfTest } from "../shares/blocks/block-store-of-test.ts";
-import { node } from "../shares/fixture.ts";
+import { node } from "../../../../harness/shares/fixture.ts";
 import { hasher } from "../shares/hasher-of-test.ts";
 import { block, group, honest, hurried, impatient, serve, serveByHand, stored } from "./fixture.ts";
 import { cidOf, MemoryBlocks } from "./memory-blocks.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 test.each([undefined, "libp2p"] as const)(
   "a DAG comes whole over %s, big blocks and small",

@@ -28,8 +28,8 @@ import { systemClock } from "../../../../src/host/system.ts";
 import { node, testNetwork, type TestNode } from "../../../net/fixture.ts";
 import { hasher } from "../shares/hasher-of-test.ts";
 import { MemoryBlocks } from "./memory-blocks.ts";
-import { pluggedIn } from "../../../support/machine.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { pluggedIn } from "../../../../harness/machine.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 
 const unlimited: RateLimiter = { spend: async () => undefined };
 

@@ -8,8 +8,8 @@ import { BlockServer } from "../../../../src/features/files/transfer/server.ts";
 import { createMetrics } from "../../../../src/host/observability/metrics.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { cidOf, MemoryBlocks } from "./memory-blocks.ts";
-import { pluggedIn } from "../../../support/machine.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { pluggedIn } from "../../../../harness/machine.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 
 function serverOf(blocks: Blocks, clock: Clock = systemClock) {
   const server = new BlockServer({

@@ -10,11 +10,11 @@ import { eventLimits } from "../../../../src/features/network/events/limits.ts";
 import { UserEvents } from "../../../../src/features/network/events/user-events.ts";
 import { EventMessage } from "../../../../src/features/network/events/routes.ts";
 import { hookLimits } from "../../../../src/features/programs/hooks/limits.ts";
-import { testWriter } from "../../../state/fixture.ts";
+import { testWriter } from "../../../../harness/state.ts";
 import { type Fixture, startFixture } from "../../../support/api-server.ts";
 import { network, startNode, type TestNode, until } from "../../../support/test-node.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const stranger = testWriter("stranger").identity.peer;
 

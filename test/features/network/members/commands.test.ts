@@ -13,7 +13,7 @@ import { CoterieError } from "../../../../src/core/errors.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { type Fixture, startFixture } from "../../../support/api-server.ts";
 import { start } from "../../../support/cli-process.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { createFeatureContext, grantTo } from "../../../support/feature-context.ts";
 
 /** A member that failed, and whose name and tags try to control the terminal. */

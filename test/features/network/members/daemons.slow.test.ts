@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Member } from "../../../../src/client/client.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { joining } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, until } from "../../../support/daemon-process.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../../../harness/daemon-process.ts";
 import { isWindows } from "../../../../src/host/platform/os.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 

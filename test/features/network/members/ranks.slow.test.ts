@@ -5,12 +5,12 @@ import { systemClock } from "../../../../src/host/system.ts";
 import type { MemberStatus } from "../../../../src/membership/effects.ts";
 import { Roster } from "../../../../src/trust/roster.ts";
 import { type Rank, ranks, signGrant, signRemoval } from "../../../../src/trust/statement.ts";
-import { testWriter } from "../../../state/fixture.ts";
+import { testWriter } from "../../../../harness/state.ts";
 import { startFixture } from "../../../support/api-server.ts";
 import { start } from "../../../support/cli-process.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { createFeatureContext, grantTo } from "../../../support/feature-context.ts";
-import { root } from "../../../trust/fixture.ts";
+import { root } from "../../../../harness/trust.ts";
 
 /** The node of an owner, whose network has the admin `lena` and the members `owl`, admitted by the root key, and `mole`, by lena. */
 async function ownersNode(rank: Rank = ranks.owner) {

@@ -1,6 +1,6 @@
 /** What `peers --find` and `ping --address` say about a member that is not where it was. */
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 import { needsLinux } from "../../../support/skipping.ts";

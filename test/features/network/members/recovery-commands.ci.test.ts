@@ -9,8 +9,8 @@ import { commands } from "../../../../src/commands.ts";
 import { formatKeyFile } from "../../../../src/core/identity.ts";
 import { formatRootKey } from "../../../../src/features/network/members/recovery.ts";
 import { type Fixture, startFixture } from "../../../support/api-server.ts";
-import { runOnTerminal } from "../../../support/cli-terminal.ts";
-import { rootKey } from "../../../trust/fixture.ts";
+import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
+import { rootKey } from "../../../../harness/trust.ts";
 
 let fixture: Fixture;
 beforeAll(async () => void (fixture = await startFixture()));

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { formatRootKey } from "../../../../src/features/network/members/recovery.ts";
 import { outcomeOf, type RunOptions } from "../../../support/cli-process.ts";
-import { plainEnvironment, program } from "../../../support/daemon-process.ts";
+import { plainEnvironment, program } from "../../../../harness/daemon-process.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { keyOf } from "../../../trust/fixture.ts";
+import { keyOf } from "../../../../harness/trust.ts";
 
 /** Runs the real `up`, for which `cli-process.ts` has a stand-in. */
 function runProcess(words: readonly string[], { dataDir, input = "" }: RunOptions) {

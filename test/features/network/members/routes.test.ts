@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { sha256 } from "../../../../src/core/identity.ts";
 import type { PeerId } from "../../../../src/core/ports.ts";
 import type { MemberMetadata } from "../../../../src/membership/metadata.ts";
-import { testWriter } from "../../../state/fixture.ts";
+import { testWriter } from "../../../../harness/state.ts";
 import type { LinkShape, RunningNet } from "../../../../src/net/types.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { InjectedFaults } from "../../../../src/features/network/members/faults.ts";
@@ -15,7 +15,7 @@ import {
   Peers,
 } from "../../../../src/features/network/members/routes.ts";
 import { ranks, signInvitation, signRemoval } from "../../../../src/trust/statement.ts";
-import { root } from "../../../trust/fixture.ts";
+import { root } from "../../../../harness/trust.ts";
 import { startFixture } from "../../../support/api-server.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import {

@@ -7,9 +7,9 @@ import { expect, onTestFinished, test } from "vitest";
 import { decodeTicket, encodeTicket } from "../../../../src/core/ticket.ts";
 import { joinNode } from "../../../../src/daemon/setup.ts";
 import { testIdentity, testNetwork } from "../../../net/fixture.ts";
-import { coterie, type Outcome } from "../../../support/coterie-command.ts";
+import { coterie, type Outcome } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { type DaemonProcess, until } from "../../../support/daemon-process.ts";
+import { type DaemonProcess, until } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 function start(dataDir: string, ticket?: string): Promise<DaemonProcess> {

@@ -9,9 +9,9 @@ import { installHyperDht } from "../../../../src/features/network/public-dht/ins
 import { dataDirPaths } from "../../../../src/host/data-dir/data-dir.ts";
 import { hyperDhtVersion, packageIn } from "../../../../src/net/public-dht/package.ts";
 import { canRunHyperDht } from "../../../../src/host/platform/native-code.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { root } from "../../../support/daemon-process.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { root } from "../../../../harness/daemon-process.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 test.each(["up", "join"])(

@@ -8,7 +8,7 @@ import { json } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import type { LiveNode } from "../../../../testnet/lab/processes/nodes.ts";
 import { Trace } from "../../../../src/features/network/trace/schema.ts";
-import { root, until } from "../../../support/daemon-process.ts";
+import { root, until } from "../../../../harness/daemon-process.ts";
 import { expectSchema } from "../../../support/schema-check.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { launcher, outcomeOf, patient, startTestnet } from "../../../support/testnet.ts";

@@ -10,7 +10,7 @@ import { toOtlp } from "../../../../src/features/network/trace/otlp.ts";
 import type { Trace } from "../../../../src/features/network/trace/schema.ts";
 import { columnsFor, summaryOf } from "../../../../src/features/network/trace/timeline.ts";
 import { noPaint, tableLines } from "../../../../src/cli/table.ts";
-import { somePeer, testWriter } from "../../../state/fixture.ts";
+import { somePeer, testWriter } from "../../../../harness/state.ts";
 
 const wallMs = 1_800_000_000_000;
 const [writer, near, far, restarted, cut] = ["writer", "near", "far", "restarted", "cut"].map(

@@ -15,7 +15,7 @@ import { answerTraces } from "../../../../src/features/network/trace/responder.t
 import { headerBytesMax } from "../../../../src/state/format/header.ts";
 import { lastBatchNumber, readBatchRecord } from "../../../../src/state/storage/batch-log.ts";
 import { encodedHeaderOf } from "../../../../src/state/format/bundle.ts";
-import { makeBatch, register, somePeer, testWriter } from "../../../state/fixture.ts";
+import { makeBatch, register, somePeer, testWriter } from "../../../../harness/state.ts";
 import { createFeatureContext, type TestContext } from "../../../support/feature-context.ts";
 
 let context: TestContext;

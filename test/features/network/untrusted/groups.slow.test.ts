@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { setClockOfTest } from "../../../support/clock-of-test.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "../../files/folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { keeperGroup } from "../../files/keepers/group.ts";
 import { decodeTicket, ticketPeers } from "../../../../src/core/ticket.ts";
 

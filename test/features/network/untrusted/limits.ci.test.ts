@@ -3,11 +3,11 @@ import { execSync } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { program } from "../../../support/daemon-process.ts";
+import { program } from "../../../../harness/daemon-process.ts";
 import { soon } from "../../../support/named-daemons.ts";
 import { keeperGroup } from "../../files/keepers/group.ts";
 import { join } from "node:path";
-import { runOnTerminal } from "../../../support/cli-terminal.ts";
+import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
 
 test("sync names the public values, and its commands move them to the keeper", async () => {
   const { attempt, folder, output, run } = await keeperGroup(["ann"]);

@@ -6,7 +6,7 @@ import { RealNode } from "../../../../sim/rot/real-node.ts";
 import type { RoomEvent } from "../../../../src/api/log-schema.ts";
 import type { Client } from "../../../../src/client/client.ts";
 import { Roster } from "../../../../src/trust/roster.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 const patient = { timeout: 180_000 };

@@ -12,7 +12,7 @@ import { daemonOfTest } from "../../../support/daemon-of-test.ts";
 import { nodeCommand } from "../../../support/fake-programs.ts";
 import { soon } from "../../../support/named-daemons.ts";
 import { allAnswers, foundIn, namesAndContents, secret } from "../../../support/planted-secrets.ts";
-import { treeOf, write } from "../../files/folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { keeperGroup } from "../../files/keepers/group.ts";
 
 /** These take no data from users, or have it only on the node itself. */

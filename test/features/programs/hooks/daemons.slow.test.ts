@@ -12,8 +12,8 @@ import {
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { coterie } from "../../../support/coterie-command.ts";
-import { launchPair } from "../../../support/daemon-pair.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { launchPair } from "../../../../harness/daemon-pair.ts";
 import {
   type DaemonProcess,
   launchDaemon,
@@ -21,7 +21,7 @@ import {
   program,
   root,
   until,
-} from "../../../support/daemon-process.ts";
+} from "../../../../harness/daemon-process.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 import { nodeCommand } from "../../../support/fake-programs.ts";
 

@@ -8,7 +8,7 @@ import { hookLimits } from "../../../../src/features/programs/hooks/limits.ts";
 import type { HookEvent, HookRequest } from "../../../../src/features/programs/hooks/routes.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { registerEntry } from "../../../../src/crdt/register.ts";
-import { testWriter } from "../../../state/fixture.ts";
+import { testWriter } from "../../../../harness/state.ts";
 import { messagesOf } from "../../../../src/features/framework/problem.ts";
 import { hurriedClock, until } from "../../../support/api-server.ts";
 import {

@@ -7,8 +7,8 @@ import type { HookEvent } from "../../../../src/features/programs/hooks/routes.t
 import { watchMembers } from "../../../../src/features/network/members/members.ts";
 import { ranks, signGrant, signRemoval } from "../../../../src/trust/statement.ts";
 import { createFeatureContext, type TestContext } from "../../../support/feature-context.ts";
-import { scaled } from "../../../support/suite.ts";
-import { keyOf, root } from "../../../trust/fixture.ts";
+import { scaled } from "../../../../harness/suite.ts";
+import { keyOf, root } from "../../../../harness/trust.ts";
 
 const keys = ["ann", "bob"].map(keyOf);
 const changes = [

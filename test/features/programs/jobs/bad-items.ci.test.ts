@@ -11,7 +11,7 @@ import { soon } from "../../../support/named-daemons.ts";
 import { nodeOfTest } from "../../../support/node-of-test.ts";
 import { replaceBuiltins } from "../../../support/replace-builtins.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 skipAllFor(lendingRefusal);

@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { lendingRefusal } from "../../../../src/host/platform/refusals.ts";
-import { testedBuild } from "../../../releases/build.ts";
-import { coterie } from "../../../support/coterie-command.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { launchPair } from "../../../support/daemon-pair.ts";
-import { plainEnvironment, programIn, until } from "../../../support/daemon-process.ts";
+import { launchPair } from "../../../../harness/daemon-pair.ts";
+import { plainEnvironment, programIn, until } from "../../../../harness/daemon-process.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 

@@ -16,10 +16,10 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { exitCodes } from "../../../../src/core/errors.ts";
 import { lendingRefusal } from "../../../../src/host/platform/refusals.ts";
 import { start } from "../../../support/cli-process.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { launchPair, type Pair } from "../../../support/daemon-pair.ts";
-import { launchDaemon, until } from "../../../support/daemon-process.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { launchPair, type Pair } from "../../../../harness/daemon-pair.ts";
+import { launchDaemon, until } from "../../../../harness/daemon-process.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 
 skipAllFor(lendingRefusal);

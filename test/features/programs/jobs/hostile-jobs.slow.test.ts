@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { removeJobFolder } from "../../../../src/features/programs/jobs/executors/job-folder.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
-import { hostilePrograms, runHostile } from "./hostile-programs.ts";
-import { JobRunner, sandboxProblem } from "./run-job.ts";
+import { hostilePrograms, runHostile } from "../../../../harness/jobs/hostile-programs.ts";
+import { JobRunner, sandboxProblem } from "../../../../harness/jobs/run-job.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-jobs-"));
 afterAll(() => removeJobFolder(folder));

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { lendingRefusal } from "../../../../src/host/platform/refusals.ts";
 import { environment, outcomeOf, start } from "../../../support/cli-process.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { program } from "../../../support/daemon-process.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { program } from "../../../../harness/daemon-process.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { soon, write } from "../../files/folders/folder-of-test.ts";
+import { soon, write } from "../../../../harness/folder-of-test.ts";
 import { pairOfFile } from "../../files/folders/pair-of-file.ts";
 
 skipAllFor(lendingRefusal);

@@ -21,8 +21,8 @@ import {
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../../../sim/engine/virtual-clock.ts";
 import { failingStore } from "../../../support/failing-store.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 
 export type JobNetworkOptions = {
   readonly seed: number;

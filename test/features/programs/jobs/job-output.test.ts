@@ -10,7 +10,7 @@ import {
 import { collectOutput } from "../../../../src/features/programs/jobs/worker/collect-output.ts";
 import { channelPair } from "../../../../src/features/programs/services/tunnel.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { textOf } from "../../../support/api-server.ts";
 

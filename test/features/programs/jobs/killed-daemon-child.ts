@@ -1,5 +1,5 @@
 /** Starts a job with and without a sandbox in the given folder. The test kills this process. */
-import { JobRunner } from "./run-job.ts";
+import { JobRunner } from "../../../../harness/jobs/run-job.ts";
 
 const [folder = "", script = ""] = process.argv.slice(2);
 const jobs = new JobRunner(folder);

@@ -15,10 +15,10 @@ import {
 import { Workplace } from "../../../../src/features/programs/jobs/worker/workplace.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { fakePrograms, fakeProgramsProblem } from "../../../support/fake-programs.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 import { needsLinux, skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { createJob } from "./run-job.ts";
+import { createJob } from "../../../../harness/jobs/run-job.ts";
 
 skipAllFor(fakeProgramsProblem);
 

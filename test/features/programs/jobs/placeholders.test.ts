@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import { commandFor } from "../../../../src/features/programs/jobs/commands/placeholders.ts";
 import { needsUnix, skipAllFor, unixOnly } from "../../../support/skipping.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 
 test.each([
   ["{}", "a{.}b.txt", "a{.}b.txt"],

@@ -24,8 +24,8 @@ import { lendingRefusal } from "../../../../src/host/platform/refusals.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { until } from "../../../support/api-server.ts";
 import { needsLinux, skipAllFor } from "../../../support/skipping.ts";
-import { JobRunner, sandboxProblem } from "./run-job.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { JobRunner, sandboxProblem } from "../../../../harness/jobs/run-job.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 skipAllFor(lendingRefusal);
 

@@ -12,7 +12,7 @@ import type { JobView } from "../../../../src/features/programs/jobs/submitter/r
 import { lendingRefusal } from "../../../../src/host/platform/refusals.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 skipAllFor(lendingRefusal);
 

@@ -12,9 +12,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { lendingRefusal } from "../../../../src/host/platform/refusals.ts";
-import { buildRelease, testedBuild, lastRelease } from "../../../releases/build.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { launchPair } from "../../../support/daemon-pair.ts";
+import { buildRelease, testedBuild, lastRelease } from "../../../../harness/releases/build.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { launchPair } from "../../../../harness/daemon-pair.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 

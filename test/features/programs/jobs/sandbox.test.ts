@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { skipAllFor } from "../../../support/skipping.ts";
-import { JobRunner, sandboxProblem } from "./run-job.ts";
+import { JobRunner, sandboxProblem } from "../../../../harness/jobs/run-job.ts";
 import { isLinux } from "../../../../src/host/platform/os.ts";
 import { sandboxCommand } from "../../../../src/features/programs/jobs/executors/sandbox.ts";
 

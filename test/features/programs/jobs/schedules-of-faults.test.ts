@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { isLive } from "../../../../src/features/programs/jobs/submitter/job.ts";
 import { JobNetwork } from "./job-network.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 
 const faultsMs = 120_000;
 const jobsEach = 20;

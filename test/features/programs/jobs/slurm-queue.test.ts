@@ -13,10 +13,10 @@ import {
 } from "../../../../src/features/programs/jobs/executors/slurm-queue.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { fakePrograms, fakeProgramsProblem } from "../../../support/fake-programs.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { createJob } from "./run-job.ts";
+import { createJob } from "../../../../harness/jobs/run-job.ts";
 
 skipAllFor(fakeProgramsProblem);
 

@@ -6,12 +6,12 @@ import type { JobToRun } from "../../../../src/features/programs/jobs/executors/
 import { createSlurmExecutor } from "../../../../src/features/programs/jobs/executors/slurm.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { until } from "../../../support/daemon-process.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { until } from "../../../../harness/daemon-process.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { type Slurm, slurmProblem, startSlurm } from "../../../support/slurm.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { createJob as createJobIn } from "./run-job.ts";
+import { createJob as createJobIn } from "../../../../harness/jobs/run-job.ts";
 
 const skipReason = slurmProblem();
 

@@ -7,7 +7,7 @@ import {
   whyNotRunning,
 } from "../../../../src/features/programs/jobs/submitter/why.ts";
 import { JobNetwork, type Member } from "./job-network.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 import { takeViolations } from "../../../support/violations.ts";
 
 /** One member, which runs its own jobs. */

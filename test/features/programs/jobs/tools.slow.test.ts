@@ -13,9 +13,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { sandboxRefusal } from "../../../../src/host/platform/refusals.ts";
-import { testedBuild } from "../../../releases/build.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 import { needsProgram, skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
 import { checkNamedFiles } from "../../../../src/features/programs/jobs/commands/unsent-input.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 beforeEach(() => {

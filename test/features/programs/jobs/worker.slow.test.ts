@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { jobLimits } from "../../../../src/features/programs/jobs/limits.ts";
 import { type SubmitterLine, WorkerLine } from "../../../../src/features/programs/jobs/protocol.ts";
 import { JobNetwork } from "./job-network.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const id = "a".repeat(32);
 

@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { expect, test } from "vitest";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { plainEnvironment, program, root, until } from "../../../support/daemon-process.ts";
+import { plainEnvironment, program, root, until } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 import { nodeCommand } from "../../../support/fake-programs.ts";
 import { sendSignal } from "../../../../src/host/platform/processes/unix-processes.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 slowTest("the commands of the guide do what it says", async () => {
   needsUnix("sh");

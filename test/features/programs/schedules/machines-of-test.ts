@@ -20,7 +20,7 @@ import { TickRunner } from "../../../../src/features/programs/schedules/tick-run
 import { openTicks, type Ticks } from "../../../../src/features/programs/schedules/ticks.ts";
 import { Prng } from "../../../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../../../sim/engine/virtual-clock.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 import { MemoryMarks } from "../../data/council/memory-marks.ts";
 
 type Options = {

@@ -18,7 +18,7 @@ import { systemClock } from "../../../../src/host/system.ts";
 import { encodeValue } from "../../../../src/core/value.ts";
 import { getRecord, recordKeyRef } from "../../../../src/crdt/record.ts";
 import { encodeFields } from "../../../../src/state/format/record-fields.ts";
-import { stampOf } from "../../../state/fixture.ts";
+import { stampOf } from "../../../../harness/state.ts";
 import { messagesOf } from "../../../../src/features/framework/problem.ts";
 import { hurriedClock, until } from "../../../support/api-server.ts";
 import {

@@ -2,8 +2,8 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { root } from "../../../support/daemon-process.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { root } from "../../../../harness/daemon-process.ts";
 import { nodeCommand } from "../../../support/fake-programs.ts";
 import { nodeOfTest } from "../../../support/node-of-test.ts";
 

@@ -1,7 +1,7 @@
 /** What the commands say about services that cannot be used, and that their advice works. */
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { fetchBy, httpProgram } from "./fixture.ts";
 

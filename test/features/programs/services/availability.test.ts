@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { listServices, serviceStatus } from "../../../../src/features/programs/services/status.ts";
 import { listeningSockets } from "../../../../src/host/platform/network/listening-sockets.ts";
 import { isLinux } from "../../../../src/host/platform/os.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { needsLinux } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { Cluster } from "./cluster.ts";

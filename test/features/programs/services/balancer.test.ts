@@ -8,7 +8,7 @@ import {
 import { serviceLimits } from "../../../../src/features/programs/services/limits.ts";
 import { Histogram } from "../../../../src/features/programs/services/provider-load.ts";
 import { HealthState } from "../../../../src/features/programs/services/health.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 
 const nobody = new Set<string>();
 

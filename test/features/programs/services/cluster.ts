@@ -12,8 +12,8 @@ import {
 import { systemClock } from "../../../../src/host/system.ts";
 import { stateHash } from "../../../../src/state/storage/fingerprints.ts";
 import { ranks } from "../../../../src/trust/statement.ts";
-import { testWriter } from "../../../state/fixture.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { testWriter } from "../../../../harness/state.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { createFeatureContext, type TestContext } from "../../../support/feature-context.ts";
 
 export type GatewayOptions = { readonly gateway?: string; readonly answerMs?: number };

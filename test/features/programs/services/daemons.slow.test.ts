@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { dial, echo, httpProgram, tcpProgram } from "./fixture.ts";
-import { coterie } from "../../../support/coterie-command.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon, until } from "../../../support/daemon-process.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon, until } from "../../../../harness/daemon-process.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 let one: DaemonProcess;

@@ -7,7 +7,7 @@ import {
   encodeTunnelRequest,
   type TunnelChannel,
 } from "../../../../src/features/programs/services/tunnel.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { Cluster } from "./cluster.ts";
 import { dial, echo, tcpProgram } from "./fixture.ts";
 

@@ -6,7 +6,7 @@ import { networkInterfaces } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { servicesSummary } from "../../../../src/features/programs/services/status.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { Cluster } from "./cluster.ts";
 import { dial, fetchBy, tcpProgram } from "./fixture.ts";
 import { web } from "./web.ts";

@@ -7,7 +7,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { apiLimits } from "../../../../src/api/limits.ts";
 import { ProviderAgent } from "../../../../src/api/tunnel-agent.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import {
   listServices,
   serviceStatus,

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
-import { root } from "../../../support/daemon-process.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { root } from "../../../../harness/daemon-process.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { upload } from "../../../support/upload.ts";
 import { fetchBy, httpProgram, tcpProgram } from "./fixture.ts";

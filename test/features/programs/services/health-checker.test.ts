@@ -6,7 +6,7 @@ import { HealthChecker } from "../../../../src/features/programs/services/health
 import { serviceLimits } from "../../../../src/features/programs/services/limits.ts";
 import { parseExposedService } from "../../../../src/features/programs/services/local-services.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 import { httpProgram } from "./fixture.ts";
 
 /** Checks a program that gives these answers in turn. No real time passes between checks, or before a timeout. */

@@ -9,7 +9,7 @@ import {
   type TunnelChannel,
 } from "../../../../src/features/programs/services/tunnel.ts";
 import { registerEntry } from "../../../../src/crdt/register.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { servicesSummary } from "../../../../src/features/programs/services/status.ts";
 import { Cluster } from "./cluster.ts";
 import { echo, tcpProgram } from "./fixture.ts";

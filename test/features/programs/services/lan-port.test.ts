@@ -5,7 +5,7 @@ import { CoterieError } from "../../../../src/core/errors.ts";
 import { LanPort } from "../../../../src/features/programs/services/lan/lan-port.ts";
 import { serviceLimits } from "../../../../src/features/programs/services/limits.ts";
 import { systemClock } from "../../../../src/host/system.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 
 function laptopOn(link: string) {
   const lan = { machine: "laptop", subnet: "127.0.0.0/8", link };

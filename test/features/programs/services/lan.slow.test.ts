@@ -10,10 +10,10 @@ import {
   enterNamespaceWords,
   holdNamespaces,
 } from "../../../../testnet/lab/netns/namespaces.ts";
-import { buildRelease, lastRelease } from "../../../releases/build.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { buildRelease, lastRelease } from "../../../../harness/releases/build.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { type DaemonProcess, root } from "../../../support/daemon-process.ts";
+import { type DaemonProcess, root } from "../../../../harness/daemon-process.ts";
 import { soon } from "../../../support/named-daemons.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { needsProgram, skipAllFor } from "../../../support/skipping.ts";

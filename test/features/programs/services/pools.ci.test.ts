@@ -16,7 +16,7 @@ import {
 } from "../../../../src/features/programs/services/status.ts";
 import { signRemoval } from "../../../../src/trust/statement.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { root } from "../../../trust/fixture.ts";
+import { root } from "../../../../harness/trust.ts";
 import { Cluster } from "./cluster.ts";
 import { fetchBy, httpProgram } from "./fixture.ts";
 

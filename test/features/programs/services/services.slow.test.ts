@@ -10,7 +10,7 @@ import { serviceLimits } from "../../../../src/features/programs/services/limits
 import type { Services } from "../../../../src/features/programs/services/services.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { tagMember } from "../../../../src/features/network/members/ranks.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import {
   forwardStatus,
   listServices,

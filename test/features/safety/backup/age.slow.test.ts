@@ -7,9 +7,9 @@ import {
   identityToRecipient,
 } from "age-encryption";
 import { expect, test } from "vitest";
-import { coterie, coterieJson } from "../../../support/coterie-command.ts";
+import { coterie, coterieJson } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { needsProgram } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 

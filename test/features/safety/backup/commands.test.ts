@@ -14,7 +14,7 @@ import { Losses } from "../../../../src/features/safety/losses/loss-schema.ts";
 import { waitUntil } from "../../../../src/host/wait.ts";
 import { serveRoutes } from "../../../support/api-server.ts";
 import { run, start, temporaryFolder } from "../../../support/cli-process.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { expectMode } from "../../../support/file-mode.ts";
 
 const info: BackupInfo = {

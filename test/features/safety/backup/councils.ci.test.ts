@@ -9,8 +9,8 @@ import {
   voterFiles,
 } from "../../../../src/features/safety/backup/voter-files.ts";
 import { metaKey } from "../../../../src/state/storage/tables.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 
 test("a council whose only voter was lost is recovered from its backup", async () => {

@@ -10,16 +10,16 @@ import type {
   BackupReport,
   RestoreReport,
 } from "../../../../src/features/safety/backup/restore.ts";
-import { coterie } from "../../../support/coterie-command.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
 import {
   type DaemonProcess,
   plainEnvironment,
   program,
   until,
-} from "../../../support/daemon-process.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+} from "../../../../harness/daemon-process.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { WriteHistory } from "../../../daemon/write-history.ts";
 import { WriteLoad } from "../../../daemon/write-load.ts";

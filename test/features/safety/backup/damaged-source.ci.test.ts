@@ -5,7 +5,7 @@ import { expect, test, vi } from "vitest";
 import { dataDirPaths } from "../../../../src/host/data-dir/data-dir.ts";
 import { oldestDeletions } from "../../../../src/state/storage/deletions.ts";
 import { State } from "../../../../src/state/state.ts";
-import { register } from "../../../state/fixture.ts";
+import { register } from "../../../../harness/state.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { nodeOfTest } from "../../../support/node-of-test.ts";
 import { needsUnix } from "../../../support/skipping.ts";

@@ -2,9 +2,9 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { resumeAfter } from "../../../releases/fixture.ts";
-import { coterie, coterieJson } from "../../../support/coterie-command.ts";
+import { coterie, coterieJson } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 const secrets = /coterie-identity-v1|"secret"/;

@@ -11,7 +11,7 @@ import { openStore } from "../../../../src/host/store/store.ts";
 import { systemClock, systemRandom } from "../../../../src/host/system.ts";
 import { initNode, type LoadedNode, loadNode, readConfig } from "../../../../src/daemon/setup.ts";
 import { stateHash, type StateHash } from "../../../../src/state/storage/fingerprints.ts";
-import { register } from "../../../state/fixture.ts";
+import { register } from "../../../../harness/state.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 /** Writes the two files without which a test's context cannot be backed up. */

@@ -6,7 +6,7 @@ import { addBackup } from "../../../../src/features/safety/backup/backup-folder.
 import { systemClock } from "../../../../src/host/system.ts";
 import { replaceBuiltins } from "../../../support/replace-builtins.ts";
 import { needsUnix } from "../../../support/skipping.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 const peer = "12D3KooWGRUaeTLvNtLh5bYkQKXGR9AsYhbQQSHkGPVtbbDJMSbk";

@@ -10,8 +10,8 @@ import {
   somePeer,
   testWriter,
   wallMs,
-} from "../../../state/fixture.ts";
-import { memoryStore } from "../../../support/memory-store.ts";
+} from "../../../../harness/state.ts";
+import { memoryStore } from "../../../../harness/memory-store.ts";
 
 const createdAt = wallMs + 100 * 86_400_000;
 const batch = makeBatch({

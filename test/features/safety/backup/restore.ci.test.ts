@@ -11,7 +11,7 @@ import { ensureNode, initNode, joinNode, loadNode } from "../../../../src/daemon
 import { stateHash } from "../../../../src/state/storage/fingerprints.ts";
 import { startChild } from "../../../support/child-process.ts";
 import { registerKeyRef } from "../../../../src/crdt/register.ts";
-import { register } from "../../../state/fixture.ts";
+import { register } from "../../../../harness/state.ts";
 import { ranks } from "../../../../src/trust/statement.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";

@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 

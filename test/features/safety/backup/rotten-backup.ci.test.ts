@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { sealedBytesMin } from "../../../../src/host/store/clean-stop.ts";
-import { rot } from "../../../support/bit-rot.ts";
+import { rot } from "../../../../harness/bit-rot.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 test("a flipped bit in the key of a batch costs no backup, and the daemon repairs its store", async () => {

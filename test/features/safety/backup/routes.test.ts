@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { BackupReader } from "../../../../src/features/safety/backup/format.ts";
 import { backupRoutes } from "../../../../src/features/safety/backup/routes.ts";
 import { stateHash } from "../../../../src/state/storage/fingerprints.ts";
-import { register } from "../../../state/fixture.ts";
+import { register } from "../../../../harness/state.ts";
 import { collect, serveRoutes } from "../../../support/api-server.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";
 import { writeKeyFiles } from "./fixture.ts";

@@ -19,7 +19,7 @@ import {
 } from "../../../../src/features/safety/backup/format.ts";
 import { restoreBackup, verifyBackup } from "../../../../src/features/safety/backup/restore.ts";
 import { unpack } from "../../../releases/fixture.ts";
-import { makeBatch, register, testWriter } from "../../../state/fixture.ts";
+import { makeBatch, register, testWriter } from "../../../../harness/state.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { nodeOfTest } from "../../../support/node-of-test.ts";
 import { replaceBuiltins } from "../../../support/replace-builtins.ts";

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Losses } from "../../../../src/features/safety/losses/loss-schema.ts";
 import { dataDirPaths } from "../../../../src/host/data-dir/data-dir.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
-import { coterieJson } from "../../../support/coterie-command.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
+import { coterieJson } from "../../../../harness/coterie-command.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const started: DaemonProcess[] = [];

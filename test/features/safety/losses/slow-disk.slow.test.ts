@@ -2,12 +2,12 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
 import { needsProgram } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { sharedFolder } from "../../files/folders/folder-of-test.ts";
+import { sharedFolder } from "../../../../harness/folder-of-test.ts";
 
 const preload = import.meta.resolve("../../../support/slow-disk.ts");
 

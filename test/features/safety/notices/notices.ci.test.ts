@@ -2,8 +2,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
-import { joining } from "../../../support/daemon-pair.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 test("status and sync say what another member has ended, until it resumes or is dismissed", async () => {

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeClient } from "../../../../src/client/node-client.ts";
 import { temporaryFolder } from "../../../support/cli-process.ts";
-import { coterie, coterieJson } from "../../../support/coterie-command.ts";
-import { launchPair } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { coterie, coterieJson } from "../../../../harness/coterie-command.ts";
+import { launchPair } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 
 const folder = temporaryFolder();
 const at = (...path: string[]) => join(folder.path, ...path);

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openNode } from "../../../../src/index.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";

@@ -4,9 +4,9 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
-import { connected, joining } from "../../../support/daemon-pair.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
+import { connected, joining } from "../../../../harness/daemon-pair.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "coterie-test-"));
 const soon = { timeout: 40_000, interval: 200 };

@@ -7,7 +7,7 @@ import { healthLimits } from "../../../../src/features/status/health/limits.ts";
 import { decodeReport, reportFor } from "../../../../src/features/status/health/member-report.ts";
 import type { MemberHealth, MemberReport } from "../../../../src/features/status/health/schema.ts";
 import type { Problem } from "../../../../src/features/framework/problem.ts";
-import { testWriter } from "../../../state/fixture.ts";
+import { testWriter } from "../../../../harness/state.ts";
 import { peerA } from "../../../support/canned-answers.ts";
 import { createFeatureContext, grantTo } from "../../../support/feature-context.ts";
 

@@ -7,13 +7,13 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { damagedStorePrefix } from "../../../../src/host/data-dir/data-dir.ts";
 import { noSmallDisk, smallDisk } from "../../../daemon/small-disk.ts";
-import { runPiped } from "../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../harness/cli-terminal.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { joining } from "../../../support/daemon-pair.ts";
-import type { DaemonProcess } from "../../../support/daemon-process.ts";
+import { joining } from "../../../../harness/daemon-pair.ts";
+import type { DaemonProcess } from "../../../../harness/daemon-process.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { joinFolder } from "../../files/folders/folder-of-test.ts";
+import { joinFolder } from "../../../../harness/folder-of-test.ts";
 
 skipAllFor(noSmallDisk());
 vi.setConfig({ testTimeout: 300_000 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { testIdentity } from "../../../net/fixture.ts";

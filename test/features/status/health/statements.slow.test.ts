@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { copyLines } from "../../../../src/features/status/health/copies-text.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
-import { treeOf, write } from "../../files/folders/folder-of-test.ts";
+import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { keeperGroup } from "../../files/keepers/group.ts";
 
 const long = { timeout: 180_000 };

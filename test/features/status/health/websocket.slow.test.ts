@@ -13,10 +13,10 @@ import { startLogOf } from "../../../../src/daemon/commands/start-log.ts";
 import { controlSocketPath } from "../../../../src/host/data-dir/data-dir.ts";
 import { hasModes } from "../../../../src/host/platform/files/private-files.ts";
 import { certificate } from "../../../support/certificate.ts";
-import { runOnTerminal, runPiped } from "../../../support/cli-terminal.ts";
-import { coterie } from "../../../support/coterie-command.ts";
+import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { type DaemonProcess, launchDaemon } from "../../../support/daemon-process.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../harness/daemon-process.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { needsLinux } from "../../../support/skipping.ts";
 

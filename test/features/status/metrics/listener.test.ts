@@ -8,7 +8,7 @@ import { createMetricsServer } from "../../../../src/features/status/metrics/lis
 import type { Clock } from "../../../../src/core/ports.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { createFeatureContext } from "../../../support/feature-context.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 
 async function startListener(collect: () => Promise<string>): Promise<string> {
   const server = createMetricsServer(collect, silentLog).listen(0, "127.0.0.1");

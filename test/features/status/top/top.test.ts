@@ -5,9 +5,9 @@ import { displayWidth, noPaint } from "../../../../src/cli/table.ts";
 import { frame, type Sample } from "../../../../src/features/status/top/frame.ts";
 import type { Member, Peer } from "../../../../src/features/network/members/routes.ts";
 import { fakeHealth, fakeStatus, peerB } from "../../../support/canned-answers.ts";
-import { program } from "../../../support/daemon-process.ts";
+import { program } from "../../../../harness/daemon-process.ts";
 import { environment, startFake, temporaryFolder } from "../../../support/cli-process.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { needsLinux, needsProgram } from "../../../support/skipping.ts";
 
 const member = (name: string, given: Partial<Member> = {}): Member => ({

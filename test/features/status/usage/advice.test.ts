@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { advice, deletionAdvice } from "../../../../src/features/status/usage/advice.ts";
-import { root } from "../../../support/daemon-process.ts";
+import { root } from "../../../../harness/daemon-process.ts";
 import { commandsIn } from "./crowded-node.ts";
 import { fits, triedCommands } from "./tried-commands.ts";
 

@@ -6,9 +6,9 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { expect } from "vitest";
 import { smallDisk } from "../../../daemon/small-disk.ts";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { daemonOfTest } from "../../../support/daemon-of-test.ts";
-import { plainEnvironment, programIn } from "../../../support/daemon-process.ts";
+import { plainEnvironment, programIn } from "../../../../harness/daemon-process.ts";
 import { soon } from "../../../support/named-daemons.ts";
 
 export const MiB = 2 ** 20;

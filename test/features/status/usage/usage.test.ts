@@ -8,7 +8,7 @@ import type { Usage } from "../../../../src/features/status/usage/schema.ts";
 import { lendingRefusal } from "../../../../src/host/platform/refusals.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 import { needsUnix } from "../../../support/skipping.ts";
-import { bySuite, slowTest } from "../../../support/suite.ts";
+import { bySuite, slowTest } from "../../../../harness/suite.ts";
 import { plant } from "./crowded-node.ts";
 
 const [KiB, MiB] = [2 ** 10, 2 ** 20];

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { SleepWatcher } from "../../../../src/host/platform/power/sleep-watcher.ts";
 import { needsProgram } from "../../../support/skipping.ts";
-import { silentLog } from "../../../support/silent-log.ts";
+import { silentLog } from "../../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
 const busConfig = (socket: string): string => `<busconfig>

@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { root } from "../../../support/daemon-process.ts";
+import { root } from "../../../../harness/daemon-process.ts";
 
 const reviewed = [
   ["yamux.ts", "@libp2p/yamux", "muxer.js", "c98157bf08fb"],

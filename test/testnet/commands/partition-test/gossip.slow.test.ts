@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { checkGossip } from "../../../../testnet/judge/traffic/gossip-check.ts";
-import { coterieJson } from "../../../support/coterie-command.ts";
+import { coterieJson } from "../../../../harness/coterie-command.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient, startTestnet, Testnet } from "../../../support/testnet.ts";
 

@@ -11,7 +11,7 @@ import {
 import { needsUnix } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { runMain } from "../../run-command.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const json = (type: string, f: string, value: string) =>
   `{"process": 0, "type": "${type}", "f": "${f}", "value": ${value}}`;

@@ -9,7 +9,7 @@ import {
 import { findImpossible } from "../../../../testnet/judge/checkers/linearize.ts";
 import { PossibleSums } from "../../../../testnet/judge/checkers/possible-sums.ts";
 import { checkSet } from "../../../../testnet/judge/checkers/set.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 import { historyOf } from "./history-of.ts";
 
 type Pick = <Item>(items: readonly Item[]) => Item;

@@ -8,7 +8,7 @@ import { powerObstacle } from "../../../../testnet/lab/faults/unflushed.ts";
 import { hasProcess } from "../../../../testnet/lab/processes/nodes.ts";
 import { programDir } from "../../../../testnet/lab/record/testnet.ts";
 import { skipAllFor, skipFor } from "../../../support/skipping.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";
 import { start } from "../../start-command.ts";
 

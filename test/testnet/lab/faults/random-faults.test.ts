@@ -14,7 +14,7 @@ import { parseScenario } from "../../../../testnet/run/scenario/parse.ts";
 import { randomScenario } from "../../../../testnet/run/scenario/random-scenario.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { isWindows } from "../../../../src/host/platform/os.ts";
-import { scaled } from "../../../support/suite.ts";
+import { scaled } from "../../../../harness/suite.ts";
 
 const options = { seed: 7, nodes: 6, forMs: 600_000, perMinute: 30 };
 

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { ForwardedConnection } from "../../../../testnet/lab/loopback/forwarded-connection.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 
 const host = "127.0.0.1";
 const healthy = { onward: undefined, back: undefined };

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { type Testnet as LibraryTestnet, testnet } from "../../../../testnet/index.ts";
 import { isRunning } from "../../../../src/host/process/process-tree.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { launcher, patient, Testnet } from "../../../support/testnet.ts";
 import { runMain } from "../../run-command.ts";

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { logPath } from "../../../../testnet/lab/processes/launch.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Peer } from "../../../../src/features/network/members/routes.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { NodeReport } from "../../../../testnet/run/steps/status-report.ts";
 import { historyPath } from "../../../../testnet/lab/record/history-file.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";
 

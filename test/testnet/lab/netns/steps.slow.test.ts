@@ -94,7 +94,7 @@ test.for(["netns", "loopback"])(
   async (net, { skip }) => {
     const reason = await namespacesRefusal();
     skip(reason !== undefined, reason);
-    const program = `${script("../../run/maelstrom/solutions.ts")} echo`;
+    const program = `${script("../../../../harness/maelstrom/solutions.ts")} echo`;
     const faults = faultsOf([
       `nodes = 2\nnet = "${net}"\nmaelstrom = "echo"\nprogram = ${JSON.stringify(program)}`,
       '[[step]]\nready = "30s"',

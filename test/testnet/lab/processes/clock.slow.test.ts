@@ -6,7 +6,7 @@ import { clocksRefusal } from "../../../../src/host/platform/refusals.ts";
 import { formatClockOffset, parseClockOffset } from "../../../../testnet/lab/processes/clock.ts";
 import { changeRecord, createRecord } from "../../../../testnet/lab/record/testnet.ts";
 import { codedError } from "../../../support/coded-error.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { skipAllFor } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";

@@ -17,13 +17,13 @@ import { programCommand } from "../../../../testnet/lab/processes/program.ts";
 import { runCommand } from "../../../../testnet/lab/processes/run-command.ts";
 import { createRecord, nodeDir, readRecord } from "../../../../testnet/lab/record/testnet.ts";
 import { temporaryFolder } from "../../../support/cli-process.ts";
-import { coterie } from "../../../support/coterie-command.ts";
+import { coterie } from "../../../../harness/coterie-command.ts";
 import {
   type DaemonProcess,
   launchDaemon,
   program,
   until,
-} from "../../../support/daemon-process.ts";
+} from "../../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 import { patient } from "../../../support/testnet.ts";

@@ -2,11 +2,11 @@ import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { hasMembers, killProcess } from "../../../../src/host/process/process-tree.ts";
-import { programIn, until } from "../../../support/daemon-process.ts";
+import { programIn, until } from "../../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 
 test.for(["loopback", "netns"])(
   "deleting a testnet on %s ends all its processes",

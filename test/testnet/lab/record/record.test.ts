@@ -13,7 +13,7 @@ import {
 import type { TestnetRecord } from "../../../../testnet/lab/record/schema.ts";
 import { codedError } from "../../../support/coded-error.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const listen = ["/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/tcp/0"];
 

@@ -8,7 +8,7 @@ import {
   type Body,
   MalformedReply,
 } from "../../../../testnet/run/maelstrom/workloads/workload.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 
 type Pair = [offset: number, message: number];
 type Server = (request: Body) => Body;

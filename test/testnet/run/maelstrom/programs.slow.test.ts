@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { stringify } from "smol-toml";
 import { expect, test } from "vitest";
 import { scriptOf } from "../../../../src/host/platform/shell.ts";
-import { root } from "../../../support/daemon-process.ts";
+import { root } from "../../../../harness/daemon-process.ts";
 import { wordsWithOverrides } from "../../../support/overridden-flags.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient } from "../../../support/testnet.ts";
@@ -70,7 +70,7 @@ test.each(["-n 1", "--faults none", "--rate 0"])(
 test("requests overlap, so ids from the clock collide at the usual rate", patient, async () => {
   const solution = scriptOf([
     process.execPath,
-    join(import.meta.dirname, "solutions.ts"),
+    join(import.meta.dirname, "../../../../harness/maelstrom/solutions.ts"),
     "unique-ids",
     "id-from-clock",
   ]);

@@ -13,9 +13,9 @@ import {
   type WorkloadName,
   workloads,
 } from "../../../../testnet/run/maelstrom/workloads/workloads.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 import { historyOf } from "../../judge/checkers/history-of.ts";
-import { apply, type State, type Step } from "../../judge/checkers/transactions/database.ts";
+import { apply, type State, type Step } from "../../../../harness/transaction-database.ts";
 
 /** `turn` counts the operations of the load, and is Infinity after recovery. */
 type Cluster = (request: Body, node: number, turn: number) => Body;

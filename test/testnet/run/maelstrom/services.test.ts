@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseLine } from "../../../../testnet/judge/checkers/history-line.ts";
 import { createServices } from "../../../../testnet/run/maelstrom/services.ts";
 import type { Body } from "../../../../testnet/run/maelstrom/workloads/workload.ts";
-import { seededRandom } from "../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../harness/seeded-random.ts";
 
 const serviceOf = (name: string, seed = 1) => createServices(seededRandom(seed)).get(name)!;
 const range = (length: number) => Array.from({ length }, (_, index) => index);

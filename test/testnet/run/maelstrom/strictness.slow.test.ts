@@ -2,12 +2,12 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { testedBuild } from "../../../releases/build.ts";
+import { testedBuild } from "../../../../harness/releases/build.ts";
 import { wordsWithOverrides } from "../../../support/overridden-flags.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient } from "../../../support/testnet.ts";
 
-const store = join(import.meta.dirname, "store.ts");
+const store = join(import.meta.dirname, "../../../../harness/maelstrom/store.ts");
 
 function maelstrom(words: readonly string[], cwd: string) {
   const command = [join(testedBuild(), "bin/coterie.js"), "maelstrom", ...words];

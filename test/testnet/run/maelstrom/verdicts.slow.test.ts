@@ -5,9 +5,9 @@ import { describe, expect, test } from "vitest";
 import { wordsWithOverrides } from "../../../support/overridden-flags.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { launcher, patient } from "../../../support/testnet.ts";
-import type { Bug } from "./solutions/bugs.ts";
+import type { Bug } from "../../../../harness/maelstrom/solutions/bugs.ts";
 
-const solutions = join(import.meta.dirname, "solutions.ts");
+const solutions = join(import.meta.dirname, "../../../../harness/maelstrom/solutions.ts");
 /** `MAELSTROM_SEEDS=20` looks harder for false alarms. */
 const seeds = Array.from(
   { length: Number(process.env["MAELSTROM_SEEDS"] ?? 2) },

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "smol-toml";
 import { expect, test } from "vitest";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient } from "../../../support/testnet.ts";
 import { start } from "../../start-command.ts";

@@ -5,7 +5,7 @@ import { stringify } from "smol-toml";
 import { expect, test } from "vitest";
 import { scriptOf } from "../../../../src/host/platform/shell.ts";
 import { checkHistory } from "../../../../testnet/judge/checkers/check.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { needsUnix } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient } from "../../../support/testnet.ts";

@@ -1,7 +1,7 @@
 /** Whatever habits its clients have, no broken program passes and no correct one fails. */
 import { expect, test } from "vitest";
 import { Prng } from "../../../../sim/engine/prng.ts";
-import { bySuite } from "../../../support/suite.ts";
+import { bySuite } from "../../../../harness/suite.ts";
 import { type Habits, type Network, playRun, type Program } from "./made-up-run.ts";
 
 type PrimaryBug = "deadlock" | "refuses for good" | "writes hang" | "drops writes";

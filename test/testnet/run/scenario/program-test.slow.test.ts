@@ -11,7 +11,7 @@ import {
   randomScenario,
 } from "../../../../testnet/run/scenario/random-scenario.ts";
 import { toCoterieError } from "../../../../src/core/errors.ts";
-import { until } from "../../../support/daemon-process.ts";
+import { until } from "../../../../harness/daemon-process.ts";
 import { namespacesRefusal } from "../../../support/namespaces.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { launcher, patient } from "../../../support/testnet.ts";

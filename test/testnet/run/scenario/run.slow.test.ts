@@ -7,7 +7,7 @@ import { codedError } from "../../../support/coded-error.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";
 import { runMain } from "../../run-command.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 
 const examples = join(import.meta.dirname, "../../../../docs/scenarios");
 

@@ -6,7 +6,7 @@ import { waitUntil } from "../../../../src/host/wait.ts";
 import type { LiveNode } from "../../../../testnet/lab/processes/nodes.ts";
 import { leaveStartFaults } from "../../../../testnet/lab/faults/faults.ts";
 import { readRecord } from "../../../../testnet/lab/record/testnet.ts";
-import { launchDaemon } from "../../../support/daemon-process.ts";
+import { launchDaemon } from "../../../../harness/daemon-process.ts";
 import { patient, startTestnet } from "../../../support/testnet.ts";
 
 const namespace = "default";

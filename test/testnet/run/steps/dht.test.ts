@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sharedBits } from "../../../../src/net/kademlia/routing-table.ts";
-import { coterie, coterieJson } from "../../../support/coterie-command.ts";
-import { slowTest } from "../../../support/suite.ts";
+import { coterie, coterieJson } from "../../../../harness/coterie-command.ts";
+import { slowTest } from "../../../../harness/suite.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";
 
 test.each([

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { type Testnet, testnet } from "../../../../testnet/index.ts";
-import { coterieJson } from "../../../support/coterie-command.ts";
+import { coterieJson } from "../../../../harness/coterie-command.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient } from "../../../support/testnet.ts";
 

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { fromPs } from "../../../../../src/host/platform/processes/unix-process-table.ts";
-import { createCouncil } from "../../../../support/council.ts";
-import { joining } from "../../../../support/daemon-pair.ts";
+import { createCouncil } from "../../../../../harness/council.ts";
+import { joining } from "../../../../../harness/daemon-pair.ts";
 import { daemonOfTest } from "../../../../support/daemon-of-test.ts";
 import {
   type DaemonProcess,
@@ -15,7 +15,7 @@ import {
   program,
   root,
   until,
-} from "../../../../support/daemon-process.ts";
+} from "../../../../../harness/daemon-process.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 
 const writer = `

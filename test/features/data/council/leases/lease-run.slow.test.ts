@@ -4,14 +4,14 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { createCouncil } from "../../../../support/council.ts";
+import { createCouncil } from "../../../../../harness/council.ts";
 import { daemonOfTest } from "../../../../support/daemon-of-test.ts";
-import { joining } from "../../../../support/daemon-pair.ts";
+import { joining } from "../../../../../harness/daemon-pair.ts";
 import {
   type DaemonProcess,
   plainEnvironment,
   program,
-} from "../../../../support/daemon-process.ts";
+} from "../../../../../harness/daemon-process.ts";
 import { needsLinux } from "../../../../support/skipping.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 

@@ -10,7 +10,7 @@ import type { Change } from "../../../../../src/features/data/council/proposing/
 import type { Register } from "../../../../../src/features/data/council/register.ts";
 import { systemClock, systemRandom } from "../../../../../src/host/system.ts";
 import { codedError } from "../../../../support/coded-error.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
 import { MemoryMarks } from "../memory-marks.ts";
 
 test("a lease that ended before its holder heard of it is not confused with that of the next one", async () => {

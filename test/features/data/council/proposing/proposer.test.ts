@@ -10,8 +10,8 @@ import type { VoterSet } from "../../../../../src/features/data/council/voters.t
 import { Acceptor } from "../../../../../src/features/data/council/voting/acceptor.ts";
 import { systemClock } from "../../../../../src/host/system.ts";
 import { codedError } from "../../../../support/coded-error.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { seededRandom } from "../../../../support/seeded-random.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { seededRandom } from "../../../../../harness/seeded-random.ts";
 import { takeViolations } from "../../../../support/violations.ts";
 import { MemoryMarks } from "../memory-marks.ts";
 

@@ -9,7 +9,7 @@ import { encodeUtf8 } from "../../../../../src/core/codec.ts";
 import { metaKey } from "../../../../../src/state/storage/tables.ts";
 import type { Clock, Store } from "../../../../../src/core/ports.ts";
 import { codedError } from "../../../../support/coded-error.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
 import { takeViolations } from "../../../../support/violations.ts";
 import { MemoryMarks } from "../memory-marks.ts";
 

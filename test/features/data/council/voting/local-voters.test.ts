@@ -12,8 +12,8 @@ import { putNonceInPlace } from "../../../../../src/state/author/lasting-writer.
 import { metaKeys } from "../../../../../src/state/storage/metadata.ts";
 import { metaKey } from "../../../../../src/state/storage/tables.ts";
 import { failingStore } from "../../../../support/failing-store.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { silentLog } from "../../../../support/silent-log.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { silentLog } from "../../../../../harness/silent-log.ts";
 import { MemoryMarks } from "../memory-marks.ts";
 
 const deps = {

@@ -9,9 +9,9 @@ import { withLifetime } from "../../../../../src/state/format/extensions.ts";
 import { deadlineOf } from "../../../../../src/state/lifetimes.ts";
 import { oldestDeletions } from "../../../../../src/state/storage/deletions.ts";
 import { anyBody, type Write } from "../../../../../src/state/write.ts";
-import { openState, register, stampOf, testWriter, wallMs } from "../../../../state/fixture.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { silentLog } from "../../../../support/silent-log.ts";
+import { openState, register, stampOf, testWriter, wallMs } from "../../../../../harness/state.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { silentLog } from "../../../../../harness/silent-log.ts";
 
 const namespace = "default";
 const minuteMs = 60_000;

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NodeClient } from "../../../../../src/client/node-client.ts";
-import { runOnTerminal, runPiped } from "../../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../../harness/cli-terminal.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 import { pairOfFile } from "../../../files/folders/pair-of-file.ts";
 

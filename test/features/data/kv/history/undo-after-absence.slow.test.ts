@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runPiped } from "../../../../support/cli-terminal.ts";
+import { runPiped } from "../../../../../harness/cli-terminal.ts";
 import { daemonOfTest } from "../../../../support/daemon-of-test.ts";
-import { connected } from "../../../../support/daemon-pair.ts";
+import { connected } from "../../../../../harness/daemon-pair.ts";
 import { pairOfFile } from "../../../files/folders/pair-of-file.ts";
 
 const pair = pairOfFile();

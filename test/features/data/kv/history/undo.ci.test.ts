@@ -1,6 +1,6 @@
 /** A mistake on one member, undone on another. */
 import { expect, test } from "vitest";
-import { runOnTerminal, runPiped } from "../../../../support/cli-terminal.ts";
+import { runOnTerminal, runPiped } from "../../../../../harness/cli-terminal.ts";
 import { pairOfFile } from "../../../files/folders/pair-of-file.ts";
 
 const pair = pairOfFile();

@@ -22,7 +22,7 @@ import {
   textOf,
   until,
 } from "../../../../support/api-server.ts";
-import { scaled, slowTest } from "../../../../support/suite.ts";
+import { scaled, slowTest } from "../../../../../harness/suite.ts";
 
 let fixture: Fixture;
 beforeEach(async () => {

@@ -5,9 +5,9 @@ import { Readable } from "node:stream";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { openImportFile } from "../../../../../src/features/data/kv/import/import-file.ts";
 import { temporaryFolder } from "../../../../support/cli-process.ts";
-import { runPiped } from "../../../../support/cli-terminal.ts";
-import { coterie } from "../../../../support/coterie-command.ts";
-import { type DaemonProcess, launchDaemon } from "../../../../support/daemon-process.ts";
+import { runPiped } from "../../../../../harness/cli-terminal.ts";
+import { coterie } from "../../../../../harness/coterie-command.ts";
+import { type DaemonProcess, launchDaemon } from "../../../../../harness/daemon-process.ts";
 
 const folder = temporaryFolder();
 let daemon: DaemonProcess;

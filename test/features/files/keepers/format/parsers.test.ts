@@ -32,7 +32,7 @@ import {
   type Request,
 } from "../../../../../src/features/files/keepers/protocol.ts";
 import { codedError } from "../../../../support/coded-error.ts";
-import { seededRandom } from "../../../../support/seeded-random.ts";
+import { seededRandom } from "../../../../../harness/seeded-random.ts";
 
 const keyOf = (byte: number) => identityFromSeed(new Uint8Array(32).fill(byte));
 const [writer, keeper, other] = [keyOf(1), keyOf(2), keyOf(3)];

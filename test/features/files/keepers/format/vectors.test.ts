@@ -42,7 +42,7 @@ import { KeptCopy } from "../../../../../src/features/files/keepers/server/kept-
 import { sealedFiles } from "../../../../../src/features/files/keepers/server/sealed-files.ts";
 import type { Policy } from "../../../../../src/private-namespaces/policy.ts";
 import { encodeEntry, mergeClasses } from "../../../../../src/state/format/entry.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
 import { needsProgram } from "../../../../support/skipping.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 import vectors from "./vectors.json" with { type: "json" };

@@ -6,7 +6,7 @@ import { problemsOf } from "../../../../../src/features/files/keepers/problems.t
 import { scopeNamespace } from "../../../../../src/private-namespaces/genesis.ts";
 import { registerEntry } from "../../../../../src/crdt/register.ts";
 import { keeperPrefix } from "../../../../../src/private-namespaces/policy.ts";
-import { rootKey } from "../../../../trust/fixture.ts";
+import { rootKey } from "../../../../../harness/trust.ts";
 import { type Story, story, text } from "./story.ts";
 
 const dayMs = 86_400_000;

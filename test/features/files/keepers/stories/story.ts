@@ -42,7 +42,7 @@ import { noteConfirmation } from "../../../../../src/state/deletions/confirmatio
 import { timestampMax } from "../../../../../src/state/hybrid-clock.ts";
 import { lastBatchNumber } from "../../../../../src/state/storage/batch-log.ts";
 import type { Write } from "../../../../../src/state/write.ts";
-import { rootKey } from "../../../../trust/fixture.ts";
+import { rootKey } from "../../../../../harness/trust.ts";
 
 type Interceptor = (request: Request, honest: () => Promise<Uint8Array>) => Promise<Uint8Array>;
 type Question = Exclude<Request, { kind: "changed" }>;

@@ -8,7 +8,7 @@ import {
   recordBytes,
 } from "../../../../../src/features/files/shares/blocks/pack-files.ts";
 import { Prng } from "../../../../../sim/engine/prng.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
 
 /** The links of each block, by its number. */
 const dag = [[], [], [0], [0, 1], [2, 3]];

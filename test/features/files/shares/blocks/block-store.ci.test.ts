@@ -15,11 +15,20 @@ import { fileLimits } from "../../../../../src/features/files/shares/limits.ts";
 import { transferLimits } from "../../../../../src/features/files/transfer/limits.ts";
 import { noSmallDisk, smallDisk } from "../../../../daemon/small-disk.ts";
 import { codedError } from "../../../../support/coded-error.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { type Block, blockOf, closeBlocks, KiB, leaf, MiB, node, openBlocks } from "../fixture.ts";
+import {
+  type Block,
+  blockOf,
+  closeBlocks,
+  KiB,
+  leaf,
+  MiB,
+  node,
+  openBlocks,
+} from "../../../../../harness/shares/fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
-import { slowTest } from "../../../../support/suite.ts";
+import { slowTest } from "../../../../../harness/suite.ts";
 
 const forever = new AbortController().signal;
 

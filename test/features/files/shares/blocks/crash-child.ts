@@ -2,7 +2,14 @@
  * Adds, gives up and collects as fast as it can, and says what it was told is safe: `hold SEED` once a root is held on
  * disk, `release SEED` before it is given up. To be killed at any moment.
  */
-import { blockOf, bytesOf, KiB, leaf, node, openBlocks } from "../fixture.ts";
+import {
+  blockOf,
+  bytesOf,
+  KiB,
+  leaf,
+  node,
+  openBlocks,
+} from "../../../../../harness/shares/fixture.ts";
 
 const [folder = "", from = "0"] = process.argv.slice(2);
 const quotaBytes = 24 * 1024 * KiB;

@@ -6,8 +6,8 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CID } from "multiformats/cid";
 import { OfflineDag } from "../../../../../src/features/files/shares/dag/dag.ts";
-import { seededRandom } from "../../../../support/seeded-random.ts";
-import { closeBlocks, openBlocks } from "../fixture.ts";
+import { seededRandom } from "../../../../../harness/seeded-random.ts";
+import { closeBlocks, openBlocks } from "../../../../../harness/shares/fixture.ts";
 
 export type CrashReport = {
   readonly rounds: number;

@@ -9,10 +9,18 @@ import {
   recordHeaderBytes,
 } from "../../../../../src/features/files/shares/blocks/pack-files.ts";
 import { codedError } from "../../../../support/coded-error.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { BadSectors } from "../bad-sectors.ts";
-import { damageBlock, hasIntactBlock, recordOf } from "../damage.ts";
-import { type Block, closeBlocks, KiB, leaf, MiB, node, openBlocks } from "../fixture.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { BadSectors } from "../../../../../harness/shares/bad-sectors.ts";
+import { damageBlock, hasIntactBlock, recordOf } from "../../../../../harness/shares/damage.ts";
+import {
+  type Block,
+  closeBlocks,
+  KiB,
+  leaf,
+  MiB,
+  node,
+  openBlocks,
+} from "../../../../../harness/shares/fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
 
 const { signal } = new AbortController();

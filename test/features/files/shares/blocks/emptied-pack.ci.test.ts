@@ -7,7 +7,7 @@ import type { Store } from "../../../../../src/core/ports.ts";
 import { PackFiles } from "../../../../../src/features/files/shares/blocks/pack-files.ts";
 import { PackLog } from "../../../../../src/features/files/shares/blocks/pack-log.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { closeBlocks, KiB, leaf, MiB, openBlocks } from "../fixture.ts";
+import { closeBlocks, KiB, leaf, MiB, openBlocks } from "../../../../../harness/shares/fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
 
 /** Collects what a power failure would leave just before and just after each truncation. */

@@ -4,7 +4,14 @@ import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { closeBlocks, KiB, leaf, MiB, node, openBlocks } from "../fixture.ts";
+import {
+  closeBlocks,
+  KiB,
+  leaf,
+  MiB,
+  node,
+  openBlocks,
+} from "../../../../../harness/shares/fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
 
 const failure = Object.assign(new Error("input/output error"), { code: "EIO" });

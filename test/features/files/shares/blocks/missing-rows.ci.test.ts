@@ -6,9 +6,9 @@ import { BlockIndex } from "../../../../../src/features/files/shares/blocks/bloc
 import { keyFromCid } from "../../../../../src/features/files/transfer/cid.ts";
 import { PackFiles } from "../../../../../src/features/files/shares/blocks/pack-files.ts";
 import { PackLog } from "../../../../../src/features/files/shares/blocks/pack-log.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { damageBlock, hasIntactBlock } from "../damage.ts";
-import { KiB, leaf, node } from "../fixture.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { damageBlock, hasIntactBlock } from "../../../../../harness/shares/damage.ts";
+import { KiB, leaf, node } from "../../../../../harness/shares/fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
 
 const { signal } = new AbortController();

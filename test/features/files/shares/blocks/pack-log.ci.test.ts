@@ -12,12 +12,12 @@ import { fileLimits } from "../../../../../src/features/files/shares/limits.ts";
 import { createMetrics } from "../../../../../src/host/observability/metrics.ts";
 import { systemClock } from "../../../../../src/host/system.ts";
 import { codedError } from "../../../../support/coded-error.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { silentLog } from "../../../../support/silent-log.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { silentLog } from "../../../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 import { takeViolations } from "../../../../support/violations.ts";
-import { damageBlock, hasIntactBlock, miscount } from "../damage.ts";
-import { type Block, KiB, leaf, node } from "../fixture.ts";
+import { damageBlock, hasIntactBlock, miscount } from "../../../../../harness/shares/damage.ts";
+import { type Block, KiB, leaf, node } from "../../../../../harness/shares/fixture.ts";
 
 const { signal } = new AbortController();
 const record = recordBytes(KiB);

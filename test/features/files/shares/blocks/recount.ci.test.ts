@@ -10,11 +10,11 @@ import { PackFiles } from "../../../../../src/features/files/shares/blocks/pack-
 import { PackLog } from "../../../../../src/features/files/shares/blocks/pack-log.ts";
 import { recount } from "../../../../../src/features/files/shares/blocks/recount.ts";
 import { createMetrics } from "../../../../../src/host/observability/metrics.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { silentLog } from "../../../../support/silent-log.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { silentLog } from "../../../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { damageBlock, miscount } from "../damage.ts";
-import { type Block, KiB, leaf, MiB, node } from "../fixture.ts";
+import { damageBlock, miscount } from "../../../../../harness/shares/damage.ts";
+import { type Block, KiB, leaf, MiB, node } from "../../../../../harness/shares/fixture.ts";
 import { blocksOfTest } from "./block-store-of-test.ts";
 
 const { signal } = new AbortController();

@@ -12,11 +12,11 @@ import {
 } from "../../../../../src/features/files/shares/copies/clean-stop.ts";
 import { fileLimits } from "../../../../../src/features/files/shares/limits.ts";
 import { openNode } from "../../../../../src/index.ts";
-import { runPiped } from "../../../../support/cli-terminal.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
-import { silentLog } from "../../../../support/silent-log.ts";
+import { runPiped } from "../../../../../harness/cli-terminal.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
+import { silentLog } from "../../../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { leaf } from "../fixture.ts";
+import { leaf } from "../../../../../harness/shares/fixture.ts";
 
 const settings = {
   "network.listen": "/ip4/127.0.0.1/tcp/0",

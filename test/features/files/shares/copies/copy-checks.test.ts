@@ -5,7 +5,7 @@ import type { ProbeResult } from "../../../../../src/features/files/transfer/tra
 import { createMetrics } from "../../../../../src/host/observability/metrics.ts";
 import { manualClock } from "../../../../net/fixture.ts";
 import { cidOf } from "../../transfer/memory-blocks.ts";
-import { silentLog } from "../../../../support/silent-log.ts";
+import { silentLog } from "../../../../../harness/silent-log.ts";
 
 const roots = ["1", "2", "3"].map((text) => cidOf(Buffer.from(text)).toString());
 const [first = "", second = "", third = ""] = roots;

@@ -5,7 +5,7 @@ import {
 } from "../../../../../src/features/files/shares/copies/copy-problems.ts";
 import { messagesOf } from "../../../../../src/features/framework/problem.ts";
 import { done, member, options, patience, plant, quickClock, signal } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 test("copies are two by default, and too few are reported until another member has one", async () => {
   const network = new Network();

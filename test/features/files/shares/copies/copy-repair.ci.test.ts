@@ -9,7 +9,7 @@ import {
 import { CopyRepair } from "../../../../../src/features/files/shares/copies/copy-repair.ts";
 import { ShareCatalog } from "../../../../../src/features/files/shares/share-catalog.ts";
 import { done, member, options, plant, quickClock, signal } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 const soon = { timeout: 50_000 };
 /** Backoffs run on the monotonic clock, which `quickClock` leaves at its real speed. */

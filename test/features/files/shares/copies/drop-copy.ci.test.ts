@@ -5,8 +5,8 @@ import { expect, test, vi } from "vitest";
 import { parseRootCid } from "../../../../../src/features/files/transfer/cid.ts";
 import { Handover } from "../../../../../src/features/files/shares/copies/handover.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { damageBlock } from "../damage.ts";
-import { leaf, MiB } from "../fixture.ts";
+import { damageBlock } from "../../../../../harness/shares/damage.ts";
+import { leaf, MiB } from "../../../../../harness/shares/fixture.ts";
 import {
   done,
   member,
@@ -17,7 +17,7 @@ import {
   severalScans,
   signal,
 } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 /** Ann has shared `photos` in one or two copies, and Bob has a replica. */
 async function pair() {

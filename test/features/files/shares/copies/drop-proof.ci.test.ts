@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Handover } from "../../../../../src/features/files/shares/copies/handover.ts";
 import { RemoteCopies } from "../../../../../src/features/files/shares/copies/remote-copies.ts";
 import { takeViolations } from "../../../../support/violations.ts";
-import { damageBlock } from "../damage.ts";
+import { damageBlock } from "../../../../../harness/shares/damage.ts";
 import { signal } from "../member-of-test.ts";
 import { idleGroup, v1, v2, v3 } from "./idle-group.ts";
 

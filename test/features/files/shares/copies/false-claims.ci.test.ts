@@ -15,7 +15,7 @@ import {
   severalScans,
   signal,
 } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 const two = { copies: { copiesMin: 2, copiesMax: 2 } };
 

@@ -1,9 +1,9 @@
 import { expect, test, vi } from "vitest";
 import { Handover } from "../../../../../src/features/files/shares/copies/handover.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { MiB } from "../fixture.ts";
+import { MiB } from "../../../../../harness/shares/fixture.ts";
 import { done, member, options, patience, plant, quickClock, signal } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 /** `a` and `b` have replicas of a share that wants two or three copies. */
 async function trio() {

@@ -5,11 +5,11 @@ import { onTestFinished, vi } from "vitest";
 import type { Clock } from "../../../../../src/core/ports.ts";
 import type { RetentionReason } from "../../../../../src/features/files/shares/blocks/index-rows.ts";
 import type { Share } from "../../../../../src/features/files/shares/schemas.ts";
-import { memoryStore } from "../../../../support/memory-store.ts";
+import { memoryStore } from "../../../../../harness/memory-store.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { type Block, KiB, leaf, node } from "../fixture.ts";
+import { type Block, KiB, leaf, node } from "../../../../../harness/shares/fixture.ts";
 import { member, quickClock } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 export type Version = { readonly cid: CID; readonly root: string; readonly blocks: Block[] };
 

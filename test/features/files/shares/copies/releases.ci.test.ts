@@ -4,7 +4,7 @@ import type { RetentionReason } from "../../../../../src/features/files/shares/b
 import { ShareCleanup } from "../../../../../src/features/files/shares/copies/share-cleanup.ts";
 import { Succession } from "../../../../../src/features/files/shares/copies/succession.ts";
 import { fileLimits } from "../../../../../src/features/files/shares/limits.ts";
-import { damageBlock } from "../damage.ts";
+import { damageBlock } from "../../../../../harness/shares/damage.ts";
 import { patience, signal } from "../member-of-test.ts";
 import { idleGroup, v1, v2, v3 } from "./idle-group.ts";
 

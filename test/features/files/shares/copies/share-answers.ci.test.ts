@@ -10,7 +10,7 @@ import {
 } from "../../../../../src/features/files/shares/copies/share-questions.ts";
 import { codedError } from "../../../../support/coded-error.ts";
 import { takeViolations } from "../../../../support/violations.ts";
-import { damageBlock } from "../damage.ts";
+import { damageBlock } from "../../../../../harness/shares/damage.ts";
 import { all, signal } from "../member-of-test.ts";
 import { idleGroup, v1, v2 } from "./idle-group.ts";
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { type Lack, nothing } from "../../../../../src/durability/amount.ts";
 import { parseRootCid } from "../../../../../src/features/files/transfer/cid.ts";
-import { MiB } from "../fixture.ts";
+import { MiB } from "../../../../../harness/shares/fixture.ts";
 import {
   all,
   done,
@@ -14,7 +14,7 @@ import {
   quickClock,
   signal,
 } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 async function audited(...given: Parameters<typeof member>) {
   const parts = await member(...given);

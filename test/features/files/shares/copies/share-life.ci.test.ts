@@ -1,7 +1,7 @@
 import { expect, type MockInstance, onTestFinished, test, vi } from "vitest";
 import { BlockStore } from "../../../../../src/features/files/shares/blocks/block-store.ts";
 import { HeldVersions } from "../../../../../src/features/files/shares/copies/held-versions.ts";
-import { bySuite } from "../../../../support/suite.ts";
+import { bySuite } from "../../../../../harness/suite.ts";
 import { ShareLife } from "./share-life.ts";
 
 vi.setConfig({ testTimeout: 300_000 });

@@ -16,14 +16,14 @@ import { parseRootCid } from "../../../../../src/features/files/transfer/cid.ts"
 import { CopyRepair } from "../../../../../src/features/files/shares/copies/copy-repair.ts";
 import { freeSpaceOf } from "../../../../../src/features/files/shares/copies/free-space.ts";
 import { HeldVersions } from "../../../../../src/features/files/shares/copies/held-versions.ts";
-import { seededRandom } from "../../../../support/seeded-random.ts";
-import { silentLog } from "../../../../support/silent-log.ts";
+import { seededRandom } from "../../../../../harness/seeded-random.ts";
+import { silentLog } from "../../../../../harness/silent-log.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { damageBlock, hasIntactBlock } from "../damage.ts";
-import { KiB, leaf, MiB } from "../fixture.ts";
+import { damageBlock, hasIntactBlock } from "../../../../../harness/shares/damage.ts";
+import { KiB, leaf, MiB } from "../../../../../harness/shares/fixture.ts";
 import { done, member, options, quickClock, severalScans, signal } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 type Machine = {
   readonly peer: string;

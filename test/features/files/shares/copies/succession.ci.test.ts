@@ -7,7 +7,7 @@ import { freeSpaceOf } from "../../../../../src/features/files/shares/copies/fre
 import { createShareState } from "../../../../../src/features/files/shares/shares.ts";
 import { createFeatureContext } from "../../../../support/feature-context.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { leaf, MiB } from "../fixture.ts";
+import { leaf, MiB } from "../../../../../harness/shares/fixture.ts";
 import {
   done,
   member,
@@ -18,7 +18,7 @@ import {
   severalScans,
   signal,
 } from "../member-of-test.ts";
-import { Network } from "../memory-network.ts";
+import { Network } from "../../../../../harness/shares/memory-network.ts";
 
 /** The laptop has shared 2 MiB, and the NAS has a replica. */
 async function pair(quotaBytes = 64 * MiB) {

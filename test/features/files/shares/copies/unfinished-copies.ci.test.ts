@@ -8,7 +8,7 @@ import {
 } from "../../../../../src/features/files/shares/copies/read-requests.ts";
 import { encodeQuestion } from "../../../../../src/features/files/shares/copies/share-questions.ts";
 import { Succession } from "../../../../../src/features/files/shares/copies/succession.ts";
-import { damageBlock } from "../damage.ts";
+import { damageBlock } from "../../../../../harness/shares/damage.ts";
 import { all, patience, severalScans, signal } from "../member-of-test.ts";
 import { idleGroup, v1, v2 } from "./idle-group.ts";
 

@@ -7,7 +7,7 @@ import { createCipheriv, createHash } from "node:crypto";
 import { BlockWriter } from "../../../../../src/features/files/shares/blocks/block-writer.ts";
 import { type BuiltNode } from "../../../../../src/features/files/shares/dag/unixfs.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { MiB } from "../fixture.ts";
+import { MiB } from "../../../../../harness/shares/fixture.ts";
 import { hasher } from "../hasher-of-test.ts";
 
 export function keyStream(seed: string): (bytes: number) => Buffer {

@@ -12,7 +12,7 @@ import {
 import { systemRandom } from "../../../../../src/host/system.ts";
 import { codedError } from "../../../../support/coded-error.ts";
 import { temporaryFolder } from "../../../../support/temporary-folder.ts";
-import { blockOf } from "../fixture.ts";
+import { blockOf } from "../../../../../harness/shares/fixture.ts";
 import { dagNode, signal, treeOf, unixfs } from "./unixfs-fixture.ts";
 
 type Kind = "file" | "folder";

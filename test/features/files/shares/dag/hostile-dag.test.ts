@@ -8,10 +8,10 @@ import type { ReadBlock } from "../../../../../src/features/files/shares/dag/uni
 import { systemRandom } from "../../../../../src/host/system.ts";
 import { codedError } from "../../../../support/coded-error.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
-import { blockOf } from "../fixture.ts";
+import { blockOf } from "../../../../../harness/shares/fixture.ts";
 import { dagNode, get, readerOf, signal, treeOf, unixfs } from "./unixfs-fixture.ts";
 import { needsSymlinks } from "../../../../support/skipping.ts";
-import { slowTest } from "../../../../support/suite.ts";
+import { slowTest } from "../../../../../harness/suite.ts";
 
 describe("getting is refused, with nothing written, for", () => {
   const x = blockOf(0x55, Buffer.from("x"));

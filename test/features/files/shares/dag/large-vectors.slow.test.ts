@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { buildFile } from "../../../../../src/features/files/shares/dag/unixfs.ts";
 import { built, stream } from "./cid-vectors.ts";
-import { MiB } from "../fixture.ts";
+import { MiB } from "../../../../../harness/shares/fixture.ts";
 
 test.each([
   [1_024 * MiB, "bafybeihmf37wcuvtx4hpu7he5zl5qaf2ineo2lqlfrapokkm5zzw7zyhvm"],

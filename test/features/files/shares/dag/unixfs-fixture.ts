@@ -13,7 +13,7 @@ import { BlockWriter } from "../../../../../src/features/files/shares/blocks/blo
 import { extract } from "../../../../../src/features/files/shares/dag/extract.ts";
 import type { ReadBlock } from "../../../../../src/features/files/shares/dag/unixfs.ts";
 import { systemRandom } from "../../../../../src/host/system.ts";
-import { blockOf } from "../fixture.ts";
+import { blockOf } from "../../../../../harness/shares/fixture.ts";
 import { hasher } from "../hasher-of-test.ts";
 
 export const { signal } = new AbortController();

@@ -33,11 +33,11 @@ import {
 } from "../../../../support/skipping.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
 import { built, keyStream, stream } from "./cid-vectors.ts";
-import { bytesOf, KiB, MiB } from "../fixture.ts";
+import { bytesOf, KiB, MiB } from "../../../../../harness/shares/fixture.ts";
 import { hasher } from "../hasher-of-test.ts";
 import { add, get, readerOf, signal, treeOf } from "./unixfs-fixture.ts";
 import { isWindows } from "../../../../../src/host/platform/os.ts";
-import { slowTest } from "../../../../support/suite.ts";
+import { slowTest } from "../../../../../harness/suite.ts";
 
 describe("the published CIDs of the profile:", () => {
   test("a small file", async () => {

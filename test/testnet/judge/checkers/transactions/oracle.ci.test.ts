@@ -1,7 +1,13 @@
 import { expect, test } from "vitest";
 import { problemsIn, transactionWriteOf } from "../../../../../testnet/judge/checkers/check.ts";
 import { parseHistory } from "../../../../../testnet/judge/checkers/history.ts";
-import { disturb, historyText, isolations, type Run, simulate } from "./database.ts";
+import {
+  disturb,
+  historyText,
+  isolations,
+  type Run,
+  simulate,
+} from "../../../../../harness/transaction-database.ts";
 import { isPossible } from "./oracle.ts";
 
 const seeds = 500;

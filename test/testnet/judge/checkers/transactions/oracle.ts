@@ -3,7 +3,7 @@
  * their reads. Unlike the checker, it knows nothing of dependency graphs.
  */
 import type { ConsistencyModel } from "../../../../../testnet/judge/checkers/transactions/consistency-models.ts";
-import { apply, type Run, type State } from "./database.ts";
+import { apply, type Run, type State } from "../../../../../harness/transaction-database.ts";
 
 /** Reads of uncommitted data have no such definition. */
 type Model = Exclude<ConsistencyModel, "read-uncommitted">;
