@@ -13,7 +13,7 @@ import type {
   EarlierCopy,
   ShareRecord,
   ShareState,
-} from "../../src/features/files/shares/shares.ts";
+} from "../../src/features/files/shares/share-state.ts";
 import type { ContentProviders, DagFetcher } from "../../src/features/files/transfer/transfer.ts";
 
 type Member = {

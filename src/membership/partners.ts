@@ -5,7 +5,7 @@ import type { EffectList } from "./effects.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Prober } from "./probe.ts";
 import type { RollCall } from "./roll-call.ts";
-import type { Sweep } from "./sweep.ts";
+import type { Sweep } from "./canvass.ts";
 
 type PartnersDeps = {
   readonly members: MemberTable;

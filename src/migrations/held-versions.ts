@@ -7,7 +7,7 @@ import {
   type HeldVersionsDeps,
   isHeld,
 } from "../features/files/shares/copies/held-versions.ts";
-import { sharePages } from "../features/files/shares/shares.ts";
+import { sharePages } from "../features/files/shares/share-state.ts";
 import type { State } from "../state/state.ts";
 import { putWithNext } from "../state/storage/metadata.ts";
 import { metaKey } from "../state/storage/tables.ts";

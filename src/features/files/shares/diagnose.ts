@@ -7,7 +7,7 @@ import type { BlockStore } from "./blocks/block-store.ts";
 import type { OfflineDag } from "./dag/dag.ts";
 import { freeSpaceOf } from "./copies/free-space.ts";
 import type { DiagnosisStep } from "./schemas.ts";
-import type { ShareState } from "./shares.ts";
+import type { ShareState } from "./share-state.ts";
 import type { ContentProviders, DagFetcher } from "../transfer/transfer.ts";
 
 export type DiagnoseDeps = {

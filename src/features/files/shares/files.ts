@@ -54,7 +54,7 @@ import type {
 import type { ShareCatalog } from "./share-catalog.ts";
 import { ShareCleanup } from "./copies/share-cleanup.ts";
 import type { Replacement, ShareProtection } from "./share-protection.ts";
-import { checkShareName, type ShareRecord, type ShareState } from "./shares.ts";
+import { checkShareName, type ShareRecord, type ShareState } from "./share-state.ts";
 import type { ContentProviders, DagFetcher } from "../transfer/transfer.ts";
 import { buildFile, type BuiltNode, type ReadBlock, readNode } from "./dag/unixfs.ts";
 

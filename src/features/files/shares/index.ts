@@ -37,7 +37,7 @@ import { openPins, startCopies, startReplication } from "./start-phases.ts";
 import { providerRoutes } from "./provider-routes.ts";
 import { filesRoutes } from "./routes.ts";
 import { unavailableData } from "./copies/share-data.ts";
-import { sharedAt } from "./shares.ts";
+import { sharedAt } from "./share-state.ts";
 import { feature as transfer, type TransferTools } from "../transfer/index.ts";
 
 type FilesApi = ContentStore & {

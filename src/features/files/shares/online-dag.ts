@@ -9,7 +9,7 @@ import type { RetentionReason } from "./blocks/index-rows.ts";
 import { isUnavailable, OfflineDag } from "./dag/dag.ts";
 import { freeSpaceOf } from "./copies/free-space.ts";
 import { quotaAdvice } from "./limits.ts";
-import type { ShareState } from "./shares.ts";
+import type { ShareState } from "./share-state.ts";
 import type { DagFetcher } from "../transfer/transfer.ts";
 import type { ReadBlock } from "./dag/unixfs.ts";
 

@@ -3,7 +3,7 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
 import type { ProtectionSource } from "../../safety/notices/notices.ts";
 import type { ShareCatalog } from "./share-catalog.ts";
-import { authorsOf, type ShareState } from "./shares.ts";
+import { authorsOf, type ShareState } from "./share-state.ts";
 
 export function ownShares(
   context: FeatureContext,

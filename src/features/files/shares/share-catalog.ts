@@ -9,7 +9,7 @@ import {
   type SharedRoot,
 } from "./copies/allocation.ts";
 import type { Share } from "./schemas.ts";
-import type { ShareState } from "./shares.ts";
+import type { ShareState } from "./share-state.ts";
 
 export type ShareCatalogDeps = {
   readonly shares: ShareState;

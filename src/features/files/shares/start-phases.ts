@@ -21,7 +21,7 @@ import type { RemoteCopiesDeps } from "./copies/remote-copies.ts";
 import { ShareCatalog } from "./share-catalog.ts";
 import { ShareData } from "./copies/share-data.ts";
 import type { ShareProtection } from "./share-protection.ts";
-import { createShareState } from "./shares.ts";
+import { createShareState } from "./share-state.ts";
 import { startTransfers } from "../transfer/transfer.ts";
 import type { TransferTools } from "../transfer/index.ts";
 

@@ -15,7 +15,7 @@ import { hash } from "node:crypto";
 import type { PeerId } from "../../../../core/ports.ts";
 import type { MemberStatus } from "../../../../membership/effects.ts";
 import type { Share } from "../schemas.ts";
-import type { EarlierCopy } from "../shares.ts";
+import type { EarlierCopy } from "../share-state.ts";
 
 export type AllocationCandidate = {
   readonly peer: PeerId;

@@ -21,7 +21,7 @@ import { fileLimits } from "../limits.ts";
 import type { LocalCopies } from "./local-copies.ts";
 import { RemoteCopies, type RemoteCopiesDeps } from "./remote-copies.ts";
 import type { Share } from "../schemas.ts";
-import type { ShareState } from "../shares.ts";
+import type { ShareState } from "../share-state.ts";
 
 type DropProofDeps = RemoteCopiesDeps & {
   readonly blocks: BlockStore;

@@ -7,7 +7,7 @@ import type { BlockStore } from "../blocks/block-store.ts";
 import { parseRootCid } from "../../transfer/cid.ts";
 import { isUnavailable } from "../dag/dag.ts";
 import type { EarlierVersion } from "../schemas.ts";
-import type { ShareState } from "../shares.ts";
+import type { ShareState } from "../share-state.ts";
 import { FetchError } from "../../transfer/fetcher.ts";
 
 type EarlierVersionsDeps = {

@@ -14,7 +14,7 @@ import type { LocalCopies } from "./local-copies.ts";
 import type { Replicator } from "./replicator.ts";
 import type { ShareCatalog } from "../share-catalog.ts";
 import { decodeQuestion, type Question } from "./share-questions.ts";
-import type { ShareState } from "../shares.ts";
+import type { ShareState } from "../share-state.ts";
 
 export type ShareAnswersDeps = {
   readonly blocks: BlockStore;

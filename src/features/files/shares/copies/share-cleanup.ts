@@ -4,7 +4,7 @@ import type { AllocationCandidates } from "./allocation.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { parseRootCid } from "../../transfer/cid.ts";
 import type { HeldVersions } from "./held-versions.ts";
-import type { ShareState } from "../shares.ts";
+import type { ShareState } from "../share-state.ts";
 
 export type ShareCleanupDeps = {
   readonly blocks: Pick<BlockStore, "release" | "root">;

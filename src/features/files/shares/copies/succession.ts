@@ -19,7 +19,7 @@ import { type HeldVersions, isHeld, isRetained } from "./held-versions.ts";
 import type { LocalCopies } from "./local-copies.ts";
 import type { Share } from "../schemas.ts";
 import type { ShareCatalog } from "../share-catalog.ts";
-import type { EarlierCopy, ShareState } from "../shares.ts";
+import type { EarlierCopy, ShareState } from "../share-state.ts";
 
 export type SuccessionDeps = {
   readonly blocks: BlockStore;

@@ -9,7 +9,7 @@ import type { Answerer } from "../../../../durability/data-set.ts";
 import type { RemoteCopiesDeps } from "../copies/remote-copies.ts";
 import type { ShareProtection } from "../share-protection.ts";
 import { readRoot } from "../copies/share-questions.ts";
-import type { ShareState } from "../shares.ts";
+import type { ShareState } from "../share-state.ts";
 import type { Pins } from "./pins.ts";
 
 type PinNamesDeps = Pick<RemoteCopiesDeps, "askerOf" | "candidates" | "catalog" | "log"> & {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { parseRootCid } from "../../../../../src/features/files/transfer/cid.ts";
 import { freeSpaceOf } from "../../../../../src/features/files/shares/copies/free-space.ts";
-import { createShareState } from "../../../../../src/features/files/shares/shares.ts";
+import { createShareState } from "../../../../../src/features/files/shares/share-state.ts";
 import { createFeatureContext } from "../../../../support/feature-context.ts";
 import { blocksOfTest } from "../blocks/block-store-of-test.ts";
 import { leaf, MiB } from "../../../../../harness/shares/fixture.ts";
