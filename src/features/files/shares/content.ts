@@ -7,7 +7,7 @@ import { BlockWriter } from "./blocks/block-writer.ts";
 import { parseRootCid } from "../transfer/cid.ts";
 import { OfflineDag } from "./dag/dag.ts";
 import { extract } from "./dag/extract.ts";
-import type { Files, FilesDeps } from "./files.ts";
+import type { Files, FilesDeps } from "./shares.ts";
 import { OnlineDag } from "./online-dag.ts";
 
 export function createContentStore(deps: FilesDeps, files: Files): ContentStore {

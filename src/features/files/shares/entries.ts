@@ -5,7 +5,7 @@ import { Count } from "../../../api/schema.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import { blockCodecs } from "../transfer/cid.ts";
 import { readCar } from "./dag/car.ts";
-import type { Files } from "./files.ts";
+import type { Files } from "./shares.ts";
 import { fileLimits } from "./limits.ts";
 import { badDag, type FolderLink, type ReadBlock, readFolder, readNode } from "./dag/unixfs.ts";
 

@@ -25,7 +25,7 @@ import {
   updateProblems,
 } from "./copies/copy-problems.ts";
 import { earlierHoldings, earlierVersionsOf } from "./copies/earlier-versions.ts";
-import { Files } from "./files.ts";
+import { Files } from "./shares.ts";
 import { freeSpaceOf, publishFreeSpace } from "./copies/free-space.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
 import { takePackSeal, writePackSeal } from "./copies/clean-stop.ts";

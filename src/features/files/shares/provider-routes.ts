@@ -6,7 +6,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import { dhtKeyOf } from "../../../net/kademlia/peer-lookup.ts";
 import { distanceBits } from "../../../net/kademlia/routing-table.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
-import type { Files } from "./files.ts";
+import type { Files } from "./shares.ts";
 
 const named = { peerId: Type.String(), name: Type.Union([Type.String(), Type.Null()]) };
 type Named = Pick<Static<typeof Provider>, "peerId" | "name">;

@@ -6,7 +6,7 @@ import { jsonReply } from "../../../api/reply.ts";
 import { Ok } from "../../../api/schema.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import { EntriesQuery, FolderEntries, listEntries } from "./entries.ts";
-import type { AddOptions, Files } from "./files.ts";
+import type { AddOptions, Files } from "./shares.ts";
 import { fileLimits } from "./limits.ts";
 import {
   AddedShare,

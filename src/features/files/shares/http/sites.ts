@@ -1,4 +1,4 @@
-import type { Files } from "../files.ts";
+import type { Files } from "../shares.ts";
 import { fileLimits } from "../limits.ts";
 import type { Share } from "../schemas.ts";
 import { SizedCache } from "../sized-cache.ts";
