@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { databaseFile } from "../src/host/store/database.ts";
-import { writeSeal } from "../src/host/store/clean-stop.ts";
+import { writeStopRecord } from "../src/host/store/clean-stop.ts";
 import { checkStore } from "../src/host/store/store-folder.ts";
 
 /** Damages the database of a closed, large store and keeps its seal valid, as a disk does that changes no file times. */
@@ -11,5 +11,5 @@ export function rot(folder: string, damage: (bytes: Buffer) => unknown): void {
   const bytes = readFileSync(file);
   damage(bytes);
   writeFileSync(file, bytes);
-  writeSeal(folder, verification);
+  writeStopRecord(folder, verification);
 }

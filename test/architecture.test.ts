@@ -232,6 +232,18 @@ function shapeFaults(path: string, code: string): string[] {
   ];
 }
 
+/** Tests may use the simulator. What the simulator or a benchmark shares with them is in `harness`, below all three. */
+function supportFaults(path: string, code: string): string[] {
+  const forbidden = rowOf(
+    { "harness/": ["test/", "sim/"], "sim/": ["test/"], "bench/": ["test/"] },
+    path,
+  );
+  return importsOf(code)
+    .map((name) => posix.join(posix.dirname(path), name))
+    .filter((target) => forbidden?.some((folder) => target.startsWith(folder)))
+    .map((target) => `imports ${target}`);
+}
+
 /** Everything that is out of order in one file. */
 function faultsOf(path: string, text: string): string[] {
   const code = withoutComments(text);
@@ -244,6 +256,7 @@ function faultsOf(path: string, text: string): string[] {
     ...(!path.startsWith("bench/") && /from "[./]+\/bench\//.test(code)
       ? ["imports a benchmark"]
       : []),
+    ...supportFaults(path, code),
     ...shapeFaults(path, code),
   ];
   return faults.map((problem) => `${path} ${problem}`);
@@ -375,6 +388,9 @@ describe("a fault is found:", () => {
     ["src/core/a.ts", 'import { readFileSync } from "node:fs";', "imports node:fs"],
     ["src/state/a.ts", 'import type { B } from "../history/b.ts";', "imports src/history/b.ts"],
     ["src/crdt/a.ts", 'import { b } from "../history/b.ts";', "imports src/history/b.ts"],
+    ["sim/a.ts", 'import { b } from "../test/b.ts";', "imports test/b.ts"],
+    ["bench/a/a.ts", 'await import("../../test/b.ts");', "imports test/b.ts"],
+    ["harness/a.ts", 'import { b } from "../sim/b.ts";', "imports sim/b.ts"],
     ["src/state/a.ts", 'import type { B } from "../gossip/b.ts";', "imports src/gossip/b.ts"],
     ["src/reconciliation/a.ts", 'import { hash } from "node:crypto";', "imports node:crypto"],
     [

@@ -4,7 +4,7 @@ import type { Clock, Hasher } from "../../src/core/ports.ts";
 import { Announcer } from "../../src/features/files/shares/copies/announcer.ts";
 import { createContentStore } from "../../src/features/files/shares/content.ts";
 import { DropProof } from "../../src/features/files/shares/copies/drop-copy.ts";
-import { Files } from "../../src/features/files/shares/shares.ts";
+import { Shares } from "../../src/features/files/shares/shares.ts";
 import { HeldVersions } from "../../src/features/files/shares/copies/held-versions.ts";
 import { LocalCopies } from "../../src/features/files/shares/copies/local-copies.ts";
 import { PinFetcher } from "../../src/features/files/shares/pins/pin-fetcher.ts";
@@ -90,7 +90,7 @@ export async function startMember(network: Network, peer: string, options: Membe
     }),
     repairedAt: (root: string) => replicator.repairedAt.get(root),
   };
-  const files = new Files(deps);
+  const files = new Shares(deps);
   const content = createContentStore(deps, files);
   return {
     ...parts,

@@ -1,6 +1,6 @@
 /**
  * Holds the postponed checks against their promise, by leaving something for each check to find: an edit that changes no stat data for
- * the sweep, and an expired file in history for the pruning. Each must be found within an hour of uptime, of which a restart takes a
+ * the scrub, and an expired file in history for the pruning. Each must be found within an hour of uptime, of which a restart takes a
  * minute; within five minutes of a start; and at once after a crash.
  */
 import { historyDirectory } from "../../src/features/files/folders/disk/folder-disk.ts";
@@ -14,7 +14,7 @@ import { save } from "./user.ts";
 
 type Exit = "stop" | "kill" | "power";
 
-/** They take turns, since a file that has just changed is read again without a sweep. Nothing else may change them. */
+/** They take turns, since a file that has just changed is read again without a scrub. Nothing else may change them. */
 export const baitFiles = { "bait 0": "000000", "bait 1": "000000" };
 
 /** How long a check may take. */
@@ -23,7 +23,7 @@ const workMs = 8_000;
 const tickMs = 60_000;
 
 type Bait = {
-  readonly check: "sweep" | "pruning";
+  readonly check: "scrub" | "pruning";
   /** Returns a test of whether the bait was found. */
   lay(): () => boolean;
   isFound: () => boolean;
@@ -45,7 +45,7 @@ export class HourlyChecks {
     this.#time = time;
     this.#findings = findings;
     this.#add("pruning", () => this.#layExpiredFile());
-    if (!machine.files.showsWritesAfterFlush()) this.#add("sweep", () => this.#layHiddenEdit());
+    if (!machine.files.showsWritesAfterFlush()) this.#add("scrub", () => this.#layHiddenEdit());
   }
 
   /** When the first check is due, in the world's time. */

@@ -137,7 +137,7 @@ export class Machine {
       store,
       state,
       metrics: createMetrics(),
-      witnesses: () => deletions.witnesses(),
+      rollbackPeers: () => deletions.rollbackPeers(),
       writeTime: () => ({ nowMs: Math.floor(clock.wallMs()), isShared: this.isShared }),
       publish: ({ bundle }) => void (this.isShared && share(this, bundle)),
       onCommitResult: () => undefined,

@@ -10,7 +10,10 @@ import type { CID } from "multiformats/cid";
 import { BlockStore } from "../../src/features/files/shares/blocks/block-store.ts";
 import { blockCodecs, cidFromKey, sha256Of } from "../../src/features/files/transfer/cid.ts";
 import { CopyRepair } from "../../src/features/files/shares/copies/copy-repair.ts";
-import { takePackSeal, writePackSeal } from "../../src/features/files/shares/copies/clean-stop.ts";
+import {
+  takePackStopRecord,
+  writePackStopRecord,
+} from "../../src/features/files/shares/copies/clean-stop.ts";
 import { isWholeOnDisk } from "../../src/features/files/shares/dag/whole-on-disk.ts";
 import { fileLimits } from "../../src/features/files/shares/limits.ts";
 import { createMetrics } from "../../src/host/observability/metrics.ts";
@@ -21,7 +24,7 @@ import type { StoryResult } from "./restores.ts";
 import { overwrite, SealStory } from "./seal-story.ts";
 
 type Block = { readonly cid: CID; readonly bytes: Uint8Array };
-type SealDeps = Parameters<typeof takePackSeal>[0];
+type SealDeps = Parameters<typeof takePackStopRecord>[0];
 type RepairDeps = ConstructorParameters<typeof CopyRepair>[0];
 
 const sessions = 20;
@@ -71,18 +74,18 @@ class PackSealStory extends SealStory {
     const deps = { clock, store, log: silentLog, metrics: createMetrics() };
     const node = { state: { storeId: new Uint8Array(16) }, paths: { blocks: folder } };
     const sealDeps = { ...deps, ...node } as unknown as SealDeps;
-    const sealedWholeAt = takePackSeal(sealDeps);
+    const recordedWholeAt = takePackStopRecord(sealDeps);
     const blocks = await BlockStore.open({ ...deps, folder, packBytes, quotaBytes: () => 2 ** 30 });
-    const repair = new CopyRepair({ ...alone, ...deps, blocks, sealedWholeAt });
+    const repair = new CopyRepair({ ...alone, ...deps, blocks, recordedWholeAt });
     repair.start();
-    if (sealedWholeAt !== undefined)
+    if (recordedWholeAt !== undefined)
       this.onSkippedCheck(this.isDamageHidden || (await this.#areAllWhole(blocks, clock)));
-    await this.#work(blocks, repair, sealedWholeAt !== undefined);
+    await this.#work(blocks, repair, recordedWholeAt !== undefined);
     await repair.stop();
     await blocks.close();
     this.#damageBeforeSeal();
     const hasCrashed = this.prng.chance(0.15);
-    if (!hasCrashed && repair.wholeAt !== undefined) writePackSeal(sealDeps, repair.wholeAt);
+    if (!hasCrashed && repair.wholeAt !== undefined) writePackStopRecord(sealDeps, repair.wholeAt);
     clock.end();
   }
 

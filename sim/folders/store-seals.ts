@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { toCoterieError } from "../../src/core/errors.ts";
 import type { Store } from "../../src/core/ports.ts";
 import { Database, databaseFile } from "../../src/host/store/database.ts";
-import { sealedBytesMin, writeSeal } from "../../src/host/store/clean-stop.ts";
+import { stopRecordBytesMin, writeStopRecord } from "../../src/host/store/clean-stop.ts";
 import { type CheckedStore, checkStore, scanStore } from "../../src/host/store/store-folder.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import type { StoryResult } from "./restores.ts";
@@ -39,7 +39,7 @@ class StoreSealStory extends SealStory {
     this.onFullCheck();
     store.transaction((tx) => {
       tx.put(victim.key, Buffer.from(victim.whole));
-      tx.put(Buffer.from("padding"), Buffer.alloc(sealedBytesMin));
+      tx.put(Buffer.from("padding"), Buffer.alloc(stopRecordBytesMin));
     });
     await store.close();
     for (let left = sessions; left > 0; left--) {
@@ -126,7 +126,7 @@ class StoreSealStory extends SealStory {
     const checked = checkStore(this.#folder)!;
     if (checked.scan.rows > 0) return;
     this.#damage();
-    writeSeal(this.#folder, checked);
+    writeStopRecord(this.#folder, checked);
     this.isDamageHidden = true;
   }
 

@@ -115,7 +115,7 @@ class WorkdayStory {
     engine.rescan();
     await this.#wait(3_000);
     if (prng.chance(0.5)) this.#moveClock(machine, backMs);
-    engine.sweep();
+    engine.scrub();
   }
 
   #moveClock(machine: Machine, byMs: number): void {

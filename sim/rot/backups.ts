@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { BackupReader, encodeBackup } from "../../src/features/safety/backup/format.ts";
-import { sealedBytesMin } from "../../src/host/store/clean-stop.ts";
+import { stopRecordBytesMin } from "../../src/host/store/clean-stop.ts";
 import { State } from "../../src/state/state.ts";
 import { rot } from "../../harness/bit-rot.ts";
 import { Prng } from "../engine/prng.ts";
@@ -89,7 +89,7 @@ class BackupStory {
     await this.#write("first");
     if (!isLarge) return;
     // The history of this key makes the store large enough for a seal, and is not in backups.
-    for (let bytes = 0; bytes <= sealedBytesMin; bytes += largeValueBytes)
+    for (let bytes = 0; bytes <= stopRecordBytesMin; bytes += largeValueBytes)
       await this.#put("default", { large: `${bytes} `.padEnd(largeValueBytes, "x") });
   }
 

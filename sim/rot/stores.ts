@@ -11,7 +11,11 @@ import type { OpenNode } from "../../src/daemon/node-options.ts";
 import { isDamaged } from "../../src/host/store/checksum.ts";
 import { Database } from "../../src/host/store/database.ts";
 import { pathValidMs } from "../../src/host/store/row-tree.ts";
-import { removeSeal, sealedBytesMin, writeSeal } from "../../src/host/store/clean-stop.ts";
+import {
+  removeStopRecord,
+  stopRecordBytesMin,
+  writeStopRecord,
+} from "../../src/host/store/clean-stop.ts";
 import { checkStore, scanStore } from "../../src/host/store/store-folder.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { systemClock } from "../../src/host/system.ts";
@@ -138,7 +142,7 @@ class StoreRotStory {
     await this.#untilEqual();
     await this.#ann.stop();
     const store = openStore(this.#folder);
-    store.transaction((tx) => tx.put(metaKey("padding"), Buffer.alloc(sealedBytesMin)));
+    store.transaction((tx) => tx.put(metaKey("padding"), Buffer.alloc(stopRecordBytesMin)));
     await store.close();
   }
 
@@ -165,8 +169,8 @@ class StoreRotStory {
     const verification = checkStore(this.#folder)!;
     const victim = this.#spoil();
     // The new seal stands for the stat data that a disk would not have changed.
-    if (moment === "after a clean stop") writeSeal(this.#folder, verification);
-    else removeSeal(this.#folder);
+    if (moment === "after a clean stop") writeStopRecord(this.#folder, verification);
+    else removeStopRecord(this.#folder);
     await this.#start("ann");
     return victim;
   }

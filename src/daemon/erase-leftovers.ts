@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { Store } from "../core/ports.ts";
 import { StateWithHistory } from "../history/state-with-history.ts";
 import { damagedStorePrefix } from "../host/data-dir/data-dir.ts";
-import { removeSeal } from "../host/store/clean-stop.ts";
+import { removeStopRecord } from "../host/store/clean-stop.ts";
 import { installStore } from "../host/store/store-folder.ts";
 import { openStore } from "../host/store/store.ts";
 import { systemRandom } from "../host/system.ts";
@@ -35,7 +35,7 @@ export async function eraseLeftovers(node: StoredNode, old: Opened): Promise<voi
     const { blocks, dropped, jobs, notices, receipts } = paths;
     for (const path of [blocks, dropped, jobs, notices, receipts, ...damaged])
       await rm(path, { recursive: true, force: true });
-    removeSeal(paths.store);
+    removeStopRecord(paths.store);
     installStore(paths.store, folder);
   } finally {
     await rm(folder, { recursive: true, force: true });

@@ -18,7 +18,7 @@ import {
   storeBytes,
   storeFiles,
 } from "../host/store/store-folder.ts";
-import { removeSeal } from "../host/store/clean-stop.ts";
+import { removeStopRecord } from "../host/store/clean-stop.ts";
 import { openStore } from "../host/store/store.ts";
 import { readableChunks } from "../host/store/unreadable-pages.ts";
 import { acquireLock } from "../host/data-dir/lock.ts";
@@ -71,7 +71,7 @@ function addRepairs(a: StateRepair, b: StateRepair): StateRepair {
 
 /**
  * Repairs the damaged stores of private namespaces. These are no longer ready then. The caller holds the lock. A start passes `checked`:
- * seals are then trusted, unreadable stores are left for later, and the map gets the results for the stores that are whole.
+ * stop records are then trusted, unreadable stores are left for later, and the map gets the results for the stores that are whole.
  */
 export async function repairScopes(
   node: StoredNode,
@@ -89,11 +89,11 @@ export async function repairScopes(
 }
 
 /** Makes the next start verify all stores. The caller holds the lock. */
-export function removeSeals({ paths }: StoredNode): void {
+export function removeStopRecords({ paths }: StoredNode): void {
   checkClaim(paths.store);
-  removeSeal(paths.store);
+  removeStopRecord(paths.store);
   for (const { scope, generation } of scopeStores(paths).list(unreadableScopes(paths)))
-    removeSeal(scopePaths(paths, scope, generation).store);
+    removeStopRecord(scopePaths(paths, scope, generation).store);
 }
 
 /** See `repairNode` and `repairScopes`. The caller holds the lock. */
@@ -112,7 +112,7 @@ export async function repairState(
       if (found !== undefined) checked?.set(folder, found);
       return undefined;
     }
-    removeSeal(folder);
+    removeStopRecord(folder);
     await rm(newFolder, { recursive: true, force: true });
     const { scan, ...counts } = await rebuild(node, newFolder);
     const keptIn = await keepFiles(folder, `${damagedStorePrefix}${time}`);

@@ -1,4 +1,4 @@
-/** Sums up the entries of a log or document, a slice at a time: what its deletion has to mark, and what the history would keep. */
+/** A survey sums up the entries of a log or document, a slice at a time: what its deletion has to mark, and what the history would keep. */
 import { equals } from "uint8arrays/equals";
 import { decodeEntry } from "../state/format/entry.ts";
 import { type Marks, marksOf } from "../state/format/extensions.ts";

@@ -1,6 +1,7 @@
 /**
- * Works out what a new entry erases: a register's value, all entries of an earlier epoch, the values of a multi-value key or an element,
- * or fields of a record. Counting and compacting also supersede entries, but erase nothing.
+ * *Work* is what one author has contributed to a key. This module works out whose work a new entry erases: a register's value, all entries
+ * of an earlier epoch, the values of a multi-value key or an element, or fields of a record. Counting and compacting also supersede
+ * entries, but erase nothing: a counter's entry that says 6 still contains the 5 of the entry that it replaces.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, bytesKey } from "../core/codec.ts";

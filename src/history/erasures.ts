@@ -1,5 +1,12 @@
 /**
- * Keeps what writes erase, for every type, and holds on to this node's share of it unless there is proof that the eraser had seen it.
+ * An *erasure* is what one write takes from a key, such as the items of a deleted log or the old value of a record's field. This class
+ * keeps the erasures of every type in the history, where they expire. If an erasure has work of this node, and nothing proves that the
+ * eraser had seen that work, it is *held* instead (unseen-work.ts).
+ *
+ *     Bob appends to a log while he is offline, and Ann deletes the log
+ *     Ann's node keeps the items that it had, until they expire
+ *     Bob's node gets the deletion, finds no mark of his item in it (marks.ts), and holds the erasure until he restores or dismisses it
+ *
  * Design: docs/internals/state.md, "Erasures".
  */
 import { equals } from "uint8arrays/equals";
@@ -204,7 +211,7 @@ export class Erasures {
     const [name, replacedMs] = [historyName(key), timestampMs(erasedAt)];
     const isRequested = this.#requests.size > 0 && this.#requests.delete(requestId(key, erasedAt));
     if (unseen.length > 0 || isRequested) {
-      // No entry has a mark with the state 0, so only the next local write of the register ends a requested hold.
+      // No mark ends a requested hold, but the next local write of its register does.
       const marks = isRequested ? [{ subject: subjectOf(this.author), state: 0n }] : unseen;
       const unproven = new Map(marks.map(({ subject, state }) => [subject, state]));
       const noticeMs = this.#noticeMs(name, replacedMs);

@@ -1,4 +1,4 @@
-/** The rows of the history. Layout: docs/reference/formats/storage.md, "Storage". */
+/** The rows in which the history stores its versions. Layout: docs/reference/formats/storage.md, "Storage". */
 import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";
 import { authorBytes } from "../core/ids.ts";
 import { decodeEntry } from "../state/format/entry.ts";

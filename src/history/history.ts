@@ -1,7 +1,10 @@
 /**
- * The earlier versions of registers, as this node received them. They can have gaps, see received-batches.ts. A second table has them in
- * the order in which they were added, and the oldest go first. Its keys count bytes, so the size of the history is
- * the difference of two keys. Other types have their erasures here (erasure-rows.ts).
+ * The *history* has the earlier versions of registers, as this node received them. They can have gaps, see received-batches.ts. The
+ * erasures of other types are stored in the same way (erasure-rows.ts).
+ *
+ * A second table, the *queue*, has the versions in the order in which they were added, and the oldest go first. Its keys count bytes, so
+ * the size of the history is the difference of two keys. For example, versions of 100 and 250 bytes get the keys 0 and 100, and the next
+ * one gets 350.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter, compareBytes, decodeUtf8 } from "../core/codec.ts";

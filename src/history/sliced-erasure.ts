@@ -1,6 +1,7 @@
 /**
- * Keeps the entries that a sweep removes as one erasure, by the rules of erasures.ts. Its first part has their number and is written last,
- * so the history shows all of them or none. The progress is in the store, since removed entries cannot be surveyed again after a crash.
+ * A *sliced erasure* keeps the entries that a sweep removes, one slice at a time, by the rules of erasures.ts. Its first part has the number
+ * of entries and is written last, so the history shows all of them or none. The progress is in the store, since removed entries cannot be
+ * surveyed again after a crash.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";

@@ -1,5 +1,5 @@
 /**
- * Holds the versions in the history that have work of this node which its eraser may never have seen. They do not expire until the
+ * A *hold* keeps versions in the history that have work of this node which its eraser may never have seen. They do not expire until the
  * user restores or dismisses them, writes the same register or field again, or a mark (marks.ts) proves that they were seen.
  */
 import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";

@@ -7,7 +7,7 @@ import type { PeerId } from "../core/ports.ts";
 import { membershipLimits } from "./limits.ts";
 import type { MemberState, MemberTable } from "./member-table.ts";
 
-type SweepDeps = {
+type CanvassDeps = {
   readonly members: MemberTable;
   /** True for a neighbour that answers, and for a member that answers a handshake or has just sent a record. */
   readonly answers: (member: MemberState) => boolean;
@@ -15,16 +15,16 @@ type SweepDeps = {
   readonly stepMs: () => number;
 };
 
-export class Sweep {
-  readonly #deps: SweepDeps;
+export class Canvass {
+  readonly #deps: CanvassDeps;
   /** Times of the latest failures. */
   #failuresMs: readonly number[] = [];
-  /** How many members to try at once; 0 between sweeps. */
+  /** How many members to try at once; 0 between canvasses. */
   #width = 0;
   #stepEndMs = Number.NEGATIVE_INFINITY;
   #targets: MemberState[] = [];
 
-  constructor(deps: SweepDeps) {
+  constructor(deps: CanvassDeps) {
     this.#deps = deps;
   }
 
@@ -37,10 +37,10 @@ export class Sweep {
   }
 
   onFailed(nowMs: number): void {
-    const { sweepFailuresMin, sweepWindowMs } = membershipLimits;
-    const recent = this.#failuresMs.filter((atMs) => nowMs - atMs < sweepWindowMs);
-    this.#failuresMs = [...recent, nowMs].slice(-sweepFailuresMin);
-    if (this.#failuresMs.length === sweepFailuresMin) this.begin();
+    const { canvassFailuresMin, canvassWindowMs } = membershipLimits;
+    const recent = this.#failuresMs.filter((atMs) => nowMs - atMs < canvassWindowMs);
+    this.#failuresMs = [...recent, nowMs].slice(-canvassFailuresMin);
+    if (this.#failuresMs.length === canvassFailuresMin) this.begin();
   }
 
   /** When to call `chooseTargets` again. */
@@ -53,7 +53,7 @@ export class Sweep {
     const { members, answers, stepMs } = this.#deps;
     if (nowMs >= this.#stepEndMs) {
       const isInVain = this.#targets.length === this.#width && !this.#targets.some(answers);
-      if (isInVain) this.#width = Math.min(membershipLimits.sweepTargetsMax, 2 * this.#width);
+      if (isInVain) this.#width = Math.min(membershipLimits.canvassTargetsMax, 2 * this.#width);
       this.#stepEndMs = nowMs + stepMs();
     }
     this.#targets = [];

@@ -68,11 +68,11 @@ export type DetectorEffect =
   | { readonly kind: "validated"; readonly result: ValidationResult }
   /** Save this node's incarnation number before carrying out the effects that follow. */
   | { readonly kind: "persist"; readonly incarnation: number }
-  /** Keep connections to these peers, whatever else is connected; replaces the previous list. `swept` are those of the sweep. */
+  /** Keep connections to these peers, whatever else is connected; replaces the previous list. `canvassed` are those of the canvass. */
   | {
       readonly kind: "keepConnected";
       readonly peers: readonly PeerId[];
-      readonly swept: readonly PeerId[];
+      readonly canvassed: readonly PeerId[];
     }
   | { readonly kind: "status"; readonly peer: PeerId; readonly status: MemberStatus }
   /** Increment a counter. */

@@ -5,12 +5,12 @@ import type { EffectList } from "./effects.ts";
 import type { MemberTable } from "./member-table.ts";
 import type { Prober } from "./probe.ts";
 import type { RollCall } from "./roll-call.ts";
-import type { Sweep } from "./canvass.ts";
+import type { Canvass } from "./canvass.ts";
 
 type PartnersDeps = {
   readonly members: MemberTable;
   readonly prober: Prober;
-  readonly sweep: Sweep;
+  readonly canvass: Canvass;
   readonly rollCall: RollCall;
   readonly effects: EffectList;
   readonly random: Random;
@@ -42,10 +42,10 @@ export class Partners {
 
   tick(nowMs: number): void {
     if (nowMs < this.#dueMs) return;
-    const { members, prober, sweep, rollCall, random, isDialDeferred } = this.#deps;
-    if (rollCall.isOpen(nowMs)) sweep.begin();
-    const swept = sweep.chooseTargets(nowMs);
-    this.#dueMs = sweep.nextMs();
+    const { members, prober, canvass, rollCall, random, isDialDeferred } = this.#deps;
+    if (rollCall.isOpen(nowMs)) canvass.begin();
+    const canvassed = canvass.chooseTargets(nowMs);
+    this.#dueMs = canvass.nextMs();
     let regular = members.live.targets().map(({ peer }) => peer);
     if (regular.some(isDialDeferred)) {
       // The former targets stay, since their new probers may not have dialled them either.
@@ -54,20 +54,22 @@ export class Partners {
       this.#dueMs = Math.min(this.#dueMs, nowMs + limits.probeIntervalMs);
     }
     this.targets = regular;
-    const called = swept.filter(({ peer, status }) => status === "alive" && !isDialDeferred(peer));
+    const called = canvassed.filter(
+      ({ peer, status }) => status === "alive" && !isDialDeferred(peer),
+    );
     prober.setTargets(new Set([...regular, ...called.map(({ peer }) => peer)]), nowMs, random);
     const probers = members.live.probers().map(({ peer }) => peer);
     this.#keepConnected(
       [...regular, ...probers],
-      swept.map(({ peer }) => peer),
+      canvassed.map(({ peer }) => peer),
     );
   }
 
-  #keepConnected(partners: readonly PeerId[], swept: readonly PeerId[]): void {
-    const peers = [...new Set([...partners, ...swept])].toSorted();
-    const wanted = [peers, swept].join(" ");
+  #keepConnected(partners: readonly PeerId[], canvassed: readonly PeerId[]): void {
+    const peers = [...new Set([...partners, ...canvassed])].toSorted();
+    const wanted = [peers, canvassed].join(" ");
     if (wanted === this.#wantedConnections) return;
     this.#wantedConnections = wanted;
-    this.#deps.effects.add({ kind: "keepConnected", peers, swept });
+    this.#deps.effects.add({ kind: "keepConnected", peers, canvassed });
   }
 }

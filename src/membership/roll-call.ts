@@ -2,7 +2,7 @@
  * Several suspicions in a short time may mean that the network has split. A split closes no connection, so many neighbours and much of the
  * gossip mesh may be gone without this node knowing. It therefore calls the roll:
  *
- * 1. It probes every neighbour, and the sweep (sweep.ts) looks for members that nobody on this side is connected to.
+ * 1. It probes every neighbour, and the canvass (canvass.ts) looks for members that nobody on this side is connected to.
  * 2. It sends each suspicion and each refutation to all neighbours. So a suspicion reaches its member, and the refutation returns, over
  *    any links that still work.
  *
@@ -121,7 +121,7 @@ export class RollCall {
     return true;
   }
 
-  /** A node that nobody has answered cannot have heard a refutation. On a small side, its sweep has most of the group to dial. */
+  /** A node that nobody has answered cannot have heard a refutation. On a small side, its canvass has most of the group to dial. */
   #holdAgainIfCutOff(nowMs: number): void {
     const { patience, prober } = this.#deps;
     if (this.#hold === undefined || nowMs < this.#hold.untilMs) return;

@@ -144,7 +144,7 @@ export class ScopeDeletions implements SessionRecency {
   }
 
   /** The members that can have entries which this copy has forgotten. */
-  witnesses(): PeerId[] {
+  rollbackPeers(): PeerId[] {
     return [...this.#awaitedHolders(), ...(this.#deps.policy()?.keepers() ?? [])];
   }
 

@@ -111,7 +111,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
     this.writes = new LocalWrites({
       ...shared,
       writeTime: () => this.clocks.writeTime(),
-      witnesses: () => this.deletions.witnesses(),
+      rollbackPeers: () => this.deletions.rollbackPeers(),
     });
     this.#replica = new LocalReplica(state, shared.onCommitResult);
     this.deletions = new ScopeDeletions({

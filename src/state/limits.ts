@@ -18,7 +18,7 @@ export const stateLimits = {
   capabilityBytesMax: 4 * KiB,
   /** Batches whose arrival a node remembers, at least; some hundred bytes each. */
   recentBatches: 4_096,
-  /** Largest encoded entry: value, key, a full context and unknown fields, with their lengths. */
+  /** Largest encoded entry: value, key, a full context and extensions, with their lengths. */
   entryBytesMax: 256 * KiB + 1 * KiB + 256 * 48 + 4 * KiB + 256,
   quarantinePerAuthorBytesMax: 4 * MiB,
   quarantinePerPeerBytesMax: 16 * MiB,

@@ -4,7 +4,11 @@ import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { repairNode } from "../../src/daemon/repair-state.ts";
 import { Database } from "../../src/host/store/database.ts";
-import { hasSeal, removeSeal, sealedBytesMin } from "../../src/host/store/clean-stop.ts";
+import {
+  hasStopRecord,
+  removeStopRecord,
+  stopRecordBytesMin,
+} from "../../src/host/store/clean-stop.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { openNode } from "../../src/index.ts";
 import { Scrubber } from "../../src/state/storage/scrubber.ts";
@@ -39,7 +43,7 @@ async function stoppedNode() {
 
 async function enlarge(folder: string): Promise<void> {
   const store = openStore(folder);
-  store.transaction((tx) => tx.put(metaKey("padding"), Buffer.alloc(sealedBytesMin)));
+  store.transaction((tx) => tx.put(metaKey("padding"), Buffer.alloc(stopRecordBytesMin)));
   await store.close();
 }
 
@@ -57,7 +61,7 @@ test("a start verifies no store after a clean stop, and otherwise each once, wit
   using checks = vi.spyOn(Database.prototype, "isConsistent");
   await (await open()).stop();
   expect(checks).not.toHaveBeenCalled();
-  for (const folder of folders) removeSeal(folder);
+  for (const folder of folders) removeStopRecord(folder);
   await open();
   expect(checks).toHaveBeenCalledTimes(2);
   expect(onProgress.mock.calls.filter(([silentMs]) => silentMs > 0)).toHaveLength(2);
@@ -77,13 +81,13 @@ test("a start repairs the damage that it meets under a seal", async () => {
 
 test("a start that fails leaves no seal, since a lost row may be the cause", async () => {
   const { dataDir, folders } = await stoppedNode();
-  expect(folders.map(hasSeal)).toEqual([true, true]);
+  expect(folders.map(hasStopRecord)).toEqual([true, true]);
   const failing = vi.spyOn(Scrubber.prototype, "start").mockImplementation(() => {
     throw new Error("planted");
   });
   onTestFinished(() => failing.mockRestore());
   await expect(openNode({ dataDir, settings })).rejects.toThrow("planted");
-  expect(folders.map(hasSeal)).toEqual([false, false]);
+  expect(folders.map(hasStopRecord)).toEqual([false, false]);
 });
 
 test("coterie repair trusts no seal", async () => {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { removeSeal, sealedBytesMin } from "../../src/host/store/clean-stop.ts";
+import { removeStopRecord, stopRecordBytesMin } from "../../src/host/store/clean-stop.ts";
 import { openStore } from "../../src/host/store/store.ts";
 import { metaKey } from "../../src/state/storage/tables.ts";
 import { coterie } from "../../harness/coterie-command.ts";
@@ -57,9 +57,9 @@ test("systemd learns that the daemon is ready, also after a restart, and that it
   // A large store without a seal is verified, for which the daemon asks for more time.
   const storeFolder = join(place.dataDir, "store");
   const store = openStore(storeFolder);
-  store.transaction((tx) => tx.put(metaKey("padding"), Buffer.alloc(sealedBytesMin)));
+  store.transaction((tx) => tx.put(metaKey("padding"), Buffer.alloc(stopRecordBytesMin)));
   await store.close();
-  removeSeal(storeFolder);
+  removeStopRecord(storeFolder);
   const verified = await launchDaemon({ dataDir: place.dataDir, through });
   onTestFinished(() => verified.kill());
   expect(await nextState()).toBe("EXTEND_TIMEOUT_USEC=332000000");

@@ -42,7 +42,7 @@ export function nodeAmong(count: number, lastingSlowdown = 1) {
   const seen = {
     calls: 0,
     keptMax: 0,
-    swept: new Set<string>(),
+    canvassed: new Set<string>(),
     failed: new Set<string>(),
     published: [] as MemberUpdate[],
     /** By neighbour. */
@@ -56,7 +56,7 @@ export function nodeAmong(count: number, lastingSlowdown = 1) {
       if (effect.kind === "count" && effect.name === "membership.roll_calls") seen.calls++;
       if (effect.kind === "keepConnected") {
         seen.keptMax = Math.max(seen.keptMax, effect.peers.length);
-        for (const peer of effect.swept) seen.swept.add(peer);
+        for (const peer of effect.canvassed) seen.canvassed.add(peer);
       }
       if (effect.kind === "status" && effect.status === "failed") seen.failed.add(effect.peer);
       if (effect.kind === "publish") seen.published.push(decodeMemberUpdate(effect.data));

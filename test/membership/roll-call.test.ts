@@ -80,7 +80,7 @@ test("when 500 of 1,000 members vanish, a node dials few, and stays far below it
   expect(seen.failed.size).toBe(500);
   expect(updates().length).toBeGreaterThanOrEqual(500);
   expect(seen.keptMax).toBeGreaterThan(10);
-  expect(seen.keptMax).toBeLessThan(membershipLimits.sweepTargetsMax + 10);
+  expect(seen.keptMax).toBeLessThan(membershipLimits.canvassTargetsMax + 10);
   expect(seen.frames[7]!.length).toBeLessThan(membershipLimits.probeFramesBurst / 2);
 });
 

@@ -71,8 +71,10 @@ test.each([
   node.forget();
   callRoll(node);
   node.run(2_000);
-  const unswept = targetsOf(node).filter((at) => at >= 8 && !node.seen.swept.has(node.peers[at]!));
-  expect(helpersFor(node, node.peers[unswept[0]!]!)).toBe(count);
+  const uncanvassed = targetsOf(node).filter(
+    (at) => at >= 8 && !node.seen.canvassed.has(node.peers[at]!),
+  );
+  expect(helpersFor(node, node.peers[uncanvassed[0]!]!)).toBe(count);
 });
 
 test("the gossip of a suspected neighbour is only doubted", () => {
@@ -129,12 +131,12 @@ test("a member that has returned is not probed while its dial is deferred", () =
   expect(targetsOf(node)).toContain(target);
 });
 
-test("three failures begin a sweep, even if they are too far apart for a roll call", () => {
+test("three failures begin a canvass, even if they are too far apart for a roll call", () => {
   const { seen, run, tell } = nodeAmong(30);
-  const hasSwept = [10, 11, 12].map((victim) => {
+  const hasCanvassed = [10, 11, 12].map((victim) => {
     tell(victim, 1, true);
     run(6_000);
-    return seen.swept.size > 0;
+    return seen.canvassed.size > 0;
   });
-  expect([seen.calls, ...hasSwept]).toEqual([0, false, false, true]);
+  expect([seen.calls, ...hasCanvassed]).toEqual([0, false, false, true]);
 });

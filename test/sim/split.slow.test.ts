@@ -41,7 +41,7 @@ test("two members that only hear the others find each other before they believe 
   expect(happened).toHaveProperty(["one-way split"]);
 });
 
-test("a sweep does not wait for the other end to dial, even after a slow handshake", async () => {
+test("a canvass does not wait for the other end to dial, even after a slow handshake", async () => {
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(Handshakes.prototype, "recentMs", "get").mockReturnValue(6_000);
   const cuts = [3, 4, 5].map((size) => ({ size, isOneWay: false }));

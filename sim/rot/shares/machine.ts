@@ -5,8 +5,8 @@ import type { Hasher, Store } from "../../../src/core/ports.ts";
 import { sha256Of } from "../../../src/features/files/transfer/cid.ts";
 import { CopyRepair } from "../../../src/features/files/shares/copies/copy-repair.ts";
 import {
-  takePackSeal,
-  writePackSeal,
+  takePackStopRecord,
+  writePackStopRecord,
 } from "../../../src/features/files/shares/copies/clean-stop.ts";
 import {
   startTransfers,
@@ -67,7 +67,7 @@ export class ShareMachine {
   /** Returns true if the pack seal has spared it the search for lost blocks. */
   async start(): Promise<boolean> {
     const { folder, peer, store } = this;
-    const sealedWholeAt = takePackSeal(this.#sealDeps);
+    const recordedWholeAt = takePackStopRecord(this.#sealDeps);
     const disk = { ...(await openBlocks(folder, { store })), folder };
     const transfers = startTransfers({
       ...disk,
@@ -86,10 +86,10 @@ export class ShareMachine {
     const options = { disk, clock, hasher, concurrent, transfers, isReplicating: true };
     const member = await startMember(this.#network, peer, options);
     await member.pins.adopt(() => new Map());
-    const repair = new CopyRepair({ ...member, concurrent, sealedWholeAt });
+    const repair = new CopyRepair({ ...member, concurrent, recordedWholeAt });
     repair.start();
     this.running = { ...member, repair, stopServing: transfers.stopServing };
-    return sealedWholeAt !== undefined;
+    return recordedWholeAt !== undefined;
   }
 
   /** What `beforeSeal` does to the packs is hidden from their stat data. */
@@ -101,7 +101,7 @@ export class ShareMachine {
     await Promise.all([stop(), repair.stop(), announcer.stop()]);
     await blocks.close();
     beforeSeal();
-    if (repair.wholeAt !== undefined) writePackSeal(this.#sealDeps, repair.wholeAt);
+    if (repair.wholeAt !== undefined) writePackStopRecord(this.#sealDeps, repair.wholeAt);
   }
 
   /** Records the disk as it is now. The returned function stops the member, and leaves it with that disk. */
@@ -125,7 +125,7 @@ export class ShareMachine {
     return readdirSync(this.#packs).map((name) => join(this.#packs, name));
   }
 
-  get #sealDeps(): Parameters<typeof takePackSeal>[0] {
+  get #sealDeps(): Parameters<typeof takePackStopRecord>[0] {
     const node = { state: { storeId: this.peer }, paths: { blocks: this.#packs } };
     return { ...node, store: this.store, log: silentLog } as never;
   }

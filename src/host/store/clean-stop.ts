@@ -1,5 +1,5 @@
 /**
- * A *seal* lets a large store open without being verified. A clean stop writes it, and opening removes it. Its checksum also covers the
+ * A *stop record* lets a large store open without being verified. A clean stop writes it, and opening removes it. Its checksum also covers the
  * release and the stat data of the store's files, so any other writer voids it. Layout: docs/reference/formats/storage.md, "Files".
  */
 import { createHash } from "node:crypto";
@@ -25,9 +25,9 @@ const timeBytes = 8;
 /** If no uptime was long enough for the background, a start verifies the store. With daily starts, that happens within a week. */
 const validMs = 6 * 86_400_000;
 /** A smaller database is verified at each start, which takes little time. */
-export const sealedBytesMin = 8 * 1024 * 1024;
+export const stopRecordBytesMin = 8 * 1024 * 1024;
 
-const sealPath = (folder: string): string => join(folder, "seal");
+const recordPath = (folder: string): string => join(folder, "seal");
 
 /** Changes whenever a program writes or replaces the file. Undefined if the file is empty or cannot be reached. */
 export function fileStamp(path: string): string | undefined {
@@ -49,10 +49,10 @@ function checksumOf(folder: string, generation: number, body: Uint8Array): Buffe
   return createHash("sha256").update(subject).update(body).digest();
 }
 
-/** Seals a closed store, if it is large. A seal that is torn or missing only costs a verification, so it is not flushed. */
-export function writeSeal(folder: string, { verifiedAt, keys }: Verification): void {
+/** Writes the stop record of a closed store, if that is large. A record that is torn or missing only costs a verification, so it is not flushed. */
+export function writeStopRecord(folder: string, { verifiedAt, keys }: Verification): void {
   const file = join(folder, databaseFile);
-  if (statSync(file).size < sealedBytesMin) return;
+  if (statSync(file).size < stopRecordBytesMin) return;
   checkClaim(file);
   const generation = readUnlessDamaged(file, (database) => database.generation);
   if (generation === undefined) return;
@@ -60,14 +60,15 @@ export function writeSeal(folder: string, { verifiedAt, keys }: Verification): v
   body.writeDoubleBE(verifiedAt);
   checkDiskWritable(file);
   const bytes = Buffer.concat([checksumOf(folder, generation, body), body]);
-  writeFileSync(sealPath(folder), bytes, { mode: 0o600 });
+  writeFileSync(recordPath(folder), bytes, { mode: 0o600 });
 }
 
-export const hasSeal = (folder: string): boolean => fileStamp(sealPath(folder)) !== undefined;
+export const hasStopRecord = (folder: string): boolean =>
+  fileStamp(recordPath(folder)) !== undefined;
 
-/** Undefined if the seal is missing, void or too old. `generation` is that of the database. */
-export function readSeal(folder: string, generation: number): Verification | undefined {
-  const bytes = unlessFailing(() => readFileSync(sealPath(folder)));
+/** Undefined if the stop record is missing, void or too old. `generation` is that of the database. */
+export function readStopRecord(folder: string, generation: number): Verification | undefined {
+  const bytes = unlessFailing(() => readFileSync(recordPath(folder)));
   if (bytes === undefined) return undefined;
   const body = bytes.subarray(checksumBytes);
   if (!checksumOf(folder, generation, body).equals(bytes.subarray(0, checksumBytes)))
@@ -79,6 +80,6 @@ export function readSeal(folder: string, generation: number): Verification | und
   return { verifiedAt, keys };
 }
 
-export function removeSeal(folder: string): void {
-  rmSync(sealPath(folder), { force: true });
+export function removeStopRecord(folder: string): void {
+  rmSync(recordPath(folder), { force: true });
 }

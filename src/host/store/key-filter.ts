@@ -18,7 +18,7 @@ export class KeyFilter {
     else if (filter.add(hashOf(key)).size > listedMax) this.#filter = wordsOf(filter);
   }
 
-  /** In this machine's byte order. Seals contain it, so another hash or size needs a new format there. */
+  /** In this machine's byte order. Stop records contain it, so another hash or size needs a new format there. */
   encode(): Uint8Array {
     const filter = this.#filter;
     return new Uint8Array((filter instanceof Set ? wordsOf(filter) : filter).buffer);

@@ -21,7 +21,13 @@ import { listJournals, readJournals, removeJournals, wasFlushed } from "./journa
 import { KeyFilter } from "./key-filter.ts";
 import type { Memtable } from "./memtable.ts";
 import { lmdbDataFile, schemaMarker } from "./schema-marker.ts";
-import { hasSeal, readSeal, removeSeal, sealedBytesMin, type Verification } from "./clean-stop.ts";
+import {
+  hasStopRecord,
+  readStopRecord,
+  removeStopRecord,
+  stopRecordBytesMin,
+  type Verification,
+} from "./clean-stop.ts";
 import { checkWhole, damageError, storeError, unmigratedError } from "./store-errors.ts";
 import { renameSync } from "../platform/files/rename.ts";
 import { syncFileNow, syncFolderNow } from "../platform/files/flush.ts";
@@ -73,7 +79,7 @@ export function prepareStore(folder: string, checked?: CheckedStore): CheckedSto
   if (!existsSync(file)) installDatabase(folder, buildDatabase(folder));
   const found = checked ?? checkStore(folder)!;
   const { scan, memtables } = found;
-  removeSeal(folder);
+  removeStopRecord(folder);
   checkWhole(scan, databaseFile);
   if (listJournals(folder).length > 0) {
     discardJournals(folder, (number) => !memtables.some((each) => each.generation === number));
@@ -94,14 +100,14 @@ function discardJournals(folder: string, isUnwanted: (generation: number) => boo
   removeJournals(folder, isUnwanted);
 }
 
-/** Reads the journals, and verifies the database unless it has a valid seal. Undefined if the rows are in no database. */
+/** Reads the journals, and verifies the database unless it has a valid stop record. Undefined if the rows are in no database. */
 export function checkStore(folder: string): CheckedStore | undefined {
   if (isLmdbStore(folder) || !existsSync(join(folder, databaseFile))) return undefined;
-  return readSealed(folder) ?? inspect(folder);
+  return readStopped(folder) ?? inspect(folder);
 }
 
-function readSealed(folder: string): CheckedStore | undefined {
-  if (!hasSeal(folder)) return undefined;
+function readStopped(folder: string): CheckedStore | undefined {
+  if (!hasStopRecord(folder)) return undefined;
   const file = join(folder, databaseFile);
   accessSync(file, constants.R_OK | constants.W_OK);
   const checkpointed = readUnlessDamaged(file, (database) =>
@@ -109,9 +115,9 @@ function readSealed(folder: string): CheckedStore | undefined {
   );
   if (checkpointed === undefined) return undefined;
   const { memtables, damagedJournals } = readJournals(folder, checkpointed);
-  const seal = damagedJournals === 0 ? readSeal(folder, checkpointed) : undefined;
+  const record = damagedJournals === 0 ? readStopRecord(folder, checkpointed) : undefined;
   const generation = memtables.at(-1)?.generation ?? checkpointed;
-  return seal && { ...seal, scan: noDamage, memtables, generation };
+  return record && { ...record, scan: noDamage, memtables, generation };
 }
 
 /** Writes a database beside the store, and returns its path. */
@@ -169,7 +175,7 @@ export function scanStore(folder: string, visit?: RowVisitor): FileScan | undefi
 function inspect(folder: string, visit?: RowVisitor): CheckedStore {
   const file = join(folder, databaseFile);
   accessSync(file, constants.R_OK | constants.W_OK);
-  if (sizeOf(file) >= sealedBytesMin) {
+  if (sizeOf(file) >= stopRecordBytesMin) {
     const sizeMiB = Math.round(sizeOf(file) / 2 ** 20);
     reportProgress("verifying", file, `${sizeMiB} MiB`, sizeMiB * structureCheckMsPerMiB);
   }

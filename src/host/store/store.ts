@@ -28,7 +28,7 @@ import { Journal, JournalDamage, removeJournals } from "./journal.ts";
 import { Layers } from "./layers.ts";
 import { takeBuffer } from "./memtable-buffers.ts";
 import { joinMemtables, Memtable } from "./memtable.ts";
-import { writeSeal } from "./clean-stop.ts";
+import { writeStopRecord } from "./clean-stop.ts";
 import { checkDiskWritable, damageError, failedError, storeError } from "./store-errors.ts";
 import {
   type CheckedStore,
@@ -312,15 +312,18 @@ class DiskStore implements Store {
       this.#database.close();
       this.#held.close();
       await this.#journalsClosed; // Windows cannot move or remove a folder with open files
-      if (isHealthy) this.#seal();
+      if (isHealthy) this.#writeStopRecord();
     }
   }
 
-  #seal(): void {
+  #writeStopRecord(): void {
     try {
-      writeSeal(this.#folder, { verifiedAt: this.#verifier.verifiedAt, keys: this.#layers.keys });
+      writeStopRecord(this.#folder, {
+        verifiedAt: this.#verifier.verifiedAt,
+        keys: this.#layers.keys,
+      });
     } catch (thrown) {
-      const { code, message: reason } = storeError(thrown, "cannot seal the store");
+      const { code, message: reason } = storeError(thrown, "cannot write the store's stop record");
       this.#log?.info("the next start will verify the store", { code, reason });
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Verifies the database of a large open store every few days, as thoroughly as a start without a seal does. That takes a process, since
+ * Verifies the database of a large open store every few days, as thoroughly as a start without a stop record does. That takes a process, since
  * SQLite cannot be interrupted in a thread. A checkpoint, a vacuum or a stop ends the process, so nothing waits for it.
  */
 import { type ChildProcess, execFile } from "node:child_process";
@@ -8,7 +8,7 @@ import { entryUrl } from "../process/entry-url.ts";
 import { environmentForPrograms } from "../process/service-manager.ts";
 import { systemClock } from "../system.ts";
 import { keyFilterBytes } from "./key-filter.ts";
-import { fileStamp, isRecent, sealedBytesMin } from "./clean-stop.ts";
+import { fileStamp, isRecent, stopRecordBytesMin } from "./clean-stop.ts";
 import { sizeOf } from "./store-folder.ts";
 import { nodeProgram } from "../platform/node-program.ts";
 import { matchingScript } from "../process/spare-scripts.ts";
@@ -102,7 +102,7 @@ export class Verifier {
     this.#noticeOtherWriters();
     if (this.#writers > 0 || isRecent(this.#verifiedAt, intervalMs)) return false;
     // After a full disk, SQLite's log may have pages without which the file looks damaged.
-    return sizeOf(file) >= sealedBytesMin && sizeOf(`${file}-wal`) === 0;
+    return sizeOf(file) >= stopRecordBytesMin && sizeOf(`${file}-wal`) === 0;
   }
 
   #verify(): void {

@@ -49,8 +49,8 @@ type LinkState = {
 const changeMs = 50;
 /** A node that has just met its group dials first, so that the two ends do not both dial. */
 const headStartMs = 1_500;
-/** The lists of wanted peers that no feature depends on: probe partners, the sweep, and the ring. */
-const backgroundLists = new Set(["", "sweep", "neighbours"]);
+/** The lists of wanted peers that no feature depends on: probe partners, the canvass, and the ring. */
+const backgroundLists = new Set(["", "canvass", "neighbours"]);
 /** Streams that every link has, and those that are in use for as long as they are open. */
 const standingProtocols = /^\/(meshsub|ipfs|coterie\/(probe|pull|part))\//;
 const lastingProtocols = /^\/coterie\/(sync|bulk|relay|relayed)\//;
@@ -105,10 +105,10 @@ export class Neighbours {
     this.#evaluation.after(changeMs);
   }
 
-  /** As in `Net`. Both ends want the links of the unnamed list, whereas a member that is swept may not know of the split. */
+  /** As in `Net`. Both ends want the links of the unnamed list, whereas a member that is canvassed may not know of the split. */
   keepConnected(peers: readonly PeerId[], list?: string): void {
     this.#deps.redial.setWanted(peers, list, (peer) => {
-      if (list === "sweep") return this.#dialDelayMs(peer, 0);
+      if (list === "canvass") return this.#dialDelayMs(peer, 0);
       return list ? 0 : this.#dialDelayMs(peer);
     });
     this.#evaluation.after(changeMs);

@@ -216,7 +216,7 @@ export class PathFinder {
     const relays = relaysToTry(advertised, neighbours, members.presenceOf(target));
     // Several silent neighbours suggest a split, in which asking everybody about everybody only causes load.
     const isSplit = peers.names().filter((peer) => !peers.isAnswering(peer)).length >= 2;
-    // The sweep then dials most members of the other side, so a first dial in the background guesses no relay.
+    // The canvass then dials most members of the other side, so a first dial in the background guesses no relay.
     const guessed = policy === "unlessSlow" ? undefined : relays[number % relays.length];
     return relays
       .filter((relay) => !isSplit || advertised.includes(relay) || relay === guessed)

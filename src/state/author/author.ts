@@ -76,7 +76,7 @@ export type LocalBatch = {
 };
 
 /** The members that can have entries which this store has forgotten; see start-writer.ts. */
-export type Witnesses = () => readonly PeerId[];
+export type RollbackPeers = () => readonly PeerId[];
 
 type AuthorDeps = Pick<StateDeps, "store" | "identity" | "network" | "random" | "keepsSchema"> & {
   readonly clock: HybridClock;
@@ -154,7 +154,7 @@ export class Author {
     batches: readonly WriteBatch[],
     wallMs: number,
     isShared = true,
-    witnesses: Witnesses = () => [],
+    rollbackPeers: RollbackPeers = () => [],
   ): LocalBatch[] {
     this.closeBatch();
     const diskFull = this.#store.spaceProblem?.();
@@ -167,7 +167,7 @@ export class Author {
       const parts = batches.map((batch) => {
         stamp = nextTimestamp(stamp, wallMs);
         if (batch.entries.some(reservesStamp)) stamp = nextTimestamp(stamp, wallMs);
-        const writer = this.#writerOf(batch, wallMs, witnesses);
+        const writer = this.#writerOf(batch, wallMs, rollbackPeers);
         return this.#writeBatch(tx, live, batch, { writer, stamp, budget });
       });
       const made = parts.flatMap((part) => part.made ?? []);
@@ -334,13 +334,17 @@ export class Author {
     });
   }
 
-  #writerOf({ namespace, entries }: WriteBatch, wallMs: number, witnesses: Witnesses): Uint8Array {
+  #writerOf(
+    { namespace, entries }: WriteBatch,
+    wallMs: number,
+    rollbackPeers: RollbackPeers,
+  ): Uint8Array {
     const areAll = (kind: WriterKind): boolean =>
       entries.every((each) => writerKindOf(each) === kind);
     if (areAll("run")) return this.runWriter.bytes;
     const isUsers = !systemNamespaces.includes(namespace) && !isBookkeeping(namespace);
     return isUsers && areAll("start")
-      ? this.#startWriter.choose(this.writer, wallMs, witnesses)
+      ? this.#startWriter.choose(this.writer, wallMs, rollbackPeers)
       : this.writer;
   }
 

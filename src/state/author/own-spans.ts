@@ -1,9 +1,11 @@
 /**
- * Adds what this store writes to its version vector (version-vector.ts).
+ * A *span* is a time for which this store vouches that it has seen all writes of its writer id. Spans go into the version vector
+ * (deletions/version-vector.ts), by which another member concludes that a value that this store lacks was deleted.
  *
- * A store cannot tell whether it was rolled back while it did not run. Its writer may then have signed values that it has forgotten, and
- * vouching for them would erase them on the other members. So a span covers only a time through which one process has kept running. It
- * ends with the process, and when the clock jumps, as after sleep or when a snapshot of a running machine is resumed.
+ * A store cannot tell whether it was rolled back while it did not run. Suppose that a snapshot is from Monday, the node writes a key on
+ * Tuesday, and the snapshot starts on Wednesday. A span from Monday to Wednesday would erase Tuesday's key on the other members. So a span
+ * covers only a time through which one process has kept running. It ends with the process, and when the clock jumps, as after sleep or
+ * when a snapshot of a running machine is resumed.
  *
  * The spans of unshared writes wait outside the vector until their timestamps are final (unshared-writes.ts).
  */

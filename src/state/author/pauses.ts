@@ -1,9 +1,9 @@
 /**
- * Gives a store a new writer when it starts after an unusually long pause, since that is how an old snapshot looks from the inside. A
- * writer's changes to a counter, a document or a file replace its earlier ones, so the old writer would overwrite those it has forgotten.
+ * A *long pause* between two runs is how an old snapshot looks from the inside, so a store that starts after one takes a new writer id.
+ * Under the old id, its changes to a counter, a document or a file would replace those that it has forgotten.
  *
- * Each writer takes room in counters and causal contexts for good. So the pause that counts as long grows with each new writer, and a
- * machine that is always off for n days takes about n of them in its life.
+ * Each writer id takes room in counters and causal contexts for good, so each renewal lengthens the pause that counts as long. A laptop
+ * that is off for 2.5 days every weekend renews after the first weekend (over 1 day) and the second (over 2), and then no more.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";

@@ -1,9 +1,13 @@
 /**
- * Lets a batch leave before its flush. A power failure can then make the writer forget a batch that others have. So the store first
- * *reserves* sequence numbers and timestamps: its rows of the last ones run ahead, and only this process knows by how much. A start after a
- * crash takes the rows at their word, in any release. It thus signs no position twice, and its writes win over the forgotten ones.
+ * A *reservation* is a range of sequence numbers and timestamps that the store has put on disk before it uses them. A batch within it may
+ * leave before its flush, although a power failure can then make the writer forget a batch that others have:
  *
- * The journal loses only a suffix, so a row that is set back cannot outlast a batch that relied on it.
+ *     the writer has signed number 7, and its row on disk says 11
+ *     number 8 leaves early, and the power fails before its flush
+ *     the next start takes the row at its word, and signs number 12, with a later timestamp than that of 8
+ *
+ * So no position is signed twice, and later writes win over the forgotten ones. Only this process knows how far the rows run ahead. The
+ * journal loses only a suffix, so a row that is set back cannot outlast a batch that relied on it.
  */
 import type { Store } from "../../core/ports.ts";
 import { type HybridClock, timestampAt } from "../hybrid-clock.ts";

@@ -1,9 +1,10 @@
 /**
- * A second writer of the store, which signs the edits of documents and lasts for one run.
+ * A *run writer* is a writer id that lasts for one run of the process. It signs the edits of documents.
  *
- * A writer numbers the characters that it inserts, and its checkpoints replace all its edits in a range. After a rollback, the store's
- * lasting writer would use those numbers again, and replace edits that it has forgotten. This writer's nonce is never read from disk, so
- * no image of the disk brings it back. A snapshot of a running machine does, so a run also ends when the clock jumps.
+ * A writer numbers the characters that it inserts, and its checkpoints replace all its edits in a range. Suppose that a snapshot has the
+ * characters 0 to 9, and the node then types 10 to 14. After a rollback, the lasting writer would give other characters the numbers 10 to
+ * 14. A run writer's nonce is never on disk, so no image of the disk brings it back. A snapshot of a running machine does, so a run also
+ * ends when the clock jumps.
  */
 import { equals } from "uint8arrays/equals";
 import { concatBytes, encodeUtf8 } from "../../core/codec.ts";

@@ -1,7 +1,13 @@
 /**
- * Chooses the writer of counters and records. A writer's entry replaces its earlier one, and any start may be from a snapshot, so the
- * store's lasting writer could replace an entry that it has forgotten. Until the store has caught up, a writer whose nonce exists only
- * in this process signs instead. That costs one entry for each key that the process writes meanwhile.
+ * The *start writer* is a temporary writer id that signs counters and records from a start until the store has caught up with its
+ * *rollback peers*, the members that can have entries which it has forgotten. Any start may be from a snapshot, and a writer's entry replaces
+ * its earlier one:
+ *
+ *     a snapshot has the count 5, and the node then adds 4       the members have 9
+ *     the snapshot starts, and its lasting writer adds 1         its entry says 6, and replaces the 9
+ *     the snapshot starts, and a temporary writer id adds 1      its entry says 1, beside the 9
+ *
+ * That costs one entry for each key that the process writes meanwhile.
  */
 import { equals } from "uint8arrays/equals";
 import type { PeerId, StoreReader } from "../../core/ports.ts";
@@ -30,9 +36,9 @@ export class StartWriter {
     if (this.#inDoubt !== undefined) this.#equalled.add(peer);
   }
 
-  choose(lasting: Uint8Array, wallMs: number, witnesses: () => readonly PeerId[]): Uint8Array {
+  choose(lasting: Uint8Array, wallMs: number, rollbackPeers: () => readonly PeerId[]): Uint8Array {
     if (this.#inDoubt === undefined || !equals(lasting, this.#inDoubt)) return lasting;
-    if (witnesses().some((peer) => this.#isAwaited(peer, wallMs))) return this.temporary.bytes;
+    if (rollbackPeers().some((peer) => this.#isAwaited(peer, wallMs))) return this.temporary.bytes;
     this.#inDoubt = undefined;
     return lasting;
   }

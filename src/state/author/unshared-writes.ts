@@ -1,8 +1,11 @@
 /**
- * Moves timestamps of writes that no other node has yet. While a node has no contact, nobody can tell it that its clock is
- * ahead, and its writes would overwrite later ones of others. So the store remembers where the writes without contact begin,
- * and after which of them the clock was set forward. When it turns out by how much the clock was ahead, the timestamps since then
- * are moved back by the same time, and the batches are signed again.
+ * *Unshared writes* are those that no other node has yet, so their timestamps can still be corrected. While a node has no contact, nobody
+ * can tell it that its clock is ahead, and its writes would overwrite later ones of others. So the store remembers where the writes
+ * without contact begin, and after which of them the clock was set forward.
+ *
+ *     at 10:00, an offline laptop whose clock says 11:00 puts a key
+ *     at 10:30, another member puts the same key
+ *     at 10:45, the laptop connects, finds its clock an hour ahead, and signs its put again for 10:00; the other put wins
  *
  * Timestamps also occur inside entries: in epochs, causal contexts, checkpoints and records. Those of unshared writes are moved too, so
  * the writes keep their order and everything that they mean to each other. None is moved before what the node knew then.

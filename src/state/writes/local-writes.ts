@@ -8,7 +8,7 @@ import { limits } from "../../core/limits.ts";
 import type { Clock, Metrics, Store } from "../../core/ports.ts";
 import { removedError } from "../../trust/removed.ts";
 import { untrustedError } from "../../trust/untrusted.ts";
-import type { LocalBatch, Witnesses } from "../author/author.ts";
+import type { LocalBatch, RollbackPeers } from "../author/author.ts";
 import { mergeClasses, type Entry, entryBytesUpperBound } from "../format/entry.ts";
 import { EarlySends, type OnSigned } from "./early-sends.ts";
 import { PublishQueue } from "./publish-queue.ts";
@@ -67,7 +67,7 @@ export type LocalWritesDeps = {
   readonly metrics: Metrics;
   readonly store: Store;
   readonly state: State;
-  readonly witnesses?: Witnesses;
+  readonly rollbackPeers?: RollbackPeers;
   readonly recentBatches?: RecentBatches;
   /** Called for each batch that is on disk, in order. */
   readonly publish: (batch: LocalBatch) => void;
@@ -292,7 +292,7 @@ export class LocalWrites {
       return { ...batch, entries: entries.map(({ write }) => write) };
     });
     const arrival = { via: "local", receivedMs: clock.wallMs() } as const;
-    const written = state.author.write(plain, time.nowMs, time.isShared, this.#deps.witnesses);
+    const written = state.author.write(plain, time.nowMs, time.isShared, this.#deps.rollbackPeers);
     for (const { bundle, entries } of written) if (entries > 0) recentBatches?.add(bundle, arrival);
     return written;
   }

@@ -7,7 +7,7 @@ import { CheckpointThread } from "../../../src/host/store/checkpoint-thread.ts";
 import { Database, databaseFile } from "../../../src/host/store/database.ts";
 import { listJournals, wasFlushed } from "../../../src/host/store/journal.ts";
 import { Memtable } from "../../../src/host/store/memtable.ts";
-import { hasSeal } from "../../../src/host/store/clean-stop.ts";
+import { hasStopRecord } from "../../../src/host/store/clean-stop.ts";
 import { sizeOf } from "../../../src/host/store/store-folder.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { rowsOf } from "../../migrations/stored-rows.ts";
@@ -155,5 +155,5 @@ test("a large store that stops during a vacuum waits for it, and leaves no seal"
   expect(stopped).not.toHaveBeenCalled();
   vacuum.resolve();
   await closed;
-  expect(hasSeal(folder)).toBe(false);
+  expect(hasStopRecord(folder)).toBe(false);
 });

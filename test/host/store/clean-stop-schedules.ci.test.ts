@@ -9,7 +9,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import type { Store } from "../../../src/core/ports.ts";
 import { Database, databaseFile } from "../../../src/host/store/database.ts";
 import { listJournals } from "../../../src/host/store/journal.ts";
-import { sealedBytesMin, writeSeal } from "../../../src/host/store/clean-stop.ts";
+import { stopRecordBytesMin, writeStopRecord } from "../../../src/host/store/clean-stop.ts";
 import { checkStore } from "../../../src/host/store/store-folder.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { systemClock, version } from "../../../src/host/system.ts";
@@ -133,8 +133,8 @@ class Machine {
 
 async function largeStore(): Promise<Machine> {
   const machine = new Machine();
-  machine.start({ memtableBytes: 2 * sealedBytesMin });
-  machine.put(sealedBytesMin);
+  machine.start({ memtableBytes: 2 * stopRecordBytesMin });
+  machine.put(stopRecordBytesMin);
   await machine.stop();
   return machine;
 }
@@ -242,6 +242,6 @@ test("a journal that rots under a seal is found at the start", async () => {
   const verification = checkStore(machine.folder)!;
   const { path } = listJournals(machine.folder)[0]!;
   writeFileSync(path, readFileSync(path, "latin1").replace("key 1", "key 2"), "latin1");
-  writeSeal(machine.folder, verification);
+  writeStopRecord(machine.folder, verification);
   await codedError(() => openStore(machine.folder), "STORE_DAMAGED");
 });

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Database } from "../../../src/host/store/database.ts";
-import { hasSeal, sealedBytesMin } from "../../../src/host/store/clean-stop.ts";
+import { hasStopRecord, stopRecordBytesMin } from "../../../src/host/store/clean-stop.ts";
 import { openStore, type StoreOptions } from "../../../src/host/store/store.ts";
 import { systemClock } from "../../../src/host/system.ts";
 import { rot } from "../../../harness/bit-rot.ts";
@@ -31,7 +31,7 @@ async function sealedStore() {
   const store = open();
   store.transaction((tx) => {
     for (let index = 0; index < 500; index++) tx.put(keyOf(index), Buffer.from(`value ${index}`));
-    tx.put(Buffer.from("padding"), Buffer.alloc(sealedBytesMin));
+    tx.put(Buffer.from("padding"), Buffer.alloc(stopRecordBytesMin));
   });
   await store.close();
   const checks = vi.spyOn(Database.prototype, "isConsistent");
@@ -66,7 +66,7 @@ test("a seal is void after any other change, and an open store has none", async 
     "an earlier date": () => setDay(-1),
     "a write while it is open": () => {
       const store = open();
-      expect(hasSeal(folder)).toBe(false);
+      expect(hasStopRecord(folder)).toBe(false);
       touch();
       return store.close();
     },

@@ -7,8 +7,8 @@ import { keyFilterBytes } from "../../../src/host/store/key-filter.ts";
 import {
   fileStamp,
   isRecent,
-  readSeal,
-  sealedBytesMin,
+  readStopRecord,
+  stopRecordBytesMin,
 } from "../../../src/host/store/clean-stop.ts";
 import { Verifier } from "../../../src/host/store/verifier.ts";
 import { systemClock } from "../../../src/host/system.ts";
@@ -21,7 +21,7 @@ type Ending = (error: Error | null, output: Buffer) => void;
 async function runningVerifier() {
   const file = join(temporaryFolder(), "data.db");
   writeFileSync(file, "");
-  truncateSync(file, sealedBytesMin);
+  truncateSync(file, stopRecordBytesMin);
   const endings: Ending[] = [];
   replaceBuiltins(childProcess, {
     execFile: (...given) => {
@@ -69,7 +69,7 @@ test("the store's own writes leave a verification valid, even if a stop interrup
   const { file, verifier, end } = await runningVerifier();
   end(null, Buffer.alloc(keyFilterBytes));
   using _ = verifier.pause();
-  truncateSync(file, 2 * sealedBytesMin);
+  truncateSync(file, 2 * stopRecordBytesMin);
   verifier.stop();
   expect(verifier.verifiedAt).toBeGreaterThan(0);
 });
@@ -86,5 +86,5 @@ test("an empty log, which SQLite creates for each reader, counts as a missing on
 });
 
 test("a seal that cannot be read is void", () => {
-  expect(readSeal(temporaryFolder(), 1)).toBeUndefined();
+  expect(readStopRecord(temporaryFolder(), 1)).toBeUndefined();
 });

@@ -67,7 +67,7 @@ export const folderLimits = {
   /** A directory's packed stat data is rebuilt once this share of it is outdated. */
   staleStatsShare: 1 / 8,
   /** How often the inodes of deleted directories and ignored files are looked for. */
-  placeSweepMs: 5_400_000,
+  placeCheckMs: 5_400_000,
   /** The former paths that are compared with the ignore rules after renames. */
   movesPerPathMax: 64,
   /** The mistaken ignore patterns that are reported at a time. */
@@ -81,10 +81,10 @@ export const folderLimits = {
   lookMs: 10_000,
   followedFilesMax: 64,
   /**
-   * Where file times prove nothing, sweeps and audits read all of a folder of up to these sizes. In
-   * a larger one, they read a file until its time is `mappedMsMax` old; sweeps do so ever more rarely.
+   * Where file times prove nothing, scrubs and audits read all of a folder of up to these sizes. In
+   * a larger one, they read a file until its time is `mappedMsMax` old; scrubs do so ever more rarely.
    */
-  sweptBytesMax: 64 * MiB,
+  scrubbedBytesMax: 64 * MiB,
   surveyedBytesMax: 2_048 * MiB,
   mappedMsMax: dayMs,
   /** Files are read again in requests this small, so that an audit with a deadline gets its turn on a slow disk. */

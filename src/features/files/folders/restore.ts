@@ -81,10 +81,10 @@ export async function restore(
   folder: Target,
   request: RestoreRequest,
   signal: AbortSignal,
-  readSealed: () => Promise<KeepersPast> = async () => ({ versions: [] }),
+  readStopped: () => Promise<KeepersPast> = async () => ({ versions: [] }),
 ): Promise<Events> {
   const begin = async (): Promise<Events> => {
-    const sealed = await readSealed();
+    const sealed = await readStopped();
     const plan = await planOf(context, folder, request, sealed);
     return carryOut(context, folder, request, { ...plan, unlisted: sealed.unlisted }, signal);
   };

@@ -125,7 +125,7 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       handle: async ({ params, signal }) => {
         const folder = folders.get(params.name);
         folder.engine?.rescan();
-        folder.engine?.sweep();
+        folder.engine?.scrub();
         if (folder.settings.paused) await folder.findEdits(signal);
         return details(folder);
       },

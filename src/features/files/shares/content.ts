@@ -7,20 +7,20 @@ import { BlockWriter } from "./blocks/block-writer.ts";
 import { parseRootCid } from "../transfer/cid.ts";
 import { OfflineDag } from "./dag/dag.ts";
 import { extract } from "./dag/extract.ts";
-import type { Files, FilesDeps } from "./shares.ts";
+import type { Shares, SharesDeps } from "./shares.ts";
 import { OnlineDag } from "./online-dag.ts";
 
-export function createContentStore(deps: FilesDeps, files: Files): ContentStore {
-  const { blocks, hasher, random, shares } = deps;
+export function createContentStore(deps: SharesDeps, shares: Shares): ContentStore {
+  const { blocks, hasher, random, shares: shareState } = deps;
   const online = new OnlineDag(deps);
   const offline = new OfflineDag(blocks);
   return {
     resolve: (nameOrCid) => {
-      const root = files.resolve(nameOrCid);
-      const bytes = shares.get(nameOrCid)[0]?.bytes ?? blocks.root(root)?.bytes ?? 0;
+      const root = shares.resolve(nameOrCid);
+      const bytes = shareState.get(nameOrCid)[0]?.bytes ?? blocks.root(root)?.bytes ?? 0;
       return { cid: root.toString(), bytes };
     },
-    holders: (cid) => [...shares.holders(cid)],
+    holders: (cid) => [...shareState.holders(cid)],
     async add(
       path,
       signal,
@@ -75,7 +75,7 @@ export function createContentStore(deps: FilesDeps, files: Files): ContentStore 
         onWritten,
       });
     },
-    read: (cid, signal) => files.cat(cid, signal),
+    read: (cid, signal) => shares.cat(cid, signal),
   };
 }
 

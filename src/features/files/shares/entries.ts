@@ -5,7 +5,7 @@ import { Count } from "../../../api/schema.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import { blockCodecs } from "../transfer/cid.ts";
 import { readCar } from "./dag/car.ts";
-import type { Files } from "./shares.ts";
+import type { Shares } from "./shares.ts";
 import { fileLimits } from "./limits.ts";
 import { badDag, type FolderLink, type ReadBlock, readFolder, readNode } from "./dag/unixfs.ts";
 
@@ -40,18 +40,18 @@ export const FolderEntries = Type.Object(
   { title: "FolderEntries" },
 );
 
-type Source = Pick<Files, "resolve" | "exportCar">;
+type Source = Pick<Shares, "resolve" | "exportCar">;
 type Link = Pick<FolderLink, "cid" | "name"> & Partial<FolderLink>;
 
 /** Throws `NOT_FOUND`, `BAD_REQUEST` for a file, `TOO_LARGE`, and what a fetch throws. */
 export async function listEntries(
-  files: Source,
+  shares: Source,
   nameOrCid: string,
   { path = "", offset = 0 }: Static<typeof EntriesQuery>,
   signal: AbortSignal,
 ): Promise<Static<typeof FolderEntries>> {
-  const read = blockReader(files);
-  let links = await linksOf(read, files.resolve(nameOrCid), signal);
+  const read = blockReader(shares);
+  let links = await linksOf(read, shares.resolve(nameOrCid), signal);
   for (const name of path.split("/").filter(Boolean)) {
     const link = links.find((each) => each.name === name);
     if (link === undefined)
@@ -65,9 +65,9 @@ export async function listEntries(
 }
 
 /** An export begins with its root block. */
-function blockReader(files: Source): ReadBlock {
+function blockReader(shares: Source): ReadBlock {
   return async (cid, signal) => {
-    for await (const item of readCar(files.exportCar(cid.toString(), signal))) {
+    for await (const item of readCar(shares.exportCar(cid.toString(), signal))) {
       if (item.kind === "block") return item.bytes;
     }
     throw badDag(cid, "it has no block");

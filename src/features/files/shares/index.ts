@@ -25,10 +25,10 @@ import {
   updateProblems,
 } from "./copies/copy-problems.ts";
 import { earlierHoldings, earlierVersionsOf } from "./copies/earlier-versions.ts";
-import { Files } from "./shares.ts";
+import { Shares } from "./shares.ts";
 import { freeSpaceOf, publishFreeSpace } from "./copies/free-space.ts";
 import { type ShareSites, shareSites } from "./http/sites.ts";
-import { takePackSeal, writePackSeal } from "./copies/clean-stop.ts";
+import { takePackStopRecord, writePackStopRecord } from "./copies/clean-stop.ts";
 import { openPinFile, pinFileName } from "./pins/pin-file.ts";
 import { outdatedPinProblems, pinFileProblems, stalledPinProblem } from "./pins/pin-problems.ts";
 import { ownShares } from "./removed-shares.ts";
@@ -42,7 +42,7 @@ import { feature as transfer, type TransferTools } from "../transfer/index.ts";
 
 type FilesApi = ContentStore & {
   readonly sites: ShareSites;
-  readonly listShares: Files["list"];
+  readonly listShares: Shares["list"];
   readonly cache: ContentCache;
   /** True if this node keeps the root only as an earlier version of a share. */
   readonly isEarlierVersion: (root: string) => boolean;
@@ -62,7 +62,7 @@ type StartedFiles = Required<
   >
 > &
   Required<Pick<FilesApi, "isEarlierVersion" | "hasDamage">> & {
-    readonly files: Files;
+    readonly shares: Shares;
     readonly content: ContentStore;
     readonly blocks: BlockStore;
   };
@@ -88,9 +88,9 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
     },
   });
   await starting.run();
-  const files = (): Files => {
+  const shares = (): Shares => {
     if (started === undefined) throw starting.error!;
-    return started.files;
+    return started.shares;
   };
   const problems = (): readonly Problem[] => {
     if (started !== undefined) return started.problems();
@@ -102,8 +102,8 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
   return {
     api: {
       ...deferredContent(() => started?.content ?? starting.error!),
-      sites: shareSites(files, sharedAt.bind(undefined, context)),
-      listShares: () => files().list(),
+      sites: shareSites(shares, sharedAt.bind(undefined, context)),
+      listShares: () => shares().list(),
       cache,
       isEarlierVersion: (root) => started?.isEarlierVersion(root) ?? false,
       hasDamage: () => started?.hasDamage() ?? false,
@@ -116,7 +116,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
     dataSets: () => started?.dataSets() ?? [unavailableData(starting.error!)],
     answerers: () => started?.answerers() ?? [],
     backupFiles: [pinFileName],
-    routes: [...filesRoutes(files), ...providerRoutes(context, files)],
+    routes: [...filesRoutes(shares), ...providerRoutes(context, shares)],
     status: () => started?.status() ?? null,
     problems,
     checks: async () => checksOf("shares", problems(), "all have enough copies"),
@@ -159,9 +159,9 @@ async function startFiles(
 ): Promise<StartedFiles> {
   const { identity, log, members, paths, store } = context;
   const pinFile = await openPinFile(paths.pins);
-  const sealedWholeAt = takePackSeal(context);
+  const recordedWholeAt = takePackStopRecord(context);
   const { copies, transfers, reads } = await startCopies(context, tools);
-  const { announcer, blocks, catalog, held, local, proof, shares } = copies;
+  const { announcer, blocks, catalog, held, local, proof } = copies;
   const { hasher } = tools;
   const nameOf = members.name.bind(members);
   const protection = new ShareProtection({ self: identity.peer, store, log, hasher, nameOf });
@@ -177,7 +177,7 @@ async function startFiles(
     throw error;
   });
   const { pins, pinFetcher, pinNames } = pinning;
-  const replication = startReplication(context, copies, pinning.rounds, sealedWholeAt);
+  const replication = startReplication(context, copies, pinning.rounds, recordedWholeAt);
   const { data, handover, handovers, repair, replicator, rounds } = replication;
   const stopPublishing = await publishFreeSpace(context, () => freeSpaceOf(blocks.usage()));
 
@@ -189,7 +189,7 @@ async function startFiles(
   if (pins.fault !== undefined) await reopeningPins.run();
 
   cache.attach(blocks);
-  const filesDeps = {
+  const sharesDeps = {
     ...copies,
     fetcher: cache.explaining(transfers.fetcher),
     providers: transfers.providers,
@@ -201,8 +201,8 @@ async function startFiles(
     releaseUnneeded: () => replicator.releaseUnneeded().then(() => handovers.run()),
     repairedAt: (root: string) => replicator.repairedAt.get(root),
   };
-  const files = new Files(filesDeps);
-  const content = createContentStore(filesDeps, files);
+  const shares = new Shares(sharesDeps);
+  const content = createContentStore(sharesDeps, shares);
   const problems = () => [
     ...damageProblems(repair.damaged),
     ...copyProblems(replicator.shortShares),
@@ -213,9 +213,9 @@ async function startFiles(
     ...outdatedPinProblems(pins.list()),
     ...pinFetcher.stalled.map(stalledPinProblem),
   ];
-  apiOf(context, notices).watch(ownShares(context, shares, catalog));
+  apiOf(context, notices).watch(ownShares(context, copies.shares, catalog));
   return {
-    files,
+    shares,
     content,
     blocks,
     isEarlierVersion: (root) => held.has(root) && !catalog.get(root),
@@ -236,7 +236,7 @@ async function startFiles(
     stop: async () => {
       stopPublishing();
       await stopCopies([reopeningPins, ...rounds, replicator, repair]);
-      if (repair.wholeAt !== undefined) writePackSeal(context, repair.wholeAt);
+      if (repair.wholeAt !== undefined) writePackStopRecord(context, repair.wholeAt);
     },
   };
 }

@@ -61,7 +61,7 @@ export const fileLimits = {
   replicatorDelayMs: 1_000,
   replicatorIntervalMs: 15_000,
   /** With daily starts, the shares are searched for lost blocks within a week. */
-  packSealValidMs: 6 * 86_400_000,
+  stopRecordValidMs: 6 * 86_400_000,
   /** Time until a failed share is fetched again, which doubles each time. */
   replicatorBackoffMs: 5_000,
   replicatorBackoffMsMax: 300_000,

@@ -6,7 +6,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import { dhtKeyOf } from "../../../net/kademlia/peer-lookup.ts";
 import { distanceBits } from "../../../net/kademlia/routing-table.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
-import type { Files } from "./shares.ts";
+import type { Shares } from "./shares.ts";
 
 const named = { peerId: Type.String(), name: Type.Union([Type.String(), Type.Null()]) };
 type Named = Pick<Static<typeof Provider>, "peerId" | "name">;
@@ -56,20 +56,20 @@ const ProviderLookup = Type.Object(
   { title: "ProviderLookup" },
 );
 
-export function providerRoutes({ clock, members, net }: FeatureContext, files: () => Files) {
+export function providerRoutes({ clock, members, net }: FeatureContext, shares: () => Shares) {
   const withName = (peerId: PeerId): Named => ({ peerId, name: members.name(peerId) ?? null });
   return [
     defineRoute("GET /v1/files/{what}/providers", {
       summary: "Ask the DHT who provides a share or CID, and list the peers that were asked",
       response: { as: "json", schema: ProviderLookup },
       handle: async ({ params: { what }, signal }) => {
-        const root = files().resolve(what);
+        const root = shares().resolve(what);
         const hash = root.multihash.bytes;
         const distanceOf = (peer: PeerId): number => distanceBits(dhtKeyOf(peer), hash);
         const startedMs = clock.monotonicMs();
         const steps = await net.traceProviders(hash, signal);
         const found = steps.flatMap(({ providers }) => providers ?? []);
-        const holders = files().holdersOf(root);
+        const holders = shares().holdersOf(root);
         return jsonReply({
           root: root.toString(),
           distanceBits: distanceOf(net.self),

@@ -6,7 +6,7 @@ import { jsonReply } from "../../../api/reply.ts";
 import { Ok } from "../../../api/schema.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import { EntriesQuery, FolderEntries, listEntries } from "./entries.ts";
-import type { AddOptions, Files } from "./shares.ts";
+import type { AddOptions, Shares } from "./shares.ts";
 import { fileLimits } from "./limits.ts";
 import {
   AddedShare,
@@ -100,17 +100,17 @@ const CollectQuery = Type.Object(
   { additionalProperties: false },
 );
 
-/** `files` throws if the block store could not be opened. */
-export function filesRoutes(files: () => Files) {
-  return [...shareRoutes(files), ...contentRoutes(files), ...storeRoutes(files)];
+/** `shares` throws if the block store could not be opened. */
+export function filesRoutes(shares: () => Shares) {
+  return [...shareRoutes(shares), ...contentRoutes(shares), ...storeRoutes(shares)];
 }
 
-function shareRoutes(files: () => Files) {
+function shareRoutes(shares: () => Shares) {
   return [
     defineRoute("GET /v1/shares", {
       summary: "List the shares of the network and their holders",
       response: { as: "json", schema: ShareList },
-      handle: async () => jsonReply({ shares: await files().list(), pins: files().pins() }),
+      handle: async () => jsonReply({ shares: await shares().list(), pins: shares().pins() }),
     }),
     defineRoute("POST /v1/shares", {
       summary: "Share a file or directory of this host",
@@ -122,7 +122,7 @@ function shareRoutes(files: () => Files) {
           links: query.links,
           includeIgnored: query.includeIgnored,
         };
-        return progressReply(files().add(absolutePath(query.path), options, signal));
+        return progressReply(shares().add(absolutePath(query.path), options, signal));
       },
     }),
     defineRoute("PUT /v1/shares", {
@@ -131,98 +131,98 @@ function shareRoutes(files: () => Files) {
       body: { as: "stream", types: [bytesType] },
       response: { as: "events", schema: progressSchema(Share) },
       handle: ({ query, body, signal }) =>
-        progressReply(files().addStream(body, addOptions(query), signal)),
+        progressReply(shares().addStream(body, addOptions(query), signal)),
     }),
     defineRoute("GET /v1/shares/{name}", {
       summary: "Get the holders and copies of a share; several if the name was taken concurrently",
       response: { as: "json", schema: ShareStatuses },
-      handle: async ({ params: { name } }) => jsonReply({ shares: await files().status(name) }),
+      handle: async ({ params: { name } }) => jsonReply({ shares: await shares().status(name) }),
     }),
     defineRoute("DELETE /v1/shares/{name}", {
       summary: "Stop sharing; all members may delete blocks that only this share needed",
       query: RemoveQuery,
       response: { as: "json", schema: Ok },
       handle: async ({ params: { name }, query: { force = false }, signal }) => {
-        await files().remove(name, force, signal);
+        await shares().remove(name, force, signal);
         return jsonReply({ ok: true });
       },
     }),
   ];
 }
 
-function contentRoutes(files: () => Files) {
+function contentRoutes(shares: () => Shares) {
   return [
     defineRoute("POST /v1/files/{what}/get", {
       summary: "Write a share, or the file or directory with a CID, to a path of this host",
       query: GetQuery,
       response: { as: "events", schema: progressSchema(GetResult) },
       handle: ({ params: { what }, query, signal }) =>
-        progressReply(files().get(what, absolutePath(query.path), signal, query)),
+        progressReply(shares().get(what, absolutePath(query.path), signal, query)),
     }),
     defineRoute("GET /v1/files/{what}", {
       summary: "Get the content of a file",
       response: { as: "bytes" },
-      handle: ({ params: { what }, signal }) => bytesReply(bytesType, files().cat(what, signal)),
+      handle: ({ params: { what }, signal }) => bytesReply(bytesType, shares().cat(what, signal)),
     }),
     defineRoute("GET /v1/files/{what}/entries", {
       summary: "List a shared folder, or a directory in it; fetches the share if necessary",
       query: EntriesQuery,
       response: { as: "json", schema: FolderEntries },
       handle: async ({ params: { what }, query, signal }) =>
-        jsonReply(await listEntries(files(), what, query, signal)),
+        jsonReply(await listEntries(shares(), what, query, signal)),
     }),
     defineRoute("GET /v1/files/{what}/car", {
       summary: "Export a file or directory as a CAR file, version 1",
       response: { as: "bytes" },
       handle: ({ params: { what }, signal }) =>
-        bytesReply(carType, files().exportCar(what, signal)),
+        bytesReply(carType, shares().exportCar(what, signal)),
     }),
     defineRoute("PUT /v1/files/{what}/pin", {
       summary: "Fetch a file or directory and keep it on this node",
       query: PinQuery,
       response: { as: "events", schema: progressSchema(PinResult) },
       handle: ({ params: { what }, query, signal }) =>
-        progressReply(query.follow ? files().follow(what, signal) : files().pin(what, signal)),
+        progressReply(query.follow ? shares().follow(what, signal) : shares().pin(what, signal)),
     }),
     defineRoute("DELETE /v1/files/{what}/pin", {
       summary: "Unpin a file or directory; it stays as long as its share needs a copy here",
       response: { as: "json", schema: Ok },
       handle: async ({ params: { what } }) => {
-        await files().unpin(what);
+        await shares().unpin(what);
         return jsonReply({ ok: true });
       },
     }),
     defineRoute("GET /v1/files/{what}/diag", {
       summary: "Find out step by step whether a file or directory can be fetched",
       response: { as: "events", schema: DiagnosisStep },
-      handle: ({ params: { what }, signal }) => progressReply(files().diagnose(what, signal)),
+      handle: ({ params: { what }, signal }) => progressReply(shares().diagnose(what, signal)),
     }),
   ];
 }
 
-function storeRoutes(files: () => Files) {
+function storeRoutes(shares: () => Shares) {
   return [
     defineRoute("GET /v1/blocks", {
       summary: "Get the quota and how much of it is used",
       response: { as: "json", schema: FilesUsage },
-      handle: () => jsonReply(files().usage()),
+      handle: () => jsonReply(shares().usage()),
     }),
     defineRoute("PUT /v1/blocks", {
       summary: "Store the blocks of a CAR file and pin its roots",
       body: { as: "stream", types: [carType] },
       response: { as: "events", schema: progressSchema(ImportResult) },
-      handle: ({ body, signal }) => progressReply(files().importCar(body, signal)),
+      handle: ({ body, signal }) => progressReply(shares().importCar(body, signal)),
     }),
     defineRoute("POST /v1/blocks/collect", {
       summary: "Delete all unreferenced blocks",
       query: CollectQuery,
       response: { as: "events", schema: progressSchema(CollectResult) },
-      handle: ({ query, signal }) => progressReply(files().collect(signal, query)),
+      handle: ({ query, signal }) => progressReply(shares().collect(signal, query)),
     }),
     defineRoute("POST /v1/blocks/verify", {
       summary: "Read all blocks and compare them with their CIDs",
       response: { as: "events", schema: progressSchema(VerifyResult) },
-      handle: ({ signal }) => progressReply(files().verify(signal)),
+      handle: ({ signal }) => progressReply(shares().verify(signal)),
     }),
   ];
 }

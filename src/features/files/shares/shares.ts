@@ -58,7 +58,7 @@ import { checkShareName, type ShareRecord, type ShareState } from "./share-state
 import type { ContentProviders, DagFetcher } from "../transfer/transfer.ts";
 import { buildFile, type BuiltNode, type ReadBlock, readNode } from "./dag/unixfs.ts";
 
-export type FilesDeps = {
+export type SharesDeps = {
   readonly blocks: BlockStore;
   readonly hasher: Hasher;
   readonly shares: ShareState;
@@ -105,13 +105,13 @@ type AddedNode = BuiltNode & Pick<Share, "name" | "kind" | "hasPrivateFiles">;
 const defaultCopies: CopyRange = { copiesMin: 2, copiesMax: 3 };
 const missingNamesMax = 5;
 
-export class Files {
-  readonly #deps: FilesDeps;
+export class Shares {
+  readonly #deps: SharesDeps;
   readonly #offline: OfflineDag;
   readonly #online: OnlineDag;
   readonly #cleanup: ShareCleanup;
 
-  constructor(deps: FilesDeps) {
+  constructor(deps: SharesDeps) {
     this.#deps = deps;
     this.#offline = new OfflineDag(deps.blocks);
     this.#online = new OnlineDag(deps);

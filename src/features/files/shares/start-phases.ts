@@ -102,7 +102,7 @@ export function startReplication(
   { node, store }: FeatureContext,
   copies: Copies,
   afterScan: readonly BackgroundTask[],
-  sealedWholeAt: number | undefined,
+  recordedWholeAt: number | undefined,
 ) {
   const handover = new Handover(copies);
   const handovers = new BackgroundTask(copies, {
@@ -112,7 +112,7 @@ export function startReplication(
   const rounds = [handovers, ...afterScan];
   const onScanned = (): void => void Promise.all(rounds.map((each) => each.run()));
   const replicator = new Replicator({ ...copies, onScanned });
-  const repair = new CopyRepair({ ...copies, sealedWholeAt });
+  const repair = new CopyRepair({ ...copies, recordedWholeAt });
   const onDamaged = repair.add.bind(repair);
   const onChange = (): void => node.durability.onChange();
   const data = new ShareData({ ...copies, store, replicator, onDamaged }, onChange);

@@ -162,7 +162,7 @@ test("a hidden edit between rare readings is found by the next, by a scan and by
   await world.time.runUntil(world.time.nowMs + 5 * hourMs, () => letters(bob) === "B");
   expect(letters(bob)).toBe("B");
   await editLater("C");
-  ann.running!.engine.sweep();
+  ann.running!.engine.scrub();
   await settle();
   expect(letters(bob)).toBe("C");
   await editLater("D");

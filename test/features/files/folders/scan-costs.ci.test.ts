@@ -60,11 +60,11 @@ describe("with 400 more files", () => {
         expect([await sync(), treeOf(bob)["d/0"]]).toEqual(["synced", "edited"]);
       },
     ],
-    "a rescan and a sweep": [
+    "a rescan and a scrub": [
       1,
       async ({ ann, settle }) => {
         ann.running!.engine.rescan();
-        ann.running!.engine.sweep();
+        ann.running!.engine.scrub();
         await settle();
       },
     ],

@@ -222,16 +222,16 @@ describe("postponed checks", () => {
   const { checkedAtStartMax, postponedMsMax, restartCountsMs } = folderLimits;
   const hourMs = 3_600_000;
 
-  function folderWith(files: number, historyDueMs = hourMs, sweepDueMs = hourMs) {
+  function folderWith(files: number, historyDueMs = hourMs, scrubDueMs = hourMs) {
     const { clock, disk, index } = indexWith(files);
     /** Returns the delay of each of the three checks, or `"now"`. */
     const start = (): unknown[] => {
       const steps: unknown[] = [];
-      const part = { postpone: (ms: number) => steps.push(ms), sweep: () => steps.push("now") };
+      const part = { postpone: (ms: number) => steps.push(ms), scrub: () => steps.push("now") };
       startChecks({ index, history: part, uncovered: part, verifier: part } as unknown as Parts);
       return steps;
     };
-    const due = { history: { dueMs: historyDueMs }, verifier: { dueMs: sweepDueMs } };
+    const due = { history: { dueMs: historyDueMs }, verifier: { dueMs: scrubDueMs } };
     const stop = (): void =>
       postponeChecks({ ...due, clock, index, log: silentLog } as unknown as Parts);
     return { disk, index, start, stop };
@@ -242,9 +242,9 @@ describe("postponed checks", () => {
     ["a small folder", [checkedAtStartMax], ["now"]],
     ["a large folder", [checkedAtStartMax + 1], each(postponedMsMax)],
     ["a pruning that is nearly due", [70, restartCountsMs + 5], each(5)],
-    ["a sweep that is nearly due", [70, hourMs, restartCountsMs + 5], each(5)],
-    ["a sweep that is due within a restart's minute", [70, hourMs, restartCountsMs], ["now"]],
-    ["an unfinished sweep", [70, hourMs, -Infinity], ["now"]],
+    ["a scrub that is nearly due", [70, hourMs, restartCountsMs + 5], each(5)],
+    ["a scrub that is due within a restart's minute", [70, hourMs, restartCountsMs], ["now"]],
+    ["an unfinished scrub", [70, hourMs, -Infinity], ["now"]],
   ])("the start after a stop, and the next after a crash, for %s", ([, folder, steps]) => {
     const { start, stop } = folderWith(...folder);
     stop();

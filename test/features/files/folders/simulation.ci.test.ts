@@ -49,7 +49,7 @@ test("a story of workdays gives each of the folder's shortcuts something to prov
       "gaps checked in the gap rows",
       "directories checked without live children",
       "dirty files checked against a write-back",
-      "sweeps awaited after a stop",
+      "scrubs awaited after a stop",
       "prunings awaited after a crash",
     ]),
   );

@@ -79,7 +79,7 @@ test.for<[string, (each: Laptop) => Promise<unknown>]>([
   expect(history()).toEqual([]);
 });
 
-test("a restart does not delay a sweep that was nearly due", async () => {
+test("a restart does not delay a scrub that was nearly due", async () => {
   const { ann, startAfter, stop, world } = await laptop(40, "windows");
   const { content } = ann.running!.index.base("d/0")!;
   ann.files.writeMapped(ann.files.find("d/0")!, "NEW 0");

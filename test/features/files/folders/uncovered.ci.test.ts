@@ -48,7 +48,7 @@ describe.each(["running", "stopped"])("while the engine is %s", (state) => {
 test("a hold outlasts saves, time and further renames, and ends with a new pattern", async () => {
   const { world, ann, bob, settle } = await group(job);
   move(ann, "job", "old");
-  await world.run(3 * folderLimits.placeSweepMs);
+  await world.run(3 * folderLimits.placeCheckMs);
   save(ann, "old/private/pay", "secret", "by rename");
   move(ann, "old", "older");
   await settle();
@@ -123,7 +123,7 @@ test("what was deleted is forgotten", async () => {
   move(ann, "job", "old");
   await settle();
   remove(ann, "old");
-  await world.run(3 * folderLimits.placeSweepMs);
+  await world.run(3 * folderLimits.placeCheckMs);
   const rows = new RenameRows(ann.running!.index.store);
   const paths = Array.from(rows.places(), ([, { path }]) => path);
   expect([paths, [...rows.moves()], problemsOf(ann)]).toEqual([[".coterie"], [], {}]);

@@ -1,14 +1,14 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { sealedBytesMin } from "../../../../src/host/store/clean-stop.ts";
+import { stopRecordBytesMin } from "../../../../src/host/store/clean-stop.ts";
 import { rot } from "../../../../harness/bit-rot.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 test("a flipped bit in the key of a batch costs no backup, and the daemon repairs its store", async () => {
   const { folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons(["ann"]);
   const [backups, body] = [join(folder, "backups"), Buffer.alloc(250_000, "x")];
-  for (let bytes = 0; bytes < sealedBytesMin; bytes += body.length) {
+  for (let bytes = 0; bytes < stopRecordBytesMin; bytes += body.length) {
     const json = { ops: ["a", "b"].map((key) => ({ key: key + bytes, value: key })) };
     json.ops[0]!.value = body.toString();
     await daemons.get("ann")!.client.request("POST /v1/kv/{ns}", { ns: "large", json });

@@ -152,7 +152,7 @@ export class Downloads {
   }
 
   /** Removes files that no download owns. No download may be added meanwhile. */
-  async sweep(): Promise<void> {
+  async removeStale(): Promise<void> {
     const { disk } = this.#deps;
     if (!this.#hasLeftovers) return;
     await disk.prepare();

@@ -96,8 +96,8 @@ export class Engine extends EngineStatus {
   }
 
   /** Starts to look for edits that changed no stat data. */
-  sweep(): void {
-    this.#parts.verifier.sweep();
+  scrub(): void {
+    this.#parts.verifier.scrub();
   }
 
   confirm(answers: ConfirmQuery = {}): Promise<void> {

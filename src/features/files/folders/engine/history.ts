@@ -189,7 +189,7 @@ export class History {
     const strays = (await this.#strays()).toSorted((a, b) => b.displacedMs - a.displacedMs);
     const ageMs = ({ displacedMs }: Stray): number => clock.wallMs() - displacedMs;
     const recent = strays.filter((stray) => ageMs(stray) < folderLimits.mappedMsMax);
-    let bytesLeft: number = folderLimits.sweptBytesMax;
+    let bytesLeft: number = folderLimits.scrubbedBytesMax;
     for (const stray of recent.slice(0, folderLimits.followedFilesMax)) {
       const [found] = (await disk.inspect([stray.file])).found;
       if (found?.kind !== "file" || found.stat.size > bytesLeft) continue;

@@ -92,7 +92,7 @@ export class Pass {
       ([, { kind }]) => kind === "error" || kind === "unconfirmed",
     );
     await uncovered.settle(undecided.map(([path]) => path));
-    await downloads.sweep();
+    await downloads.removeStale();
   }
 }
 

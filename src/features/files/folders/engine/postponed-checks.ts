@@ -20,7 +20,7 @@ export function startChecks(parts: Parts): void {
   // A note that stayed would postpone the checks after each crash.
   const isTaken =
     delayMs !== undefined && writeUnlessFull(index.store, () => notes.set(delayKey, undefined));
-  if (!isTaken || needsFirstScan(index.meta)) return verifier.sweep();
+  if (!isTaken || needsFirstScan(index.meta)) return verifier.scrub();
   for (const part of [history, uncovered, verifier]) part.postpone(delayMs);
 }
 

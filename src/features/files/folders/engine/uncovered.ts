@@ -35,7 +35,7 @@ export class Uncovered {
   /** Takes the places of directories from their bases, if an earlier release wrote the index. */
   async open(): Promise<void> {
     const { clock, index } = this.#deps;
-    if (this.#rows.sweptMs !== undefined) return;
+    if (this.#rows.checkedMs !== undefined) return;
     const breathe = createYielder(clock);
     for (const parent of index.parents()) {
       for (const [path, { content, stat }] of await index.readChildren(parent, breathe))
@@ -43,7 +43,7 @@ export class Uncovered {
           this.#rows.setPlace(stat.ino, { path, isDirectory: true });
       await breathe();
     }
-    this.#rows.sweptMs = clock.wallMs();
+    this.#rows.checkedMs = clock.wallMs();
   }
 
   /** Notes a directory, or a path that is new or ignored. Returns true if it was renamed. */
@@ -93,9 +93,9 @@ export class Uncovered {
       if (!isHeld && !unfinished.has(path)) this.#setMove(path, undefined);
     if (this.#deps.clock.monotonicMs() < this.#postponedUntilMs) return;
     const nowMs = this.#deps.clock.wallMs();
-    if (Math.abs(nowMs - (this.#rows.sweptMs ?? 0)) < folderLimits.placeSweepMs) return;
-    this.#rows.sweptMs = nowMs;
-    await this.#sweep();
+    if (Math.abs(nowMs - (this.#rows.checkedMs ?? 0)) < folderLimits.placeCheckMs) return;
+    this.#rows.checkedMs = nowMs;
+    await this.#checkPlaces();
   }
 
   #follow(from: string, { path, isDirectory }: Place, isIgnored: boolean): void {
@@ -147,8 +147,8 @@ export class Uncovered {
     this.#rows.setMove(path, move);
   }
 
-  /** Forgets the inodes that two sweeps have missed. A scan in between finds those that moved. */
-  async #sweep(): Promise<void> {
+  /** Forgets the inodes that two checks have missed. A scan in between finds those that moved. */
+  async #checkPlaces(): Promise<void> {
     const { disk, index } = this.#deps;
     for (let after: number | undefined; ;) {
       const places = [...this.#rows.places(after).take(folderLimits.batchPaths)];

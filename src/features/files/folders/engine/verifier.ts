@@ -1,6 +1,6 @@
 /**
  * Looks for hidden edits beside the engine's loop, since writes through a mapping cause no
- * notification. It follows the files that have just changed, and sweeps the whole index each hour.
+ * notification. It follows the files that have just changed, and scrubs the whole index each hour.
  */
 import { createYielder } from "../../../../core/concurrency.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
@@ -38,12 +38,12 @@ export class Verifier {
   readonly #signal: AbortSignal;
   /** The keys are where the files are. */
   readonly #followed = new Map<string, Followed>();
-  #isSweeping = false;
-  /** When the last complete sweep began, in Unix ms. */
-  #sweptAt: number | undefined;
+  #isScrubbing = false;
+  /** When the last complete scrub began, in Unix ms. */
+  #scrubbedAt: number | undefined;
   #dueMs = -Infinity;
   #cancelLook: (() => void) | undefined;
-  #cancelSweep: (() => void) | undefined;
+  #cancelScrub: (() => void) | undefined;
 
   /** It stops when the signal aborts. */
   constructor(deps: VerifierDeps, signal: AbortSignal) {
@@ -53,50 +53,50 @@ export class Verifier {
     signal.addEventListener("abort", () => {
       unsubscribe();
       this.#cancelLook?.();
-      this.#cancelSweep?.();
+      this.#cancelScrub?.();
     });
   }
 
   /**
-   * Starts a sweep now, and another each hour. Only those that follow leave out files that are not
+   * Starts a scrub now, and another each hour. Only those that follow leave out files that are not
    * due since `lastAt`. A folder that is joining reads all files anyway.
    */
-  sweep(lastAt?: number): void {
+  scrub(lastAt?: number): void {
     if (this.#signal.aborted) return;
     this.postpone(folderLimits.scanMs);
-    if (this.#isSweeping || needsFirstScan(this.#deps.index.meta)) return;
-    this.#isSweeping = true;
-    void this.#sweep(lastAt)
+    if (this.#isScrubbing || needsFirstScan(this.#deps.index.meta)) return;
+    this.#isScrubbing = true;
+    void this.#scrub(lastAt)
       .catch((error: unknown) => {
         this.#dueMs = -Infinity;
         this.#onFailure(error);
       })
-      .finally(() => (this.#isSweeping = false));
+      .finally(() => (this.#isScrubbing = false));
   }
 
-  /** When the next sweep is needed, in monotonic ms. An unfinished one is still due. */
+  /** When the next scrub is needed, in monotonic ms. An unfinished one is still due. */
   get dueMs(): number {
-    return this.#isSweeping ? -Infinity : this.#dueMs;
+    return this.#isScrubbing ? -Infinity : this.#dueMs;
   }
 
   postpone(delayMs: number): void {
     const { clock } = this.#deps;
     if (this.#signal.aborted) return;
-    this.#cancelSweep?.();
-    this.#cancelSweep = clock.after(delayMs, () => this.sweep(this.#sweptAt));
+    this.#cancelScrub?.();
+    this.#cancelScrub = clock.after(delayMs, () => this.scrub(this.#scrubbedAt));
     this.#dueMs = clock.monotonicMs() + delayMs;
   }
 
-  async #sweep(lastAt: number | undefined): Promise<void> {
+  async #scrub(lastAt: number | undefined): Promise<void> {
     const { clock, disk, index } = this.#deps;
     const beganAt = clock.wallMs();
     // Where a flush settles a file, it is read only once anyway.
     const readsAlways = lastAt === undefined || (await disk.showsWritesAfterFlush());
     const isDue = (row: Base): boolean => readsAlways || hasAgeDoubled(row, lastAt, beganAt);
-    const isSmall = index.totals.bytes <= folderLimits.sweptBytesMax;
+    const isSmall = index.totals.bytes <= folderLimits.scrubbedBytesMax;
     const breathe = createYielder(clock);
     const effort: Effort = {
-      folderBytesMax: folderLimits.sweptBytesMax,
+      folderBytesMax: folderLimits.scrubbedBytesMax,
       settles: (stat) => isWrittenBack(clock, stat),
       flushesInBulk: true,
       acceptsAliases: true,
@@ -120,11 +120,11 @@ export class Verifier {
       await breathe();
       if (past.file === undefined || past.stat === undefined) continue;
       bytes += past.stat.size;
-      if (bytes <= folderLimits.sweptBytesMax || (!past.stat.isSettled && isDue(past)))
+      if (bytes <= folderLimits.scrubbedBytesMax || (!past.stat.isSettled && isDue(past)))
         rows.push({ ...past, path });
     }
     while (rows.length > 0) await this.#verify(rows.splice(0, folderLimits.batchPaths), effort);
-    this.#sweptAt = beganAt;
+    this.#scrubbedAt = beganAt;
   }
 
   async #unsettledIn(directory: string, breathe: () => Promise<void>): Promise<Map<string, Base>> {
@@ -164,7 +164,7 @@ export class Verifier {
     });
   }
 
-  /** Large files are read only at their last look. A bulk change is left to the sweep. */
+  /** Large files are read only at their last look. A bulk change is left to the scrub. */
   async #look(): Promise<void> {
     const { chunkBytes, index } = this.#deps;
     if (this.#followed.size > folderLimits.followedFilesMax) return this.#followed.clear();
@@ -194,7 +194,7 @@ export class Verifier {
     }
   }
 
-  /** The engine reports a disk or store that fails, and the next sweep tries again. */
+  /** The engine reports a disk or store that fails, and the next scrub tries again. */
   #onFailure(error: unknown): void {
     if (this.#signal.aborted) return;
     const reason = toCoterieError(error).message;

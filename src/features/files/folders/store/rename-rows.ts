@@ -10,7 +10,7 @@ export type Place = {
   /** Serves the same purpose for a file without a birth time. */
   readonly mtimeMs?: number | undefined;
   readonly isDirectory: boolean;
-  /** The last sweep did not find it there. */
+  /** The last check did not find it there. */
   readonly isMissing?: true;
 };
 
@@ -28,11 +28,11 @@ export class RenameRows {
   }
 
   /** When the places were last checked. Undefined in an index of an earlier release. */
-  get sweptMs(): number | undefined {
+  get checkedMs(): number | undefined {
     return this.#table.get(placePrefix) as number | undefined;
   }
 
-  set sweptMs(wallMs: number) {
+  set checkedMs(wallMs: number) {
     this.#table.set(placePrefix, wallMs);
   }
 

@@ -1,6 +1,6 @@
 /**
  * Fetches the blocks that this node's shares and pins have lost. It looks for them after a start
- * without a pack seal, and whenever a read has found damage. A copy that cannot be repaired at once is marked
+ * without a stop record, and whenever a read has found damage. A copy that cannot be repaired at once is marked
  * as incomplete, and no longer reported. It stays retained, since its other files may exist nowhere else.
  */
 import type { CID } from "multiformats/cid";
@@ -20,8 +20,8 @@ type CopyRepairDeps = Pick<
 > & {
   readonly blocks: BlockStore;
   readonly catalog: Pick<ShareCatalog, "get" | "named">;
-  /** See `takePackSeal`. */
-  readonly sealedWholeAt?: number | undefined;
+  /** See `takePackStopRecord`. */
+  readonly recordedWholeAt?: number | undefined;
 };
 
 export type DamagedCopy = { readonly name: string; readonly repair: "pending" | "failed" };
@@ -42,7 +42,7 @@ export class CopyRepair {
       repeatMs: fileLimits.replicatorIntervalMs,
       work: (signal) => this.#run(signal),
     });
-    this.#walkedAt = deps.sealedWholeAt;
+    this.#walkedAt = deps.recordedWholeAt;
   }
 
   start(): void {

@@ -1,4 +1,4 @@
-import type { Files } from "../shares.ts";
+import type { Shares } from "../shares.ts";
 import { fileLimits } from "../limits.ts";
 import type { Share } from "../schemas.ts";
 import { SizedCache } from "../sized-cache.ts";
@@ -13,17 +13,17 @@ export type ShareSites = {
   serve(name: string, exchange: Exchange): Promise<boolean>;
 };
 
-/** `files` throws if the block store could not be opened. */
-export function shareSites(files: () => Files, sharedAt: (name: string) => number): ShareSites {
+/** `shares` throws if the block store could not be opened. */
+export function shareSites(shares: () => Shares, sharedAt: (name: string) => number): ShareSites {
   const directories: DirectoryCache = new SizedCache(fileLimits.directoryCacheBytesMax);
   return {
     find: (name) => {
-      files().resolve(name);
-      return files().sharesNamed(name)[0]!;
+      shares().resolve(name);
+      return shares().sharesNamed(name)[0]!;
     },
     serve: async (name, exchange) => {
       const { serveShare } = await import("./site.ts"); // its table of content types is large
-      const site = { sharedAt: sharedAt(name), dag: await files().openPartly(name), directories };
+      const site = { sharedAt: sharedAt(name), dag: await shares().openPartly(name), directories };
       return serveShare(site, name, exchange);
     },
   };

@@ -7,8 +7,8 @@ import { BlockIndex } from "../../../../../src/features/files/shares/blocks/bloc
 import { keyFromCid } from "../../../../../src/features/files/transfer/cid.ts";
 import { CopyRepair } from "../../../../../src/features/files/shares/copies/copy-repair.ts";
 import {
-  takePackSeal,
-  writePackSeal,
+  takePackStopRecord,
+  writePackStopRecord,
 } from "../../../../../src/features/files/shares/copies/clean-stop.ts";
 import { fileLimits } from "../../../../../src/features/files/shares/limits.ts";
 import { openNode } from "../../../../../src/index.ts";
@@ -61,7 +61,7 @@ test.each([
 ])("a seal for %s holds or not", (_packs, pack, holds) => {
   const [store, blocks] = [memoryStore(), temporaryFolder()];
   const parts = { store, state: { storeId: "id" }, paths: { blocks }, log: silentLog };
-  const deps = parts as unknown as Parameters<typeof takePackSeal>[0];
+  const deps = parts as unknown as Parameters<typeof takePackStopRecord>[0];
   if (pack !== undefined) {
     const index = new BlockIndex(store);
     const place = { pack: 1, at: 0, length: 1 };
@@ -69,19 +69,19 @@ test.each([
     index.markIndexed(1, 100);
     writeFileSync(join(blocks, "00000001.pack"), new Uint8Array(pack.fileBytes));
   }
-  expect(takePackSeal(deps)).toBeUndefined();
+  expect(takePackStopRecord(deps)).toBeUndefined();
   const wholeAt = Date.now() - 60_000;
-  writePackSeal(deps, wholeAt);
-  expect(takePackSeal(deps)).toBe(holds ? wholeAt : undefined);
+  writePackStopRecord(deps, wholeAt);
+  expect(takePackStopRecord(deps)).toBe(holds ? wholeAt : undefined);
   parts.state.storeId = "repaired";
-  expect(takePackSeal(deps)).toBeUndefined();
+  expect(takePackStopRecord(deps)).toBeUndefined();
 });
 
 test("a start after a clean stop walks no share, until the last search is too old", async () => {
   const { run } = await sealedNode();
   const searchedBy = Date.now();
   expect([await run(), await run()]).toEqual(["skipped", "skipped"]);
-  Object.assign(fileLimits, { packSealValidMs: Date.now() - searchedBy });
+  Object.assign(fileLimits, { stopRecordValidMs: Date.now() - searchedBy });
   expect(await run()).toBe("whole");
 });
 

@@ -120,7 +120,7 @@ test("a member hurries a missing copy only if it is shared and the question is u
 
 test.each(["copy", "block"])("a damaged %s ends the claim that all are whole", async (damaged) => {
   const { ann } = await pair();
-  const repair = new CopyRepair({ ...ann, concurrent: () => 0, sealedWholeAt: 1 });
+  const repair = new CopyRepair({ ...ann, concurrent: () => 0, recordedWholeAt: 1 });
   await repair.stop();
   expect(repair.wholeAt).toBe(1);
   if (damaged === "copy") repair.add(v1.cid);
