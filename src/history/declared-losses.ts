@@ -1,6 +1,6 @@
 /**
  * A *declared loss* is what a write takes from a counter although it looks like any other addition. The entry declares it
- * (state/format/entry.ts), so that every member keeps it as an erasure. For example, a write that sets a counter from 7 back to 3 adds -4,
+ * (state/format/entry.ts), so that every member keeps it as an erasure. For example, an import that sets a counter from 7 to 3 adds -4,
  * and declares the loss of 4. The writer's later entries carry the latest losses on.
  */
 import { decodeEntry, encodeEntry } from "../state/format/entry.ts";

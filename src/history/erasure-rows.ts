@@ -1,5 +1,5 @@
 /**
- * An erasure is what one write took from a key of another type than register. The history keeps it as versions of a register with a
+ * The rows of an erasure (erasures.ts) in a key of any type but register. The history keeps that erasure as versions of a register with a
  * reserved key, so it expires, counts and moves with the other versions, also under earlier releases. Layout:
  * docs/reference/formats/storage.md, "Storage".
  */

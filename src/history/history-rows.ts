@@ -49,7 +49,7 @@ export function versionOf({
   };
 }
 
-/** Rows of version 0.2.0 have an offset in its place, and so sort first. */
+/** Rows of release 0.2.0 have an offset in its place, and so sort first. */
 export const byStamp = 0xff;
 
 export const versionsPrefix = ({ namespace, key }: RegisterName): BinaryWriter =>

@@ -3,8 +3,8 @@
  * erasures of other types are stored in the same way (erasure-rows.ts).
  *
  * A second table, the *queue*, has the versions in the order in which they were added, and the oldest go first. Its keys count bytes, so
- * the size of the history is the difference of two keys. For example, versions of 100 and 250 bytes get the keys 0 and 100, and the next
- * one gets 350.
+ * the size of the history is the difference of two keys. For example, versions that take 200 and 350 bytes with their overhead get the
+ * keys 0 and 200, and the next one gets 550.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, BinaryWriter, compareBytes, decodeUtf8 } from "../core/codec.ts";
@@ -71,7 +71,7 @@ export class History {
   readonly #author: Uint8Array;
   #startedMs = 0;
   #limits: HistoryLimits = { ageMs: 0, bytes: 0 };
-  /** Positions in the queue. After a transaction that was rolled back, `prune` finds the first one again. */
+  /** Offsets in the queue. After a transaction that was aborted, `prune` finds the first one again. */
   #first = 0;
   #next = 0;
 
@@ -183,7 +183,7 @@ export class History {
     }
   }
 
-  /** The latest first. It skips to the timestamp `upTo`, except among the rows of version 0.2.0. */
+  /** The latest first. It skips to the timestamp `upTo`, except among the rows of release 0.2.0. */
   *versionsOf(name: RegisterName, upTo = timestampMax): Generator<PastEntry> {
     if (!this.isOn) return;
     const [from, to] = [versionsPrefix(name).finish(), prefixEnd(stampPrefix(name, upTo).finish())];
@@ -342,7 +342,7 @@ export class History {
     return isRegister && this.isOn && !systemNamespaces.includes(namespace);
   }
 
-  /** Nothing can be put between the rows of version 0.2.0. */
+  /** Nothing can be put between the rows of release 0.2.0. */
   #addIfMissing(tx: StoreWriter, replaced: ReplacedVersion): void {
     const { stamp, author, rank } = replaced.version;
     for (const known of this.versionsOf(replaced.name, stamp)) {

@@ -1,8 +1,9 @@
 /**
  * Keeps the public state equal to that of the neighbours. Each link has one of two runners: the whole state crosses *clear* links, and only
- * the directory crosses *blind* ones, which have an untrusted member at one end (trust/clearance.ts).
+ * the *directory*, the part that untrusted members need, crosses *blind* ones, which have such a member at one end (trust/clearance.ts).
  *
- * It also owns what depends on the outcome of sessions: the first sync, the collection of deletions, and the handover of leftovers.
+ * It also owns what depends on the outcome of sessions: the first sync, the collection of deletions, and the handover of *leftovers*, the
+ * user data that an untrusted member got under an earlier release.
  */
 import type { CoterieError } from "../core/errors.ts";
 import type { Identity } from "../core/identity.ts";
@@ -228,7 +229,7 @@ export class PublicSync {
     return this.#whole.stalledForMs();
   }
 
-  /** Resolves when the state was first in sync with that of a neighbour, or after `withinMs`. */
+  /** Resolves once the state, or only the directory, has equalled a neighbour's, or after `withinMs`. */
   async untilInSync(withinMs: number): Promise<void> {
     const { clock } = this.#deps;
     const endMs = clock.monotonicMs() + withinMs;

@@ -6,14 +6,14 @@
 import { BoundedQueue } from "../core/bounded-queue.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, StoreReader } from "../core/ports.ts";
-import {
-  BatchRecord,
-  lastBatchNumber,
-  readLiveIndexes,
-  type SkippedNumbers,
-} from "./storage/batch-log.ts";
+import { BatchRecord, readLiveIndexes, type SkippedNumbers } from "./storage/batch-log.ts";
 import { decodeEntry, type Entry } from "./format/entry.ts";
-import { type LiveEntry, revisionOf } from "./storage/live-entries.ts";
+import {
+  lastRevision,
+  lastRevisionOf,
+  type LiveEntry,
+  revisionOf,
+} from "./storage/live-entries.ts";
 import type { State } from "./state.ts";
 import {
   batchNumberOf,
@@ -24,12 +24,6 @@ import {
   tables,
 } from "./storage/tables.ts";
 
-/** A revision that is not below any existing one. */
-export function lastRevision(store: StoreReader): bigint {
-  return lastRevisionOf(lastBatchNumber(store));
-}
-
-const lastRevisionOf = (batchNumber: number): bigint => revisionOf(batchNumber + 1, 0) - 1n;
 const batchOf = (revision: bigint): number => Number(revision >> 7n);
 
 /** True if a reader can have this revision only from batches that a power failure undid. */

@@ -1,7 +1,8 @@
 /**
- * The one transaction in which the live entries change. Local batches (author/author.ts) and those of peers (state.ts) both go through
- * `commit`, so the entries, indexes, digests, change feed and history always agree, even after a crash. Listeners hear of a change only
- * from `announce`, once it is committed.
+ * The one transaction that stores a new batch. Local batches (author/author.ts) and those of peers (state.ts) both go through `commit`, so
+ * the entries, indexes, digests, change feed and history agree, even after a crash. `announce` then tells the listeners.
+ *
+ * Code that removes entries or signs them again has its own transaction, in which `openLiveEntries` keeps the same tables in step.
  */
 import { BinaryWriter } from "../core/codec.ts";
 import { peerIdOf } from "../core/ids.ts";
@@ -10,11 +11,10 @@ import type { HistoryPort } from "./history-port.ts";
 import type { StateDeps } from "./state-deps.ts";
 import { lastBatchNumber, skipBatchNumbers } from "./storage/batch-log.ts";
 import type { VerifiedBundle } from "./format/bundle.ts";
-import { lastRevision } from "./change-feed.ts";
 import type { Entry } from "./format/entry.ts";
 import { HybridClock } from "./hybrid-clock.ts";
 import { stateLimits } from "./limits.ts";
-import type { LiveEntry } from "./storage/live-entries.ts";
+import { lastRevision, type LiveEntry } from "./storage/live-entries.ts";
 import { type ApplyResult, LiveEntriesWriter } from "./storage/live-entries-writer.ts";
 import { metaKeys, type StoreMetadata } from "./storage/metadata.ts";
 import { RangeIndexWriter } from "./storage/range-index-writer.ts";
@@ -71,7 +71,7 @@ export class Commits {
       store,
       history,
       slice: sweepSlice,
-      openWriter: (tx) => this.openWriter(tx),
+      openLiveEntries: (tx) => this.openLiveEntries(tx),
       onRemoved: (entries) => this.#onSuperseded(entries),
       changed: (keys) => this.#events?.changed(keys),
     });
@@ -113,7 +113,7 @@ export class Commits {
     let index = this.#index;
     const committed = this.#store.transaction((tx) => {
       if (index?.writesTo(tx) !== true) index = new RangeIndexWriter(tx, this.#boundaries);
-      const live = this.openWriter(tx, index, options?.keepsHistory);
+      const live = this.openLiveEntries(tx, index, options?.keepsHistory);
       const result = work(tx, live);
       live.finish();
       const forks = result.outcomes.filter(({ forked }) => forked).length;
@@ -127,8 +127,8 @@ export class Commits {
     return committed;
   }
 
-  /** For a transaction that removes entries or signs them again. The caller finishes the writer. */
-  openWriter(
+  /** For a transaction that removes entries or signs them again. The caller calls `finish` on the result. */
+  openLiveEntries(
     tx: StoreWriter,
     index = new RangeIndexWriter(tx, this.#boundaries),
     keepsHistory = true,

@@ -1,6 +1,6 @@
 /**
  * All that the state tells the history, which lies above it (src/history). Every method but `onSweep` runs inside the transaction of the
- * change, so the history has a version exactly if the state has replaced it.
+ * change, so what the history keeps is committed with that change. A deletion on a full disk is not reported to it.
  */
 import type { StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "./format/bundle.ts";

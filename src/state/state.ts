@@ -32,7 +32,6 @@ import {
   feedPage,
   type FeedQuery,
   isSkipped,
-  lastRevision,
   type RawBatchRecord,
 } from "./change-feed.ts";
 import { archiveDeletions, archiveReplaced } from "./deletions/deletion-archive.ts";
@@ -41,6 +40,7 @@ import { HybridClock, nextTimestamp, timestampLimit, timestampMs } from "./hybri
 import {
   compareWithLive,
   type EntryFilter,
+  lastRevision,
   liveEntries,
   type LiveEntry,
 } from "./storage/live-entries.ts";
@@ -348,13 +348,13 @@ export class State {
   }
 
   /**
-   * Removes entries that nothing overwrites, see deletions.ts. Returns how many. `notify`: they have values; else they are deletions. Cursors of
-   * `watch` that miss a removed entry become invalid.
+   * Removes entries that nothing overwrites, see deletions.ts. Returns how many. With `notify`, it drops values and tells watchers;
+   * without, it collects deletions. Cursors of `watch` that miss a removed entry become invalid.
    */
   remove(entries: readonly EntryLocator[], notify = false): number {
     this.author.closeBatch();
     const removed = this.#store.transaction((tx) => {
-      const live = this.commits.openWriter(tx);
+      const live = this.commits.openLiveEntries(tx);
       const gone = removeEntries(tx, live, entries);
       live.finish();
       if (!notify) {

@@ -7,7 +7,7 @@
  *
  * | Accident                           | Example of the harm                                     | Defence                                   |
  * |------------------------------------|---------------------------------------------------------|-------------------------------------------|
- * | The store is copied or restored    | Two laptops with one writer id each add 1 to a counter, | lasting-writer.ts: a new writer id in     |
+ * | The store is copied or restored    | Two laptops share a writer id. Both add 1 to a counter, | lasting-writer.ts: a new writer id in     |
  * | to another place                   | and only one addition stays                             | each new place                            |
  * | An old snapshot starts in the same | Last month's image saves a file, and replaces today's   | pauses.ts: a new writer id after a long   |
  * | place                              | version without a conflict copy                         | pause                                     |
@@ -15,14 +15,14 @@
  * | a counter or record                | members read 6                                          | until the store has caught up             |
  * | Any snapshot starts or resumes,    | New characters get the numbers of forgotten ones, so    | run-writer.ts: a writer id for each run   |
  * | and edits a document               | members see different texts                             | of the process                            |
- * | Any snapshot starts, and compacts  | A checkpoint of items 1 to 9 lacks the forgotten item   | restarts.ts: no checkpoint reaches across |
- * | a log                              | 7, and replaces it everywhere                           | a start                                   |
+ * | Any snapshot starts, and compacts  | A checkpoint of items 1 to 40 lacks the forgotten item  | restarts.ts: no checkpoint reaches across |
+ * | a log                              | 21, and replaces it everywhere                          | a start                                   |
  * | Any snapshot starts, and meets     | It claims to know all its writes up to now, so others   | own-spans.ts: it vouches only for times   |
  * | members after the grace period     | take a forgotten value for a deleted one, and drop it   | through which it kept running             |
- * | The power fails after a batch has  | The next batch gets the position of the lost one, or an | reservation.ts: positions and timestamps  |
- * | left, but before its flush         | earlier timestamp, and loses against it                 | are reserved on disk                      |
- * | A fork has happened all the same   | A set was changed before the store had caught up, and   | forks/: a new writer id, and a window of  |
- * |                                    | has lost an element                                     | keys for the user to check                |
+ * | The power fails after a batch has  | The next batch gets the position of the lost one, or an | `flushSigned`: it may not leave so early, |
+ * | left, but before its flush         | earlier timestamp, and loses against it                 | unless reservation.ts has reserved both   |
+ * | A *fork*: two different batches    | A set was changed before the store had caught up, and   | forks/: a new writer id, and the user is  |
+ * | were signed for one position       | has lost an element                                     | shown the keys written meanwhile          |
  */
 import QuickLRU from "quick-lru";
 import { freeingSpace } from "../../core/headroom.ts";
@@ -133,7 +133,7 @@ export class Author {
       onShared: (tx) => this.#forgetFormerWriters(tx),
       closeBatch: () => this.closeBatch(),
       signer: () => this.#signer(),
-      openWriter: (tx) => commits.openWriter(tx),
+      openLiveEntries: (tx) => commits.openLiveEntries(tx),
       changed: (keys) => commits.events?.changed(keys),
     });
     this.reservation = new Reservation({ store, clock, own, unshared: this.unshared });

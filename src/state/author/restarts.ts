@@ -1,10 +1,10 @@
 /**
- * A *restart* is the store's latest timestamp at one of its last starts. Any start may have been from a snapshot, so the writer may have
- * forgotten entries right after such a timestamp, and no checkpoint of a log may reach across one.
+ * At each start, the store notes its latest timestamp as a *restart*. Any start may have been from a snapshot, so the writer may have
+ * forgotten entries right after a restart, and no checkpoint of a log may reach across one.
  *
- *     a snapshot has the items 1 and 2, and the node then appends 3
- *     the snapshot starts, notes the timestamp of 2, and appends 4 and 5
- *     checkpoints cover 1 to 2, and 4 to 5; one from 1 to 5 would replace 3 on every member
+ *     a snapshot has the items 1 to 20, and the node then appends 21
+ *     the snapshot starts, notes the timestamp of 20, and appends 22 to 40
+ *     checkpoints cover 1 to 20, and 22 to 40; one from 1 to 40 would replace 21 on every member
  */
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
 import type { Store, StoreReader } from "../../core/ports.ts";

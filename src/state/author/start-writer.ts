@@ -4,8 +4,8 @@
  * its earlier one:
  *
  *     a snapshot has the count 5, and the node then adds 4       the members have 9
- *     the snapshot starts, and its lasting writer adds 1         its entry says 6, and replaces the 9
- *     the snapshot starts, and a temporary writer id adds 1      its entry says 1, beside the 9
+ *     if the snapshot starts, and its lasting writer adds 1      its entry says 6, and replaces the 9
+ *     if a temporary writer id adds the 1 instead                its entry says 1, beside the 9
  *
  * That costs one entry for each key that the process writes meanwhile.
  */

@@ -56,7 +56,7 @@ type UnsharedWritesDeps = {
   /** @internal A sweep knows its epoch only by its timestamp, which may move. */
   readonly finishSweeps: () => void;
   readonly signer: () => Signer;
-  readonly openWriter: (tx: StoreWriter) => LiveEntriesWriter;
+  readonly openLiveEntries: (tx: StoreWriter) => LiveEntriesWriter;
   /** Called with the keys of entries that were signed again. */
   readonly changed: (keys: readonly KeyRef[]) => void;
 };
@@ -155,15 +155,15 @@ export class UnsharedWrites {
 
   /** Returns the keys of the entries. */
   #moveIn(tx: StoreWriter, shard: string, moves: readonly Move[], nowMs: number): KeyRef[] {
-    const { history, signer, openWriter } = this.#deps;
+    const { history, signer, openLiveEntries } = this.#deps;
     const author = signer().identity.publicKey;
     const known = moves.reduce((least, { after }) => (after < least ? after : least), timestampMax);
     const move = (stamp: bigint): bigint => moved(stamp, moves);
     // all are removed before the first is signed again: moved epochs must not meet those that are not moved yet
-    const removal = openWriter(tx);
+    const removal = openLiveEntries(tx);
     const batches = withdrawAll(tx, removal, { shard, author, known });
     removal.finish();
-    const live = openWriter(tx);
+    const live = openLiveEntries(tx);
     const keys: KeyRef[] = [];
     for (const { namespace, nonce, stamp, encoded } of batches) {
       // A move is an estimate that errs on the early side, and must not shorten a lifetime.

@@ -25,7 +25,7 @@ type SweeperDeps = {
   readonly store: Store;
   readonly history: Pick<HistoryPort, "onSweep">;
   readonly slice: SliceSize;
-  readonly openWriter: (tx: StoreWriter) => LiveEntriesWriter;
+  readonly openLiveEntries: (tx: StoreWriter) => LiveEntriesWriter;
   /** Called inside the transaction that removes the entries. */
   readonly onRemoved: (entries: readonly LiveEntry[]) => void;
   readonly changed: (keys: readonly KeyRef[]) => void;
@@ -163,9 +163,9 @@ export class Sweeper {
   }
 
   #transact(keyRef: KeyRef, work: (tx: StoreWriter, live: LiveEntriesWriter) => void): void {
-    const { store, openWriter, changed } = this.#deps;
+    const { store, openLiveEntries, changed } = this.#deps;
     store.transaction((tx) => {
-      const live = openWriter(tx);
+      const live = openLiveEntries(tx);
       work(tx, live);
       live.finish();
     }, freeingSpace);

@@ -8,7 +8,7 @@
  */
 import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../../core/codec.ts";
 import type { StoreReader } from "../../core/ports.ts";
-import { BatchLogReader, reportLostEntry } from "./batch-log.ts";
+import { BatchLogReader, lastBatchNumber, reportLostEntry } from "./batch-log.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
 import { decodeEntry, mergeClasses, type TimestampRange } from "../format/entry.ts";
 import { supersedesEntry, type VersionedEntry } from "../merge.ts";
@@ -145,6 +145,13 @@ export type ReadEntry = Omit<EntryMetadata, "keyRef"> & { readonly encoded: Uint
 /** Revisions ascend by batch number, then by the index in the batch, which is less than 128. */
 export function revisionOf(batchNumber: number, index: number): bigint {
   return (BigInt(batchNumber) << 7n) | BigInt(index);
+}
+
+export const lastRevisionOf = (batchNumber: number): bigint => revisionOf(batchNumber + 1, 0) - 1n;
+
+/** A revision that is not below any existing one. */
+export function lastRevision(store: StoreReader): bigint {
+  return lastRevisionOf(lastBatchNumber(store));
 }
 
 /**
