@@ -9,8 +9,8 @@
  * |------------------------------------|---------------------------------------------------------|-------------------------------------------|
  * | The store is copied or restored    | Two laptops share a writer id. Both add 1 to a counter, | lasting-writer.ts: a new writer id in     |
  * | to another place                   | and only one addition stays                             | each new place                            |
- * | An old snapshot starts in the same | Last month's image saves a file, and replaces today's   | pauses.ts: a new writer id after a long   |
- * | place                              | version without a conflict copy                         | pause                                     |
+ * | An old snapshot starts in the same | Last month's image saves a file twice, and replaces     | pauses.ts: a new writer id after a long   |
+ * | place                              | today's version without a conflict copy                 | pause                                     |
  * | Any snapshot starts, and writes    | The counter was 9; the image knows 5, adds 1, and all   | start-writer.ts: a temporary writer id    |
  * | a counter or record                | members read 6                                          | until the store has caught up             |
  * | Any snapshot starts or resumes,    | New characters get the numbers of forgotten ones, so    | run-writer.ts: a writer id for each run   |

@@ -1,6 +1,6 @@
 /**
  * A *long pause* between two runs is how an old snapshot looks from the inside, so a store that starts after one takes a new writer id.
- * Under the old id, its change to a file would replace a version that it has forgotten, without a conflict copy.
+ * Under the old id, its second change to a file would claim to know all that id's versions up to the first, and replace forgotten ones.
  *
  * Each writer id takes room in counters and causal contexts for good, so each renewal lengthens the pause that counts as long. A laptop
  * that is off for 2.5 days every weekend renews after the first weekend (over 1 day) and the second (over 2), and then no more.
