@@ -218,7 +218,10 @@ export class Member implements Drive {
     }
   }
 
-  #startFolder({ clock, node: { durability } }: Process, held: HeldScope): RunningFolder {
+  #startFolder(
+    { clock, node: { durability, retention } }: Process,
+    held: HeldScope,
+  ): RunningFolder {
     const { current: copy, sync } = held;
     const disk = diskOf(this, this.#prng, clock);
     const index = new FolderIndex(copy.store, clock, chunkBytes);
@@ -239,6 +242,7 @@ export class Member implements Drive {
       mayWrite: held.access === "write",
       only: this.role === "partial" ? ["secret-dir"] : [],
       mergeable: new Patterns(""),
+      retention,
       historyCap: () => undefined,
       hasCaughtUp: () => sync.isFilled || Number.isFinite(sync.equalToWriterMs),
       hasHeardAll: () => false,

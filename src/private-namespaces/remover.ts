@@ -5,7 +5,7 @@
  *  2. The removal is on disk before a store goes.
  *  3. A copy is kept until its user restores or purges it, if it has values that the manager may not have seen, or stores that were set
  *     aside.
- *  4. Any other copy with keys is retained for the days of history, which this node counts by its own clock.
+ *  4. Any other copy with keys is retained for the days of history, which this node counts by its retention clock.
  */
 import { BackgroundTask } from "../core/background-task.ts";
 import { backoffDelayMs } from "../core/backoff.ts";
@@ -13,6 +13,7 @@ import { toCoterieError } from "../core/errors.ts";
 import { invariant } from "../core/invariant.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
 import type { HistoryLimits } from "../history/history.ts";
+import type { RetentionClock } from "../history/retention-clock.ts";
 import type { ScopeId } from "./genesis.ts";
 import type { HeldScope } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
@@ -28,6 +29,7 @@ export type RemoverDeps = {
   readonly policies: Policies;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
   readonly historyLimits?: HistoryLimits;
+  readonly retention: Pick<RetentionClock, "nowMs">;
   /** Of the public state. */
   readonly flushed: () => Promise<void>;
   /** Asks for a session that ends in `onRosterFetched`. */
@@ -43,7 +45,7 @@ type Progress =
   | { readonly step: "kept"; readonly reason: string }
   | { readonly step: "failed"; readonly reason: string; readonly retryAtMs: number };
 
-/** Timers stand still while a machine sleeps, so the days are checked against the wall clock this often. */
+/** Timers stand still while a machine sleeps, so the days are checked this often. */
 const retainedPollMs = 3_600_000;
 const writingPollMs = 20;
 /** The peers may be busy with other sessions. The wait doubles. */
@@ -56,6 +58,8 @@ export class Remover {
   readonly #task: BackgroundTask;
   readonly #progress = new Map<ScopeId, Progress>();
   #rosterFetches = 0;
+  /** True if a copy is due by the wall clock, which a neighbour may yet confirm. */
+  #awaitsNeighbour = false;
 
   constructor(deps: RemoverDeps) {
     this.#deps = deps;
@@ -126,6 +130,10 @@ export class Remover {
     }
   }
 
+  onClockCompared(): void {
+    if (this.#awaitsNeighbour) this.#task.within(0);
+  }
+
   #unfinished(): Policy[] {
     const { held, policies, self } = this.#deps;
     // A node without copies need not evaluate the policies at each change of the roster.
@@ -135,6 +143,7 @@ export class Remover {
   }
 
   async #work(): Promise<void> {
+    this.#awaitsNeighbour = false;
     const unfinished = this.#unfinished();
     for (const id of this.#progress.keys())
       if (!unfinished.some((policy) => policy.id === id)) this.#progress.delete(id);
@@ -202,11 +211,13 @@ export class Remover {
 
   /** Begins the days of history, and deletes the copy once they have passed. */
   async #expire(held: HeldScope): Promise<void> {
-    const { clock, log, policies, purge } = this.#deps;
+    const { clock, log, policies, purge, retention } = this.#deps;
     const { id } = held;
     if (this.retentionMs > 0 && hasKeys(held.current)) {
       this.#retain(held);
-      const leftMs = this.retainedUntilMs(id)! - clock.wallMs();
+      const untilMs = this.retainedUntilMs(id)!;
+      const leftMs = untilMs - retention.nowMs();
+      this.#awaitsNeighbour ||= leftMs > 0 && untilMs <= clock.wallMs();
       if (leftMs > 0) return this.#task.within(Math.min(leftMs, retainedPollMs));
     }
     const policy = policies.get(id)!;

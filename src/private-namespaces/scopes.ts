@@ -35,7 +35,7 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
   readonly members: MemberList;
   readonly syncIntervalMs: () => number;
   /** @internal */
-  readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed">;
+  readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed" | "retention">;
 };
 
 /** After an error of a store. */
@@ -249,6 +249,7 @@ export class Scopes {
 
   onClockOffset(peer: PeerId, offsetMs: number): void {
     for (const { sync } of this.#held.values()) sync.clocks.record(peer, offsetMs);
+    this.remover.onClockCompared();
   }
 
   /** Creates a scope with a ready copy here. `settings` are its first rules and settings. */

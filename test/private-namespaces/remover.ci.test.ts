@@ -41,6 +41,7 @@ function removerOf(group: Group, holder: Holder, ageMs = 0, bytes = 1) {
   };
   const remover = new Remover({
     clock: holder.clock,
+    retention: { nowMs: () => holder.clock.wallMs() },
     log: silentLog,
     self,
     held,

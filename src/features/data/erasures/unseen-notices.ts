@@ -100,7 +100,8 @@ export function unseenNotices(context: ResolverContext): ReportedNotice[] {
       return {
         name: key,
         message,
-        dismiss: async () => history.release(hold),
+        // The days of history begin now, so that a dismissal by mistake loses nothing.
+        dismiss: async () => history.release(hold, Math.floor(context.node.clocks.medianMs())),
       };
     });
     const { refused } = history.unseen.totals();

@@ -381,6 +381,7 @@ export class Folder {
       source: blockSource(context, held),
       mergeable: new Patterns((Array.isArray(merge) ? merge : mergedByDefault).join("\n")),
       chunkBytes: folderLimits.chunkBytes,
+      retention: context.node.retention,
       historyCap: () => parseByteSize(context.config().folders.history),
       hasCaughtUp: () => this.#hasCaughtUp(held),
       hasHeardAll: () => this.#hasHeardAll(held),

@@ -19,7 +19,10 @@ export type KeepersDeps = {
   readonly machine: Pick<Machine, "isMetered">;
   readonly roster: Roster;
   readonly net: Pick<Net, "keepConnected">;
-  readonly node: Pick<FeatureContext["node"], "durability" | "members" | "onChange" | "scopes">;
+  readonly node: Pick<
+    FeatureContext["node"],
+    "clocks" | "durability" | "members" | "onChange" | "retention" | "scopes"
+  >;
   readonly calls: BulkCalls;
   readonly envelopes: Envelopes;
   readonly files: SealedFiles;

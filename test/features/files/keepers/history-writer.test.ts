@@ -54,14 +54,14 @@ function scene(versions: readonly string[], ledger: object = {}, log: object = {
   });
   const parts = {
     breathe: async () => undefined,
-    clock: { wallMs: () => nowMs },
+    node: { clocks: { offsets: () => new Map([["vps", 0]]) }, retention: { nowMs: () => nowMs } },
     envelopes: { seal: async (_readers: unknown, plain: Uint8Array) => plain },
     identity: ann.identity,
     metrics: { count: () => undefined },
     random: seededRandom(1),
     remote: { put: async () => undefined },
     sizes,
-    place: {},
+    place: { keeper: "vps" },
     policy: () => policy,
     roster: { proofOf: () => grant },
     sync: { copy: { store: memoryStore() } },

@@ -4,13 +4,13 @@ import type { FeatureContext } from "../../../framework/feature.ts";
 const intervalMs = 600_000;
 const pauseMs = 10;
 
-/** Removes old versions from the history of each store, now and then. Returns a function that stops it. */
+/** Removes old versions from the history of each store now and then, which also keeps the retention clock running. Returns a function that stops it. */
 export function pruneHistories({ clock, log, node, state }: FeatureContext): () => void {
   const prune = (): void => {
     const states = [state, ...Array.from(node.scopes.held(), (held) => held.current.state)];
     const unfinished = states.filter(({ history }) => {
       try {
-        return history.prune(clock.wallMs());
+        return history.prune(node.retention.nowMs());
       } catch (error) {
         log.warn("could not prune the history of keys", { reason: toCoterieError(error).message });
         return false;

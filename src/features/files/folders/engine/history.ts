@@ -117,7 +117,7 @@ export class History {
   }
 
   async #prune(): Promise<void> {
-    const { clock, disk, historyCap, index } = this.#deps;
+    const { clock, disk, historyCap, index, retention } = this.#deps;
     const breathe = createYielder(clock);
     const entries = await Array.fromAsync(this.#entries());
     const unsafe = await this.#lateWrites.rescueChanged(entries);
@@ -127,20 +127,20 @@ export class History {
         kept.push({ ...this.#describe(entry), entry });
       await breathe();
     }
-    const nowMs = clock.wallMs();
+    const nowMs = retention.nowMs();
     const spare = (await disk.freeBytes()) - folderLimits.nearlyFullBytes;
     const room = { budget: this.#budget, isCap: historyCap() !== undefined, spare };
     const expired = toPrune(kept, nowMs, room).map(({ entry }) => entry);
     const pruned = await this.#withoutHiddenEdits(await this.#withoutViolations(expired, nowMs));
     const lastCopies = new Set(room.isCap ? [] : lastCopiesIn(kept).map(({ entry }) => entry));
-    const strays = await this.#checkStrays();
+    const strays = await this.#checkStrays(nowMs);
     const files = [...strays, ...pruned.flatMap(([, { file }]) => file ?? [])];
     const stuck = new Set<string | undefined>(await disk.discard(files));
     for (const entry of pruned.filter(([, { file }]) => !stuck.has(file))) {
       const [path, past] = entry;
       index.store.transaction(() => {
         index.forgetPast(path, past);
-        if (clock.wallMs() - past.untilMs > folderLimits.historyMs) return;
+        if (nowMs - past.untilMs > folderLimits.historyMs) return;
         // The row outlasts its bytes, so that a restore asks other members for them, or names the file.
         index.setPast(path, { ...past, file: undefined });
         if (lastCopies.has(entry)) index.notices.add({ kind: "evicted", path });
@@ -184,11 +184,12 @@ export class History {
    * Looks for late writes to the newest strays, which a program may still have open, and to expired
    * ones. Returns the expired files that are unchanged.
    */
-  async #checkStrays(): Promise<string[]> {
+  async #checkStrays(nowMs: number): Promise<string[]> {
     const { clock, disk } = this.#deps;
     const strays = (await this.#strays()).toSorted((a, b) => b.displacedMs - a.displacedMs);
-    const ageMs = ({ displacedMs }: Stray): number => clock.wallMs() - displacedMs;
-    const recent = strays.filter((stray) => ageMs(stray) < folderLimits.mappedMsMax);
+    const recent = strays.filter(
+      (each) => clock.wallMs() - each.displacedMs < folderLimits.mappedMsMax,
+    );
     let bytesLeft: number = folderLimits.scrubbedBytesMax;
     for (const stray of recent.slice(0, folderLimits.followedFilesMax)) {
       const [found] = (await disk.inspect([stray.file])).found;
@@ -197,7 +198,9 @@ export class History {
       await this.#lateWrites.rescueStray(stray);
     }
     const unchanged: string[] = [];
-    for (const stray of strays.filter((each) => ageMs(each) > folderLimits.historyMs)) {
+    for (const stray of strays.filter(
+      (each) => nowMs - each.displacedMs > folderLimits.historyMs,
+    )) {
       const isUnchanged =
         stray.digest === undefined || !(await this.#lateWrites.rescueStray(stray));
       if (isUnchanged) unchanged.push(stray.file);

@@ -2,6 +2,7 @@
 import { backoffDelayMs } from "../../../../core/backoff.ts";
 import type { Clock, Log, PeerId, Random } from "../../../../core/ports.ts";
 import type { Replication } from "../../../../state/writes/local-writes.ts";
+import type { RetentionClock } from "../../../../history/retention-clock.ts";
 import type { State } from "../../../../state/state.ts";
 import type { Cause } from "../disk/causes.ts";
 import type { FileStat } from "../disk/file-system.ts";
@@ -30,6 +31,7 @@ export type BlockSource = {
 
 export type EngineDeps = {
   readonly clock: Clock;
+  readonly retention: Pick<RetentionClock, "nowMs">;
   readonly random: Random;
   readonly log: Log;
   readonly self: PeerId;

@@ -7,7 +7,7 @@ import type { Backlog } from "./backlog.ts";
 import { type BlockReader, sizeOfAll } from "./block-reader.ts";
 import { generationOf } from "./history-writer.ts";
 import { Batch } from "./items.ts";
-import { type Parts, periodOf } from "./parts.ts";
+import { expiryTimeOf, type Parts, periodOf, withinPeriod } from "./parts.ts";
 import type { Past } from "./past.ts";
 import type { RemoteLog } from "./remote-log.ts";
 import { costsOf } from "./retention.ts";
@@ -106,10 +106,10 @@ export class Garbage {
 
   /** Expired versions go when that is worth a checkpoint, but must not stay for good, or after history was turned off. */
   get #isOverdue(): boolean {
-    const { clock, ledger } = this.#parts;
+    const { ledger } = this.#parts;
     const periodMs = periodOf(this.#parts);
     if (periodMs === 0) return (ledger.history?.sections.length ?? 0) > 0;
-    return clock.wallMs() - (this.#past.oldestMs ?? Infinity) > 2 * periodMs;
+    return expiryTimeOf(this.#parts) - (this.#past.oldestMs ?? Infinity) > 2 * periodMs;
   }
 
   get #leastBytes(): number {
@@ -130,11 +130,9 @@ export class Garbage {
   }
 
   async #estimate(): Promise<Estimate> {
-    const { breathe, clock, ledger, sizes } = this.#parts;
+    const { breathe, ledger, sizes } = this.#parts;
     const live = await this.#estimateLive();
-    const periodMs = periodOf(this.#parts);
-    const isKept = ({ leftAtMs }: { leftAtMs: number }): boolean =>
-      periodMs > 0 && leftAtMs > clock.wallMs() - periodMs;
+    const isKept = withinPeriod(this.#parts);
     const sections = (ledger.history?.sections ?? []).filter(isKept).map(generationOf);
     let logBytes = sum(sections.map((each) => each.logBytes));
     let bytes = sum(costsOf(sections, (object) => live.packs.get(object) ?? 0));

@@ -9,7 +9,7 @@ import { type History, noHistory, type Section } from "../format/history.ts";
 import { type BlockRef, blockRefBytes, type LogRecord } from "../format/records.ts";
 import { type BlockReader, sizeOfAll } from "./block-reader.ts";
 import { Draft } from "./draft.ts";
-import { type Parts, periodOf, rootKeyOf, writersOf } from "./parts.ts";
+import { type Parts, periodOf, rootKeyOf, withinPeriod, writersOf } from "./parts.ts";
 import type { Past } from "./past.ts";
 import type { LeftEntry } from "./path-rows.ts";
 import type { RemoteLog } from "./remote-log.ts";
@@ -80,10 +80,8 @@ export class HistoryWriter {
   }
 
   async write({ addsSections, dropped, liveBytes, wantedBytes }: HistoryPlan): Promise<History> {
-    const { clock, ledger } = this.#parts;
-    const periodMs = periodOf(this.#parts);
-    const isKept = ({ leftAtMs }: { leftAtMs: number }): boolean =>
-      periodMs > 0 && leftAtMs > clock.wallMs() - periodMs;
+    const { ledger } = this.#parts;
+    const isKept = withinPeriod(this.#parts);
     const before = ledger.history ?? noHistory;
     const old = before.sections.filter(isKept);
     const fresh = await this.#group([...ledger.paths.past(), dropped].flat().filter(isKept));

@@ -60,3 +60,14 @@ export function historyMsOf(policy: Policy, keeper: PeerId): number {
 }
 
 export const periodOf = ({ place, policy }: Parts): number => historyMsOf(policy(), place.keeper);
+
+/** The time by which the keeper's history expires. The retention clock includes the keeper's own only once the two have been compared. */
+export function expiryTimeOf({ node, place }: Parts): number {
+  return node.clocks.offsets().has(place.keeper) ? node.retention.nowMs() : -Infinity;
+}
+
+/** Returns a test for the versions and sections that are within their period. */
+export function withinPeriod(parts: Parts): (left: { readonly leftAtMs: number }) => boolean {
+  const [periodMs, nowMs] = [periodOf(parts), expiryTimeOf(parts)];
+  return ({ leftAtMs }) => periodMs > 0 && leftAtMs > nowMs - periodMs;
+}

@@ -58,6 +58,29 @@ story(
   },
 );
 
+story(
+  "a laptop whose clock is a year ahead frees nothing that the keeper's clock would keep",
+  async (world) => {
+    const { ann, checkpoint, past, restart, save, stop, vps, wait } = world;
+    await save(ann, { a: text("last", 100) });
+    await wait(10_000);
+    remove(ann, "a");
+    await wait(10_000);
+    stop(vps);
+    ann.node.skewMs += 365 * dayMs;
+    // The laptop is alone for long enough to believe its clock.
+    const { retention } = ann.node.process!.node;
+    for (let turn = 0; turn < 75; turn++) {
+      await wait(1_200_000);
+      retention.nowMs();
+    }
+    expect(retention.nowMs()).toBe(ann.node.wallMs());
+    await restart(vps, 70_000);
+    await checkpoint();
+    expect(await past(ann)).toEqual(["a: last"]);
+  },
+);
+
 story("the days count from when the keeper got the deletion", async (world) => {
   const { age, ann, checkpoint, past, restart, save, stop, vps, wait } = world;
   await save(ann, { a: text("first") });

@@ -1,0 +1,92 @@
+/**
+ * The *retention clock* tells how late it is at least. Histories and removed namespaces expire by it, so that a wall clock that is ahead
+ * erases no way back. It follows the earliest clock among this node and its neighbours. Without a neighbour, it counts only the time that
+ * the node runs, and believes a *gap*, such as a night's sleep or a jump of the wall clock, once that has lasted for a day of running time.
+ *
+ *     Monday 9:00   a lone laptop starts with its clock a year ahead    it is still Sunday evening, when the laptop last ran
+ *     Monday 9:30   the clock is corrected                              the year is forgotten, and the night is a new gap
+ *     Wednesday     the laptop has run for 24 hours since then          the night counts, and the two nights since are the next gap
+ */
+import { BinaryReader, BinaryWriter } from "../core/codec.ts";
+import { freeingSpace } from "../core/headroom.ts";
+import { limits } from "../core/limits.ts";
+import type { Clock, PeerId, Store } from "../core/ports.ts";
+import { unlessReadOnly } from "../state/storage/metadata.ts";
+import { metaKey } from "../state/storage/tables.ts";
+
+type RetentionClockDeps = {
+  readonly clock: Pick<Clock, "wallMs" | "monotonicMs">;
+  readonly store: Store;
+  /** The clocks of neighbours minus this one. */
+  readonly offsets: () => ReadonlyMap<PeerId, number>;
+  /** When the store was last written, in Unix ms, for one that has no row yet. */
+  readonly writtenMs: number;
+};
+
+/** `gapMs` is 0 unless a gap waits, and `waitedMs` is the running time for which it has. */
+type Reading = { readonly nowMs: number; readonly gapMs: number; readonly waitedMs: number };
+
+const rowKey = metaKey("retention/1");
+const gapWaitMs = 86_400_000;
+/** Some systems count sleep as monotonic time, so a longer interval between two readings counts as only this much of a gap's wait. */
+const readingMsMax = 1_200_000;
+/** A row that lags only delays expiry. An idle disk should rest, but a laptop's short runs must add up to a day. */
+const saveMs = { usually: 6 * 3_600_000, duringGap: 600_000 };
+
+export class RetentionClock {
+  readonly #deps: RetentionClockDeps;
+  #reading: Reading;
+  #saved: Reading | undefined;
+  #readAtMs: number;
+
+  constructor(deps: RetentionClockDeps) {
+    this.#deps = deps;
+    const row = deps.store.get(rowKey);
+    const reader = row && new BinaryReader(row);
+    this.#saved = reader && { nowMs: reader.u48(), gapMs: reader.u48(), waitedMs: reader.u32() };
+    this.#reading = this.#saved ?? { nowMs: deps.writtenMs, gapMs: 0, waitedMs: 0 };
+    this.#readAtMs = deps.clock.monotonicMs();
+  }
+
+  /** Returns Unix ms. Something must call it every few minutes, or a gap waits longer. Throws errors of the store. */
+  nowMs(): number {
+    const monotonicMs = this.#deps.clock.monotonicMs();
+    this.#reading = this.#next(monotonicMs - this.#readAtMs);
+    this.#readAtMs = monotonicMs;
+    if (this.#needsSaving()) unlessReadOnly(() => this.#save());
+    return this.#reading.nowMs;
+  }
+
+  #next(ranMs: number): Reading {
+    const offsets = this.#deps.offsets();
+    const earliestMs = this.#deps.clock.wallMs() + Math.min(0, ...offsets.values());
+    const nowMs = this.#reading.nowMs + ranMs;
+    const aheadMs = earliestMs - nowMs;
+    if (offsets.size > 0 || aheadMs <= limits.futureToleranceMs)
+      return { nowMs: earliestMs, gapMs: 0, waitedMs: 0 };
+    // A gap that appears later is not added to the one that waits, since it has not lasted as long.
+    const gapMs = Math.min(this.#reading.gapMs, aheadMs);
+    if (gapMs === 0) return { nowMs, gapMs: aheadMs, waitedMs: 0 };
+    const waitedMs = this.#reading.waitedMs + Math.min(ranMs, readingMsMax);
+    if (waitedMs < gapWaitMs) return { nowMs, gapMs, waitedMs };
+    return { nowMs: nowMs + gapMs, gapMs: 0, waitedMs: 0 };
+  }
+
+  #needsSaving(): boolean {
+    if (this.#saved === undefined) return true;
+    const { nowMs, gapMs } = this.#reading;
+    // After a crash, a gap that the wall clock has taken back would go on waiting.
+    if (gapMs < this.#saved.gapMs - limits.futureToleranceMs) return true;
+    return Math.abs(nowMs - this.#saved.nowMs) >= (gapMs > 0 ? saveMs.duringGap : saveMs.usually);
+  }
+
+  #save(): void {
+    const { nowMs, gapMs, waitedMs } = this.#reading;
+    const row = new BinaryWriter()
+      .u48(Math.max(0, Math.floor(nowMs)))
+      .u48(Math.floor(gapMs))
+      .u32(Math.floor(waitedMs));
+    this.#deps.store.transaction((tx) => tx.put(rowKey, row.finish()), freeingSpace);
+    this.#saved = this.#reading;
+  }
+}
