@@ -20,7 +20,7 @@ test.each([
     isDeleted: false,
   }));
   for (const isCap of [false, true])
-    expect(toPrune(all, 0, { budget, isCap, spare: 0 }).map(({ name }) => name)).toEqual(
+    expect(toPrune(all, 0, { budget, isCap, spare: 0 }, 0).map(({ name }) => name)).toEqual(
       pruned.split(" "),
     );
 });
@@ -46,11 +46,23 @@ test.each([
     isAncestor: false,
     isDeleted: name[0] !== "x",
   }));
-  expect(toPrune(all, 0, room).map(({ name }) => name)).toEqual(pruned.split(" "));
+  expect(toPrune(all, 0, room, 0).map(({ name }) => name)).toEqual(pruned.split(" "));
 });
 
 test("the last copy of a deleted file is the last version that has bytes", () => {
   const version = { path: "x", isAncestor: false, isDeleted: true };
   const all = [1, 1, 0].map((bytes, untilMs) => ({ ...version, bytes, untilMs }));
   expect(lastCopiesIn(all)).toEqual([all[1]]);
+});
+
+test("a retention clock that lags lets nothing expire, but the cap still holds", () => {
+  const all = [800, 48].map((hours) => ({
+    path: `${hours}`,
+    untilMs: -hours * 3_600_000,
+    bytes: 1,
+    isAncestor: false,
+    isDeleted: true,
+  }));
+  const pruned = (budget: number) => toPrune(all, 0, { budget, isCap: true, spare: 0 }, -1e10);
+  expect([pruned(2), pruned(1)]).toEqual([[], [all[0]]]);
 });

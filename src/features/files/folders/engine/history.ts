@@ -127,20 +127,20 @@ export class History {
         kept.push({ ...this.#describe(entry), entry });
       await breathe();
     }
-    const nowMs = retention.nowMs();
+    const [nowMs, retainedMs] = [clock.wallMs(), retention.nowMs()];
     const spare = (await disk.freeBytes()) - folderLimits.nearlyFullBytes;
     const room = { budget: this.#budget, isCap: historyCap() !== undefined, spare };
-    const expired = toPrune(kept, nowMs, room).map(({ entry }) => entry);
+    const expired = toPrune(kept, nowMs, room, retainedMs).map(({ entry }) => entry);
     const pruned = await this.#withoutHiddenEdits(await this.#withoutViolations(expired, nowMs));
     const lastCopies = new Set(room.isCap ? [] : lastCopiesIn(kept).map(({ entry }) => entry));
-    const strays = await this.#checkStrays(nowMs);
+    const strays = await this.#checkStrays(retainedMs);
     const files = [...strays, ...pruned.flatMap(([, { file }]) => file ?? [])];
     const stuck = new Set<string | undefined>(await disk.discard(files));
     for (const entry of pruned.filter(([, { file }]) => !stuck.has(file))) {
       const [path, past] = entry;
       index.store.transaction(() => {
         index.forgetPast(path, past);
-        if (nowMs - past.untilMs > folderLimits.historyMs) return;
+        if (retainedMs - past.untilMs > folderLimits.historyMs) return;
         // The row outlasts its bytes, so that a restore asks other members for them, or names the file.
         index.setPast(path, { ...past, file: undefined });
         if (lastCopies.has(entry)) index.notices.add({ kind: "evicted", path });
@@ -184,7 +184,7 @@ export class History {
    * Looks for late writes to the newest strays, which a program may still have open, and to expired
    * ones. Returns the expired files that are unchanged.
    */
-  async #checkStrays(nowMs: number): Promise<string[]> {
+  async #checkStrays(retainedMs: number): Promise<string[]> {
     const { clock, disk } = this.#deps;
     const strays = (await this.#strays()).toSorted((a, b) => b.displacedMs - a.displacedMs);
     const recent = strays.filter(
@@ -199,7 +199,7 @@ export class History {
     }
     const unchanged: string[] = [];
     for (const stray of strays.filter(
-      (each) => nowMs - each.displacedMs > folderLimits.historyMs,
+      (each) => retainedMs - each.displacedMs > folderLimits.historyMs,
     )) {
       const isUnchanged =
         stray.digest === undefined || !(await this.#lateWrites.rescueStray(stray));

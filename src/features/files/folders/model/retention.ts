@@ -24,8 +24,15 @@ export type Room = {
  * The versions that have expired, and then the oldest until the rest fits the budget. The first and the last version of each file from
  * the last day always stay. Those between them may go, or a growing log would fill the disk. The last version of a deleted file may be its
  * only copy. Without a cap, it stays until it expires or the disk is nearly full.
+ *
+ * Versions expire by `retainedMs`, the retention clock. That can lag by weeks, so "the last day" goes by `nowMs`, or no limit would hold.
  */
-export function toPrune<T extends Kept>(all: readonly T[], nowMs: number, room: Room): T[] {
+export function toPrune<T extends Kept>(
+  all: readonly T[],
+  nowMs: number,
+  room: Room,
+  retainedMs: number,
+): T[] {
   const sorted = all.toSorted((a, b) => a.untilMs - b.untilMs);
   const recent = sorted.filter(
     ({ untilMs, bytes }) => bytes > 0 && nowMs - untilMs < folderLimits.historyRecentMs,
@@ -33,7 +40,7 @@ export function toPrune<T extends Kept>(all: readonly T[], nowMs: number, room: 
   const byPath = Map.groupBy(recent, ({ path }) => path);
   const pinned = new Set(byPath.values().flatMap((list) => [list[0], list.at(-1)]));
   const hasExpired = ({ untilMs, isAncestor }: T): boolean =>
-    !isAncestor && nowMs - untilMs > folderLimits.historyMs;
+    !isAncestor && retainedMs - untilMs > folderLimits.historyMs;
   const rest = sorted.filter((each) => !hasExpired(each));
   const stored = rest.filter(({ bytes }) => bytes > 0);
   const lastCopies = new Set(lastCopiesIn(stored));
