@@ -15,7 +15,7 @@ export type StateDeps = {
   readonly origin: string;
   /** Of the data file, where the origin can miss that it was replaced. */
   readonly inode?: string | undefined;
-  /** @internal Tells whether a store with another origin was only remounted. */
+  /** Tells whether a store with another origin was only remounted. */
   readonly place?: StorePlace;
   /**
    * The members of the network; the state adds the statements that it receives. Entries by others are not accepted. Without

@@ -1,5 +1,6 @@
 /** A laptop on 0.5.0 has lain in a drawer with unsent writes, while the others were upgraded. */
 import { expect, test, type TestContext } from "vitest";
+import { decodeTicket, encodeTicket } from "../../src/core/ticket.ts";
 import { daemonOfTest } from "../support/daemon-of-test.ts";
 import { joining } from "../../harness/daemon-pair.ts";
 import { root } from "../../harness/daemon-process.ts";
@@ -102,7 +103,12 @@ test("a member that is downgraded too far is refused with its ticket, until it i
   await start("ann", await joining(daemons.get("bob")!));
   await untilPrints("bob", "status --check", /ann last ran a release before 0\.9\.0, .*install/s);
 
-  const words = ["--join", (await run("ann", "invite")).trim()];
+  // A ticket also names members that are connected, as one is for a moment before it refuses Ann.
+  const ticket = decodeTicket((await run("ann", "invite")).trim());
+  const addresses = ticket.addresses.filter((each) =>
+    each.endsWith(daemons.get("ann")!.info.peerId),
+  );
+  const words = ["--join", encodeTicket({ ...ticket, addresses })];
   const { client } = await daemonOfTest({ dataDir: temporaryFolder(), words });
   await expect
     .poll(async () => (await client.request("GET /v1/health")).problems[0], soon)

@@ -72,7 +72,7 @@ export class UnsharedWrites {
   #exist: boolean;
   /** True at first: the clock may have been set since the last run. */
   #isClockChanged = true;
-  /** @internal How often timestamps were moved. The change feed does not show that the earlier entries are gone. */
+  /** How often timestamps were moved. The change feed does not show that the earlier entries are gone. */
   moveCount = 0;
 
   constructor(deps: UnsharedWritesDeps) {

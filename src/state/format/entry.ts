@@ -66,7 +66,7 @@ export type Entry = {
   readonly context?: CausalContext | undefined;
   /** Class `appendOnly`: the entry is a checkpoint that replaces its writer's entries with these timestamps. */
   readonly range?: TimestampRange | undefined;
-  /** The encoded fields from 8 on. */
+  /** @internal The encoded fields from 8 on. */
   readonly extensions?: Uint8Array | undefined;
 };
 
@@ -106,7 +106,8 @@ export function encodeEntry(entry: Entry): Uint8Array {
 }
 
 /** Returns at least the size of the encoded entry, without encoding it. */
-export function entryBytesUpperBound({ key, body, context, extensions }: Entry): number {
+export function entryBytesUpperBound(entry: Entry): number {
+  const { key, body, context, extensions } = entry;
   const sized = (body?.length ?? 0) + (context?.length ?? 0) * (writerBytes + 8);
   return sized + key.length * 3 + (extensions?.length ?? 0) + fixedFieldsBytesMax;
 }
