@@ -263,10 +263,10 @@ export class Erasures {
   /** Ends the holds for which an entry brings the proof, or that the user has made moot by writing the same register or fields. */
   prove(tx: StoreWriter, arrival: KeyedEntry): void {
     if (!this.history.unseen.mayHaveAny) return;
-    const holds = [...this.history.unseen.list(historyName(arrival.keyRef))];
     const marks = marksOf(arrival.entry);
     const rewritten = this.#isOwn(arrival.writer) ? this.#subjectsWritten(arrival) : [];
-    for (const hold of holds) {
+    if (marks.size + rewritten.length === 0) return;
+    for (const hold of this.history.unseen.list(historyName(arrival.keyRef)).toArray()) {
       if (hold.isRequested && arrival.stamp !== this.#writtenStamp) continue;
       const left = [...hold.unproven].filter(([subject, state]) => {
         // A write that this node had forgotten can be older than the work. The state of a field is its timestamp.
@@ -275,7 +275,8 @@ export class Erasures {
         return marks.get(subject) !== state && !isMoot;
       });
       if (left.length === 0) this.history.release(hold, timestampMs(arrival.stamp));
-      else this.history.unseen.update(tx, { ...hold, unproven: new Map(left) });
+      else if (left.length < hold.unproven.size)
+        this.history.unseen.update(tx, { ...hold, unproven: new Map(left) });
     }
   }
 

@@ -24,6 +24,7 @@ export type Hold = {
 /** `refused` counts the work that found no room since the user last dismissed that. */
 type Totals = { readonly holds: number; readonly bytes: number; readonly refused: number };
 
+const sliceHolds = 256;
 const totalsKey = metaKey("unseen/1");
 const holdPrefix = metaKey("unseen/1/");
 const holdKey = (versions: Uint8Array): Uint8Array => concatBytes(holdPrefix, versions);
@@ -51,6 +52,17 @@ export class UnseenWork {
     for (const row of this.#store.range({ from, to: prefixEnd(from) })) yield decodeHold(row);
   }
 
+  /** All holds, a slice at a time, for a reader that gives way to other work in between. */
+  *slices(): Generator<Hold[]> {
+    const to = prefixEnd(holdPrefix);
+    for (let from = holdPrefix; ;) {
+      const slice = Array.from(this.#store.range({ from, to, limit: sliceHolds }), decodeHold);
+      if (slice.length === 0) return;
+      from = prefixEnd(keyOf(slice.at(-1)!));
+      yield slice;
+    }
+  }
+
   /** Returns false if there is no room. No hold makes room for another, since each may be the only copy of its work. */
   add(tx: StoreWriter, hold: Hold, bytesMax: number): boolean {
     const totals = this.totals();
@@ -58,7 +70,7 @@ export class UnseenWork {
       putTotals(tx, { ...totals, refused: totals.refused + 1 });
       return false;
     }
-    const same = this.list(hold.name).find(({ stamp }) => stamp === hold.stamp);
+    const same = this.#stored(hold);
     const unproven = new Map([...(same?.unproven ?? []), ...hold.unproven]);
     this.update(tx, { ...hold, unproven, bytes: hold.bytes + (same?.bytes ?? 0) });
     this.mayHaveAny = true;
@@ -77,11 +89,18 @@ export class UnseenWork {
 
   /** Returns false if it was removed already. */
   remove(tx: StoreWriter, hold: Hold): boolean {
-    if (tx.get(keyOf(hold)) === undefined) return false;
+    const stored = this.#stored(hold); // It may have grown since the caller read it.
+    if (stored === undefined) return false;
     const totals = this.totals();
     tx.remove(keyOf(hold));
-    putTotals(tx, { ...totals, holds: totals.holds - 1, bytes: totals.bytes - hold.bytes });
+    putTotals(tx, { ...totals, holds: totals.holds - 1, bytes: totals.bytes - stored.bytes });
     return true;
+  }
+
+  #stored(hold: Hold): Hold | undefined {
+    const key = keyOf(hold);
+    const value = this.#store.get(key);
+    return value && decodeHold({ key, value });
   }
 
   forgetRefused(): void {

@@ -16,13 +16,14 @@ export const text = (value: string) => ({ kind: "text" as const, bytes: encodeUt
 
 /** A state and the bundles it wrote. */
 export class Node {
+  readonly store = memoryStore();
   readonly state: StateWithHistory;
   readonly bundles: Uint8Array[] = [];
   readonly #taken = new Map<Node, number>();
   nowMs = wallMs;
 
   constructor(name: string) {
-    this.state = openState(memoryStore(), { writer: testWriter(name) });
+    this.state = openState(this.store, { writer: testWriter(name) });
   }
 
   /** Each write is a batch of its own. */

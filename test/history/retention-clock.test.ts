@@ -62,7 +62,7 @@ const sitting = fc.record({
   runMs: fc.constantFrom(minuteMs, hourMs, 8 * hourMs, 23 * hourMs),
 });
 
-test("it is never early unless a wrong clock lasts for a day of running, and catches up in the end", () => {
+test("it is never early unless a wrong clock lasts for a day of running, and catches up in the end", async () => {
   const property = fc.property(fc.array(sitting, { maxLength: 12 }), (life) => {
     const ann = new Laptop();
     let wrongMs = 0;
@@ -79,7 +79,7 @@ test("it is never early unless a wrong clock lasts for a day of running, and cat
     ann.run(2 * dayMs + hourMs);
     expect(ann.lagMs).toBe(0);
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });
 
 test("a neighbour confirms a gap at once, but only as far as its own clock goes", () => {

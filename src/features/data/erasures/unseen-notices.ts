@@ -1,5 +1,6 @@
 /** Tells the user of work that another member or an import has erased, perhaps without having seen it. */
 import { plural } from "../../../cli/format.ts";
+import { createYielder } from "../../../core/concurrency.ts";
 import { defaultNamespace } from "../../../core/ids.ts";
 import { setKeyParts } from "../../../crdt/set.ts";
 import type { StateWithHistory } from "../../../history/state-with-history.ts";
@@ -15,8 +16,8 @@ import { commandOf } from "./restore.ts";
 
 /** With the line for the rest, these fit in the overview of `status`. */
 const shownMax = 4;
-/** `status` is polled, so it reads no more holds of a store. */
-const readMax = 1_000;
+/** `status` is polled, so it stops reading a store's holds once this many are due. */
+const dueMax = 1_000;
 
 const nouns: Readonly<Record<string, string>> = { register: "key", multi: "key", doc: "document" };
 
@@ -68,8 +69,8 @@ export function unseenProblems(context: ResolverContext): Problem[] {
   const due = places.flatMap((place) =>
     place.state.history.unseen
       .list()
-      .take(readMax)
       .filter(({ noticeMs }) => noticeMs <= nowMs)
+      .take(dueMax)
       .toArray()
       .toSorted(latestFirst)
       .map((hold) => ({ place, hold })),
@@ -92,21 +93,25 @@ export function unseenProblems(context: ResolverContext): Problem[] {
   return problems;
 }
 
-export function unseenNotices(context: ResolverContext): ReportedNotice[] {
-  return [...placesOf(context)].flatMap((place) => {
+export async function* unseenNotices(context: ResolverContext): AsyncGenerator<ReportedNotice> {
+  const breathe = createYielder(context.clock);
+  for (const place of placesOf(context).toArray()) {
     const { history } = place.state;
-    const notices = [...history.unseen.list()].toSorted(latestFirst).map((hold): ReportedNotice => {
+    const holds: Hold[] = [];
+    for (const slice of history.unseen.slices()) {
+      holds.push(...slice);
+      await breathe();
+    }
+    for (const hold of holds.toSorted(latestFirst)) {
       const { key, message } = describe(place, hold);
-      return {
-        name: key,
-        message,
-        // The days of history begin now, so that a dismissal by mistake loses nothing.
-        dismiss: async () => history.release(hold, Math.floor(context.node.clocks.medianMs())),
-      };
-    });
+      // The days of history begin now, so that a dismissal by mistake loses nothing.
+      const dismiss = async (): Promise<void> =>
+        history.release(hold, Math.floor(context.node.clocks.medianMs()));
+      yield { name: key, message, dismiss };
+      await breathe();
+    }
     const { refused } = history.unseen.totals();
-    if (refused === 0) return notices;
     const dismiss = async (): Promise<void> => history.unseen.forgetRefused();
-    return [...notices, { name: "history", message: overflowText(refused), dismiss }];
-  });
+    if (refused > 0) yield { name: "history", message: overflowText(refused), dismiss };
+  }
 }

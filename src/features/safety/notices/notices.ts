@@ -34,6 +34,8 @@ export type Notice = { readonly name: string; readonly message: string };
 /** A notice that another feature stores and reports. */
 export type ReportedNotice = Notice & { dismiss(): Promise<void> };
 
+type Reporter = () => Iterable<ReportedNotice> | AsyncIterable<ReportedNotice>;
+
 export type ProtectionSource = {
   readonly kind: string;
   /** `before` has the keys that were active until now. */
@@ -54,7 +56,7 @@ export class Notices {
   readonly #writes = new Semaphore(1);
   readonly #sources: ProtectionSource[] = [];
   readonly #stops: (() => void)[] = [];
-  readonly #reporters: (() => ReportedNotice[])[] = [];
+  readonly #reporters: Reporter[] = [];
   #rows: Row[] = [];
   #savedRows = "[]";
   #isOutdated = false;
@@ -91,7 +93,7 @@ export class Notices {
   }
 
   /** @internal Lets `dismiss` clear these too. */
-  include(list: () => ReportedNotice[]): void {
+  include(list: Reporter): void {
     this.#reporters.push(list);
   }
 
@@ -111,13 +113,19 @@ export class Notices {
       name === undefined || plainName(each.name) === plainName(name);
     const isDismissed = (row: Row): boolean => row.notice !== undefined && isNamed(row);
     const rows = this.#currentRows();
-    const reported = this.#reporters.flatMap((list) => list()).filter(isNamed);
+    const dismissed = noticesIn(rows.filter(isDismissed));
     if (!dryRun) {
       this.#rows = rows.filter((row) => !isDismissed(row));
-      await Promise.all([this.save(), ...reported.map((notice) => notice.dismiss())]);
+      await this.save();
     }
-    const others = reported.map((notice) => ({ name: notice.name, message: notice.message }));
-    return [...noticesIn(rows.filter(isDismissed)), ...others];
+    for (const list of this.#reporters) {
+      for await (const notice of list()) {
+        if (!isNamed(notice)) continue;
+        if (!dryRun) await notice.dismiss();
+        dismissed.push({ name: notice.name, message: notice.message });
+      }
+    }
+    return dismissed;
   }
 
   /** Resolves when the protections and notices are on disk. */
