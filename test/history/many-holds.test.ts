@@ -55,6 +55,14 @@ test("dismissing gives way to other work, and releases each hold once, even one 
   expect(clock.sleep.mock.calls.length).toBeGreaterThan(50);
 });
 
+test("the warning of work that found no room can be dismissed", async () => {
+  const { bob, context, unseen } = pair();
+  bob.store.transaction((tx) => unseen.add(tx, { bytes: 1 } as never, 0));
+  expect(unseenProblems(context)).toHaveLength(1);
+  for await (const notice of unseenNotices(context)) await notice.dismiss();
+  expect(unseenProblems(context)).toEqual([]);
+});
+
 test("an addition reads none of its counter's holds, and a reset rewrites only its own", () => {
   const { ann, bob, unseen } = pair();
   const race = (): void => {

@@ -1,5 +1,5 @@
 import * as fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RetentionClock } from "../../src/history/retention-clock.ts";
 import { memoryStore } from "../../harness/memory-store.ts";
 import { wallMs } from "../../harness/state.ts";
@@ -118,4 +118,11 @@ test("a day in a drawer is no day of running, even if the system counts it", () 
   ann.run(minuteMs);
   ann.sleep(2 * dayMs, true);
   expect(ann.lagMs).toBe(0);
+});
+
+test("a node that runs all day writes the row only four times", () => {
+  const ann = new Laptop();
+  const transaction = vi.spyOn(ann.store, "transaction");
+  ann.run(dayMs);
+  expect(transaction).toHaveBeenCalledTimes(4);
 });

@@ -37,7 +37,12 @@ const refOf = (name: string) => ({
 });
 
 /** A version is a string whose letters name its blocks. With `?`, its list of blocks cannot be read. `@` is a link. */
-function scene(versions: readonly string[], ledger: object = {}, log: object = {}) {
+function scene(
+  versions: readonly string[],
+  ledger: object = {},
+  log: object = {},
+  more: object = {},
+) {
   const listed = new Map(versions.map((blocks) => [idFor(blocks), blocks]));
   const refs = new Map(Array.from("abcd", (name) => [idFor(name), refOf(name)]));
   const entries = versions.map((blocks) => {
@@ -73,6 +78,7 @@ function scene(versions: readonly string[], ledger: object = {}, log: object = {
       listsAsLost: () => false,
       ...ledger,
     },
+    ...more,
   };
   const blocks = {
     blocksOf: async ({ hash }: { hash: string }) => ({
@@ -145,4 +151,18 @@ test("a section that cannot be read whole is carried over as it is", async () =>
   const { past, write } = scene([], { history }, { damaged });
   past.recordsOf = async () => [undefined];
   expect((await write()).sections[0]).toBe(history.sections[0]);
+});
+
+const noHistoryPolicy = { ...policy, keeperSetting: () => ({ fields: { historyMs: 0 } }) };
+
+test.each([
+  ["go once the keeper's clock has been compared", ["vps"], policy, []],
+  ["stay until then", ["bob"], policy, ["a"]],
+  ["go anyway if the history is off", ["bob"], noHistoryPolicy, []],
+])("old versions %s", async (_what, compared, rules, sections) => {
+  const clocks = { offsets: () => new Map(compared.map((peer) => [peer, 0])) };
+  const node = { clocks, retention: { nowMs: () => 2 * nowMs } };
+  expect(blocksIn(await scene(["a"], {}, {}, { node, policy: () => rules }).write())).toEqual(
+    sections,
+  );
 });
