@@ -14,7 +14,9 @@ type Difference = {
 
 /** Installs the program into a folder, over another version if there is one. Returns the script to run. */
 export function installCopy(folder: string, { version, protocol, schema }: Difference): string {
-  const filter = (path: string): boolean => path !== join(root, "dist/types"); // Most files are there.
+  // The types are most of the files, and the compile cache may belong to root.
+  const skipped = ["dist/types", "dist/compiled"].map((name) => join(root, name));
+  const filter = (path: string): boolean => !skipped.includes(path);
   for (const name of ["bin", "dist", "package.json"]) {
     cpSync(join(root, name), join(folder, name), { recursive: true, filter });
   }
