@@ -144,7 +144,9 @@ test("a network that was off for two years loses replaced versions, and no value
   for (const [member, { client }] of daemons.entries()) {
     expect(await readValues(client, "default")).toMatchObject(expectedIn(folder)[member].values);
     await expect
-      .poll(() => client.request("GET /v1/history/{ns}/{key}", { ns: "default", key: "edited" }))
+      .poll(() => client.request("GET /v1/history/{ns}/{key}", { ns: "default", key: "edited" }), {
+        timeout: 90_000,
+      })
       .toMatchObject({ versions: [{ value: "second" }] });
   }
 });

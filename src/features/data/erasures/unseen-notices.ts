@@ -99,7 +99,7 @@ export async function* unseenNotices(context: ResolverContext): AsyncGenerator<R
     const { history } = place.state;
     const holds: Hold[] = [];
     for (const slice of history.unseen.slices()) {
-      holds.push(...slice);
+      for (const hold of slice) holds.push(hold);
       await breathe();
     }
     for (const hold of holds.toSorted(latestFirst)) {

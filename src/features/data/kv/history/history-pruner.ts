@@ -1,11 +1,15 @@
+import { backoffDelayMs } from "../../../../core/backoff.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
 import type { FeatureContext } from "../../../framework/feature.ts";
 
 const intervalMs = 600_000;
+/** The first intervals are short, since nothing expires after a start until a neighbour has confirmed the time. */
+const firstIntervalMs = 2_000;
 const pauseMs = 10;
 
 /** Removes old versions from the history of each store now and then, which also keeps the retention clock running. Returns a function that stops it. */
 export function pruneHistories({ clock, log, node, state }: FeatureContext): () => void {
+  let rounds = 0;
   const prune = (): void => {
     const states = [state, ...Array.from(node.scopes.held(), (held) => held.current.state)];
     const unfinished = states.filter(({ history }) => {
@@ -16,7 +20,9 @@ export function pruneHistories({ clock, log, node, state }: FeatureContext): () 
         return false;
       }
     });
-    cancel = clock.after(unfinished.length > 0 ? pauseMs : intervalMs, prune);
+    const delayMs =
+      unfinished.length > 0 ? pauseMs : backoffDelayMs(rounds++, firstIntervalMs, intervalMs);
+    cancel = clock.after(delayMs, prune);
   };
   let cancel = clock.after(pauseMs, prune);
   return () => cancel();

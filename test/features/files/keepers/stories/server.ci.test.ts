@@ -1,5 +1,5 @@
 /** What a keeper answers, accepts and deletes. */
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
 import { idOf, noHash } from "../../../../../src/features/files/keepers/format/commit.ts";
 import { decodeState } from "../../../../../src/features/files/keepers/protocol.ts";
 import { keeperPrefix, removalName } from "../../../../../src/private-namespaces/policy.ts";
@@ -224,8 +224,13 @@ story(
     world.corrupt();
     vps.disk.files.set(unknown, Uint8Array.of(1));
     await restart(vps);
-    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 1 }, 100);
-    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 0 }, 100);
+    const check = Promise.withResolvers<void>();
+    const { remover } = vps.node.process!.node.scopes;
+    const checkRoster = vi.spyOn(remover, "checkRoster").mockReturnValue(check.promise);
+    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 1 });
+    expect(checkRoster).toHaveBeenCalled();
+    await manage(keeperPrefix + vps.peer, { on: true, removedAt: 0 });
+    check.resolve();
     await wait(15_000);
     expect([paths("object"), vps.disk.files.has(unknown)]).toEqual([before, true]);
   },
