@@ -35,7 +35,7 @@ export class Desk {
   readonly #context: FeatureContext;
   readonly #documents: Documents;
   readonly #routes: readonly Route[];
-  #notices: () => ReportedNotice[] = () => [];
+  #notices: () => Promise<ReportedNotice[]> = async () => [];
 
   constructor({ process, identity, log }: SimNode, random: Prng) {
     const features = new Map<string, RunningFeature>();
@@ -54,7 +54,10 @@ export class Desk {
     this.#documents = new Documents({ ...context, thread: thread as unknown as WorkerThread });
     features.set("documents", { api: this.#documents });
     features.set("notices", {
-      api: { include: (list: () => ReportedNotice[]) => (this.#notices = list) },
+      api: {
+        include: (list: () => AsyncIterable<ReportedNotice>) =>
+          (this.#notices = () => Array.fromAsync(list())),
+      },
     });
     for (const feature of [logs, exportAndImport, erasures])
       features.set(feature.name, feature.start(context) as RunningFeature);
@@ -135,15 +138,16 @@ export class Desk {
   }
 
   /** The undo commands that the notices name. */
-  hints(): { readonly key: string; readonly to: string }[] {
-    return this.#notices().flatMap(({ message }) => {
+  async hints(): Promise<{ readonly key: string; readonly to: string }[]> {
+    return (await this.#notices()).flatMap(({ message }) => {
       const [, to, key] = /coterie \w+ undo (?:--multi )?--to (\w+) (\S+)$/.exec(message) ?? [];
       return key && to ? { key, to } : [];
     });
   }
 
   async dismiss(key: Key): Promise<void> {
-    for (const notice of this.#notices()) if (notice.name === key.name) await notice.dismiss();
+    for (const notice of await this.#notices())
+      if (notice.name === key.name) await notice.dismiss();
   }
 
   #write(write: Write): Promise<unknown> {

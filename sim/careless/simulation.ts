@@ -258,8 +258,9 @@ class CarelessSimulation extends World<Outcome> {
     };
     for (const token of owed.keys()) if (isShown(shown, token)) owed.delete(token);
     require("shown", "lost, although nobody erased anything");
-    for (const [node, hints] of this.#nodes.map(
-      (each) => [each, this.#desks.get(each)!.hints()] as const,
+    for (const [node, hints] of await Array.fromAsync(
+      this.#nodes,
+      async (each) => [each, await this.#desks.get(each)!.hints()] as const,
     )) {
       for (const { key, to } of hints)
         this.count(
