@@ -23,12 +23,12 @@ type RetentionClockDeps = {
   readonly writtenMs: number;
 };
 
-/** `gapMs` is 0 unless a gap waits, and `waitedMs` is the running time for which it has. */
+/** `gapMs` is the gap that is not believed yet, or 0. `waitedMs` is how long the node has run since that gap appeared. */
 type Reading = { readonly nowMs: number; readonly gapMs: number; readonly waitedMs: number };
 
 const rowKey = metaKey("retention/1");
 const gapWaitMs = 86_400_000;
-/** Some systems count sleep as monotonic time, so a longer interval between two readings counts as only this much of a gap's wait. */
+/** Some systems count sleep as monotonic time, so one interval between two readings adds at most this much to `waitedMs`. */
 const readingMsMax = 1_200_000;
 /** A row that lags only delays expiry. An idle disk should rest, but a laptop's short runs must add up to a day. */
 const saveMs = { usually: 6 * 3_600_000, duringGap: 600_000 };
@@ -48,7 +48,7 @@ export class RetentionClock {
     this.#readAtMs = deps.clock.monotonicMs();
   }
 
-  /** Returns Unix ms. Something must call it every few minutes, or a gap waits longer. Throws errors of the store. */
+  /** Returns Unix ms. Something must call it every few minutes, or a gap is believed later. Throws errors of the store. */
   nowMs(): number {
     const monotonicMs = this.#deps.clock.monotonicMs();
     this.#reading = this.#next(monotonicMs - this.#readAtMs);
@@ -64,7 +64,7 @@ export class RetentionClock {
     const aheadMs = earliestMs - nowMs;
     if (offsets.size > 0 || aheadMs <= limits.futureToleranceMs)
       return { nowMs: earliestMs, gapMs: 0, waitedMs: 0 };
-    // A gap that appears later is not added to the one that waits, since it has not lasted as long.
+    // A second gap is not added to the first, since the second has not lasted as long.
     const gapMs = Math.min(this.#reading.gapMs, aheadMs);
     if (gapMs === 0) return { nowMs, gapMs: aheadMs, waitedMs: 0 };
     const waitedMs = this.#reading.waitedMs + Math.min(ranMs, readingMsMax);
@@ -75,7 +75,7 @@ export class RetentionClock {
   #needsSaving(): boolean {
     if (this.#saved === undefined) return true;
     const { nowMs, gapMs } = this.#reading;
-    // After a crash, a gap that the wall clock has taken back would go on waiting.
+    // The gap has shrunk. If the row kept the larger one, a second jump after a crash would be believed too early.
     if (gapMs < this.#saved.gapMs - limits.futureToleranceMs) return true;
     return Math.abs(nowMs - this.#saved.nowMs) >= (gapMs > 0 ? saveMs.duringGap : saveMs.usually);
   }

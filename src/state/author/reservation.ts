@@ -7,7 +7,7 @@
  *     the next start takes the row at its word, and signs number 12, with a later timestamp than that of 8
  *
  * So no position is signed twice, and later writes win over the forgotten ones. Only this process knows how far the rows run ahead. The
- * journal loses only a suffix, so if the end of a reservation survives a power failure, all batches within it do too.
+ * journal loses only a suffix, so if a row that was set back survives a power failure, so do the batches before it.
  */
 import type { Store } from "../../core/ports.ts";
 import { type HybridClock, timestampAt } from "../hybrid-clock.ts";

@@ -3,11 +3,14 @@ import { toCoterieError } from "../../../../core/errors.ts";
 import type { FeatureContext } from "../../../framework/feature.ts";
 
 const intervalMs = 600_000;
-/** The first intervals are short, since nothing expires after a start until a neighbour has confirmed the time. */
+/** The first intervals are short, since the time switched off counts as soon as a neighbour has confirmed it. */
 const firstIntervalMs = 2_000;
 const pauseMs = 10;
 
-/** Removes old versions from the history of each store now and then, which also keeps the retention clock running. Returns a function that stops it. */
+/**
+ * Removes old versions from the history of each store now and then. Each round also reads the retention clock, which needs that to count
+ * running time. Returns a function that stops it.
+ */
 export function pruneHistories({ clock, log, node, state }: FeatureContext): () => void {
   let rounds = 0;
   const prune = (): void => {
