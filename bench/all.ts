@@ -71,6 +71,7 @@ const speed: Readonly<Record<string, Step>> = {
   keys: bench("compare keys --runs 3"),
   million: bench("compare million --runs 1"),
   export: bench("export"),
+  undo: bench("undo"),
   "large-inputs": bench("speed --only large-inputs --runs 3"),
   engine: bench("speed --only reconnect --runs 3"),
   roaming: bench("roaming"),

@@ -48,6 +48,7 @@ export const benchmarks: Readonly<Record<string, Readonly<Record<string, string>
     "large-split": "simulated groups of 120 and 1,000 notice a split",
     overload: "60 daemons on one core are split and heal, beside the last release",
     export: "export and import of a million entries: time and peak memory",
+    undo: "history and undo of a million items: peak memory and stalls",
     expiry: "100,000 keys expire together among five daemons",
     churn: "reads and listings of each type after many deletions, and a tenth as many",
     "testnet-page": "the CPU time that an open page of `testnet ui` adds to 30 daemons",

@@ -10,6 +10,7 @@ import {
   encodeEntry,
   type Entry,
 } from "../../src/state/format/entry.ts";
+import { originOf } from "../../src/state/format/extensions.ts";
 import { writerOf } from "../../src/state/format/header.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import type { StateDeps } from "../../src/state/state-deps.ts";
@@ -197,7 +198,11 @@ export class RecordedState extends StateWithHistory {
       const isSameWriter = bytesKey(row.writer) === bytesKey(writer);
       return mayHaveOthers ? isSameWriter : !(isSameWriter && isSibling(row, written));
     });
-    if (lives && others.length === 1) return;
+    // An undo puts a value beside those that were written after its erasure.
+    const isRestored = live.some(
+      (row) => row.hash.toHex() === hash && originOf(decodeEntry(row.encoded)),
+    );
+    if (lives && (others.length === 1 || isRestored)) return;
     const what = lives ? "did not replace what it had seen" : "does not live";
     this.#recorder.violation(`n${this.#node} wrote ${subjectName(subject)}, which ${what}`);
   }

@@ -7,6 +7,11 @@ export const LogItemView = Type.Object(
   {
     position: Type.String({ description: "identifies the item in its log, and sorts like it" }),
     ...WrittenValue.properties,
+    restoredBy: Type.Optional(
+      Type.String({
+        description: "peer id of the member whose undo brought it back, and who names its author",
+      }),
+    ),
     followsDeletion: Type.Optional(
       Type.Boolean({ description: "in a stream: the log was deleted since the previous item" }),
     ),

@@ -5,6 +5,7 @@
 import { ifFound } from "../core/if-found.ts";
 import type { CommandContext } from "./context.ts";
 import { escapeText, plural } from "./format.ts";
+import { confirmIrreversible } from "./irreversible.ts";
 import { quote } from "./next-steps.ts";
 
 type Client = CommandContext["client"];
@@ -54,9 +55,13 @@ export async function deleteAndReport(
   type: KeyType,
   target: KeyTarget,
   send: () => Promise<unknown>,
-  suffix = "",
+  {
+    suffix = "",
+    yes = false,
+  }: { readonly suffix?: string; readonly yes?: boolean | undefined } = {},
 ): Promise<void> {
   const { client, out } = call;
+  if (!yes) await confirmIrreversible(call, type, target);
   const existed = await readForNote(call, () => exists(client, type, target));
   const result = await send();
   if (out.json) return out.printJson(result);

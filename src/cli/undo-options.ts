@@ -9,6 +9,7 @@ export type UndoOptions = NamespaceOptions & {
   readonly since?: number;
   readonly to?: string;
   readonly dryRun?: boolean;
+  readonly replace?: boolean;
 };
 
 export function withUndoOptions(command: Command): Command {
@@ -21,8 +22,12 @@ export function withUndoOptions(command: Command): Command {
       parsePastTime,
     )
     .option("--to <stamp>", "restore this version, as listed by history", parseStamp)
+    .option("--replace", "also replace what was written after the erasure")
     .option("--dry-run", "show what would change, and write nothing");
 }
+
+export const undoneText = (key: string): string =>
+  `nothing to undo for ${key}: its last change was an undo; choose another version with --to`;
 
 function parseStamp(text: string): string {
   if (/^[0-9a-f]{16}$/i.test(text)) return text.toLowerCase();

@@ -1,7 +1,7 @@
 /**
  * Type `counter` (class `perWriter`): a PN-counter (Shapiro et al., "A comprehensive study of Convergent and Commutative
  * Replicated Data Types", 2011, section 3.1.3). Each writer keeps the sums of what it added and subtracted; the value is
- * the total over all writers of the live epoch. Body: added u64, subtracted u64.
+ * the total over all writers of the live epoch, in which a restored count is taken once (counter-sources.ts). Body: added u64, subtracted u64.
  */
 import { encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
@@ -20,6 +20,7 @@ import {
   epochField,
   epochOf,
 } from "../state/write.ts";
+import { RestoredCounts } from "./counter-sources.ts";
 
 export const counterType = "counter";
 
@@ -33,7 +34,7 @@ export type CounterRecord = {
 
 type CounterSums = { readonly added: bigint; readonly taken: bigint };
 
-const sumMax = 2n ** 64n - 1n;
+export const sumMax = 2n ** 64n - 1n;
 const bodyBytes = 16;
 
 export function counterKeyRef(namespace: string, key: string): KeyRef {
@@ -53,15 +54,7 @@ export function decodeCounterSums(body: Uint8Array | undefined): CounterSums | u
 
 /** Adds to the counter; a negative number subtracts. Refused with `OVERFLOW` if the sum of this writer would exceed 64 bits. */
 export function counterAdd(key: string, by: bigint): DeferredWrite {
-  return counterAddSums(key, sumsOf(by));
-}
-
-export function sumsOf(amount: bigint): CounterSums {
-  return amount < 0n ? { added: 0n, taken: -amount } : { added: amount, taken: 0n };
-}
-
-/** The new entry keeps the marks, restored sources and declared losses of the one that it replaces. */
-export function counterAddSums(key: string, by: CounterSums): DeferredWrite {
+  // The new entry keeps the marks, restored sources and declared losses of the one that it replaces.
   const make: DeferredWrite["make"] = (live, { writer }) => {
     let sums: CounterSums = { added: 0n, taken: 0n };
     let extensions: Uint8Array | undefined;
@@ -70,11 +63,15 @@ export function counterAddSums(key: string, by: CounterSums): DeferredWrite {
       sums = decodeCounterSums(own.body) ?? sums;
       ({ extensions } = own);
     }
-    const body = encodeCounterSums(addSums(sums, by));
+    const body = encodeCounterSums(addSums(sums, sumsOf(by)));
     const epoch = epochField(epochOf(live));
     return { class: mergeClasses.perWriter, type: counterType, key, body, epoch, extensions };
   };
   return counterWrite(key, make);
+}
+
+export function sumsOf(amount: bigint): CounterSums {
+  return amount < 0n ? { added: 0n, taken: -amount } : { added: amount, taken: 0n };
 }
 
 /** Opens an epoch without sums, so concurrent additions are deleted too. */
@@ -105,15 +102,19 @@ export function listCounters(
 export function readCounter(key: string, live: Iterable<ReadEntry>): CounterRecord | undefined {
   let value = 0n;
   let latest: ReadEntry | undefined;
+  const restored = new RestoredCounts();
   for (const row of live) {
-    const sums = decodeCounterSums(decodeEntry(row.encoded).body);
+    const entry = decodeEntry(row.encoded);
+    const sums = decodeCounterSums(entry.body);
     if (sums === undefined) continue;
+    restored.add(entry);
     value += sums.added - sums.taken;
     if (latest === undefined || isLater(row, latest)) latest = row;
   }
   if (latest === undefined) return undefined;
   const { writer, stamp } = latest;
-  return { key, value, author: peerIdOf(writer.subarray(0, authorBytes)), stamp };
+  const author = peerIdOf(writer.subarray(0, authorBytes));
+  return { key, value: value - restored.repeated, author, stamp };
 }
 
 function counterWrite(key: string, make: DeferredWrite["make"]): DeferredWrite {

@@ -6,6 +6,8 @@ export const crdtLimits = {
   /** Items of a log checkpoint. Each is removed from the store in the same transaction. */
   logCheckpointItemsMin: 16,
   logCheckpointItemsMax: 256,
+  /** Items of a checkpoint that an undo writes. It removes nothing, but a reader decodes them all at once. */
+  logRestoredItemsMax: 1_024,
   /** Fields of a record after a local write, also removed ones. */
   recordFieldsMax: 256,
   /** Fields that are read. There can be more than one node may write if several add some at the same time. */

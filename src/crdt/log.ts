@@ -5,8 +5,18 @@
  * A checkpoint is one entry that lists many small items of its own writer and supersedes them, so it needs no agreement
  * with others. Its range reaches from its first item to its last. It lists all live items of the writer in that range and
  * contains no older checkpoint, so no item is lost. Layout: docs/reference/formats/state.md, "Values".
+ *
+ * An undo writes checkpoints whose *origin* names the writer of their items (log-restore.ts). Restored items thus keep their positions,
+ * and two copies of one are the same item.
  */
-import { compareBytes, encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
+import {
+  bytesKey,
+  compareBytes,
+  concatBytes,
+  encodeUtf8,
+  BinaryReader,
+  BinaryWriter,
+} from "../core/codec.ts";
 import { fromHex } from "../core/hex.ts";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
@@ -16,6 +26,7 @@ import { invariant } from "../core/invariant.ts";
 import { limits } from "../core/limits.ts";
 import { type Value, encodeValue } from "../core/value.ts";
 import { mergeClasses, decodeEntry, type TimestampRange } from "../state/format/entry.ts";
+import { originOf } from "../state/format/extensions.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { EntryFilter, LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
@@ -40,6 +51,8 @@ export type LogItem = {
   readonly index: number;
   /** A value as in core/value.ts. */
   readonly body: Uint8Array;
+  /** The writer that has restored it. Only that writer vouches for the rest. */
+  readonly restorer?: Uint8Array;
 };
 
 /** An item in a checkpoint, which has the same writer. */
@@ -88,11 +101,18 @@ export function listLogs(state: State, namespace: string, options: PageOptions):
 
 /** Returns the item of a live entry, or those of a checkpoint. Missing and malformed bodies have none. */
 export function itemsOf(row: Omit<ReadEntry, "hash">): LogItem[] {
-  const { body } = decodeEntry(row.encoded);
+  const entry = decodeEntry(row.encoded);
+  const { body } = entry;
   const { writer, stamp, index, range } = row;
   if (body === undefined) return [];
   if (range === undefined) return [{ writer, stamp, index, body }];
-  return decodeLogCheckpoint(body, range).map((listed) => ({ writer, ...listed }));
+  const origin = originOf(entry);
+  if (origin === undefined || origin.length < writerBytes)
+    return decodeLogCheckpoint(body, range).map((listed) => ({ writer, ...listed }));
+  // The origin also has the end of a body that was too long for the entry.
+  const original = origin.slice(0, writerBytes);
+  const items = decodeLogCheckpoint(concatBytes(body, origin.subarray(writerBytes)), range);
+  return items.map((listed) => ({ writer: original, restorer: writer, ...listed }));
 }
 
 /** Compares by the order of the log. Returns 0 for the same item. */
@@ -251,7 +271,7 @@ function* groupsOf(rows: Iterable<LiveEntry>): Generator<readonly CheckpointItem
 }
 
 /** The position of an item in a log. */
-export type LogPosition = Omit<LogItem, "body">;
+export type LogPosition = Pick<LogItem, "writer" | "stamp" | "index">;
 
 /** Returns a text like `018cc251f4000000-<80 hexadecimal digits>-0001`, which sorts like the position. */
 export function formatPosition({ stamp, writer, index }: LogPosition): string {
@@ -269,6 +289,11 @@ export function parsePosition(text: string): LogPosition {
   }
   const reader = new BinaryReader(fromHex(text.replaceAll("-", "")));
   return { stamp: reader.u64(), writer: reader.bytes(writerBytes), index: reader.u16() };
+}
+
+/** Returns a text that identifies a position, and is cheaper than `formatPosition`. */
+export function positionId({ stamp, writer, index }: LogPosition): string {
+  return `${bytesKey(writer)}${stamp.toString(36)} ${index}`;
 }
 
 function comparePositions(a: LogPosition, b: LogPosition): number {

@@ -3,8 +3,10 @@
  * context, the timestamps that its writer had received for the key, and supersedes exactly those entries. The context is
  * the join of the live entries' own timestamps and contexts. Bodies are encoded like those of registers. Sets use the same
  * writes.
+ *
+ * An undo's entry has the writer and timestamp of the original as its origin. Two copies of one value count once, at the original's time.
  */
-import { bytesKey, compareBytes, encodeUtf8 } from "../core/codec.ts";
+import { BinaryReader, BinaryWriter, bytesKey, compareBytes, encodeUtf8 } from "../core/codec.ts";
 import { writerBytes } from "../core/ids.ts";
 import { limits } from "../core/limits.ts";
 import { type Value, encodeValue } from "../core/value.ts";
@@ -14,6 +16,7 @@ import {
   decodeEntry,
   type Entry,
 } from "../state/format/entry.ts";
+import { originOf } from "../state/format/extensions.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
@@ -162,17 +165,32 @@ export function listMultiValues(
   return listKeys(state, space, options, (key, live) => readMultiValue(key, live));
 }
 
+/** Returns the origin for a copy of the entry: the writer and timestamp under which its value was first written. */
+export function identityOf({ writer, stamp, encoded }: ReadEntry): Uint8Array {
+  const origin = originOf(decodeEntry(encoded));
+  if (origin?.length === writerBytes + 8) return origin;
+  return new BinaryWriter().bytes(writer).u64(stamp).finish();
+}
+
 export function readMultiValue(
   key: string,
   live: Iterable<ReadEntry>,
 ): MultiValueRecord | undefined {
   let latest: Ranked[] = [];
   let count = 0;
+  const restored = new Set<string>();
   for (const row of live) {
-    const record = recordOf(key, decodeEntry(row.encoded), row);
+    const entry = decodeEntry(row.encoded);
+    let { stamp } = row;
+    if (entry.body !== undefined && originOf(entry) !== undefined) {
+      const identity = identityOf(row);
+      if (restored.size === restored.add(bytesKey(identity)).size) continue;
+      stamp = new BinaryReader(identity.subarray(writerBytes)).u64();
+    }
+    const record = recordOf(key, entry, { writer: row.writer, stamp });
     if (record === undefined) continue;
     count++;
-    latest.push({ record, stamp: row.stamp, hash: row.hash });
+    latest.push({ record, stamp, hash: row.hash });
     if (latest.length >= 2 * limits.multiValuesMax) latest = latestOf(latest);
   }
   if (count === 0) return undefined;

@@ -3,6 +3,9 @@
  * it wrote, each with its timestamp, so concurrent edits of different fields merge, and nobody can write in the name of
  * another. A deletion opens an epoch: it removes all fields, also those that others edit concurrently. Layout:
  * docs/reference/formats/state.md, "Values".
+ *
+ * An undo dates a field back, so that every later write wins, even one that it has not seen. A field that it replaces is followed by
+ * exactly one tick. Other writes leave a tick unused, so that the history can tell them from an undo.
  */
 import { compareBytes, encodeUtf8 } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
@@ -38,7 +41,12 @@ import { crdtLimits } from "./limits.ts";
 import { recordProperties } from "./register.ts";
 
 /** Without a value, the field is removed. */
-export type FieldChange = { readonly name: string; readonly value: Value | undefined };
+export type FieldChange = {
+  readonly name: string;
+  readonly value: Value | undefined;
+  /** @internal The timestamp of a restored field. */
+  readonly stamp?: bigint;
+};
 
 export type RecordField = {
   readonly name: string;
@@ -59,7 +67,8 @@ export function recordKeyRef(namespace: string, key: string): KeyRef {
   return { namespace, class: mergeClasses.perWriter, type: recordType, key };
 }
 
-function toEncodedField({ name, value }: FieldChange, stamp: bigint): EncodedField {
+function toEncodedField(change: FieldChange, now: bigint): EncodedField {
+  const { name, value, stamp = now } = change;
   return { name, stamp, value: value === undefined ? new Uint8Array(0) : encodeValue(value) };
 }
 
@@ -70,7 +79,7 @@ type LatestField = WrittenField & {
 };
 
 /** Returns the latest write of each field, sorted by name: the first ones within the limits, also removed ones. */
-function latestFields(live: Iterable<ReadEntry>): Map<string, LatestField> {
+export function latestFields(live: Iterable<ReadEntry>): Map<string, LatestField> {
   let latest = new Map<string, LatestField>();
   for (const row of live) {
     for (const field of fieldsOf(row)) {
@@ -126,7 +135,7 @@ export function recordChange(
     return body && { ...recordEntry(key), body, epoch: epochField(epochOf(live)) };
   };
   const onlyRemoves = changes.every(({ value }) => value === undefined);
-  return { ...recordEntry(key), bytes, make, onlyRemoves };
+  return { ...recordEntry(key), bytes, make, onlyRemoves, reservesStamp: true };
 }
 
 /** Opens an epoch without fields, so concurrent edits are deleted too. */

@@ -10,10 +10,12 @@ import { erasedBytes } from "./erasure-rows.ts";
 export class EpochSurvey {
   /** The work of this node. Its rows are only the latest by timestamp and by arrival, which decide whether it was seen. */
   own: Work | undefined;
-  readonly bytes = { all: 0, own: 0 };
+  /** The size of the erasure. */
+  bytes = 0;
   readonly #author: Uint8Array;
   readonly #carried: Marks[] = [];
   readonly #others = new Map<number, bigint>();
+  readonly #ownBatches = new Map<bigint, { state: bigint; bytes: number }>();
 
   constructor(author: Uint8Array) {
     this.#author = author;
@@ -29,10 +31,21 @@ export class EpochSurvey {
       if (isDeletion) this.#carried.push(marksOf(decodeEntry(encoded)));
     for (const work of workIn(entries.filter(hasBody))) {
       const { author, subject, state, rows } = work;
-      this.bytes.all += erasedBytes(rows);
+      this.bytes += erasedBytes(rows);
       if (equals(author, this.#author)) this.#addOwn(work);
       else this.#others.set(subject, state ^ (this.#others.get(subject) ?? 0n));
     }
+  }
+
+  /** Returns the timestamp and the size of this node's entries that follow those which a mark names. If none match, that is all. */
+  ownAfter(mark: bigint | undefined): { after: bigint; bytes: number } {
+    let [state, after, bytes] = [0n, 0n, 0];
+    for (const [stamp, batch] of [...this.#ownBatches].toSorted(([a], [b]) => Number(a - b))) {
+      state ^= batch.state;
+      if (state === mark) [after, bytes] = [stamp, 0];
+      else bytes += batch.bytes;
+    }
+    return { after, bytes };
   }
 
   #addOwn(work: Work): void {
@@ -40,7 +53,11 @@ export class EpochSurvey {
     const rows = (["stamp", "batchNumber"] as const).map((by) =>
       all.reduce((latest, row) => (row[by] > latest[by] ? row : latest)),
     );
-    this.bytes.own += erasedBytes(work.rows);
+    for (const [stamp, batch] of Map.groupBy(work.rows, (row) => row.stamp)) {
+      const sums = this.#ownBatches.getOrInsert(stamp, { state: 0n, bytes: 0 });
+      sums.state ^= workIn(batch)[0]!.state;
+      sums.bytes += erasedBytes(batch);
+    }
     this.own = { ...work, state: work.state ^ (this.own?.state ?? 0n), rows };
   }
 }

@@ -19,8 +19,10 @@ import {
   isLaterField,
   type WrittenField,
 } from "../state/format/record-fields.ts";
-import type { LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
+import { originOf } from "../state/format/extensions.ts";
+import type { LiveEntry } from "../state/storage/live-entries.ts";
 import { epochOf, hasBody, type WriterStamp } from "../state/write.ts";
+import type { ErasedEntry } from "./erasure-rows.ts";
 import { subjectOf } from "./marks.ts";
 
 export type NewEntry = WriterStamp & { readonly entry: Entry };
@@ -43,11 +45,18 @@ export type Erased = {
   readonly author: Uint8Array | undefined;
   readonly work: readonly Work[];
   /** What the history keeps of it. */
-  readonly entries: readonly ReadEntry[];
+  readonly entries: readonly ErasedEntry[];
 };
 
 const authorOf = ({ writer }: Pick<WriterStamp, "writer">): Uint8Array =>
   writer.subarray(0, authorBytes);
+
+const placeOf = ({ writer, stamp, index, hash }: LiveEntry): Omit<ErasedEntry, "encoded"> => ({
+  writer,
+  stamp,
+  index,
+  hash,
+});
 
 /** `superseded` are the entries that the new one replaces, and `live` all of the key before it. */
 export function erasedBy(
@@ -73,7 +82,11 @@ export function erasedBy(
   const differs = (row: LiveEntry): boolean =>
     entry.body === undefined || !equals(entry.body, decodeEntry(row.encoded).body!);
   const work = workIn(rows).map((each) => ({ ...each, isRepeated: !each.rows.some(differs) }));
-  return { kind: "value", ...by, work, entries: rows.filter(differs) };
+  const isByUndo = originOf(entry) !== undefined;
+  const entries = rows
+    .filter(differs)
+    .map((row) => ({ ...placeOf(row), encoded: row.encoded, isByUndo }));
+  return { kind: "value", ...by, work, entries };
 }
 
 /** The state of an author's work is a digest of its entries, so that a gap among them shows. */
@@ -113,14 +126,17 @@ function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undef
   const erased = fieldsOf({ ...next, encoded: encodeEntry(next.entry) }).flatMap((field) => {
     const old = shown.get(field.name);
     if (old === undefined || !isLaterField(field, old)) return [];
-    return { ...old, isRepeated: equals(old.value, field.value) };
+    // Only an undo dates a field like this (crdt/record.ts).
+    const isByUndo = field.stamp === old.stamp + 1n || field.stamp <= (next.entry.epoch ?? 0n);
+    return { ...old, isByUndo, isRepeated: equals(old.value, field.value) };
   });
   const work = erased.map((field) => ({ ...workOn(field), isRepeated: field.isRepeated }));
   const changed = erased.filter(({ isRepeated }) => !isRepeated);
-  const entries = [...Map.groupBy(changed, ({ row }) => row)].map(([row, fields]) => {
-    const { class: entryClass, type, key } = next.entry;
+  const { class: entryClass, type, key } = next.entry;
+  const groups = Map.groupBy(changed, ({ row, isByUndo }) => `${isByUndo} ${bytesKey(row.writer)}`);
+  const entries = Array.from(groups.values(), (fields) => {
     const encoded = encodeEntry({ class: entryClass, type, key, body: encodeFields(fields) });
-    return { writer: row.writer, stamp: row.stamp, index: row.index, hash: row.hash, encoded };
+    return { ...placeOf(fields[0]!.row), encoded, isByUndo: fields[0]!.isByUndo };
   });
   return { kind: "fields", stamp: next.stamp, author: authorOf(next), work, entries };
 }

@@ -39,11 +39,16 @@ import type { WriterStamp } from "../state/write.ts";
 import { newLosses } from "./declared-losses.ts";
 import { type Erased, erasedBy, type NewEntry, type Work } from "./erased-work.ts";
 import {
-  decodeErasures,
+  bodyBytesOf,
+  decodeErasedEntries,
   encodeErasure,
+  erasableClasses,
   erasedBytes,
+  type ErasedEntry,
+  eraserOf,
   type Erasure,
   historyName,
+  isErasureName,
   type TypedKey,
 } from "./erasure-rows.ts";
 import type { History } from "./history.ts";
@@ -52,10 +57,8 @@ import { subjectOf } from "./marks.ts";
 import { slicesOf } from "../state/storage/slices.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 
-const coveredTypes = new Set(["register", "multi", "set", "record", "counter", "log", "doc"]);
-
 const isCovered = ({ namespace, type }: KeyRef): boolean =>
-  coveredTypes.has(type) && !systemNamespaces.includes(namespace);
+  erasableClasses.has(type) && !systemNamespaces.includes(namespace);
 
 const requestId = ({ type, key }: TypedKey, stamp: bigint): string => `${stamp} ${type} ${key}`;
 
@@ -65,7 +68,9 @@ type Kept = {
   readonly erasedAt: bigint;
   readonly versions: readonly PastEntry[];
   readonly unseen: readonly Pick<Work, "subject" | "state">[];
-  /** See `History.hold`. */
+  /** The size of the unseen work, if it is only a part of the versions. */
+  readonly unseenBytes?: number;
+  /** The size of further versions from `History.putUnqueued`. */
   readonly waitingBytes?: number;
 };
 
@@ -86,19 +91,36 @@ export class Erasures {
     this.author = author;
   }
 
-  /** The latest first, from the timestamp `upTo`. */
-  of(key: TypedKey, upTo?: bigint): Generator<Erasure> {
-    return decodeErasures(this.history.versionsOf(historyName(key), upTo));
+  /** Yields one erasure for each timestamp, the latest first. It holds no iterator of the store in between. */
+  *of(key: TypedKey): Generator<Erasure> {
+    const name = historyName(key);
+    for (let [last] = this.history.versionsOf(name); last !== undefined;) {
+      const { stamp } = last;
+      const entries = () => decodeErasedEntries(this.history.versionsAt(name, stamp));
+      if (entries().take(1).toArray().length > 0) yield { ...eraserOf(last), entries };
+      [last] = stamp > 0n ? this.history.versionsOf(name, stamp - 1n) : [];
+    }
   }
 
   /** Keeps what a write is about to replace although it looks like any other change. Throws errors of the store. */
-  keep(key: TypedKey, erasure: Omit<Erasure, "author">): void {
-    this.#store.transaction((tx) => this.#keep(tx, key, { ...erasure, author: this.author }));
+  keep(key: TypedKey, stamp: bigint, entries: readonly ErasedEntry[]): void {
+    if (!this.history.isOn) return;
+    this.#store.transaction((tx) => this.#keep(tx, key, { stamp, author: this.author }, entries));
   }
 
-  #keep(tx: StoreWriter, key: TypedKey, erasure: Erasure): void {
-    const [{ stamp }, versions] = [erasure, this.#encode(erasure) ?? []];
-    this.add(tx, key, { stamp, erasedAt: stamp, versions, unseen: [] });
+  #keep(
+    tx: StoreWriter,
+    key: TypedKey,
+    eraser: Omit<Erasure, "entries">,
+    entries: readonly ErasedEntry[],
+  ): void {
+    const { stamp } = eraser;
+    this.add(tx, key, {
+      stamp,
+      erasedAt: stamp,
+      versions: encodeErasure(eraser, entries),
+      unseen: [],
+    });
   }
 
   /** Asks to hold what the local write with this timestamp replaces, as if it were unseen work. */
@@ -166,18 +188,20 @@ export class Erasures {
   record(tx: StoreWriter, arrival: Arrival): void {
     const { keyRef, superseded, live } = arrival;
     if (!this.covers(keyRef)) return;
-    this.prove(tx, arrival);
+    this.prove(tx, arrival, superseded);
     if (keyRef.class === mergeClasses.lastWriterWins) return this.#recordRegister(tx, arrival);
+    if (keyRef.class === mergeClasses.appendOnly) return; // See sliced-erasure.ts.
+    const author = arrival.writer.subarray(0, authorBytes);
     for (const loss of keyRef.type === "counter" ? newLosses(arrival) : [])
-      this.#keep(tx, keyRef, { ...loss, author: arrival.writer.subarray(0, authorBytes) });
+      this.#keep(tx, keyRef, { stamp: loss.stamp, author }, [loss]);
     const erased = erasedBy(arrival, superseded, live);
     if (erased === undefined) return;
     if (erased.kind !== "epoch" && isBookkeeping(keyRef.namespace)) return;
+    const { stamp, entries } = erased;
     const unseen = this.#unseenIn(erased, arrival);
-    // Of a log that is too long for the history, the unseen items may still fit.
-    const own = keyRef.type === "log" ? unseen.flatMap(({ rows }) => rows) : [];
-    const versions = this.#encode(erased) ?? this.#encode({ ...erased, entries: own }) ?? [];
-    this.add(tx, keyRef, { stamp: erased.stamp, erasedAt: erased.stamp, versions, unseen });
+    const unseenBytes = erasedBytes([...new Set(unseen.flatMap(({ rows }) => rows))]);
+    const versions = encodeErasure(erased, entries);
+    this.add(tx, keyRef, { stamp, erasedAt: stamp, versions, unseen, unseenBytes });
   }
 
   #recordRegister(tx: StoreWriter, arrival: Arrival): void {
@@ -197,35 +221,26 @@ export class Erasures {
     });
   }
 
-  /** Returns undefined if the history cannot keep it whole. */
-  #encode(erasure: Erasure): PastEntry[] | undefined {
-    const { entries } = erasure;
-    return entries.length > 0 && this.history.canKeep(erasedBytes(entries))
-      ? encodeErasure(erasure)
-      : undefined;
-  }
-
   /** Holds the versions if they have unseen work, and otherwise lets them expire. */
   add(tx: StoreWriter, key: TypedKey, kept: Kept): void {
-    const { stamp, erasedAt, versions, unseen, waitingBytes } = kept;
+    const { stamp, erasedAt, versions, unseen, unseenBytes, waitingBytes = 0 } = kept;
     const [name, replacedMs] = [historyName(key), timestampMs(erasedAt)];
     const isRequested = this.#requests.size > 0 && this.#requests.delete(requestId(key, erasedAt));
-    if (unseen.length > 0 || isRequested) {
-      // No mark ends a requested hold, but the next local write of its register does.
-      const marks = isRequested ? [{ subject: subjectOf(this.author), state: 0n }] : unseen;
-      const unproven = new Map(marks.map(({ subject, state }) => [subject, state]));
-      const noticeMs = this.#noticeMs(name, replacedMs);
-      if (
-        this.history.hold(
-          tx,
-          { name, stamp, isRequested, noticeMs, unproven },
-          versions,
-          waitingBytes,
-        )
-      )
-        return;
+    if (unseen.length === 0 && !isRequested) {
+      const erasureBytes = isErasureName(name) ? bodyBytesOf(versions) : 0;
+      for (const version of versions)
+        this.history.add(tx, { name, version, replacedMs }, erasureBytes);
+      return;
     }
-    for (const version of versions) this.history.add(tx, { name, version, replacedMs });
+    // No mark ends a requested hold, but the next local write of its register does.
+    const marks = isRequested ? [{ subject: subjectOf(this.author), state: 0n }] : unseen;
+    const unproven = new Map(marks.map(({ subject, state }) => [subject, state]));
+    const noticeMs = this.#noticeMs(name, replacedMs);
+    let storedBytes = waitingBytes;
+    for (const version of versions) storedBytes += this.history.putUnqueued(tx, name, version);
+    // Work of which nothing is stored counts as having found no room.
+    const bytes = Math.min(storedBytes, unseenBytes || Infinity) || Infinity;
+    this.history.hold(tx, { name, stamp, isRequested, noticeMs, unproven, bytes }, replacedMs);
   }
 
   #unseenIn(erased: Erased, arrival: Arrival): Work[] {
@@ -260,10 +275,17 @@ export class Erasures {
     );
   }
 
-  /** Ends the holds for which an entry brings the proof, or that the user has made moot by writing the same register or fields. */
-  prove(tx: StoreWriter, arrival: KeyedEntry): void {
+  /**
+   * Ends the holds for which an entry brings the proof, or that the user has made moot by writing the same register or fields. The marks
+   * of the entries that it has `superseded` were tried when those arrived.
+   */
+  prove(tx: StoreWriter, arrival: KeyedEntry, superseded: readonly LiveEntry[] = []): void {
     if (!this.history.unseen.mayHaveAny) return;
-    const marks = marksOf(arrival.entry);
+    const marks = new Map(marksOf(arrival.entry));
+    for (const { encoded } of marks.size > 0 ? superseded : []) {
+      for (const [subject, state] of marksOf(decodeEntry(encoded)))
+        if (marks.get(subject) === state) marks.delete(subject);
+    }
     const rewritten = this.#isOwn(arrival.writer) ? this.#subjectsWritten(arrival) : [];
     if (marks.size + rewritten.length === 0) return;
     for (const hold of this.history.unseen.list(historyName(arrival.keyRef)).toArray()) {

@@ -1,6 +1,7 @@
 /** The rows in which the history stores its versions. Layout: docs/reference/formats/storage.md, "Storage". */
 import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../core/codec.ts";
 import { authorBytes } from "../core/ids.ts";
+import type { StoreReader, StoreWriter } from "../core/ports.ts";
 import { decodeEntry } from "../state/format/entry.ts";
 import { lifetimeOf, predecessorOf } from "../state/format/extensions.ts";
 import type { LiveEntry } from "../state/storage/live-entries.ts";
@@ -71,6 +72,14 @@ export function encodeRow(name: RegisterName, version: PastEntry): Row {
   return { key: key.finish(), value: (body ? value.bytes(body) : value).finish() };
 }
 
+export function nameOfRow(key: Uint8Array): RegisterName {
+  const namespace = keyTextOf(key, 1);
+  return {
+    namespace: decodeUtf8(namespace),
+    key: decodeUtf8(keyTextOf(key, namespace.length + 2)),
+  };
+}
+
 /** Throws `BAD_FORMAT`. */
 export function decodeRow({ key, value }: Row): { name: RegisterName; version: PastEntry } {
   const namespace = keyTextOf(key, 1);
@@ -85,4 +94,23 @@ export function decodeRow({ key, value }: Row): { name: RegisterName; version: P
   const body = isDeletion ? undefined : row.bytes(row.remaining);
   const name = { namespace: decodeUtf8(namespace), key: decodeUtf8(text) };
   return { name, version: { author, stamp, rank, predecessor, body } };
+}
+
+/** What the store needs for two rows, besides their keys and values. */
+const overheadBytes = 64;
+
+/** Returns what a version is charged, with its row in a queue. */
+export function sizeOf(key: Uint8Array, { body }: PastEntry): number {
+  return 2 * key.length + authorBytes + (body?.length ?? 0) + overheadBytes;
+}
+
+export function readVersion(store: StoreReader, row: Row): PastEntry {
+  const { version } = decodeRow(row);
+  const lifetime = store.get(lifetimeKey(row.key));
+  return lifetime ? { ...version, lifetimeMs: new BinaryReader(lifetime).u48() } : version;
+}
+
+export function removeVersion(tx: StoreWriter, key: Uint8Array): void {
+  if (tx.get(lifetimeKey(key)) !== undefined) tx.remove(lifetimeKey(key));
+  tx.remove(key);
 }

@@ -1,26 +1,26 @@
 /**
  * The *history* has the earlier versions of registers, as this node received them. They can have gaps, see received-batches.ts. The
- * erasures of other types are stored in the same way (erasure-rows.ts).
- *
- * A second table, the *queue*, has the versions in the order in which they were added, and the oldest go first. Its keys count bytes, so
- * the size of the history is the difference of two keys. For example, versions that take 200 and 350 bytes with their overhead get the
- * keys 0 and 200, and the next one gets 550.
+ * erasures of other types are stored in the same way (erasure-rows.ts). history-room.ts decides which versions leave.
  */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter, compareBytes, decodeUtf8 } from "../core/codec.ts";
-import { authorBytes, keyProblem, systemNamespaces } from "../core/ids.ts";
+import { BinaryWriter, compareBytes, decodeUtf8 } from "../core/codec.ts";
+import { isBookkeeping, keyProblem, systemNamespaces } from "../core/ids.ts";
 import { freeingSpace } from "../core/headroom.ts";
-import type { Row, Store, StoreReader, StoreWriter } from "../core/ports.ts";
+import type { Clock, Store, StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "../state/format/bundle.ts";
 import { type Entry, mergeClasses } from "../state/format/entry.ts";
-import { lifetimeOf, withPredecessor } from "../state/format/extensions.ts";
+import { predecessorOf, withPredecessor } from "../state/format/extensions.ts";
 import {
   decodeRow,
   encodeRow,
   isExpiry,
   lifetimeKey,
+  nameOfRow,
   type PastEntry,
+  readVersion,
   type RegisterName,
+  removeVersion,
+  sizeOf,
   stampPrefix,
   versionOf,
   versionsPrefix,
@@ -29,12 +29,23 @@ import { timestampMax, timestampMs } from "../state/hybrid-clock.ts";
 import { stateLimits } from "../state/limits.ts";
 import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
 import type { ApplyResult } from "../state/storage/live-entries-writer.ts";
-import { historyName, isErasureName } from "./erasure-rows.ts";
+import { anyBody } from "../state/write.ts";
+import {
+  bodyBytesOf,
+  erasableClasses,
+  erasureIdOf,
+  erasureIdsOf,
+  historyName,
+  isErasureName,
+  typedKeyOf,
+  withMovedEntries,
+} from "./erasure-rows.ts";
+import { type HistoryDeps, type HistoryLimits, HistoryRoom } from "./history-room.ts";
 import { type Hold, UnseenWork } from "./unseen-work.ts";
 import { noteReceived, readReceived } from "./received-batches.ts";
 import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "../state/storage/tables.ts";
 
-export type HistoryLimits = { readonly ageMs: number; readonly bytes: number };
+export type { HistoryLimits };
 
 /** The timestamps between two others. */
 export type Span = { readonly after: bigint; readonly before: bigint };
@@ -53,16 +64,8 @@ export type HistoryPage = {
   readonly hasMore: boolean;
 };
 
-/** What the store needs for two rows, besides their keys and values. */
-const overheadBytes = 64;
-/** One transaction: some milliseconds. */
-const prunedMax = 256;
-
-const sinceKey = Uint8Array.of(tables.history);
-const queueEnd = Uint8Array.of(tables.historyQueue + 1);
-const queueKey = (position: number): Uint8Array =>
-  new BinaryWriter().u8(tables.historyQueue).u48(position).finish();
-const positionOf = (key: Uint8Array): number => new BinaryReader(key.subarray(1)).u48();
+/** The journals and the checkpoint of a long sweep take this much at a time. */
+const copyingBytesMax = 48 * 1024 * 1024;
 
 export class History {
   /** @internal */
@@ -70,42 +73,35 @@ export class History {
   readonly #store: Store;
   readonly #author: Uint8Array;
   #startedMs = 0;
-  #limits: HistoryLimits = { ageMs: 0, bytes: 0 };
-  /** Offsets in the queue. After a transaction that was aborted, `prune` finds the first one again. */
-  #first = 0;
-  #next = 0;
+  readonly #room: HistoryRoom;
 
-  constructor(store: Store, author: Uint8Array) {
+  constructor(deps: HistoryDeps, author: Uint8Array) {
     this.#author = author;
-    this.#store = store;
-    this.unseen = new UnseenWork(store);
+    this.#store = deps.store;
+    this.unseen = new UnseenWork(deps.store);
+    this.#room = new HistoryRoom({ ...deps, isLastCopy: (key) => this.#isLastCopy(key) });
   }
 
   get isOn(): boolean {
-    return this.#limits.ageMs > 0 && this.#limits.bytes > 0;
+    return this.#room.isOn;
   }
 
   /** Every version that was replaced here at or after this time is kept. Unix ms. */
   get completeSinceMs(): number {
-    const row = this.#store.get(sinceKey);
-    return row === undefined ? Infinity : new BinaryReader(row).u48();
+    return this.#room.completeSinceMs;
   }
 
   /** Call it before the first write. `nowMs` must be later than every timestamp in the store. Throws errors of the store. */
-  start(limits: HistoryLimits, nowMs: number): void {
-    this.#limits = limits;
+  start(limits: HistoryLimits, nowMs: number, clock?: Pick<Clock, "wallMs">): void {
+    this.#room.clock = clock;
+    this.#room.start(limits);
     this.#startedMs = nowMs;
-    const queue = { from: queueKey(0), to: queueEnd, limit: 1 };
-    for (const { key } of this.#store.range(queue)) this.#first = positionOf(key);
-    for (const { key, value } of this.#store.range({ ...queue, reverse: true })) {
-      this.#next = positionOf(key) + new BinaryReader(value).u32();
-    }
     // A repair keeps the holds, but not their versions.
     for (const hold of this.unseen.list().toArray())
       if (!this.isOn || this.#heldBy(hold).next().done) this.release(hold);
     if (this.isOn === this.completeSinceMs < Infinity) return;
     this.#store.transaction(
-      (tx) => (this.isOn ? putSince(tx, nowMs) : tx.remove(sinceKey)),
+      (tx) => this.#room.setCompleteSince(tx, this.isOn ? nowMs : Infinity),
       freeingSpace,
     );
   }
@@ -119,7 +115,7 @@ export class History {
   link(tx: StoreWriter, namespace: string, entry: Entry, known?: readonly LiveEntry[]): Entry {
     const keyRef = keyRefOf(namespace, entry);
     if (!this.#covers(keyRef) || entry.epoch !== undefined) return entry;
-    if (entry.extensions && lifetimeOf(entry) === undefined) return entry;
+    if (predecessorOf(entry) !== undefined) return entry;
     const [live] = known ?? liveEntries(tx, keyRef);
     return withPredecessor(entry, live?.isDeletion ? versionOf(live).stamp : (live?.stamp ?? 0n));
   }
@@ -170,16 +166,22 @@ export class History {
     const name = historyName(keyRef);
     const from = stampPrefix(name, after + 1n).finish();
     const rows = tx.range({ from, to: prefixEnd(versionsPrefix(name).finish()) });
-    for (const row of Array.from(rows)) {
-      const old = readVersion(tx, row);
-      if (!equals(old.author, this.#author)) continue;
-      const [stamp, predecessor] = [move(old.stamp), old.predecessor && move(old.predecessor)];
-      removeVersion(tx, row.key);
-      this.add(tx, {
-        name,
-        version: { ...old, stamp, predecessor },
-        replacedMs: timestampMs(stamp),
-      });
+    const own = Array.from(rows, (row) => ({ key: row.key, old: readVersion(tx, row) })).filter(
+      ({ old }) => equals(old.author, this.#author),
+    );
+    for (const { key } of own) removeVersion(tx, key);
+    for (const versions of Map.groupBy(
+      own.map(({ old }) => old),
+      ({ stamp }) => stamp,
+    ).values()) {
+      // An undo gives the items of a log their timestamps again, which must not be in the future.
+      const parts = keyRef.type === "log" ? withMovedEntries(versions, move) : versions;
+      const erasureBytes = isErasureName(name) ? bodyBytesOf(parts) : 0;
+      for (const old of parts) {
+        const [stamp, predecessor] = [move(old.stamp), old.predecessor && move(old.predecessor)];
+        const version = { ...old, stamp, predecessor };
+        this.add(tx, { name, version, replacedMs: timestampMs(stamp) }, erasureBytes);
+      }
     }
   }
 
@@ -189,6 +191,19 @@ export class History {
     const [from, to] = [versionsPrefix(name).finish(), prefixEnd(stampPrefix(name, upTo).finish())];
     for (const row of this.#store.range({ from, to, reverse: true }))
       yield readVersion(this.#store, row);
+  }
+
+  /** @internal Yields the versions of a name that have one timestamp, by their ranks. */
+  *versionsAt(name: RegisterName, stamp: bigint): Generator<PastEntry> {
+    const from = stampPrefix(name, stamp).finish();
+    for (const row of this.#store.range({ from, to: prefixEnd(from) }))
+      yield decodeRow(row).version;
+  }
+
+  /** @internal Yields the versions of all names that begin like `prefix`, by their names. */
+  *versionsUnder(prefix: RegisterName): Generator<{ name: RegisterName; version: PastEntry }> {
+    const from = versionsPrefix(prefix).finish().subarray(0, -1);
+    for (const row of this.#store.range({ from, to: prefixEnd(from) })) yield decodeRow(row);
   }
 
   /** @internal Yields the names that have versions and begin like `prefix`, in order, from the key `from`. */
@@ -214,7 +229,7 @@ export class History {
     return [...live, ...past].some(({ stamp }) => after < stamp && stamp < before);
   }
 
-  /** The versions from a position in the queue. */
+  /** The versions from a position in the queues. */
   page(
     from: number,
     size: { readonly versionsMax: number; readonly bytesMax: number },
@@ -222,11 +237,9 @@ export class History {
     const versions: ReplacedVersion[] = [];
     let [next, bytes, rows] = [from, 0, 0];
     const isFull = (): boolean => rows >= size.versionsMax || bytes >= size.bytesMax;
-    for (const queued of this.#store.range({ from: queueKey(from), to: queueEnd })) {
+    for (const { key, position, bytes: length, replacedMs } of this.#room.rows(from)) {
       if (isFull()) break;
-      const row = new BinaryReader(queued.value);
-      const [length, replacedMs, key] = [row.u32(), row.u48(), row.bytes(row.remaining)];
-      [next, bytes, rows] = [positionOf(queued.key) + length, bytes + length, rows + 1];
+      [next, bytes, rows] = [position + length, bytes + length, rows + 1];
       const value = this.#store.get(key);
       if (value === undefined) continue; // see `move`
       const { name, version } = decodeRow({ key, value });
@@ -238,33 +251,19 @@ export class History {
     return { versions, completeSinceMs, next, hasMore: isFull() };
   }
 
-  /** @internal False for an erasure that would push out its own beginning. */
+  /** @internal False if the disk lacks the room to copy an erasure. The originals are freed as the copy proceeds. */
   canKeep(bytes: number): boolean {
-    return this.isOn && bytes <= 0.9 * this.#limits.bytes;
+    const neededBytes = Math.min(2 * bytes, copyingBytesMax);
+    return this.isOn && neededBytes <= (this.#store.spareBytes?.() ?? Infinity);
   }
 
   /**
-   * @internal Stores versions without queueing them, so that they do not expire. All holds together may take as much again as the
-   * history. Returns false if there is no room, as for an erasure that is too large to have versions. `waitingBytes` is the size
-   * of further versions from `putUnqueued`, which are queued if there is no room.
+   * @internal Keeps the versions from `putUnqueued` from expiring. The unseen work of all holds together may take as much again as the
+   * history. Without room, the versions are queued instead.
    */
-  hold(
-    tx: StoreWriter,
-    hold: Omit<Hold, "bytes">,
-    versions: readonly PastEntry[],
-    waitingBytes = 0,
-  ): boolean {
-    const { name } = hold;
-    const bytes = versions.reduce(
-      (sum, each) => sum + sizeOf(encodeRow(name, each).key, each),
-      waitingBytes,
-    );
-    if (!this.unseen.add(tx, { ...hold, bytes: bytes || Infinity }, this.#limits.bytes)) {
-      if (waitingBytes > 0) this.#enqueueHeld(tx, hold, timestampMs(hold.stamp));
-      return false;
-    }
-    for (const version of versions) this.putUnqueued(tx, name, version);
-    return true;
+  hold(tx: StoreWriter, hold: Hold, replacedMs: number): void {
+    if (!this.unseen.add(tx, hold, this.#room.limits.bytes))
+      this.#enqueueHeld(tx, hold, replacedMs);
   }
 
   /** @internal Stores a version for a later `hold`, and returns its size. */
@@ -282,18 +281,27 @@ export class History {
   }
 
   #enqueueHeld(tx: StoreWriter, hold: Pick<Hold, "name" | "stamp">, replacedMs: number): void {
-    for (const row of this.#heldBy(hold))
-      this.#enqueue(tx, row.key, sizeOf(row.key, decodeRow(row).version), replacedMs);
+    const all = Array.from(this.#heldBy(hold), ({ key, version }) => {
+      return { key, bytes: sizeOf(key, version), replacedMs };
+    });
+    const erasureBytes = all.reduce((sum, { bytes }) => sum + bytes, 0);
+    for (const queued of all)
+      this.#room.add(tx, queued, isErasureName(hold.name) ? erasureBytes : 0);
   }
 
-  *#heldBy({ name, stamp }: Pick<Hold, "name" | "stamp">): Generator<Row> {
-    const from = stampPrefix(name, stamp).finish();
-    yield* this.#store.range({ from, to: prefixEnd(from) });
+  *#heldBy(hold: Pick<Hold, "name" | "stamp">): Generator<{ key: Uint8Array; version: PastEntry }> {
+    const from = stampPrefix(hold.name, hold.stamp).finish();
+    const seenId =
+      typedKeyOf(hold.name).type === "log" ? erasureIdsOf(this.#author).seen : undefined;
+    for (const row of this.#store.range({ from, to: prefixEnd(from) })) {
+      const { version } = decodeRow(row);
+      if (erasureIdOf(version) !== seenId) yield { key: row.key, version };
+    }
   }
 
-  /** @internal The size that counts for the limit. */
+  /** @internal The size of the versions that expire. */
   get bytes(): number {
-    return this.#next - this.#first;
+    return this.#room.bytes;
   }
 
   /** @internal Yields what each version in a namespace adds to `bytes`. */
@@ -305,17 +313,16 @@ export class History {
 
   /** @internal Returns the namespace of the version that has this one of the `bytes`. */
   namespaceAt(offset: number): string | undefined {
-    const range = { from: queueKey(0), to: queueKey(this.#first + offset + 1) };
-    const [queued] = this.#store.range({ ...range, reverse: true, limit: 1 });
-    // The version's key follows its size and time, and begins with its table.
-    return queued && decodeUtf8(keyTextOf(queued.value, 4 + 6 + 1));
+    const row = this.#room.rowAt(offset);
+    return row && decodeUtf8(keyTextOf(row.key, 1));
   }
 
   /** Adds a page of another copy's history. Throws errors of the store. */
   absorb({ versions, completeSinceMs }: HistoryPage, isFirst: boolean, nowMs: number): void {
     this.#store.transaction((tx) => {
       // only once, since the limits may move it forward again
-      if (isFirst && completeSinceMs < this.completeSinceMs) putSince(tx, completeSinceMs);
+      if (isFirst && completeSinceMs < this.completeSinceMs)
+        this.#room.setCompleteSince(tx, completeSinceMs);
       for (const each of versions) {
         this.#addIfMissing(tx, {
           ...each,
@@ -327,14 +334,7 @@ export class History {
 
   /** Removes some of what is over the limits. Returns true if more may be. Throws errors of the store. */
   prune(nowMs: number): boolean {
-    const [oldest] = this.#store.range({ from: queueKey(0), to: queueEnd, limit: 1 });
-    if (oldest === undefined) return false;
-    this.#first = positionOf(oldest.key);
-    const { ageMs, bytes } = this.#limits;
-    return this.#store.transaction(
-      (tx) => this.#drop(tx, this.isOn ? bytes : 0, nowMs - ageMs),
-      freeingSpace,
-    );
+    return this.#room.prune(nowMs);
   }
 
   #covers({ namespace, class: entryClass, type }: KeyRef): boolean {
@@ -353,56 +353,27 @@ export class History {
     this.add(tx, replaced);
   }
 
-  /** @internal */
-  add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion): void {
+  /** @internal `erasureBytes` is the size of the whole erasure that the version is a part of. */
+  add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion, erasureBytes = 0): void {
     if (isExpiry(version)) return; // The lifetime of its value tells the same.
     const { key, value } = encodeRow(name, version);
     tx.put(key, value);
     if (version.lifetimeMs !== undefined)
       tx.put(lifetimeKey(key), new BinaryWriter().u48(version.lifetimeMs).finish());
-    this.#enqueue(tx, key, sizeOf(key, version), replacedMs);
+    this.#room.add(tx, { key, bytes: sizeOf(key, version), replacedMs }, erasureBytes);
   }
 
-  #enqueue(tx: StoreWriter, key: Uint8Array, bytes: number, replacedMs: number): void {
-    tx.put(queueKey(this.#next), new BinaryWriter().u32(bytes).u48(replacedMs).bytes(key).finish());
-    this.#next += bytes;
-    // a little more than needed, so that few writes pay for it
-    if (this.#next - this.#first > this.#limits.bytes) this.#drop(tx, 0.99 * this.#limits.bytes, 0);
+  /** True for the last value of a deleted key. Nothing that is written later contains an erased log, document or count. */
+  #isLastCopy(key: Uint8Array): boolean {
+    const name = nameOfRow(key);
+    const typed = typedKeyOf(name);
+    const entryClass = erasableClasses.get(typed.type);
+    if (entryClass === undefined || isBookkeeping(name.namespace)) return false;
+    if (entryClass === mergeClasses.appendOnly || typed.type === "counter") return true;
+    if (anyBody(liveEntries(this.#store, { ...typed, class: entryClass }))) return false;
+    const last = this.versionsOf(name).find(({ body }) => body !== undefined);
+    if (last === undefined || last.lifetimeMs !== undefined) return false;
+    const prefix = stampPrefix(name, last.stamp).finish();
+    return equals(key.subarray(0, prefix.length), prefix);
   }
-
-  #drop(tx: StoreWriter, bytesMax: number, beforeMs: number): boolean {
-    let [dropped, sinceMs] = [0, 0];
-    for (const { key, value } of tx.range({ from: queueKey(this.#first), to: queueEnd })) {
-      const row = new BinaryReader(value);
-      const [position, bytes, replacedMs] = [positionOf(key), row.u32(), row.u48()];
-      const isWithin = this.#next - position <= bytesMax && replacedMs >= beforeMs;
-      if (isWithin || dropped === prunedMax) break;
-      removeVersion(tx, row.bytes(row.remaining));
-      tx.remove(key);
-      this.#first = position + bytes;
-      sinceMs = Math.max(sinceMs, replacedMs + 1);
-      dropped++;
-    }
-    if (sinceMs > this.completeSinceMs) putSince(tx, sinceMs);
-    return dropped === prunedMax;
-  }
-}
-
-function sizeOf(key: Uint8Array, { body }: PastEntry): number {
-  return 2 * key.length + authorBytes + (body?.length ?? 0) + overheadBytes;
-}
-
-function readVersion(store: StoreReader, row: Row): PastEntry {
-  const { version } = decodeRow(row);
-  const lifetime = store.get(lifetimeKey(row.key));
-  return lifetime ? { ...version, lifetimeMs: new BinaryReader(lifetime).u48() } : version;
-}
-
-function removeVersion(tx: StoreWriter, key: Uint8Array): void {
-  if (tx.get(lifetimeKey(key)) !== undefined) tx.remove(lifetimeKey(key));
-  tx.remove(key);
-}
-
-function putSince(tx: StoreWriter, ms: number): void {
-  tx.put(sinceKey, new BinaryWriter().u48(Math.floor(ms)).finish());
 }

@@ -4,13 +4,14 @@
  *
  * history.ts stores the versions, and erasures.ts decides what to keep. The state reaches both only through `HistoryPort`.
  */
+import type { Clock } from "../core/ports.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import type { StateDeps } from "../state/state-deps.ts";
 import { State } from "../state/state.ts";
 import { unlessReadOnly } from "../state/storage/metadata.ts";
 import { Erasures } from "./erasures.ts";
 import { History, type HistoryLimits } from "./history.ts";
-import { SlicedErasure } from "./sliced-erasure.ts";
+import { keepAtOnce, keepSwept } from "./sliced-erasure.ts";
 
 export class StateWithHistory extends State {
   readonly history: History;
@@ -19,15 +20,18 @@ export class StateWithHistory extends State {
   /** Throws as `State`. */
   constructor(deps: StateDeps) {
     const { store, identity } = deps;
-    const history = new History(store, identity.publicKey);
+    const history = new History(deps, identity.publicKey);
     const erasures = new Erasures(store, history, identity.publicKey);
     super(deps, {
       annotate: (tx, namespace, entry, at, live) => erasures.link(tx, namespace, entry, at, live),
-      onArrival: (tx, arrival) => erasures.record(tx, arrival),
+      onArrival: (tx, arrival) => {
+        erasures.record(tx, arrival);
+        keepAtOnce(tx, store, erasures, arrival);
+      },
       onReceived: (tx, bundle, result, fetchedMs) =>
         history.recordReceived(tx, bundle, result, fetchedMs),
       onMoved: (tx, keyRef, after, move) => history.move(tx, keyRef, after, move),
-      onSweep: (sweep) => new SlicedErasure(store, erasures, sweep),
+      onSweep: (sweep) => keepSwept(store, erasures, sweep),
     });
     this.history = history;
     this.erasures = erasures;
@@ -36,8 +40,8 @@ export class StateWithHistory extends State {
   }
 
   /** Without this call it keeps no versions, as for reading a backup. */
-  keepHistory(bounds: HistoryLimits, wallMs: number): void {
+  keepHistory(bounds: HistoryLimits, wallMs: number, clock?: Pick<Clock, "wallMs">): void {
     const nowMs = Math.max(wallMs, timestampMs(this.clock.last) + 1);
-    unlessReadOnly(() => this.history.start(bounds, nowMs));
+    unlessReadOnly(() => this.history.start(bounds, nowMs, clock));
   }
 }

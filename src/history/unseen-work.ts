@@ -14,6 +14,7 @@ export type Hold = {
   readonly stamp: bigint;
   /** True if a local write has asked for the hold (`Erasures.holdReplaced`). Otherwise a member has erased the work. */
   readonly isRequested: boolean;
+  /** The size of the unseen work, without what was seen of its erasure. */
   readonly bytes: number;
   /** When to tell the user, in Unix ms. */
   readonly noticeMs: number;
@@ -33,6 +34,8 @@ export class UnseenWork {
   readonly #store: Store;
   /** False only if there is certainly no hold, which spares ordinary writes a lookup. */
   mayHaveAny: boolean;
+  /** No notice is due before this time. */
+  #nextNoticeMs = 0;
 
   constructor(store: Store) {
     this.#store = store;
@@ -52,13 +55,30 @@ export class UnseenWork {
     for (const row of this.#store.range({ from, to: prefixEnd(from) })) yield decodeHold(row);
   }
 
-  /** All holds, a slice at a time, for a reader that gives way to other work in between. */
+  get(name: RegisterName, stamp: bigint): Hold | undefined {
+    const key = keyOf({ name, stamp });
+    const value = this.#store.get(key);
+    return value && decodeHold({ key, value });
+  }
+
+  /** Yields the holds whose notice is due. `status` is polled, so while none is, it reads them only once. */
+  *due(nowMs: number): Generator<Hold> {
+    if (nowMs < this.#nextNoticeMs) return;
+    let nextMs = Infinity;
+    for (const hold of this.list()) {
+      nextMs = Math.min(nextMs, hold.noticeMs);
+      if (hold.noticeMs <= nowMs) yield hold;
+    }
+    this.#nextNoticeMs = nextMs;
+  }
+
+  /** All holds, a slice at a time, for a reader that gives way to other work in between. Of one name, the latest comes first. */
   *slices(): Generator<Hold[]> {
-    const to = prefixEnd(holdPrefix);
-    for (let from = holdPrefix; ;) {
-      const slice = Array.from(this.#store.range({ from, to, limit: sliceHolds }), decodeHold);
+    for (let to = prefixEnd(holdPrefix); ;) {
+      const range = { from: holdPrefix, to, limit: sliceHolds, reverse: true };
+      const slice = Array.from(this.#store.range(range), decodeHold);
       if (slice.length === 0) return;
-      from = prefixEnd(keyOf(slice.at(-1)!));
+      to = keyOf(slice.at(-1)!);
       yield slice;
     }
   }
@@ -70,10 +90,11 @@ export class UnseenWork {
       putTotals(tx, { ...totals, refused: totals.refused + 1 });
       return false;
     }
-    const same = this.#stored(hold);
+    const same = this.get(hold.name, hold.stamp);
     const unproven = new Map([...(same?.unproven ?? []), ...hold.unproven]);
     this.update(tx, { ...hold, unproven, bytes: hold.bytes + (same?.bytes ?? 0) });
     this.mayHaveAny = true;
+    this.#nextNoticeMs = Math.min(this.#nextNoticeMs, hold.noticeMs);
     const holds = totals.holds + (same ? 0 : 1);
     putTotals(tx, { ...totals, holds, bytes: totals.bytes + hold.bytes });
     return true;
@@ -89,7 +110,7 @@ export class UnseenWork {
 
   /** Returns false if it was removed already. */
   remove(tx: StoreWriter, hold: Hold): boolean {
-    const stored = this.#stored(hold); // It may have grown since the caller read it.
+    const stored = this.get(hold.name, hold.stamp); // It may have grown since the caller read it.
     if (stored === undefined) return false;
     const totals = this.totals();
     tx.remove(keyOf(hold));
@@ -97,18 +118,13 @@ export class UnseenWork {
     return true;
   }
 
-  #stored(hold: Hold): Hold | undefined {
-    const key = keyOf(hold);
-    const value = this.#store.get(key);
-    return value && decodeHold({ key, value });
-  }
-
   forgetRefused(): void {
     this.#store.transaction((tx) => putTotals(tx, { ...this.totals(), refused: 0 }));
   }
 }
 
-const keyOf = ({ name, stamp }: Hold): Uint8Array => holdKey(stampPrefix(name, stamp).finish());
+const keyOf = ({ name, stamp }: Pick<Hold, "name" | "stamp">): Uint8Array =>
+  holdKey(stampPrefix(name, stamp).finish());
 
 function putTotals(tx: StoreWriter, { holds, bytes, refused }: Totals): void {
   tx.put(totalsKey, new BinaryWriter().u48(holds).u48(bytes).u48(refused).finish());

@@ -70,7 +70,8 @@ export class ScopeCopy {
           namespace === scopeNamespace &&
           (mayWrite(from) || mayWrite(peerIdOf(author))),
       });
-      if (deps.historyLimits) this.state.keepHistory(deps.historyLimits, deps.clock.wallMs());
+      if (deps.historyLimits)
+        this.state.keepHistory(deps.historyLimits, deps.clock.wallMs(), deps.clock);
     } catch (error) {
       void store.close();
       throw error;

@@ -44,7 +44,10 @@ export type ScopeSyncDeps = {
   /** Called when `isFilled` or `hasOrphans` may have become true. It must not act in the same turn. */
   readonly onProgress: () => void;
   /** @internal */
-  readonly collection: Pick<ScopeDeletionsDeps, "members" | "gracePeriodMs" | "saveDropped">;
+  readonly collection: Pick<
+    ScopeDeletionsDeps,
+    "members" | "gracePeriodMs" | "saveDropped" | "retention"
+  >;
 };
 
 /** After a session that could not cover everything. */

@@ -12,10 +12,10 @@ import {
   encodeEntry,
   type Entry,
   entryBytesUpperBound,
-  hasNewItems,
   mergeClasses,
   recordType,
 } from "./format/entry.ts";
+import { hasNewItems } from "./format/extensions.ts";
 import { type EntryFilter, liveEntries, type LiveEntry } from "./storage/live-entries.ts";
 import type { Budget } from "./quota.ts";
 import { readRestarts } from "./author/restarts.ts";
@@ -38,6 +38,8 @@ export type DeferredWrite = Omit<KeyRef, "namespace"> & {
   readonly alone?: true;
   /** @internal The run's writer signs it (run-writer.ts). */
   readonly usesRunWriter?: true;
+  /** @internal The spare writer with this number signs it (run-writer.ts). */
+  readonly spareWriter?: number;
   /** @internal No batch gets the timestamp right before its own, which every checkpoint needs: see `hasNewItems`. */
   readonly reservesStamp?: true;
   /** It only removes content, so it is allowed at the quota. */
@@ -64,11 +66,12 @@ export function reservesStamp(write: Write): boolean {
 }
 
 /** @internal Writes share a batch only with their like, since they may get another writer: run-writer.ts and start-writer.ts. */
-export type WriterKind = "lasting" | "run" | "start";
+export type WriterKind = "lasting" | "run" | "start" | number;
 
 /** @internal */
 export function writerKindOf(write: Write): WriterKind {
   if (isDeferred(write) && write.usesRunWriter === true) return "run";
+  if (isDeferred(write) && write.spareWriter !== undefined) return write.spareWriter;
   return write.class === mergeClasses.perWriter ? "start" : "lasting";
 }
 

@@ -9,7 +9,7 @@ import {
   readCounter,
   sumsOf,
 } from "../../src/crdt/counter.ts";
-import { counterRestore } from "../../src/features/data/erasures/counter-restore.ts";
+import { counterRestore } from "../../src/features/data/erasures/types/counter.ts";
 import { itemsOf, logAppend, logAppends, logCompact, logDelete } from "../../src/crdt/log.ts";
 import { multiValueWrite } from "../../src/crdt/multi-value.ts";
 import { readRecord, recordChange, recordDelete } from "../../src/crdt/record.ts";
@@ -43,9 +43,10 @@ function members(bytes = limits.bytes): [Node, Node, Node] {
   return nodes as [Node, Node, Node];
 }
 
-const erasures = ({ state }: Node, type: string) => [
-  ...state.erasures.of({ namespace: ns, type, key: "k" }),
-];
+const erasures = ({ state }: Node, type: string) =>
+  Array.from(state.erasures.of({ namespace: ns, type, key: "k" }), (erasure) => {
+    return { ...erasure, entries: [...erasure.entries()] };
+  });
 const holds = ({ state }: Node) => [...state.history.unseen.list()];
 const heldTypes = (node: Node): string[] => holds(node).map(({ name }) => typedKeyOf(name).type);
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
@@ -132,7 +133,9 @@ describe.each(Object.entries(kinds))("a %s", (type, [write, deletion]) => {
     meet(ann, bob, cat);
     expect([ann, bob, cat].map(heldTypes)).toEqual([[type], [], []]);
     const [hold] = holds(ann);
-    const kept = () => [...ann.state.history.versionsOf(hold!.name)].map(({ stamp }) => stamp);
+    const kept = () => [
+      ...new Set(ann.state.history.versionsOf(hold!.name).map(({ stamp }) => stamp)),
+    ];
     pruneAfter(ann, 400);
     expect(kept()).toEqual([hold!.stamp]);
     ann.state.history.release(hold!);
@@ -347,7 +350,7 @@ describe("a long log", () => {
       ...Array.from({ length: count }, (_, at) => logAppend("k", text(`${at}`.padEnd(100_000)))),
     );
 
-  test("is kept whole or not at all, also in another copy of the history", () => {
+  test("is kept whole for its days, also in another copy of the history", () => {
     const [ann, bob] = members();
     append(ann, 8);
     ann.write(logDelete("k"));
@@ -358,11 +361,13 @@ describe("a long log", () => {
     bob.state.history.absorb(page, false, bob.nowMs);
     expect(bob.state.history.bytes).toBe(bytes);
     expect(erasedItems(bob)).toEqual(erasedItems(ann));
-    ann.write(...["a", "b", "c"].map((value) => register("other", value.repeat(200_000))));
-    expect(erasedItems(ann)).toEqual([]);
+    ann.write(..."abcdefgh".split("").map((value) => register("other", value.repeat(200_000))));
+    expect(erasedItems(ann)[0]).toHaveLength(8);
+    pruneAfter(ann, 8);
+    expect([erasedItems(ann), ann.state.history.bytes]).toEqual([[], 0]);
   });
 
-  test("that exceeds the history pushes nothing out, and its unseen items are held", () => {
+  test("that exceeds the history pushes nothing out, and only its unseen items are held", () => {
     const [ann, bob] = members();
     ann.write(register("other", "1"), register("other", "2"));
     append(bob, 12);
@@ -370,14 +375,21 @@ describe("a long log", () => {
     ann.write(logAppend("k", text("mine")));
     bob.write(logDelete("k"));
     ann.take(bob);
-    expect([erasedItems(ann), erasedItems(bob)]).toEqual([[["mine"]], []]);
+    expect([erasedItems(ann)[0]!.length, erasedItems(bob)[0]!.length]).toEqual([13, 12]);
     expect([...ann.state.history.versionsOf({ namespace: ns, key: "other" })]).toHaveLength(1);
+    pruneAfter(ann, 8);
+    expect(erasedItems(ann)).toEqual([["mine"]]);
   });
 });
 
 describe("a deleted counter", () => {
-  const restore = (node: Node): void =>
-    node.write(counterRestore("k", erasures(node, "counter")[0]!));
+  let spareWriter = 0;
+  function restore(node: Node, erasure = erasures(node, "counter")[0]!): void {
+    for (let written = -1; written < node.bundles.length;) {
+      written = node.bundles.length;
+      node.write({ ...counterRestore("k", erasure.entries), spareWriter: spareWriter++ % 1_000 });
+    }
+  }
 
   test.each(["012", "021", "102", "120", "201", "210"])(
     "gets each addition back once, in the order %s",
@@ -417,7 +429,7 @@ describe("a deleted counter", () => {
             erased.unshift(shown);
             shown = 0n;
           } else if (action === "undo" && which < erased.length) {
-            node.write(counterRestore("k", erasures(node, "counter")[which]!));
+            restore(node, erasures(node, "counter")[which]);
             shown |= erased[which]!;
           }
           meet(...all);
@@ -479,8 +491,7 @@ describe("a deleted counter", () => {
     expect(ann.count()).toBe(600n);
     ann.write(counterAdd("k", 1n));
     ann.write(counterDelete("k"));
-    for (const erasure of erasures(ann, "counter").toReversed())
-      ann.write(counterRestore("k", erasure));
+    for (const erasure of erasures(ann, "counter").toReversed()) restore(ann, erasure);
     expect(ann.count()).toBe(601n);
   });
 });
@@ -550,7 +561,7 @@ test.each([
   ["shares", "log", 0, 0],
   ["schedules", "register", 1, 0],
   ["schedules", "record", 0, 0],
-  ["schedules", "log", 1, 1],
+  ["schedules", "log", 2, 1],
   ["default", "path", 0, 0],
 ])(
   "in namespace %s, a concurrently erased %s leaves %i versions and %i holds",
@@ -688,7 +699,7 @@ test("erasures of one key have a hold each, unless they share a timestamp", () =
   const bytes = ann.state.history.bytes;
   const [hold] = holds(ann).slice(1);
   for (const _ of [1, 2]) ann.state.history.release(hold!);
-  expect(ann.state.history.bytes - bytes).toBe(hold!.bytes);
+  expect(ann.state.history.bytes - bytes).toBe([...ann.state.history.sizesIn(ns)].at(-1));
 });
 
 test("a field is kept as it was shown, also after a deletion and whichever writer sorts first", () => {
@@ -721,14 +732,15 @@ test("work that finds no room for a hold is in the ordinary history, and expires
   expect([...ann.state.history.sizesIn(ns)]).toHaveLength(3);
 });
 
-test("a part of a record that exceeds the history is not passed off as the record", () => {
+test("a hold is not charged for the fields of others", () => {
   const [ann, bob] = members(10_000);
   set(bob, "large", "x".repeat(20_000));
   ann.take(bob);
   set(ann, "small", "mine");
   bob.write(recordDelete("k"));
   ann.take(bob);
-  expect([erasedFields(ann), ann.state.history.unseen.totals().refused]).toEqual([[], 1]);
+  expect(erasedFields(ann)[0]).toHaveLength(2);
+  expect(holds(ann).map(({ bytes }) => bytes < 200)).toEqual([true]);
 });
 
 describe("what an import reverts", () => {
@@ -783,7 +795,7 @@ describe("what an import reverts", () => {
     const entries = [
       { writer: ann.state.author.writer, stamp: 1n, index: 0, hash: new Uint8Array(32), encoded },
     ];
-    ann.state.erasures.keep({ namespace: ns, type: "counter", key: "k" }, { stamp: 1n, entries });
+    ann.state.erasures.keep({ namespace: ns, type: "counter", key: "k" }, 1n, entries);
     ann.write(register("k", "1"), logAppend("k", text("x")), logDelete("k"));
     revert(ann, "2");
     expect([ann.state.history.bytes, holds(ann)]).toEqual([0, []]);

@@ -4,7 +4,7 @@
  *     hunk      row [1: red⏎row →]2: red⏎
  *     settled   [row 1: red⏎→]row 2: red⏎
  */
-import { splitsSurrogatePair } from "../splices.ts";
+import { type Splice, splitsSurrogatePair } from "../splices.ts";
 import type { Span } from "./align.ts";
 
 /** Replaces the UTF-16 units `from` to `to` of the base by `insert`. */
@@ -127,4 +127,14 @@ function slide(base: string, hunk: Hunk, fromMin: number, toMax: number): Hunk {
     }
   }
   return hunk;
+}
+
+/** Takes ascending hunks. */
+export function splicesOf(hunks: readonly Hunk[]): Splice[] {
+  let shift = 0;
+  return hunks.map((hunk) => {
+    const splice = { at: hunk.from + shift, remove: hunk.to - hunk.from, insert: hunk.insert };
+    shift += growthOf(hunk);
+    return splice;
+  });
 }

@@ -2,6 +2,7 @@
 import { createYielder, settledWithin } from "../../core/concurrency.ts";
 import { EpochSurvey } from "../../history/epoch-survey.ts";
 import { withMarks } from "../../state/format/extensions.ts";
+import type { LiveEntry } from "../../state/storage/live-entries.ts";
 import { slicesOf } from "../../state/storage/slices.ts";
 import { keyRefOf } from "../../state/storage/tables.ts";
 import type { DeferredWrite } from "../../state/write.ts";
@@ -15,6 +16,7 @@ export async function deleteInSlices(
   { state, node, clock, namespace }: Pick<OpenNamespace, "state" | "node" | "clock" | "namespace">,
   deletion: DeferredWrite,
   signal?: AbortSignal,
+  onErased?: (row: LiveEntry) => void,
 ): Promise<bigint> {
   const survey = new EpochSurvey(state.erasures.author);
   const breathe = createYielder(clock);
@@ -23,6 +25,7 @@ export async function deleteInSlices(
     state.commits.sweeper.slice,
   )) {
     survey.add(slice);
+    for (const row of slice) if (!row.isDeletion) onErased?.(row);
     await breathe();
     signal?.throwIfAborted();
   }

@@ -2,11 +2,20 @@
 import { authorNames } from "../../cli/author-names.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
+import { humanCount } from "../../cli/format.ts";
 import { listPages, printListing } from "../../cli/listing.ts";
 import { namespaceOption, type NamespaceOptions, prefixOption } from "../../cli/options.ts";
+import { ProgressLine } from "../../cli/output.ts";
 import { type Column, timeColumn } from "../../cli/table.ts";
-import { checkUndoChoice, type UndoOptions, withUndoOptions } from "../../cli/undo-options.ts";
-import { CoterieError } from "../../core/errors.ts";
+import {
+  checkUndoChoice,
+  undoneText,
+  type UndoOptions,
+  withUndoOptions,
+} from "../../cli/undo-options.ts";
+import { settledWithin } from "../../core/concurrency.ts";
+import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { systemClock } from "../../host/system.ts";
 import type { ErasableType, ErasureView, Restored } from "./erasure-schema.ts";
 
 type Words = {
@@ -20,7 +29,7 @@ const words: Readonly<Record<Exclude<ErasableType, "multi">, Words>> = {
   record: {
     noun: "record",
     erasers: "deletions and later writes",
-    undo: "Sets the erased fields again. Other fields stay, and a second undo brings back the values that this one replaces.",
+    undo: "Sets the erased fields again. Other fields stay, and so do those that were written after the erasure.",
     key: "task/1",
   },
   counter: {
@@ -38,13 +47,13 @@ const words: Readonly<Record<Exclude<ErasableType, "multi">, Words>> = {
   log: {
     noun: "log",
     erasers: "deletions",
-    undo: "Appends the erased items that the log lacks, in their order, as new items of this node.",
+    undo: "Puts the erased items back in their places, with their authors and times. An item that is back already is not added twice.",
     key: "diary",
   },
   doc: {
     noun: "document",
     erasers: "deletions, and imports on this node,",
-    undo: "Gives the document its erased text again. A second undo brings back the text that this one replaces.",
+    undo: "Gives the document its erased text again, and keeps later edits of that text. It refuses if the document has another text by now.",
     key: "notes",
   },
 };
@@ -55,7 +64,7 @@ export function erasureCommands(parent: Command, type: keyof typeof words): void
     .command("history")
     .summary(`list what was erased from a ${noun}`)
     .description(
-      `Lists what ${erasers} have erased, the latest first. Without a key, it lists that for every ${noun}. Each node keeps what it had for 7 days, up to 64 MiB (settings state.historyDays and state.historySize).`,
+      `Lists what ${erasers} have erased, the latest first. Without a key, it lists that for every ${noun}. Each node keeps what it had for 7 days (setting state.historyDays).`,
     )
     .argument("[key]", `name of the ${noun}`)
     .addOption(namespaceOption())
@@ -67,7 +76,9 @@ export function erasureCommands(parent: Command, type: keyof typeof words): void
   const undo = parent
     .command("undo")
     .summary(`bring back what was last erased from a ${noun}`)
-    .description(`${effect} An undo is a new write, so it reaches every member.`)
+    .description(
+      `${effect} An undo is a new write, so it reaches every member. Exits with 5 if it has left something out.`,
+    )
     .argument("[key]", `name of the ${noun}`);
   withUndoOptions(undo)
     .examples(
@@ -125,31 +136,63 @@ export async function undoErasures(
   type: ErasableType,
   key: string | undefined,
   options: UndoOptions,
-): Promise<void> {
+): Promise<number> {
   checkUndoChoice(type === "multi" ? "kv undo --multi" : `${type} undo`, key, options);
-  const { namespace: ns, prefix, since, to, dryRun = false } = options;
+  const { namespace: ns, prefix, since, to, dryRun = false, replace } = options;
   const query = {
     type,
     dryRun,
+    ...(replace && { replace }),
     ...(key === undefined ? { prefix: prefix! } : { key }),
     ...(since !== undefined && { since }),
     ...(to !== undefined && { to }),
   };
-  let count = 0;
+  let [count, isPartial] = [0, false];
   const pages = listPages({}, async ({ after }) => {
-    const page = await call.client.request("POST /v1/erasures/{ns}/undo", {
+    const input = { ns, query: { ...query, ...(after && { after }) } };
+    const page = await withProgress(
+      call,
       ns,
-      query: { ...query, ...(after && { after }) },
-    });
+      call.client.request("POST /v1/erasures/{ns}/undo", input),
+    );
     count += page.items.length;
+    isPartial ||= page.items.some(({ left }) => left !== undefined);
     return page;
   });
   await printListing(call, pages, (item) => restoredText(item, dryRun));
   if (count === 0)
     call.out.noteUnlessJson("this node's history has nothing that was erased since then");
+  return isPartial ? exitCodes.partial : exitCodes.ok;
 }
 
-function restoredText({ key, action, content }: Restored, dryRun: boolean): string {
-  if (action === "none") return `nothing to undo for ${key}: it has ${content} already`;
-  return `${dryRun ? "would restore" : "restored"} ${key}: ${content}`;
+const progressMs = 500;
+
+async function withProgress<Page>(
+  { client, io }: CommandContext,
+  ns: string,
+  page: Promise<Page>,
+): Promise<Page> {
+  using line = new ProgressLine(io.stderr);
+  while (io.stderr.isTTY && !(await settledWithin(systemClock, progressMs, page))) {
+    // The undo's own request reports what is wrong with the daemon.
+    const answer = await client
+      .request("GET /v1/erasures/{ns}/progress", { ns })
+      .catch(() => undefined);
+    const { done = 0, count = 0 } = answer?.items[0] ?? {};
+    line.show(() =>
+      count === 0 ? "reading the history" : `restored ${humanCount(done)} of ${humanCount(count)}`,
+    );
+  }
+  return await page;
+}
+
+function restoredText({ key, action, content, left, isUndone }: Restored, dryRun: boolean): string {
+  const insist = `${left}; --replace restores this node's version anyway`;
+  if (isUndone) return undoneText(key);
+  if (action === "none")
+    return left
+      ? `left ${key}: ${insist}`
+      : `nothing to undo for ${key}: ${content} came back already`;
+  const verb = dryRun ? "would restore" : "restored";
+  return left ? `${verb} a part of ${key}: ${insist}` : `${verb} ${key}: ${content}`;
 }

@@ -27,6 +27,9 @@ export const RestoreQuery = Type.Object(
       Type.Integer({ minimum: 0, description: "restore all that was erased from then, Unix ms" }),
     ),
     dryRun: Type.Optional(Type.Boolean({ description: "write nothing" })),
+    replace: Type.Optional(
+      Type.Boolean({ description: "also replace what was written after the erasure" }),
+    ),
   },
   exactly,
 );
@@ -60,8 +63,14 @@ export const ErasurePage = Type.Object(
 const Restored = Type.Object(
   {
     key: Type.String(),
-    action: Type.Enum(["restore", "none"], { description: "none: the key has it already" }),
+    action: Type.Enum(["restore", "none"], { description: "none: nothing was written" }),
     content,
+    left: Type.Optional(
+      Type.String({ description: "why something was not restored; `replace` restores it" }),
+    ),
+    isUndone: Type.Optional(
+      Type.Boolean({ description: "true if only an undo has erased something; `to` reverts that" }),
+    ),
   },
   { title: "Restored" },
 );
@@ -71,3 +80,31 @@ export const RestoredPage = Type.Object(
   { items: Type.Array(Restored), next: PageEnd },
   { title: "RestoredPage" },
 );
+
+const count = (description: string) => Type.Integer({ description });
+
+export const UndoProgress = Type.Object(
+  {
+    items: Type.Array(
+      Type.Object({
+        key: Type.String(),
+        done: count("items or elements"),
+        count: count("0 while unknown"),
+      }),
+    ),
+  },
+  { title: "UndoProgress" },
+);
+export type UndoProgress = Static<typeof UndoProgress>;
+
+export const RoomQuery = Type.Object(
+  {
+    type: Type.Optional(
+      Type.Enum(["log", "doc"], { description: "keys of other types are small" }),
+    ),
+    key: Type.String(),
+  },
+  exactly,
+);
+
+export const UndoRoom = Type.Object({ isTooFull: Type.Boolean() }, { title: "UndoRoom" });

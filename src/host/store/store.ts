@@ -360,6 +360,10 @@ class DiskStore implements Store {
     return undefined;
   }
 
+  spareBytes(): number {
+    return freeBytesOn(statfsSync(this.#file)) - limits.storeHeadroomBytes;
+  }
+
   #checkDisk(leavesBytes?: number): void {
     const nowMs = systemClock.monotonicMs();
     if (nowMs < this.#writableUntilMs) return;
@@ -452,8 +456,7 @@ class DiskStore implements Store {
   async #writeInThread(generation: number): Promise<number> {
     this.checkFiles();
     const changes = joinMemtables(this.#layers.memtables.slice(1));
-    const spareBytes = freeBytesOn(statfsSync(this.#file)) - this.#removedBytes;
-    const inSteps = this.#retryMs > 0 || spareBytes < limits.storeHeadroomBytes;
+    const inSteps = this.#retryMs > 0 || this.spareBytes() < this.#removedBytes;
     if (inSteps) {
       await this.#flushes.flushed(true);
       this.#throwFailure();

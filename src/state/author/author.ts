@@ -342,6 +342,8 @@ export class Author {
     const areAll = (kind: WriterKind): boolean =>
       entries.every((each) => writerKindOf(each) === kind);
     if (areAll("run")) return this.runWriter.bytes;
+    const kind = writerKindOf(entries[0]!);
+    if (typeof kind === "number") return this.runWriter.spare(kind);
     const isUsers = !systemNamespaces.includes(namespace) && !isBookkeeping(namespace);
     return isUsers && areAll("start")
       ? this.#startWriter.choose(this.writer, wallMs, rollbackPeers)

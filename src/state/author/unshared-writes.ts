@@ -175,7 +175,9 @@ export class UnsharedWrites {
       signAndApply(tx, live, { ...signer(), nonce }, { namespace, entries, stamp: move(stamp) });
     }
     live.finish();
-    for (const key of keys) history.onMoved(tx, key, known, move);
+    // A key can have many entries, but its history must move only once.
+    const distinct = new Map(keys.map((key) => [`${key.namespace} ${key.type} ${key.key}`, key]));
+    for (const key of distinct.values()) history.onMoved(tx, key, known, move);
     return keys;
   }
 }
@@ -236,9 +238,12 @@ function putStarts(tx: StoreWriter, starts: readonly Start[]): void {
   tx.put(unsharedKey, out.finish());
 }
 
-/** Applies moves one after the other. */
+/** Applies moves one after the other. A restored field directly follows the one that it replaces (crdt/record.ts), and must stay after it. */
 export function moved(stamp: bigint, moves: readonly Move[]): bigint {
-  return moves.reduce((now, { after, by }) => (now > after ? now - by : now), stamp);
+  return moves.reduce((now, { after, by }) => {
+    if (now <= after) return now;
+    return now - by > after ? now - by : after + 1n;
+  }, stamp);
 }
 
 /**

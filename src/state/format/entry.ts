@@ -14,8 +14,9 @@
  * | 8 predecessor      | The timestamp of the version that a register's entry replaces   | history/history.ts          |
  * | 9 lifetime         | For how many milliseconds a register's value lasts              | lifetimes.ts                |
  * | 10 marks           | The work of others that the write knowingly replaces            | history/erasures.ts         |
- * | 11 restoredSources | Which erased counts an undo has added to a counter              | counter-restore.ts          |
- * | 12 losses          | What the writer's last imports and undos took from a counter    | history/declared-losses.ts  |
+ * | 11 restoredSources | Which erased counts an undo has added to a counter              | crdt/counter-sources.ts     |
+ * | 12 losses          | What the writer's last imports took from a counter              | history/declared-losses.ts  |
+ * | 13 origin          | What an undo has restored: the writer, timestamp or totals      | crdt/                       |
  *
  * Fields from 8 on are *extensions*. They never decide a merge, so a node checks only their framing and forwards their bytes, also those
  * of fields that it does not know. extensions.ts reads and writes them; a malformed one counts as absent.
@@ -83,6 +84,7 @@ export const field = {
   marks: 10,
   restoredSources: 11,
   losses: 12,
+  origin: 13,
 } as const;
 /** The value and one byte for its kind, see core/value.ts. */
 const bodyBytesMax = limits.valueBytesMax + 1;
@@ -215,14 +217,6 @@ function decodeContext(bytes: Uint8Array): CausalContext {
     context.push({ writer, stamp: reader.u64() });
   }
   return context;
-}
-
-/**
- * True for a checkpoint that appends its items (crdt/log-bulk.ts), instead of replacing earlier ones. They have the timestamp right before
- * its own. Writers of checkpoints leave that one unused, so a compaction begins earlier. One of 0.8.0 may not, and then counts as new.
- */
-export function hasNewItems({ range }: Entry, stamp: bigint): boolean {
-  return range !== undefined && range.from === stamp - 1n;
 }
 
 /**

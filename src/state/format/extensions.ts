@@ -1,4 +1,4 @@
-/** Reads and writes the extensions of an entry: fields 8 to 12 in the table of entry.ts, which has also checked their framing. */
+/** Reads and writes the extensions of an entry: fields 8 to 13 in the table of entry.ts, which has also checked their framing. */
 import { BinaryReader, BinaryWriter } from "../../core/codec.ts";
 import { stateLimits } from "../limits.ts";
 import { type Entry, field, mergeClasses } from "./entry.ts";
@@ -127,6 +127,24 @@ export function lossesOf(entry: Entry): Loss[] {
       isByUndo: reader.u8() === 1,
     });
   return losses;
+}
+
+/** Each data type has its own layout of the content. */
+export function withOrigin(entry: Entry, content: Uint8Array): Entry {
+  return withExtension(entry, field.origin, content);
+}
+
+export function originOf(entry: Entry): Uint8Array | undefined {
+  return extensionOf(entry, field.origin);
+}
+
+/**
+ * True for a checkpoint that appends or restores its items, instead of replacing earlier ones. Appended items (crdt/log-bulk.ts) have the
+ * timestamp right before its own. Writers of checkpoints leave that one unused, so a compaction begins earlier.
+ */
+export function hasNewItems(entry: Entry, stamp: bigint): boolean {
+  const { range } = entry;
+  return range !== undefined && (range.from === stamp - 1n || originOf(entry) !== undefined);
 }
 
 function extensionOf({ extensions }: Entry, number: number): Uint8Array | undefined {

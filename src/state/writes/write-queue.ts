@@ -14,7 +14,7 @@ export type QueuedEntry<Entry> = {
   /** True for log items: a batch can have several of one key. */
   readonly allowsDuplicates: boolean;
   /** @internal A batch has one signature, so all its entries agree in this. */
-  readonly writerKind?: string;
+  readonly writerKind?: string | number;
   readonly bytes: number;
 };
 
@@ -152,7 +152,7 @@ class BatchBuilder<Entry> {
   readonly #keys = new Map<string, boolean>();
   #bytes = 0;
   #replacedBytes = 0;
-  #writerKind: string | undefined;
+  #writerKind: string | number | undefined;
 
   /** Relative to a full batch. */
   get cost(): number {

@@ -85,7 +85,7 @@ const itemsIn = ({ state }: Pick<Ann, "state">) =>
 const hashes = ({ state }: Ann) => Array.from(state.live(keyRef), ({ hash }) => hash.toHex());
 const erased = ({ state }: Ann) =>
   Array.from(state.erasures.of(keyRef), ({ stamp, author, entries }) => {
-    return { stamp, author, items: entries.flatMap(itemsOf).map(textOf).toSorted() };
+    return { stamp, author, items: [...entries()].flatMap(itemsOf).map(textOf).toSorted() };
   });
 const holds = ({ state }: Pick<Ann, "state">) =>
   Array.from(state.history.unseen.list(), ({ stamp, unproven }) => ({ stamp, unproven }));
@@ -162,21 +162,24 @@ function unseenDeletion(node: Ann): void {
 }
 
 test.for([
-  { historyBytes: 100_000, items: 30, held: 1 },
-  { historyBytes: 3_000, items: 10, held: 1 },
-  { historyBytes: 500, items: 0, held: 0 },
+  { historyBytes: 100_000, spareBytes: Infinity, items: 30, held: 10 },
+  { historyBytes: 3_000, spareBytes: Infinity, items: 30, held: 10 },
+  { historyBytes: 500, spareBytes: Infinity, items: 30, held: 0 },
+  { historyBytes: 100_000, spareBytes: 4_000, items: 10, held: 10 },
 ])(
-  "a history of $historyBytes bytes keeps $items items, after a crash at any step",
-  ({ historyBytes, items, held }) => {
+  "a history of $historyBytes bytes with $spareBytes spare keeps $items items and holds $held, after a crash at any step",
+  ({ historyBytes, spareBytes, items, held }) => {
     for (let steps = 0; steps < 24; steps++) {
       const node = ann({ entries: 3, historyBytes });
+      node.store.spareBytes = () => spareBytes;
       unseenDeletion(node);
       for (let left = steps; left > 0; left--) node.clock.step();
       node.restart();
       expect([itemsIn(node), node.state.valueCount(ns)]).toEqual([[], 0]);
-      while (node.state.history.prune(wallMs + 1e10));
       expect(erased(node).flatMap((each) => each.items)).toHaveLength(items);
-      expect(node.state.history.unseen.totals()).toMatchObject({ holds: held, refused: 1 - held });
+      while (node.state.history.prune(wallMs + 1e10));
+      expect(erased(node).flatMap((each) => each.items)).toHaveLength(held);
+      expect(node.state.history.unseen.totals().refused).toBe(Number(held === 0));
       for (const hold of node.state.history.unseen.list().toArray())
         node.state.history.release(hold);
       while (node.state.history.prune(wallMs + 1e10));
@@ -185,13 +188,18 @@ test.for([
   },
 );
 
-test("a history that cannot keep the whole log keeps none of what the eraser has seen", () => {
-  const [node, bob] = [ann({ entries: 3, historyBytes: 3_000 }), new Node("bob")];
-  bob.write(...appends(20, 100));
-  node.take(...bob.bundles);
-  node.write(...appends(10), logDelete("k"));
+test("a disk that fills up during a sweep ends the copy, but not the sweep", () => {
+  const node = ann({ entries: 3 });
+  node.write(...appends(30), logDelete("k"));
+  while (node.state.history.bytes === 0) node.clock.step();
+  const { bytes } = node.state.history;
+  node.store.spaceProblem = () => new CoterieError("STORE_FULL", "full");
   node.settle();
-  expect(erased(node).flatMap(({ items }) => items)).toEqual([]);
+  expect([node.state.valueCount(ns), node.state.history.bytes, erased(node)]).toEqual([
+    0,
+    bytes,
+    [],
+  ]);
 });
 
 test("unseen items that find no room among the holds expire like others", () => {
@@ -203,7 +211,7 @@ test("unseen items that find no room among the holds expire like others", () => 
     isRequested: false,
     noticeMs: 0,
     unproven: new Map(),
-    bytes: 9_000,
+    bytes: 9_900,
   } as const;
   node.store.transaction((tx) => node.state.history.unseen.add(tx, hold, Infinity));
   unseenDeletion(node);
@@ -375,8 +383,9 @@ test.for(["the history is off", "the disk is full"])("nothing is kept if %s", (c
   expect([node.state.valueCount(ns), node.state.history.bytes]).toEqual([0, 0]);
 });
 
-test("of a document that is too long for the history, no part is kept, since it would be no text", () => {
-  const node = ann({ entries: 3, historyBytes: 3_000 });
+test("of a document that the disk has no room for, no part is kept, since it would be no text", () => {
+  const node = ann({ entries: 3 });
+  node.store.spareBytes = () => 3_000;
   node.write({ class: keyRef.class, type: "doc", key: "k", body: body("own") });
   node.take(...lines(30).map((_, at) => foreign(1 + at, { type: "doc", body: body("theirs") })));
   node.take(foreign(99, { type: "doc", epoch: stampOf(wallMs + 99) }));

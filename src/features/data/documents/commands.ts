@@ -3,6 +3,7 @@ import type { Command } from "../../../cli/command.ts";
 import { deleteAndReport } from "../../../cli/confirmations.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeBlock, escapeText, humanBytes, isoTime } from "../../../cli/format.ts";
+import { irreversibleHelp } from "../../../cli/irreversible.ts";
 import { listPages, printListing } from "../../../cli/listing.ts";
 import {
   limitOption,
@@ -85,6 +86,7 @@ export function docCommands(doc: Command): void {
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
+    .option("-y, --yes", irreversibleHelp)
     .examples("coterie doc del notes")
     .run(del);
   erasureCommands(doc, "doc");
@@ -174,9 +176,12 @@ const docColumns: readonly Column<DocList["items"][number]>[] = [
   },
 ];
 
-async function del(call: CommandContext, key: string, options: NamespaceOptions): Promise<void> {
+async function del(
+  call: CommandContext,
+  key: string,
+  options: NamespaceOptions & { readonly yes?: boolean },
+): Promise<void> {
   const target = { ns: options.namespace, key };
-  await deleteAndReport(call, "doc", target, () =>
-    call.client.request("DELETE /v1/doc/{ns}/{key}", target),
-  );
+  const send = (): Promise<unknown> => call.client.request("DELETE /v1/doc/{ns}/{key}", target);
+  await deleteAndReport(call, "doc", target, send, options);
 }

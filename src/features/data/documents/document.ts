@@ -15,6 +15,7 @@ import {
   isClientOf,
 } from "../../../crdt/text.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
+import { Coverage } from "./coverage.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf } from "./document-load.ts";
 import { DocumentLog } from "./document-log.ts";
 import { documentLimits } from "./limits.ts";
@@ -160,7 +161,13 @@ export class OpenDocument {
 
   delete(): Promise<bigint> {
     return this.#enqueue(() => {
-      return deleteInSlices({ ...this.#deps, namespace: this.#namespace }, docDelete(this.#key));
+      const [deletion, coverage] = [docDelete(this.#key), new Coverage()];
+      const make: typeof deletion.make = (live, at) => {
+        const entry = deletion.make(live, at);
+        return entry && coverage.describe(entry);
+      };
+      const place = { ...this.#deps, namespace: this.#namespace };
+      return deleteInSlices(place, { ...deletion, make }, undefined, (row) => coverage.add(row));
     });
   }
 

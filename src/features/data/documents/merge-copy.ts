@@ -1,8 +1,8 @@
 import { CoterieError } from "../../../core/errors.ts";
 import { editsOfCopy } from "../../../crdt/copy-edits.ts";
-import { growthOf } from "../../../crdt/diff/hunks.ts";
 import { mergeTexts } from "../../../crdt/merge-text.ts";
 import { findReturns, withLineFeeds } from "../../../crdt/line-breaks.ts";
+import { splicesOf } from "../../../crdt/diff/hunks.ts";
 import type { YjsText } from "./yjs-text.ts";
 
 /**
@@ -12,7 +12,7 @@ import type { YjsText } from "./yjs-text.ts";
 export function* mergeCopy(
   document: YjsText,
   client: number,
-  copy: { readonly base: string; readonly text: string },
+  copy: { readonly base: string; readonly text: string; readonly isShared?: boolean },
 ): Generator<Uint8Array> {
   const [base, text] = [withLineFeeds(copy.base), withLineFeeds(copy.text)];
   if (document.isNew && text !== "") {
@@ -36,11 +36,8 @@ export function* mergeCopy(
     insert: "",
   }));
   yield* document.edit(client, returns.toReversed());
-  let shift = 0;
-  const splices = editsOfCopy(plain, merged).map((hunk) => {
-    const splice = { at: hunk.from + shift, remove: hunk.to - hunk.from, insert: hunk.insert };
-    shift += growthOf(hunk);
-    return splice;
-  });
-  yield* document.edit(client, splices);
+  const hunks = editsOfCopy(plain, merged);
+  yield* copy.isShared
+    ? document.editShared(client, hunks)
+    : document.edit(client, splicesOf(hunks));
 }

@@ -197,10 +197,14 @@ function* applyBatches(pieces: readonly DocPiece[]): Generator<DocPiece[]> {
   if (page.length > 0) yield page;
 }
 
-/** Splices, an edited copy `text` of the earlier text `base`, or a Yjs update made by an editor. */
+/**
+ * Splices, an edited copy `text` of the earlier text `base`, or a Yjs update made by an editor. An undo begins with a `first`
+ * text, and inserts shared text.
+ */
 export type DocEdit =
   | { readonly splices: readonly Splice[] }
-  | { readonly base: string; readonly text: string }
+  | { readonly base: string; readonly text: string; readonly isShared?: boolean }
+  | { readonly first: string }
   | { readonly update: Uint8Array };
 
 export type DocRequest =

@@ -114,6 +114,7 @@ function updatesOfEdit(
     return [each.update];
   }
   if ("splices" in each) return document.edit(client, each.splices);
+  if ("first" in each) return document.begin(client, each.first);
   if (isGone && each.base !== "") {
     throw new CoterieError("NOT_FOUND", "there is no such document", {
       hint: "use an empty base to create it",

@@ -10,19 +10,14 @@ import {
   decodeDocUpdate,
   docRoot,
   type DocStruct,
-  encodeDocUpdate,
   isClientOf,
-  sharedClientId,
   type YjsId,
 } from "../../../crdt/text.ts";
-import {
-  portions,
-  type Splice,
-  splitLargeSplices,
-  splitsSurrogatePair,
-} from "../../../crdt/splices.ts";
+import { portions, type Splice, splitsSurrogatePair } from "../../../crdt/splices.ts";
 import { decodeDeletes, type Deletes, encodeDeletes, isDeleted } from "./deletes.ts";
 import { documentLimits } from "./limits.ts";
+import { type Hunk, splicesOf } from "../../../crdt/diff/hunks.ts";
+import { sharedInsertions, sharedUpdates } from "./shared-text.ts";
 import { splitItemsAt } from "../../../crdt/yjs/split-items.ts";
 import { type Clocks, type JournalCursor, TextJournal } from "./text-journal.ts";
 
@@ -182,19 +177,42 @@ export class YjsText {
    * other get the text once. Throws `BAD_REQUEST` or `TOO_LARGE`.
    */
   create(text: string): Uint8Array[] {
-    const splices = [{ at: 0, remove: 0, insert: text }];
-    this.#checkSplices(splices);
-    let origin: YjsId | undefined;
-    const updates: Uint8Array[] = [];
-    for (const { insert } of splitLargeSplices(splices)) {
-      const { length } = insert;
-      const struct = { clock: 0, length, origin, rightOrigin: undefined, text: insert };
-      const client = sharedClientId(struct);
-      updates.push(encodeDocUpdate({ structs: [struct], deletes: new Map() }, client));
-      origin = { client, clock: length - 1 };
-    }
+    this.#checkSplices([{ at: 0, remove: 0, insert: text }]);
+    const updates = sharedUpdates(text);
     for (const update of updates) Y.applyUpdate(this.#doc, update);
     return updates;
+  }
+
+  /** As `create`, unless the document has begun with this text. Throws `CONFLICT` if it has another. */
+  begin(client: number, text: string): Uint8Array[] {
+    const updates = sharedUpdates(text);
+    const isBegun = updates.length > 0 && this.#has(updates[0]!);
+    if (!isBegun && this.length > 0)
+      throw new CoterieError("CONFLICT", "the document has another text");
+    if (text !== "" || !this.isNew) return this.#applyShared(client, updates);
+    // A document exists only with an update.
+    return this.edit(client, [
+      { at: 0, remove: 0, insert: " " },
+      { at: 0, remove: 1, insert: "" },
+    ]);
+  }
+
+  /** As `edit` for ascending hunks, but it inserts shared text. Members that make one edit apart thus get its text once. */
+  editShared(client: number, hunks: readonly Hunk[]): Uint8Array[] {
+    this.#checkSplices(splicesOf(hunks));
+    const insertions = sharedInsertions(this.#text, hunks);
+    const removals = hunks.map(({ from, to }) => ({ at: from, remove: to - from, insert: "" }));
+    return [...this.edit(client, removals.toReversed()), ...this.#applyShared(client, insertions)];
+  }
+
+  #applyShared(client: number, updates: readonly Uint8Array[]): Uint8Array[] {
+    const missing = updates.filter((update) => !this.#has(update));
+    if (missing.length > 0) this.apply(missing.map((update) => ({ client, update })));
+    return missing;
+  }
+
+  #has(shared: Uint8Array): boolean {
+    return this.#doc.store.clients.has(clientOfUpdate(shared)!);
   }
 
   /**

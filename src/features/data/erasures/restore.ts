@@ -1,129 +1,101 @@
-/** Brings erasures back. That is an import of what they hold, so it never duplicates, and what it replaces becomes an erasure in turn. */
+/** Chooses erasures, and brings them back by the rules of their type. An undo restores once, and replaces no later write unless told to. */
+import { equals } from "uint8arrays/equals";
+import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
-import { counterRestore, hasImport, lossBy } from "./counter-restore.ts";
-import { getRecord, readRecord } from "../../../crdt/record.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
-import type { DeferredWrite } from "../../../state/write.ts";
-import type { Documents } from "../documents/documents.ts";
-import type { Item } from "../export/format.ts";
-import type { WriteItems } from "../export/write-items.ts";
-import { describeItems, erasedItems } from "./erased-items.ts";
-import { erasuresOf, type KeyErasure, readErasures, type TypePlace } from "./erased-keys.ts";
-import type { Restored, RestoreQuery } from "../erasure-schema.ts";
+import type { ErasableType, Restored, RestoreQuery } from "../erasure-schema.ts";
+import { erasuresOf, type KeyErasure, type TypePlace } from "./erased-keys.ts";
+import { counterRestorer } from "./types/counter.ts";
+import { documentRestorer } from "./types/document.ts";
+import { logRestorer } from "./types/log.ts";
+import { multiRestorer } from "./types/multi.ts";
+import { recordRestorer } from "./types/record.ts";
+import type { Restorer, Selection } from "./types/restorer.ts";
+import { setRestorer } from "./types/set.ts";
 
-export type RestoreDeps = {
-  readonly documents: Documents;
-  /** Writes to the namespace of `place`. */
-  readonly write: (items: readonly Item[]) => ReturnType<WriteItems>;
-  readonly place: TypePlace;
-  readonly self: string;
-  readonly signal: AbortSignal;
+export const restorers: Readonly<Record<ErasableType, Restorer>> = {
+  counter: counterRestorer,
+  doc: documentRestorer,
+  log: logRestorer,
+  multi: multiRestorer,
+  record: recordRestorer,
+  set: setRestorer,
 };
+
+export const commandOf = (type: string, verb: "history" | "undo"): string =>
+  type === "register" ? `kv ${verb}` : type === "multi" ? `kv ${verb} --multi` : `${type} ${verb}`;
+
+/** The latest first. */
+export async function listErasures(
+  place: TypePlace,
+  key: string,
+  signal: AbortSignal,
+): Promise<IteratorObject<KeyErasure>> {
+  return Iterator.from(
+    (await restorers[place.type].list?.(place, key, signal)) ?? erasuresOf(place, key),
+  );
+}
 
 /** Returns the erasure with a stamp, all since a time, or else the latest. Throws `NOT_FOUND` for an unknown stamp. */
 export async function chooseErasures(
   place: TypePlace,
   key: string,
   { to, since }: RestoreQuery,
+  signal: AbortSignal,
 ): Promise<KeyErasure[]> {
-  const all = await readErasures(place, key);
-  // Repeating the undo of a counter's import must not bring the import back.
-  const others = all.filter((erasure) => place.type !== "counter" || lossBy(erasure) !== "undo");
-  if (since !== undefined)
-    return others.filter(({ stamp }) => timestampMs(stamp) >= since).toArray();
-  if (to === undefined) return others.take(1).toArray();
-  const chosen = all.filter(({ stamp }) => timestampText(stamp) === to).toArray();
-  if (chosen.length > 0) return chosen;
+  const breathe = createYielder(place.clock);
+  const chosen: KeyErasure[] = [];
+  for (const erasure of await listErasures(place, key, signal)) {
+    if (
+      since === undefined &&
+      timestampText(erasure.stamp) === (to ?? timestampText(erasure.stamp))
+    )
+      return [erasure];
+    if (since !== undefined && timestampMs(erasure.stamp) < since) break;
+    if (since !== undefined) chosen.push(erasure);
+    await breathe();
+  }
+  if (to === undefined) return chosen;
   throw new CoterieError("NOT_FOUND", `this node has no erasure ${to} of the key`, {
     hint: `list them with: coterie ${commandOf(place.type, "history")} KEY`,
   });
 }
 
-export const commandOf = (type: string, verb: "history" | "undo"): string =>
-  type === "register" ? `kv ${verb}` : type === "multi" ? `kv ${verb} --multi` : `${type} ${verb}`;
+function isByUndo(erasure: KeyErasure): boolean {
+  const [first] = erasure.entries();
+  return first?.isByUndo === true && erasure.entries().every((row) => row.isByUndo);
+}
 
-/** The erasures come the latest first. Throws errors of the writes. */
+/** Throws errors of the writes. `onProgress` takes what is done, and of how many. */
 export async function restoreKey(
-  deps: RestoreDeps,
-  key: string,
-  chosen: readonly KeyErasure[],
-  dryRun: boolean,
+  chosen: Omit<Selection, "includesUndone">,
+  { to, replace = false, dryRun = false }: RestoreQuery,
+  onProgress: (done: number, count: number) => void,
 ): Promise<Restored> {
-  const { documents, place } = deps;
-  const erasures = place.type === "counter" ? withDeletedImports(place, key, chosen) : chosen;
-  const contents: Item[][] = [];
-  // Of values that replace each other, the earliest is wanted.
-  const isWhole = place.type === "doc" || place.type === "multi";
-  for (const erasure of isWhole ? erasures.slice(-1) : erasures.toReversed()) {
-    const isUnseenRecord = place.type === "record" && erasure.hold?.isRequested === false;
-    contents.push(
-      isUnseenRecord
-        ? unseenFields(deps, key, erasure)
-        : await erasedItems(documents, place, key, erasure),
-    );
-  }
-  const items = joined(contents.flat());
-  const content = describeItems(items);
-  if (dryRun) return { key, action: "restore", content };
-  let isWritten = false;
-  if (place.type === "counter") isWritten = await addCounts(deps, key, erasures);
-  else
-    for (const part of place.type === "log" ? contents : [items])
-      isWritten = (await deps.write(part)) || isWritten;
-  for (const { hold } of isWhole ? erasures.slice(-1) : erasures)
-    if (hold) place.state.history.release(hold);
-  return { key, action: isWritten ? "restore" : "none", content };
-}
-
-/** The undo of an import reverses its change, so it also undoes the deletion that has taken that change away. */
-function withDeletedImports(
-  place: TypePlace,
-  key: string,
-  chosen: readonly KeyErasure[],
-): KeyErasure[] {
-  const isChosen = (erasure: KeyErasure): boolean =>
-    chosen.some(({ stamp }) => stamp === erasure.stamp);
-  const deletions = erasuresOf(place, key).filter(
-    (erasure) => !isChosen(erasure) && chosen.some(({ stamp }) => hasImport(erasure, stamp)),
+  const { place, key } = chosen;
+  const restorer = restorers[place.type];
+  const includesUndone = to !== undefined;
+  const erasures = chosen.erasures.filter((each) => includesUndone || !isByUndo(each));
+  if (erasures.length === 0) return { key, action: "none", content: "", isUndone: true };
+  const selection = { ...chosen, erasures, includesUndone };
+  const { content, count = 0 } = await restorer.describe(selection);
+  // What a third member has written since is no part of the mistake.
+  const authors = [place.state.erasures.author, erasures.at(-1)!.author];
+  const yielding = chosen.erasures.filter(
+    (each) =>
+      each === erasures.at(-1) ||
+      isByUndo(each) ||
+      authors.some((author) => author && each.author && equals(author, each.author)),
   );
-  return [...deletions, ...chosen];
-}
-
-/** The eraser may have restored the record and changed it since, so only this node's own fields replace present ones. */
-function unseenFields({ place, self }: RestoreDeps, key: string, { entries }: KeyErasure): Item[] {
-  const present = new Set(
-    getRecord(place.state, place.namespace, key)?.fields.map(({ name }) => name),
-  );
-  const fields = readRecord(key, entries)?.fields.filter(
-    ({ name, author }) => author === self || !present.has(name),
-  );
-  return fields?.length ? [{ type: "record", key, fields }] : [];
-}
-
-/** Joins the fields or counts of several erasures. The items come the earliest first, and the earliest value of a field wins. */
-function joined(items: readonly Item[]): readonly Item[] {
-  const [first] = items;
-  if (first?.type === "counter") {
-    const value = items.reduce(
-      (sum, item) => sum + (item.type === "counter" ? item.value : 0n),
-      0n,
-    );
-    return [{ ...first, value }];
-  }
-  if (first?.type !== "record") return items;
-  const fields = items.toReversed().flatMap((item) => (item.type === "record" ? item.fields : []));
-  return [{ ...first, fields: [...new Map(fields.map((field) => [field.name, field])).values()] }];
-}
-
-async function addCounts(
-  { place, signal }: RestoreDeps,
-  key: string,
-  erasures: readonly KeyErasure[],
-): Promise<boolean> {
-  let isWritten = false;
-  const writes = erasures.map((erasure): DeferredWrite => {
-    return { ...counterRestore(key, erasure), onAccepted: () => (isWritten = true) };
-  });
-  await place.node.write(place.namespace, writes, signal);
-  return isWritten;
+  const undo = {
+    ...selection,
+    yielding,
+    replace,
+    dryRun,
+    onProgress: (done: number) => onProgress(done, count),
+  };
+  const { isWritten, left, unfinished = [] } = await restorer.restore(undo);
+  for (const erasure of dryRun ? [] : erasures)
+    if (erasure.hold && !unfinished.includes(erasure)) place.state.history.release(erasure.hold);
+  return { key, action: isWritten ? "restore" : "none", content, ...(left && { left }) };
 }

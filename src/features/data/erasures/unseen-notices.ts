@@ -68,8 +68,7 @@ export function unseenProblems(context: ResolverContext): Problem[] {
   const places = [...placesOf(context)];
   const due = places.flatMap((place) =>
     place.state.history.unseen
-      .list()
-      .filter(({ noticeMs }) => noticeMs <= nowMs)
+      .due(nowMs)
       .take(dueMax)
       .toArray()
       .toSorted(latestFirst)
@@ -97,17 +96,12 @@ export async function* unseenNotices(context: ResolverContext): AsyncGenerator<R
   const breathe = createYielder(context.clock);
   for (const place of placesOf(context).toArray()) {
     const { history } = place.state;
-    const holds: Hold[] = [];
-    for (const slice of history.unseen.slices()) {
-      for (const hold of slice) holds.push(hold);
-      await breathe();
-    }
-    for (const hold of holds.toSorted(latestFirst)) {
+    for (const hold of history.unseen.slices().flatMap((slice) => slice.toSorted(latestFirst))) {
       const { key, message } = describe(place, hold);
       // The days of history begin now, so that a dismissal by mistake loses nothing.
       const dismiss = async (): Promise<void> =>
         history.release(hold, Math.floor(context.node.clocks.medianMs()));
-      yield { name: key, message, dismiss };
+      yield { name: key, message, isWork: true, dismiss };
       await breathe();
     }
     const { refused } = history.unseen.totals();

@@ -6,9 +6,8 @@ import { feature as logs } from "../logs/index.ts";
 import { DocumentTexts } from "./document-texts.ts";
 import type { ItemWriterDeps } from "./item-writer.ts";
 import { exportRoutes } from "./routes.ts";
-import { writeItems, type WriteItems } from "./write-items.ts";
 
-export const feature: Feature<WriteItems> = {
+export const feature: Feature = {
   name: "export",
   needs: [documents, logs],
   start(context) {
@@ -19,10 +18,6 @@ export const feature: Feature<WriteItems> = {
       return { context, compactor: apiOf(context, logs), texts, signal };
     };
     return {
-      api: (ns, items, signal) => {
-        const write = (): Promise<boolean> => writeItems(writerDeps(signal), ns, items);
-        return items.some(({ type }) => type === "log") ? imports.run(write, signal) : write();
-      },
       routes: exportRoutes(context, imports, writerDeps),
     };
   },

@@ -243,7 +243,10 @@ async function del(
     sendWrite(writeOptionsOf(call, options), (input) =>
       call.client.request(`DELETE /v1/${type}/{ns}/{key}`, { ...input, ns, key }),
     );
-  await deleteAndReport(call, type, { ns, key }, send, copiesNote(options));
+  await deleteAndReport(call, type, { ns, key }, send, {
+    suffix: copiesNote(options),
+    yes: options.yes,
+  });
 }
 
 async function ls(call: CommandContext, options: ListingOptions & MultiOptions): Promise<void> {

@@ -3,6 +3,7 @@ import { sendWrite, type WriteInput } from "../../../api/client/write-options.ts
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanCount, plural } from "../../../cli/format.ts";
 import { changedMeanwhile, confirm } from "../../../cli/input.ts";
+import { confirmIrreversible } from "../../../cli/irreversible.ts";
 import { listPages } from "../../../cli/listing.ts";
 import { quote } from "../../../cli/next-steps.ts";
 import type { NamespaceOptions } from "../../../cli/options.ts";
@@ -34,7 +35,9 @@ export async function deletePrefix(
   const versions = await listVersions(call, prefix, options);
   const keys = [...versions.keys()];
   if (keys.length > 0 && !yes) {
-    await ask(call, keys, `-n ${quote(ns)} --prefix ${quote(prefix)}${multi ? " --multi" : ""}`);
+    await confirmIrreversible(call, "kv", { ns, key: keys[0]! });
+    const listing = `coterie kv ls -n ${quote(ns)} --prefix ${quote(prefix)}${multi ? " --multi" : ""}`;
+    await askToDelete(call, keys, listing);
     for (const [key, version] of await listVersions(call, prefix, options)) {
       if (versions.has(key) && versions.get(key) !== version)
         throw changedMeanwhile(`the key ${JSON.stringify(key)}`);
@@ -107,15 +110,16 @@ async function timeoutOf(write: Promise<unknown>): Promise<CoterieError | undefi
   return error;
 }
 
-async function ask(
+/** `listing` is what the user can run to see them. */
+export async function askToDelete(
   { io, out }: CommandContext,
   keys: readonly string[],
-  selection: string,
+  listing: string,
 ): Promise<void> {
   const count = plural(keys.length, "key");
   if (io.stdin.isTTY !== true) {
     throw new CoterieError("USAGE", `this would delete ${count} on every member`, {
-      hint: `add --yes to delete them, or list them with: coterie kv ls ${selection}`,
+      hint: `add --yes to delete them, or list them with: ${listing}`,
     });
   }
   for (const key of keys.slice(0, shownKeys)) out.note(`  ${escapeText(key)}`);

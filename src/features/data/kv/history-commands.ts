@@ -7,9 +7,15 @@ import { listPages, printListing } from "../../../cli/listing.ts";
 import { namespaceOption, type NamespaceOptions } from "../../../cli/options.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { type Column, timeColumn, truncate } from "../../../cli/table.ts";
-import { checkUndoChoice, type UndoOptions, withUndoOptions } from "../../../cli/undo-options.ts";
+import {
+  checkUndoChoice,
+  undoneText,
+  type UndoOptions,
+  withUndoOptions,
+} from "../../../cli/undo-options.ts";
 import { exitCodes } from "../../../core/errors.ts";
 import { listErasures, undoErasures } from "../erasure-commands.ts";
+import { askToDelete } from "./delete-prefix.ts";
 import type { KeyUndo, KeyVersion } from "./history/history-routes.ts";
 import { expiryPrefix } from "./expiry/expiry-text.ts";
 
@@ -27,10 +33,11 @@ export function historyCommands(kv: Command): void {
   withUndoOptions(kv.command("undo"))
     .summary("write the previous value of a key again")
     .description(
-      "An undo is a new write, so it reaches every member, and a second undo reverts it. A key that did not exist before is deleted. If this node may have missed the earlier value, the key is left alone, and a member to try instead is named.\n\nWith --since, keys get the values that they had at that time. Exits with 5 if some were left alone, because the history is incomplete or they were written meanwhile.",
+      "An undo is a new write, so it reaches every member. A second undo does nothing; --to chooses any version. A key that did not exist before is deleted. If this node may have missed the earlier value, the key is left alone, and a member to try instead is named.\n\nWith --since, keys get the values that they had at that time. With --prefix, it asks before it deletes keys. Exits with 5 if some were left alone, because the history is incomplete or another member has written them since.",
     )
     .argument("[key]", "1 to 1,024 bytes of text")
     .option("--multi", "for a multi-value key")
+    .option("-y, --yes", "do not ask before --prefix deletes keys")
     .examples("coterie kv undo hello", "coterie kv undo --prefix config/ --since 10m --dry-run")
     .run(undo);
 }
@@ -69,12 +76,25 @@ async function history(call: CommandContext, key: string, options: NamespaceOpti
   if (found.truncated) out.note("Older versions are not shown; kv undo --since reaches them.");
 }
 
-async function undo(call: CommandContext, key: string | undefined, options: UndoOptions & Multi) {
+async function undo(
+  call: CommandContext,
+  key: string | undefined,
+  options: UndoOptions & Multi & { readonly yes?: boolean },
+) {
   if (options.multi) return undoErasures(call, "multi", key, options);
   checkUndoChoice("kv undo", key, options);
-  const { namespace: ns, prefix, since, to, dryRun = false } = options;
-  if (key === undefined) return undoPrefix(call, ns, { prefix: prefix!, since: since!, dryRun });
-  const query = { dryRun, ...(since !== undefined && { since }), ...(to !== undefined && { to }) };
+  const { namespace: ns, prefix, since, to, dryRun = false, replace, yes } = options;
+  const flags = { dryRun, ...(replace && { replace }) };
+  if (key === undefined) {
+    const query = { ...flags, prefix: prefix!, since: since! };
+    if (!dryRun && !yes) await askBeforeDeleting(call, ns, query);
+    return undoPrefix(call, ns, query);
+  }
+  const query = {
+    ...flags,
+    ...(since !== undefined && { since }),
+    ...(to !== undefined && { to }),
+  };
   const done = await call.client.request("POST /v1/undo/{ns}/{key}", { ns, key, query });
   if (call.out.json) await call.out.printJson(done);
   else await call.out.printWrapped(escapeText(undoText(done, dryRun)));
@@ -82,24 +102,41 @@ async function undo(call: CommandContext, key: string | undefined, options: Undo
 }
 
 function undoText(
-  { key, action, version, member = "another member" }: KeyUndo,
+  { key, action, version, isUndone, member = "another member" }: KeyUndo,
   dryRun: boolean,
 ): string {
   if (action === "delete") return `${dryRun ? "would delete" : "deleted"} ${key}`;
-  if (action === "none") return `nothing to undo for ${key}`;
+  if (action === "none") return isUndone ? undoneText(key) : `nothing to undo for ${key}`;
   if (action === "unknown")
     return `left ${key}: this node's history may lack its value of that time; run it on ${member}`;
-  if (action === "changed") return `left ${key}: it was written meanwhile`;
+  if (action === "changed")
+    return `left ${key}: it was written since; --replace restores it anyway`;
   const value = truncate(valueText(version!), valueColumns);
   const note = version?.expiresAt === undefined ? "" : " (its lifetime starts anew)";
   return `${dryRun ? "would restore" : "restored"} ${key}: ${value}${note}`;
 }
 
-async function undoPrefix(
+type PrefixQuery = { readonly prefix: string; readonly since: number; readonly dryRun: boolean };
+
+/** The keys that are new since then need not be part of the mistake. */
+async function askBeforeDeleting(
   call: CommandContext,
   ns: string,
-  query: { readonly prefix: string; readonly since: number; readonly dryRun: boolean },
-): Promise<number> {
+  query: PrefixQuery,
+): Promise<void> {
+  const keys: string[] = [];
+  const pages = listPages({}, ({ after }) =>
+    call.client.request("POST /v1/undo/{ns}", {
+      ns,
+      query: { ...query, dryRun: true, ...(after && { after }) },
+    }),
+  );
+  for await (const { items } of pages)
+    for (const { key, action } of items) if (action === "delete") keys.push(key);
+  if (keys.length > 0) await askToDelete(call, keys, "--dry-run");
+}
+
+async function undoPrefix(call: CommandContext, ns: string, query: PrefixQuery): Promise<number> {
   const counts = { restore: 0, delete: 0, none: 0, unknown: 0, changed: 0 };
   const progress = new ProgressLine(call.io.stderr);
   const pages = listPages({}, async ({ after }) => {

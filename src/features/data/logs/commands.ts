@@ -13,6 +13,7 @@ import {
   type ValueInput,
   type ValueOptions,
 } from "../../../cli/input.ts";
+import { irreversibleHelp } from "../../../cli/irreversible.ts";
 import { listPages, printListing } from "../../../cli/listing.ts";
 import {
   parseCountOption,
@@ -89,6 +90,7 @@ export function logCommands(log: Command): void {
     )
     .argument("<name>", "name of the log")
     .addOption(namespaceOption())
+    .option("-y, --yes", irreversibleHelp)
     .examples("coterie log del diary")
     .run(del);
   erasureCommands(log, "log");
@@ -224,9 +226,12 @@ async function ls(call: CommandContext, options: ListingOptions): Promise<void> 
   await printListing(call, logs, (name) => name);
 }
 
-async function del(call: CommandContext, key: string, options: NamespaceOptions): Promise<void> {
+async function del(
+  call: CommandContext,
+  key: string,
+  options: NamespaceOptions & { readonly yes?: boolean },
+): Promise<void> {
   const target = { ns: options.namespace, key };
-  await deleteAndReport(call, "log", target, () =>
-    call.client.request("DELETE /v1/log/{ns}/{key}", target),
-  );
+  const send = (): Promise<unknown> => call.client.request("DELETE /v1/log/{ns}/{key}", target);
+  await deleteAndReport(call, "log", target, send, options);
 }

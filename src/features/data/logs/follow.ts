@@ -1,5 +1,4 @@
 /** Reads logs: their last items, and new ones as they arrive. */
-import { bytesKey } from "../../../core/codec.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { limits } from "../../../core/limits.ts";
 import { changesOfKey, followChanges } from "../../../state/change-feed.ts";
@@ -12,9 +11,11 @@ import {
   logKeyRef,
   type LogPosition,
   LogTail,
+  positionId,
   readLogTail,
   uncompactedEntries,
 } from "../../../crdt/log.ts";
+import { notRestored } from "../../../crdt/log-restore.ts";
 import type { OpenNamespace } from "../../framework/namespace-resolver.ts";
 
 type LogContext = Pick<OpenNamespace, "node" | "state" | "clock">;
@@ -79,8 +80,11 @@ export async function* followLog(
     for (const change of changes) {
       const isCheckpoint = change.range !== undefined;
       const { epoch = 0n } = decodeEntry(change.encoded);
-      for (const item of itemsOf(change)) {
-        if (isCheckpoint && known.delete(item)) continue;
+      const items = itemsOf(change);
+      const isRestored = items[0]?.restorer !== undefined;
+      // Another member may have restored the same items before.
+      for (const item of isRestored ? notRestored(state, keyRef, items, change.revision) : items) {
+        if (isCheckpoint && !isRestored && known.delete(item)) continue;
         if (!isCheckpoint) known.add(item);
         yield epoch === (lastEpoch ?? epoch) ? item : { ...item, followsDeletion: true };
         lastEpoch = epoch;
@@ -96,17 +100,13 @@ class RecentItems {
   readonly #ids = new Set<string>();
 
   add(item: LogItem): void {
-    this.#ids.add(itemId(item));
+    this.#ids.add(positionId(item));
     const [oldest] = this.#ids;
     if (this.#ids.size > recentItemsMax && oldest !== undefined) this.#ids.delete(oldest);
   }
 
   /** True if it was there. */
   delete(item: LogItem): boolean {
-    return this.#ids.delete(itemId(item));
+    return this.#ids.delete(positionId(item));
   }
-}
-
-function itemId({ stamp, writer, index }: LogItem): string {
-  return `${bytesKey(writer)}${stamp.toString(36)} ${index}`;
 }

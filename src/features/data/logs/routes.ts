@@ -141,7 +141,9 @@ function itemEvent(item: FollowedItem): { id: string; data: string } {
     stamp: item.stamp,
   };
   const deletion = item.followsDeletion ? ',"followsDeletion":true' : "";
-  return { id, data: `{"position":"${id}",${recordProperties(record)}${deletion}}` };
+  const restorer = item.restorer && peerIdOf(item.restorer.subarray(0, authorBytes));
+  const restored = restorer ? `,"restoredBy":"${restorer}"` : "";
+  return { id, data: `{"position":"${id}",${recordProperties(record)}${restored}${deletion}}` };
 }
 
 function splitLines(bytes: Uint8Array): Uint8Array[] {

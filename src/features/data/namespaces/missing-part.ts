@@ -8,7 +8,9 @@ import { getRecord, recordKeyRef } from "../../../crdt/record.ts";
 import { getRegister, registerKeyRef } from "../../../crdt/register.ts";
 import { getElement, setKey, setType } from "../../../crdt/set.ts";
 import { docKeyRef } from "../../../crdt/text.ts";
-import { mergeClasses } from "../../../state/format/entry.ts";
+import { decodeEntry, mergeClasses } from "../../../state/format/entry.ts";
+import { originOf } from "../../../state/format/extensions.ts";
+import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import { fieldsOf } from "../../../state/format/record-fields.ts";
 import type { KeyRef } from "../../../state/storage/tables.ts";
 import { epochOf } from "../../../state/write.ts";
@@ -22,14 +24,22 @@ type Comparison = { readonly missing: Item | undefined; readonly differs: boolea
 export const storedKey = (item: Item): string =>
   item.type === "set" ? setKey(item.key, item.element) : item.key;
 
+/** True for a log that was not deleted, and for a counter that is new or has only been restored and counted on. */
+export function takesAll({ state, namespace }: Source, { type, key }: Item): boolean {
+  if (type !== "log" && type !== "counter") return false;
+  const live = () => state.live(keyRefs[type](namespace, key));
+  if (epochOf(live()) > 0n) return false;
+  const isRestored = ({ encoded }: LiveEntry): boolean =>
+    originOf(decodeEntry(encoded)) !== undefined;
+  return type === "log" || live().next().done === true || live().some(isRestored);
+}
+
 export async function missingPart(target: Source, item: Item): Promise<Comparison> {
   const { state, namespace } = target;
   const keyRef = keyRefs[item.type](namespace, storedKey(item));
   const [written] = state.live(keyRef);
   if (written === undefined) return { missing: item, differs: false };
   const wasDeleted = epochOf([written]) > 0n;
-  // The import skips the items that a log has.
-  if (item.type === "log" && !wasDeleted) return { missing: item, differs: false };
   const differs = !(await isEqual(target, item));
   if (item.type !== "record" || wasDeleted) return { missing: undefined, differs };
   const names = new Set([...state.live(keyRef)].flatMap(fieldsOf).map(({ name }) => name));

@@ -1,6 +1,13 @@
-/** Imports an export of one copy into a namespace, without the keys that the namespace has changed. */
+/**
+ * Imports an export of one copy into a namespace, without the keys that the namespace has changed. Logs and counters are restored as by
+ * their own undo, so that they come back once if several holders do this.
+ */
 import { encodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError, isErrorCode } from "../../../core/errors.ts";
+import { counterKeyRef } from "../../../crdt/counter.ts";
+import { logKeyRef } from "../../../crdt/log.ts";
+import { restoreCounter } from "../erasures/types/counter.ts";
+import { restoreLog } from "../erasures/types/log.ts";
 import { DocumentTexts } from "../export/document-texts.ts";
 import { exportLines, type Source } from "../export/exporter.ts";
 import { type ExportEnd, type Item, itemLine, parseLine } from "../export/format.ts";
@@ -9,8 +16,8 @@ import { Importer } from "../export/importer.ts";
 import { selectionOf } from "../export/selection.ts";
 import { apiOf, type FeatureContext } from "../../framework/feature.ts";
 import { feature as logs } from "../logs/index.ts";
-import { openNamespace } from "../../framework/namespace-resolver.ts";
-import { missingPart, storedKey } from "./missing-part.ts";
+import { type OpenNamespace, openNamespace } from "../../framework/namespace-resolver.ts";
+import { missingPart, storedKey, takesAll } from "./missing-part.ts";
 
 type Restore = {
   /** The names of the copy and of the namespace, with their ids. */
@@ -35,7 +42,7 @@ export async function restore(context: FeatureContext, request: Restore): Promis
   const { from, to, replace, signal } = request;
   const { clock } = context;
   const texts = new DocumentTexts(context, signal);
-  const open = (ns: string, purpose: "read" | "write"): Source => {
+  const open = (ns: string, purpose: "read" | "write"): Source & OpenNamespace => {
     return {
       ...openNamespace(context, { ns }, purpose),
       readDocument: (key) => texts.read(ns, key),
@@ -48,13 +55,40 @@ export async function restore(context: FeatureContext, request: Restore): Promis
   const unmatched = new Set(replace);
   let end: ExportEnd | undefined;
 
+  /** The export has a line for each item of a log. */
+  let last: { readonly id: string; readonly isWritten: boolean } | undefined;
+
+  async function restoreWhole({ type, key }: Item): Promise<void> {
+    const id = differenceId(type, key);
+    if (last?.id !== id) {
+      const undo = { place: target, key, signal, dryRun: false, onProgress: () => {} };
+      const entries = source.state.live(
+        (type === "log" ? logKeyRef : counterKeyRef)(source.namespace, key),
+      );
+      last = {
+        id,
+        isWritten: await (type === "log"
+          ? restoreLog(undo, entries)
+          : restoreCounter(undo, [...entries])),
+      };
+    }
+    restored[last.isWritten ? "written" : "unchanged"]++;
+  }
+
   async function lineToImport(text: string): Promise<string> {
     const line = parseLine(text);
     if (line.kind === "end") end = JSON.parse(text) as ExportEnd;
     if (line.kind !== "item") return `${text}\n`;
     const { item } = line;
     unmatched.delete(item.key);
-    if (replace.has(item.key)) return itemLine(to, item);
+    const isReplaced = replace.has(item.key);
+    const isWhole =
+      item.type === "counter" ? !isReplaced && item.value !== 0n : item.type === "log";
+    if (isWhole && (isReplaced || takesAll(target, item))) {
+      await restoreWhole(item);
+      return "";
+    }
+    if (isReplaced) return itemLine(to, item);
     const { missing, differs } = await missingPart(target, item);
     const { type, key } = item;
     if (differs) restored.differences.set(differenceId(type, storedKey(item)), { type, key });

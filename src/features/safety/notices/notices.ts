@@ -31,8 +31,11 @@ const NoticesFile = Type.Object({ version: Type.Literal(1), protections: Type.Ar
 
 export type Notice = { readonly name: string; readonly message: string };
 
-/** A notice that another feature stores and reports. */
-export type ReportedNotice = Notice & { dismiss(): Promise<void> };
+/** `dismissed` has the first of them, and `more` counts the others. `work` counts those that give up erased work. */
+export type Dismissal = { dismissed: Notice[]; more: number; work: number };
+
+/** A notice that another feature stores and reports. `isWork` is set if it keeps erased work from expiring. */
+export type ReportedNotice = Notice & { readonly isWork?: true; dismiss(): Promise<void> };
 
 type Reporter = () => Iterable<ReportedNotice> | AsyncIterable<ReportedNotice>;
 
@@ -48,6 +51,7 @@ export type ProtectionSource = {
 
 /** Changes come in bursts. */
 const saveDelayMs = 500;
+const listedMax = 10_000;
 const retryMs = 30_000;
 
 export class Notices {
@@ -107,13 +111,13 @@ export class Notices {
     return noticesIn(this.#currentRows());
   }
 
-  /** Without a name, it dismisses all. Resolves with those that it has dismissed. */
-  async dismiss(name: string | undefined, dryRun = false): Promise<Notice[]> {
+  /** Without a name, it dismisses all. */
+  async dismiss(name: string | undefined, dryRun = false): Promise<Dismissal> {
     const isNamed = (each: { readonly name: string }): boolean =>
       name === undefined || plainName(each.name) === plainName(name);
     const isDismissed = (row: Row): boolean => row.notice !== undefined && isNamed(row);
     const rows = this.#currentRows();
-    const dismissed = noticesIn(rows.filter(isDismissed));
+    const result = { dismissed: noticesIn(rows.filter(isDismissed)), more: 0, work: 0 };
     if (!dryRun) {
       this.#rows = rows.filter((row) => !isDismissed(row));
       await this.save();
@@ -122,10 +126,12 @@ export class Notices {
       for await (const notice of list()) {
         if (!isNamed(notice)) continue;
         if (!dryRun) await notice.dismiss();
-        dismissed.push({ name: notice.name, message: notice.message });
+        if (notice.isWork) result.work++;
+        if (result.dismissed.length >= listedMax) result.more++;
+        else result.dismissed.push({ name: notice.name, message: notice.message });
       }
     }
-    return dismissed;
+    return result;
   }
 
   /** Resolves when the protections and notices are on disk. */

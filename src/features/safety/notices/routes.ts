@@ -15,7 +15,11 @@ const DismissQuery = Type.Object(
 );
 
 const DismissedNotices = Type.Object(
-  { dismissed: Type.Array(Type.Object({ name: Type.String(), message: Type.String() })) },
+  {
+    dismissed: Type.Array(Type.Object({ name: Type.String(), message: Type.String() })),
+    more: Type.Integer({ description: "how many more than the first 10,000 there were" }),
+    work: Type.Integer({ description: "how many of them kept erased work from expiring" }),
+  },
   { title: "DismissedNotices" },
 );
 
@@ -26,8 +30,8 @@ export function noticeRoutes(notices: Notices) {
       query: DismissQuery,
       response: { as: "json", schema: DismissedNotices },
       handle: async ({ query: { name, dryRun } }) => {
-        const dismissed = await notices.dismiss(name, dryRun);
-        if (name === undefined || dismissed.length > 0) return jsonReply({ dismissed });
+        const result = await notices.dismiss(name, dryRun);
+        if (name === undefined || result.dismissed.length > 0) return jsonReply(result);
         throw new CoterieError("NOT_FOUND", `there is no notice about ${JSON.stringify(name)}`, {
           hint: "see what clears each problem with: coterie status",
         });

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { valueBody } from "../../../../src/api/client/client.ts";
 import { listPages } from "../../../../src/cli/listing.ts";
 import { NodeClient } from "../../../../src/client/node-client.ts";
-import { readErasures } from "../../../../src/features/data/erasures/erased-keys.ts";
+import { listErasures } from "../../../../src/features/data/erasures/restore.ts";
 import { openHistory } from "../../../../src/features/framework/namespace-resolver.ts";
 import { type Fixture, startFixture } from "../../../support/api-server.ts";
 
@@ -36,25 +36,28 @@ test("an undo of large records restores about a mebibyte at a time, and skips no
 });
 
 test("other work gets its turn while the removed elements of a large set are read", async () => {
-  const elements = Array.from({ length: 500 }, (_, at) => `e${at}`);
-  await node.addToSet(ns, "tags", elements);
-  await node.removeFromSet(ns, "tags", elements);
+  const elements = Array.from({ length: 2_500 }, (_, at) => `e${at}`);
+  for (const change of ["addToSet", "removeFromSet"] as const)
+    for (let at = 0; at < elements.length; at += 500)
+      await node[change](ns, "tags", elements.slice(at, at + 500));
   const place = openHistory(fixture.context, { ns }, "read");
-  // By this clock, reading an element takes a millisecond.
-  const reads = vi.spyOn(place.state.erasures, "of").mock;
-  const turns = [0];
+  // By this clock, every step takes a second.
+  let nowMs = 0;
   const clock = {
     ...place.clock,
-    monotonicMs: () => reads.calls.length,
-    sleep: async () => void turns.push(reads.calls.length),
+    monotonicMs: () => (nowMs += 1_000),
+    sleep: vi.fn(async () => {}),
   };
-  const removals = [...(await readErasures({ ...place, clock, type: "set" }, "tags"))];
-  expect(removals.flatMap(({ entries }) => entries)).toHaveLength(elements.length);
-  const lengths = [...turns.slice(1), reads.calls.length].map((end, at) => end - turns[at]!);
-  expect(Math.max(...lengths)).toBeLessThan(100);
+  await listErasures({ ...place, clock, type: "set" }, "tags", new AbortController().signal);
+  expect(clock.sleep).toHaveBeenCalledTimes(2);
+  await fixture.client.request("POST /v1/erasures/{ns}/undo", {
+    ns,
+    query: { type: "set", key: "tags", since: 0 },
+  });
+  expect(await Array.fromAsync(node.listElements(ns, "tags"))).toHaveLength(elements.length);
 });
 
-test("a history of large values is read in slices and pages, and skips none", async () => {
+test("a history of large values is listed whole", async () => {
   const expected: string[] = [];
   for (const key of ["large/a", "large/b"])
     for (let round = 0; round < 6; round++) {
@@ -63,7 +66,6 @@ test("a history of large values is read in slices and pages, and skips none", as
       await fixture.client.request("DELETE /v1/multi/{ns}/{key}", { ns, key });
       expected.push(`${key} ${5 - round}`);
     }
-  const reads = vi.spyOn(fixture.context.state.erasures, "of").mockClear();
   const listing = listPages({}, ({ after }) =>
     fixture.client.request("GET /v1/erasures/{ns}", {
       ns,
@@ -73,9 +75,5 @@ test("a history of large values is read in slices and pages, and skips none", as
   const pages = await Array.fromAsync(listing, ({ items }) =>
     items.map(({ key, content }) => `${key} ${content.at(-2)}`),
   );
-  expect(pages.filter(({ length }) => length > 0)).toEqual([
-    expected.slice(0, 6),
-    expected.slice(6),
-  ]);
-  expect(reads).toHaveBeenCalledTimes(expected.length / 2);
+  expect(pages.flat()).toEqual(expected);
 });

@@ -107,7 +107,7 @@ test.each([
   },
 );
 
-test("what an older export reverts comes back, and a second undo takes that back", async () => {
+test("what an older export reverts comes back, and a second undo does nothing", async () => {
   const network = await namedDaemons(["ann"]);
   const { run, folder, output } = network;
   const { writeDocument, read, fill } = commandsOf(network, "default");
@@ -135,11 +135,18 @@ test("what an older export reverts comes back, and a second undo takes that back
   expect(await hintsOf(network, "ann")).toEqual([]);
   expect(await read("ann")).toEqual(newer);
   expect(await run("ann", "kv get owner --all")).toContain("bob");
-  for (const line of ["record undo task", "doc undo notes"]) await run("ann", line);
-  expect(await read("ann")).toMatchObject({ title: old.title, notes: old.notes });
+  for (const line of [
+    "record undo task",
+    "doc undo notes",
+    "counter undo visits",
+    "kv undo greeting",
+    "kv undo --multi owner",
+  ])
+    expect(await run("ann", line)).toMatch(/^nothing to undo/);
+  expect(await read("ann")).toEqual(newer);
 
   // An export that is edited and imported at once reverts nothing.
-  const edited = (await run("ann", "export")).replace("paint", "edited").replace('"100"', '"7"');
+  const edited = (await run("ann", "export")).replace("sand", "edited").replace('"100"', '"7"');
   writeFileSync(join(folder, "edited.jsonl"), edited);
   const since = new Date().toISOString();
   await run("ann", "import", join(folder, "edited.jsonl"));
@@ -148,7 +155,7 @@ test("what an older export reverts comes back, and a second undo takes that back
   await run("ann", "record set task title=later");
   for (const type of ["record", "counter"])
     await run("ann", `${type} undo --prefix= --since ${since}`);
-  expect(await read("ann")).toMatchObject({ title: "paint", visits: "100" });
+  expect(await read("ann")).toMatchObject({ title: "sand", visits: "100" });
 });
 
 test("one undo brings back all elements of one removal, in a sharded namespace without a copy here", async () => {
@@ -188,7 +195,8 @@ test("dismiss clears the notice, which survives a restart", async () => {
   expect(await network.output("ann", "sync")).toMatch(/erased\s+this\s+node's\s+changes/);
   await run("ann", "dismiss a");
   expect((await run("ann", "dismiss --dry-run")).match(/kv\s+undo/g)).toHaveLength(6);
-  await run("ann", "dismiss");
+  expect(await network.output("ann", "dismiss")).toMatch(/6\s+erased\s+changes[^]*--yes/);
+  await run("ann", "dismiss --yes");
   expect(await hintsOf(network, "ann")).toEqual([]);
   expect(await run("ann", "kv history g")).toContain("ann");
 });

@@ -87,7 +87,6 @@ test.each<[string, Item, Step[], Item | undefined, boolean]>([
     undefined,
     true,
   ],
-  ["a log with other items", items.log, [append], items.log, false],
   ["a deleted log", items.log, [append, () => logDelete(key)], undefined, true],
 ])(
   "a restore adds only what the namespace never had: %s",

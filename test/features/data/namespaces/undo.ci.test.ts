@@ -129,10 +129,10 @@ test.for(["", " --copies 2"])(
     await untilPrints("bob", "namespace show @pay", /here +ready/);
 
     const partial = await output("bob", undo);
-    expect(partial).toMatch(/counter visits \(the manager.*register salary\n/s);
+    expect(partial).toMatch(/doc notes \(the manager.*register salary\n/s);
     const replace = advice(partial, "namespace undo");
-    expect(replace).toBe(`${undo} --replace visits --replace notes`);
-    expect(await run("bob", reads[2]!)).toBe("10\n");
+    expect(replace).toBe(`${undo} --replace notes`);
+    expect(await run("bob", reads[2]!)).toBe("17\n");
     expect(await output("bob", "--json status")).toContain("NAMESPACE_REMOVED");
     expect(await output("bob", `${undo} --replace vists`)).toContain('has no key "vists"');
     await run("bob", replace);

@@ -2,7 +2,8 @@ import { backoffDelayMs } from "../../../../core/backoff.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
 import type { FeatureContext } from "../../../framework/feature.ts";
 
-const intervalMs = 600_000;
+/** A full disk gets the space of large erasures back within this time. */
+const intervalMs = 60_000;
 /** The first intervals are short, since the time switched off counts as soon as a neighbour has confirmed it. */
 const firstIntervalMs = 2_000;
 const pauseMs = 10;

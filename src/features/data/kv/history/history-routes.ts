@@ -43,9 +43,12 @@ const KeyUndo = Type.Object(
     key: Type.String(),
     action: Type.Enum(["restore", "delete", "none", "unknown", "changed"], {
       description:
-        "none: it has that value; unknown: the history is too short or has a gap; changed: it was written meanwhile, and is left alone",
+        "none: it has that value; unknown: the history is too short or has a gap; changed: it was written meanwhile or after the erasure, and is left alone",
     }),
     version: Type.Union([KeyVersion, Type.Null()], { description: "null if there was none" }),
+    isUndone: Type.Optional(
+      Type.Boolean({ description: "for none: the last write was an undo; `to` reverts that" }),
+    ),
     member: Type.Optional(
       Type.String({ description: "for unknown: the name or id of a member to try instead" }),
     ),
@@ -56,14 +59,23 @@ export type KeyUndo = Static<typeof KeyUndo>;
 const UndoPage = Type.Object({ items: Type.Array(KeyUndo), next: PageEnd }, { title: "UndoPage" });
 
 const dryRun = Type.Optional(Type.Boolean({ description: "write nothing" }));
+const replace = Type.Optional(
+  Type.Boolean({ description: "also replace what another member wrote after the erasure" }),
+);
 const since = Type.Integer({ minimum: 0, description: "undo what was written from then, Unix ms" });
 const to = Type.String({ pattern: "^[0-9a-f]{16}$", description: "the stamp of a version" });
 const UndoQuery = Type.Object(
-  { to: Type.Optional(to), since: Type.Optional(since), dryRun },
+  { to: Type.Optional(to), since: Type.Optional(since), dryRun, replace },
   exactly,
 );
 const UndoPrefixQuery = Type.Object(
-  { prefix: Type.Optional(Type.String()), since, after: Type.Optional(Type.String()), dryRun },
+  {
+    prefix: Type.Optional(Type.String()),
+    since,
+    after: Type.Optional(Type.String()),
+    dryRun,
+    replace,
+  },
   exactly,
 );
 
@@ -96,6 +108,7 @@ export function historyRoutes(context: FeatureContext) {
           const [known] = versionsOf(place, undo.key);
           throw known ? incomplete(undo) : noSuchKey();
         }
+        if (undo.action === "changed") throw writtenSince();
         return json((await carryOut(place, [undo], query, signal))[0]!);
       },
     }),
@@ -132,8 +145,8 @@ async function carryOut(
   );
   if (writes.length > 0) await place.node.write(place.namespace, writes, signal);
   return plans.map((undo) => {
-    const { key, action, member } = undo;
-    const head = { key, action: unwritten.has(undo) ? "changed" : action, member };
+    const { key, action, member, isUndone } = undo;
+    const head = { key, action: unwritten.has(undo) ? "changed" : action, member, isUndone };
     const version = undo.version === undefined ? "null" : versionText(undo.version);
     return `${JSON.stringify(head).slice(0, -1)},"version":${version}}`;
   });
@@ -170,6 +183,15 @@ const noSuchKey = (): CoterieError =>
   new CoterieError("NOT_FOUND", "there is no such key", {
     hint: "other types have a history of their own, as in: coterie record history KEY",
   });
+
+const writtenSince = (): CoterieError =>
+  new CoterieError(
+    "CONFLICT",
+    "nothing was restored: another member has written the key since that version was erased",
+    {
+      hint: "to restore it anyway, add --replace; what that replaces stays in the history",
+    },
+  );
 
 const incomplete = ({ member = "another member" }: CheckedUndo): CoterieError =>
   new CoterieError(

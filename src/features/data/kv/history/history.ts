@@ -1,12 +1,13 @@
 /** The versions of registers, and the writes that bring earlier ones back. */
-import { compareBytes } from "../../../../core/codec.ts";
+import { equals } from "uint8arrays/equals";
+import { BinaryReader, BinaryWriter, compareBytes } from "../../../../core/codec.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import { peerIdOf } from "../../../../core/ids.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import { registerKeyRef, registerType } from "../../../../crdt/register.ts";
-import { withLifetime } from "../../../../state/format/extensions.ts";
+import { originOf, withLifetime, withOrigin } from "../../../../state/format/extensions.ts";
 import { collectedRevision, readHorizon } from "../../../../state/storage/deletions.ts";
-import { entryBytesUpperBound, mergeClasses } from "../../../../state/format/entry.ts";
+import { decodeEntry, entryBytesUpperBound, mergeClasses } from "../../../../state/format/entry.ts";
 import type { Span } from "../../../../history/history.ts";
 import { isExpiry, type PastEntry, versionOf } from "../../../../history/history-rows.ts";
 import { timestampAt, timestampMs, timestampText } from "../../../../state/hybrid-clock.ts";
@@ -20,12 +21,19 @@ import { entryLifetime, type LifetimePlace } from "../../put-lifetime.ts";
 type Place = Pick<OpenNamespace, "state" | "namespace">;
 
 /** Which version to bring back: the one with this timestamp, the one that held at a time, or else the previous one. */
-export type Target = { readonly to?: string | undefined; readonly since?: number | undefined };
+export type Target = {
+  readonly to?: string | undefined;
+  readonly since?: number | undefined;
+  /** True to replace what another member has written after the version was erased. */
+  readonly replace?: boolean | undefined;
+};
 
-/** `unknown`: the history may lack the version. */
+/** `unknown`: the history may lack the version. `changed`: another member has written the key after the version was erased. */
 export type Undo = {
   readonly key: string;
-  readonly action: "restore" | "delete" | "none" | "unknown";
+  readonly action: "restore" | "delete" | "none" | "unknown" | "changed";
+  /** For `none`: the last write was an undo. */
+  readonly isUndone?: true;
   readonly current: PastEntry | undefined;
   readonly version: PastEntry | undefined;
   /** The plan is wrong if the key had a version in this span. */
@@ -81,8 +89,12 @@ function isSame(a: PastEntry | undefined, b: PastEntry | undefined): boolean {
 }
 
 /** Throws `NOT_FOUND` if no version has the timestamp `to`. */
-export function planUndo(place: Place, key: string, { to, since }: Target): Undo {
+export function planUndo(place: Place, key: string, target: Target): Undo {
+  const { to, since, replace = false } = target;
   const [current] = liveVersions(place, key);
+  const restoredStamp = current && !isExpiry(current) ? restoredStampOf(place, key) : undefined;
+  if (restoredStamp !== undefined && (to ?? since) === undefined)
+    return { key, action: "none", isUndone: true, current, version: current };
   const isWanted = (each: PastEntry): boolean => {
     if (to !== undefined) return timestampText(each.stamp) === to && !isExpiry(each);
     // a write that was repeated counts once
@@ -108,7 +120,12 @@ export function planUndo(place: Place, key: string, { to, since }: Target): Undo
     });
   }
   const change = version?.body === undefined ? "delete" : "restore";
-  const action = isSame(version, current) ? "none" : change;
+  const isKept =
+    !replace &&
+    (to ?? since) !== undefined &&
+    version !== undefined &&
+    isLaterWork(place, { current, restoredStamp, version, next, since });
+  const action = isSame(version, current) ? "none" : isKept ? "changed" : change;
   const plan = { key, action, current, version } as const;
   if (to !== undefined) return plan;
   // a deletion that was collected no longer says when and what it deleted
@@ -117,6 +134,35 @@ export function planUndo(place: Place, key: string, { to, since }: Target): Undo
   if (!follows(place, version, next, since)) return leftAlone(plan, peerIdOf(next.author));
   const before = since === undefined ? next.stamp : timestampAt(since);
   return { ...plan, span: { after: version?.stamp ?? 0n, before } };
+}
+
+/** If an undo has written the live entry, returns the timestamp of the version that it restored, or 0 for none. */
+function restoredStampOf({ state, namespace }: Place, key: string): bigint | undefined {
+  const [live] = state.live(registerKeyRef(namespace, key));
+  const origin = live && originOf(decodeEntry(live.encoded));
+  return origin?.length === 8 ? new BinaryReader(origin).u64() : undefined;
+}
+
+/** `next` is the first version after the wanted one that this node has. */
+type Found = {
+  readonly current: PastEntry | undefined;
+  readonly restoredStamp: bigint | undefined;
+  readonly version: PastEntry;
+  readonly next: PastEntry | undefined;
+  readonly since: number | undefined;
+};
+
+/** True if the current value is neither this node's nor the one that erased the version. With `since`, all of the eraser's writes yield. */
+function isLaterWork(
+  { state }: Place,
+  { current, restoredStamp, version, next, since }: Found,
+): boolean {
+  if (current?.body === undefined || next === undefined) return false;
+  const yielding = [state.erasures.author, ...(since === undefined ? [] : [next.author])];
+  if (yielding.some((author) => equals(author, current.author))) return false;
+  // A member that was away may have missed the eraser's write, which the predecessor of a later one names.
+  const erasedAt = (next.predecessor ?? 0n) > version.stamp ? next.predecessor! : next.stamp;
+  return (restoredStamp ?? current.stamp) > erasedAt;
 }
 
 export function leftAlone({ key, current }: Pick<Undo, "key" | "current">, witness?: PeerId): Undo {
@@ -156,7 +202,8 @@ export function undoWrite(
 ): DeferredWrite {
   const name = { class: mergeClasses.lastWriterWins, type: registerType, key };
   const lifetimeMs = entryLifetime(place, version?.body && version.lifetimeMs);
-  const entry = withLifetime({ ...name, body: version?.body }, lifetimeMs);
+  const origin = new BinaryWriter().u64(version?.stamp ?? 0n).finish();
+  const entry = withOrigin(withLifetime({ ...name, body: version?.body }, lifetimeMs), origin);
   const make: DeferredWrite["make"] = ([live]) =>
     (live && versionOf(live).stamp) === current?.stamp ? entry : undefined;
   return { ...name, bytes: entryBytesUpperBound(entry), make, onAccepted };

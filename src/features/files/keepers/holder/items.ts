@@ -1,6 +1,7 @@
 /** The entries of a bundle, as far as a keeper's log needs to understand them. */
 import { decodeBundle, encodeBundle } from "../../../../state/format/bundle.ts";
-import { decodeEntry, hasNewItems } from "../../../../state/format/entry.ts";
+import { decodeEntry } from "../../../../state/format/entry.ts";
+import { hasNewItems } from "../../../../state/format/extensions.ts";
 import { writerOf } from "../../../../state/format/header.ts";
 import { LeafSet } from "../../../../state/format/merkle.ts";
 import type { VersionedEntry } from "../../../../state/merge.ts";

@@ -50,7 +50,8 @@ function versionText(version: Version, members: Props["members"]): string {
 
 async function undo(target: Target, to: string | undefined, check: Check): Promise<string> {
   await check();
-  const query = to === undefined ? {} : { to };
+  // The user has seen the current value, and `check` has found it unchanged.
+  const query = to === undefined ? {} : { to, replace: true };
   const { action } = await client.request("POST /v1/undo/{ns}/{key}", { ...target, query });
   if (action === "changed") return `${target.key} was written meanwhile, and was left alone.`;
   return `${action === "delete" ? "Deleted" : "Restored"} ${target.key}.`;
@@ -59,7 +60,16 @@ async function undo(target: Target, to: string | undefined, check: Check): Promi
 async function undoForm({ target, members }: Props): Promise<Form> {
   const check = await checkOfKey(target);
   const query = { dryRun: true };
-  const { version } = await client.request("POST /v1/undo/{ns}/{key}", { ...target, query });
+  const { version, isUndone } = await client.request("POST /v1/undo/{ns}/{key}", {
+    ...target,
+    query,
+  });
+  if (isUndone) {
+    const body = (
+      <p>The last write was an undo. To take it back, choose a version in the history.</p>
+    );
+    return { title: `Nothing to undo for ${target.key}`, body };
+  }
   const text = version
     ? `All members get the previous version again: ${versionText(version, members)}.`
     : "The key did not exist before, so it is deleted on all members.";

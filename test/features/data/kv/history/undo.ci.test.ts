@@ -51,7 +51,11 @@ test("undo of a prefix restores what was changed or deleted, and deletes what wa
   await one("del", "p/deleted");
   const dryRun = async () => (await other("undo", ...since, "--dry-run")).err;
   await expect.poll(dryRun, soon).toContain("2 keys restored, 1,200 deleted, 0 left alone");
-  expect(await other("undo", ...since)).toMatchObject({ code: 0 });
+  expect(await other("undo", ...since)).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/1,200 keys.*--yes/s),
+  });
+  expect(await other("undo", ...since, "--yes")).toMatchObject({ code: 0 });
   await everywhere("p/", good);
   await everywhere("q", { q: "bad" });
   expect((await other("undo", ...since)).out).toBe("");

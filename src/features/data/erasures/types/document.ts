@@ -1,0 +1,143 @@
+/**
+ * A deleted document returns in two layers, both as shared text (crdt/text.ts), so that members which undo apart write the same updates.
+ * The first layer is the text that the eraser had, which its deletion names (documents/coverage.ts). The edits that the eraser had not
+ * seen follow one by one, each merged into what the document has become. A last entry names the edits that are back.
+ *
+ *     Ann deletes "a", restores it, and adds "c"     her undo writes "a", and names her edit
+ *     Bob, who was away, had added "b"               his undo finds "a" back, and merges the change from "a" to "a b" into "a c"
+ */
+import { plural } from "../../../../cli/format.ts";
+import { createYielder } from "../../../../core/concurrency.ts";
+import { toCoterieError } from "../../../../core/errors.ts";
+import { docKeyRef } from "../../../../crdt/text.ts";
+import type { ErasedEntry } from "../../../../history/erasure-rows.ts";
+import { decodeEntry } from "../../../../state/format/entry.ts";
+import { decodeMarks, originOf } from "../../../../state/format/extensions.ts";
+import { epochOf } from "../../../../state/write.ts";
+import {
+  Coverage,
+  coverageWrites,
+  lastStampOf,
+  type Covered,
+  shareOf,
+} from "../../documents/coverage.ts";
+import { isReplacedBy, replaceText } from "../../documents/replace-text.ts";
+import { entriesOf } from "../erased-keys.ts";
+import {
+  type Outcome,
+  type Restorer,
+  type Selection,
+  startOf,
+  type Undo,
+  wantedEntries,
+} from "./restorer.ts";
+
+/** Of texts that replace each other, the earliest is wanted. */
+function erasedEdits(selection: Selection): ErasedEntry[] {
+  return wantedEntries(selection, selection.erasures.at(-1)!).filter(
+    ({ encoded }) => decodeEntry(encoded).body !== undefined,
+  );
+}
+
+const textOf = (
+  { documents, place, key }: Selection,
+  edits: readonly ErasedEntry[],
+): Promise<string> => documents.textOf(place.namespace, key, edits);
+
+export const documentRestorer: Restorer = {
+  async describe(selection) {
+    const text = await textOf(selection, erasedEdits(selection));
+    return { content: `${plural(text.length, "character")}: ${startOf(text)}` };
+  },
+  async restore(undo) {
+    const { place, key, erasures, replace } = undo;
+    const edits = erasedEdits(undo);
+    const erasure = erasures.at(-1)!;
+    const { epoch = 0n } = decodeEntry(edits[0]!.encoded);
+    const isDeletion =
+      epoch < epochOf(place.state.live(docKeyRef(place.namespace, key))) &&
+      entriesOf(erasure).length === edits.length;
+    const outcome = await (isDeletion && !replace ? merge(undo, edits) : putBack(undo, edits));
+    if (isDeletion && replace) await noteBack(undo, edits);
+    const done = outcome.left === undefined ? erasure : undefined;
+    return { ...outcome, unfinished: erasures.filter((each) => each !== done) };
+  },
+};
+
+/** Replaces the whole text, unless that has changed since an import or an undo wrote it. */
+async function putBack(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome> {
+  const { place, documents, key, yielding, replace, dryRun, signal } = undo;
+  const text = await textOf(undo, edits);
+  const base = (await documents.get(place.namespace, key))?.text;
+  if (base === text) return { isWritten: false };
+  if (base && !replace && !yielding.some((erasure) => isReplacedBy(entriesOf(erasure), base)))
+    return { isWritten: false, left: "the document was edited since" };
+  if (!dryRun) await replaceText(place, documents, { key, base, text, isUndo: true }, signal);
+  return { isWritten: true };
+}
+
+async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome> {
+  const { place, documents, key, dryRun, signal } = undo;
+  const { seen, back } = await readCoverage(undo);
+  const isBegun = edits.some((row) => shareOf(back, row) !== "none");
+  const covered = isBegun ? back : seen;
+  const shares = Object.groupBy(edits, (row) => (covered ? shareOf(covered, row) : "all"));
+  const { all: first = [], none: rest = [] } = shares;
+  if (isBegun && first.length === edits.length) return { isWritten: false };
+  if (isBegun && shares.part)
+    return { isWritten: false, left: "this node cannot tell which of its edits are back" };
+  if (!isBegun && seen && (shares.part || !new Coverage(first).includes(seen))) {
+    const left =
+      "its eraser had another version than this node, so undo it there first, and then here";
+    return { isWritten: false, left };
+  }
+  if (dryRun) return { isWritten: true };
+  const steps = [
+    first,
+    ...rest.toSorted((a, b) => Number(lastStampOf(a) - lastStampOf(b))).map((row) => [row]),
+  ];
+  let [base, done, isWritten] = ["", 0, false];
+  let left: string | undefined;
+  try {
+    for await (const text of documents.textsOf(place.namespace, key, steps)) {
+      const edit =
+        done > 0 ? { base, text, isShared: true } : isBegun ? undefined : { first: text };
+      if (edit && (await documents.edit(place.namespace, key, edit, signal)).stamp)
+        isWritten = true;
+      [base, done] = [text, done + 1];
+    }
+  } catch (error) {
+    if (toCoterieError(error).code !== "CONFLICT") throw error;
+    left = done > 0 ? "later edits conflict with the erased ones" : "the document has a new text";
+  }
+  if (done > Number(isBegun)) await noteBack(undo, steps.slice(0, done).flat());
+  return { isWritten, left };
+}
+
+/** `seen` is what the last deletion has taken, unless 0.9.0 wrote it or it has not arrived. */
+async function readCoverage({
+  place,
+  key,
+}: Undo): Promise<{ seen: Covered | undefined; back: Covered }> {
+  const breathe = createYielder(place.clock);
+  const back = new Map<number, bigint>();
+  let seen: Covered | undefined;
+  for (const { isDeletion, encoded, stamp } of place.state.live(docKeyRef(place.namespace, key))) {
+    await breathe();
+    const entry = isDeletion ? decodeEntry(encoded) : undefined;
+    const origin = entry && originOf(entry);
+    if (origin === undefined) continue;
+    if (entry!.epoch === stamp) seen = decodeMarks(origin);
+    else
+      for (const [subject, to] of decodeMarks(origin))
+        if (to > (back.get(subject) ?? 0n)) back.set(subject, to);
+  }
+  return { seen, back };
+}
+
+async function noteBack(
+  { place, key, dryRun }: Undo,
+  edits: readonly ErasedEntry[],
+): Promise<void> {
+  if (!dryRun) await place.node.write(place.namespace, coverageWrites(key, new Coverage(edits)));
+}

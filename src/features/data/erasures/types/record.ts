@@ -1,0 +1,111 @@
+/** Erased fields are set again, dated back as crdt/record.ts describes. A field that was written after its erasure stays. */
+import { equals } from "uint8arrays/equals";
+import { authorBytes } from "../../../../core/ids.ts";
+import { decodeValue } from "../../../../core/value.ts";
+import {
+  type FieldChange,
+  latestFields,
+  recordChange,
+  recordKeyRef,
+} from "../../../../crdt/record.ts";
+import { fieldsOf, type WrittenField } from "../../../../state/format/record-fields.ts";
+import type { LiveEntry } from "../../../../state/storage/live-entries.ts";
+import { type DeferredWrite, epochOf } from "../../../../state/write.ts";
+import { entriesOf, type KeyErasure } from "../erased-keys.ts";
+import {
+  listed,
+  type Restorer,
+  type Selection,
+  textOf,
+  type Undo,
+  wantedEntries,
+} from "./restorer.ts";
+
+type ErasedField = WrittenField & { readonly erasure: KeyErasure };
+
+/** Of several values of a field, the earliest is wanted. */
+function erasedFields(selection: Selection): ErasedField[] {
+  const fields = new Map<string, ErasedField>();
+  for (const erasure of selection.erasures) {
+    for (const field of latestFields(wantedEntries(selection, erasure)).values())
+      if (field.value.length > 0) fields.set(field.name, { ...field, erasure });
+  }
+  return [...fields.values()];
+}
+
+export const recordRestorer: Restorer = {
+  async describe(selection) {
+    const texts = erasedFields(selection).map(
+      ({ name, value }) => `${name}=${textOf(decodeValue(value))}`,
+    );
+    return { content: listed("field", texts) };
+  },
+  async restore(undo) {
+    const { place, key, dryRun, signal } = undo;
+    const { state, node, namespace } = place;
+    const planFor = planner(undo);
+    let plan = planFor([...state.live(recordKeyRef(namespace, key))]);
+    const make: DeferredWrite["make"] = (live, at) => {
+      plan = planFor([...live]);
+      return recordChange(state, namespace, key, plan.changes).make(live, at);
+    };
+    if (!dryRun && plan.changes.length > 0)
+      await node.write(
+        namespace,
+        [{ ...recordChange(state, namespace, key, plan.changes), make }],
+        signal,
+      );
+    const { changes, left } = plan;
+    return {
+      isWritten: changes.length > 0,
+      left:
+        left.length > 0
+          ? `later writes have changed ${listed(
+              "field",
+              left.map(({ name }) => name),
+            )}`
+          : undefined,
+      unfinished: left.filter((field) => isHeld(undo, field)).map(({ erasure }) => erasure),
+    };
+  },
+};
+
+function isHeld({ place }: Undo, { writer, erasure: { hold } }: ErasedField): boolean {
+  const isOwn = equals(writer.subarray(0, authorBytes), place.state.erasures.author);
+  return hold !== undefined && (hold.isRequested || isOwn);
+}
+
+type Plan = { readonly changes: FieldChange[]; readonly left: ErasedField[] };
+
+function planner(undo: Undo): (live: readonly LiveEntry[]) => Plan {
+  const fields = erasedFields(undo);
+  /** By name, the timestamp up to which the writes of a field are those that are undone. */
+  const undoneTo = new Map<string, bigint>();
+  for (const erasure of undo.yielding.toReversed())
+    for (const { name } of entriesOf(erasure).flatMap(fieldsOf)) undoneTo.set(name, erasure.stamp);
+  return (live) => {
+    const plan: Plan = { changes: [], left: [] };
+    const [present, epoch] = [latestFields(live), epochOf(live)];
+    for (const field of fields) {
+      const { name, value, stamp, erasure } = field;
+      const current = present.get(name);
+      const original = stamp < erasure.stamp ? stamp : erasure.stamp;
+      if (current !== undefined && equals(current.value, value)) continue;
+      if (current !== undefined && !undo.replace) {
+        const isLater = current.stamp > (undoneTo.get(name) ?? erasure.stamp);
+        if (isLater) plan.left.push(field);
+        // Another member has undone this deletion, and had a newer value than this node.
+        const isNewer =
+          erasure.stamp === epoch && current.stamp >= original && !isHeld(undo, field);
+        if (isLater || isNewer) continue;
+      }
+      const next = (current?.stamp ?? 0n) + 1n;
+      plan.changes.push({
+        name,
+        value: decodeValue(value),
+        stamp: next > original ? next : original,
+      });
+    }
+    return plan;
+  };
+}

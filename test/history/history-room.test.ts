@@ -1,0 +1,116 @@
+/** Which versions leave a history that is full, or whose node has a wrong clock. */
+import { expect, test } from "vitest";
+import { CoterieError } from "../../src/core/errors.ts";
+import { counterAdd, counterDelete } from "../../src/crdt/counter.ts";
+import { logAppend, logDelete } from "../../src/crdt/log.ts";
+import { recordChange, recordDelete } from "../../src/crdt/record.ts";
+import { HistoryRoom } from "../../src/history/history-room.ts";
+import { withLifetime } from "../../src/state/format/extensions.ts";
+import { Node, ns, text } from "../crdt/writing-node.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { register, wallMs } from "../../harness/state.ts";
+
+const dayMs = 86_400_000;
+const limits = { ageMs: 7 * dayMs, bytes: 100_000 };
+
+function ann(clock?: { wallMs(): number }): Node {
+  const node = new Node("ann");
+  node.state.keepHistory(limits, wallMs - 1, clock);
+  return node;
+}
+
+const valuesOf = ({ state }: Node, key: string): string[] =>
+  [...state.history.versionsOf({ namespace: ns, key })].flatMap(({ body }) =>
+    body ? Buffer.from(body.subarray(1)).toString().trim() : [],
+  );
+const erasuresOf = ({ state }: Node, type: string, key = "k"): number =>
+  [...state.erasures.of({ namespace: ns, type, key })].length;
+const large = (value: string | number) => `${value}`.padEnd(4_000);
+const prune = ({ state }: Node, days: number): void => {
+  while (state.history.prune(wallMs + days * dayMs));
+};
+
+function deleteLog(node: Node, key: string, bytes: number): void {
+  node.write(logAppend(key, text("x".repeat(bytes))), logDelete(key));
+}
+
+test.each([
+  ["rewritten", (round: number) => [register("busy", large(round))]],
+  ["deleted and written", (round: number) => [register("busy"), register("busy", large(round))]],
+])("a key that is %s all day pushes out only what is not a last copy", (_, writesOf) => {
+  const node = ann();
+  node.write(register("gone", "first"), register("gone", "last"), register("gone"));
+  node.write(register("kept", "first"), register("kept", "last"));
+  node.write(withLifetime(register("brief", "value"), dayMs), register("brief"));
+  node.write(counterAdd("k", 1n), counterDelete("k"), counterAdd("k", 1n));
+  node.write(
+    recordChange(node.state, ns, "k", [{ name: "a", value: text("1") }]),
+    recordDelete("k"),
+  );
+  deleteLog(node, "k", 10);
+  node.write(logAppend("k", text("new")));
+  for (let round = 0; round < 60; round++) node.write(...writesOf(round));
+  expect(["gone", "kept", "brief"].map((key) => valuesOf(node, key))).toEqual([["last"], [], []]);
+  expect(["counter", "record", "log"].map((type) => erasuresOf(node, type))).toEqual([1, 1, 1]);
+  expect(valuesOf(node, "busy")[0]).toBe("58");
+  expect(node.state.history.bytes).toBeLessThanOrEqual(limits.bytes);
+  expect(node.state.history.completeSinceMs).toBeGreaterThan(wallMs);
+  node.state.keepHistory(limits, wallMs);
+  const { versions } = node.state.history.page(0, { versionsMax: 100, bytesMax: 1e6 });
+  expect(versions.map(({ name }) => name.key)).toContain("gone");
+  prune(node, 6);
+  expect(valuesOf(node, "gone")).toEqual(["last"]);
+  prune(node, 8);
+  expect([node.state.history.bytes, [...node.state.history.sizesIn(ns)]]).toEqual([0, []]);
+});
+
+test("last copies give way to each other, the oldest first, and leave room for the latest overwrite", () => {
+  const node = ann();
+  for (let key = 0; key < 40; key++) node.write(register(`${key}`, large(key)), register(`${key}`));
+  node.write(register("k", large("right")), register("k", "wrong"));
+  const kept = Array.from({ length: 40 }, (_, key) => valuesOf(node, `${key}`).length);
+  expect(kept.join("")).toMatch(/^0{15,19}1{21,25}$/);
+  expect(valuesOf(node, "k")).toEqual(["right"]);
+});
+
+test("a large erasure pushes nothing out, and stays until the disk is full", () => {
+  const node = ann();
+  node.write(register("k", "first"), register("k", "last"));
+  for (const key of "ab") deleteLog(node, key, 60_000);
+  prune(node, 1);
+  const kept = () => [
+    valuesOf(node, "k").length,
+    erasuresOf(node, "log", "a"),
+    erasuresOf(node, "log", "b"),
+  ];
+  expect(kept()).toEqual([1, 1, 1]);
+  expect(node.state.history.namespaceAt(node.state.history.bytes - 1)).toBe(ns);
+  node.store.spaceProblem = () => new CoterieError("STORE_FULL", "full");
+  prune(node, 1);
+  expect(kept()).toEqual([1, 0, 0]);
+});
+
+test("large erasures give way to each other at the quota, but none to itself", () => {
+  const store = memoryStore();
+  const room = new HistoryRoom({ store, isLastCopy: () => true, quotaBytes: () => 150_000 });
+  room.start(limits);
+  const add = (replacedMs: number, parts: number): number[] => {
+    store.transaction((tx) => {
+      for (let part = 0; part < parts; part++)
+        room.add(tx, { key: Uint8Array.of(part), bytes: 60_000, replacedMs }, 60_000);
+    });
+    return Array.from(room.rows(0), (row) => row.replacedMs);
+  };
+  expect([add(1, 1), add(2, 1), add(3, 1), add(4, 3)]).toEqual([[1], [1, 2], [2, 3], [4, 4, 4]]);
+});
+
+test("what is erased while the clock is behind the last write gets its days once the clock has caught up", () => {
+  const node = ann({ wallMs: () => wallMs - 365 * dayMs });
+  node.write(register("k", "value"), register("k"));
+  const { versions } = node.state.history.page(0, { versionsMax: 1, bytesMax: 1e6 });
+  expect(versions).toMatchObject([{ replacedMs: wallMs }]);
+  for (const days of [-365, 10, 16]) prune(node, days);
+  expect(valuesOf(node, "k")).toEqual(["value"]);
+  prune(node, 18);
+  expect(valuesOf(node, "k")).toEqual([]);
+});
