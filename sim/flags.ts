@@ -19,7 +19,8 @@ const modes: Record<ModeFlag, string> = {
   rot: "disks damage stores, shares, folders, backups and JSON files",
   text: "authors edit one text at the same time, by every road to a merge",
   untrusted: "laptops meet seldom, beside untrusted servers that may be upgraded, or hostile",
-  careless: "users delete, import, roll back and work offline, and must get their values back",
+  careless:
+    "users delete, undo, import, roll back and work offline, and must get their values back once",
 };
 const combinations = new Set(["--folders --sync", "--private --years"]);
 const modeFlags = Object.keys(modes) as ModeFlag[];

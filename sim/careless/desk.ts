@@ -1,12 +1,13 @@
 /** What the user of a running laptop can do. Reads, imports and undos go through the daemon's own routes. */
 import type { Reply, Route } from "../../src/api/route.ts";
-import { encodeUtf8 } from "../../src/core/codec.ts";
+import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
+import { CoterieError } from "../../src/core/errors.ts";
 import { ifFound } from "../../src/core/if-found.ts";
 import type { Value } from "../../src/core/value.ts";
 import { counterAdd, counterDelete } from "../../src/crdt/counter.ts";
 import { logAppend, logDelete } from "../../src/crdt/log.ts";
-import { multiValueWrite } from "../../src/crdt/multi-value.ts";
-import { recordChange, recordDelete } from "../../src/crdt/record.ts";
+import { getMultiValue, multiValueWrite } from "../../src/crdt/multi-value.ts";
+import { getRecord, recordChange, recordDelete } from "../../src/crdt/record.ts";
 import { registerEntry } from "../../src/crdt/register.ts";
 import { setAdd, setRemove } from "../../src/crdt/set.ts";
 import { Documents } from "../../src/features/data/documents/documents.ts";
@@ -20,9 +21,11 @@ import { historyRoutes } from "../../src/features/data/kv/history/history-routes
 import { feature as logs } from "../../src/features/data/logs/index.ts";
 import type { ReportedNotice } from "../../src/features/safety/notices/notices.ts";
 import type { WorkerThread } from "../../src/host/process/worker-thread.ts";
+import { timestampText } from "../../src/state/hybrid-clock.ts";
 import type { Write } from "../../src/state/write.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { SimNode } from "../machine/sim-node.ts";
+import { amountOfText, countsIn, type Listed, type Look, type Part } from "./looks.ts";
 import { amountOf, type Key, type Shown, shownIn, type Token } from "./tokens.ts";
 
 const ns = "default";
@@ -30,6 +33,14 @@ const signal = new AbortController().signal;
 const text = (value: string): Value => ({ kind: "text", bytes: encodeUtf8(value) });
 
 type Request = { readonly key?: string; readonly query?: object; readonly body?: unknown };
+type LogItem = { readonly value: string; readonly author: string; readonly writtenAt: number };
+
+export type UndoOptions = { readonly to?: string | undefined; readonly replace?: boolean };
+/** `action` is the route's, or `refused` for `CONFLICT`, or `missing` for `NOT_FOUND`. */
+export type Answer = { readonly action: string; readonly hint?: string | undefined };
+
+/** `field` is for a record, `amount` for a counter, and `at` is an offset in a document. */
+type Where = { readonly field?: string; readonly amount?: bigint; readonly at?: number };
 
 export class Desk {
   readonly #context: FeatureContext;
@@ -67,22 +78,33 @@ export class Desk {
     pruneHistories(context);
   }
 
-  async store(token: Token): Promise<unknown> {
+  store(token: Token): Promise<unknown> {
+    return this.put(token.key, token.name, { field: token.field, amount: amountOf(token) });
+  }
+
+  /** In a document, the value becomes a line. */
+  async put({ type, name }: Key, value: string, where: Where = {}): Promise<unknown> {
     const { state } = this.#context;
-    const { key, name, field } = token;
-    const { name: at } = key;
-    if (key.type === "doc")
-      return this.#documents.edit(ns, at, { splices: [{ at: 0, remove: 0, insert: `${name}\n` }] });
+    const { field = "f0", amount, at = 0 } = where;
+    if (type === "doc")
+      return this.#documents.edit(ns, name, { splices: [{ at, remove: 0, insert: `${value}\n` }] });
     return this.#write(
       {
-        register: () => registerEntry(at, text(name)),
-        multi: () => multiValueWrite(state, ns, at, text(name)),
-        record: () => recordChange(state, ns, at, [{ name: field, value: text(name) }]),
-        counter: () => counterAdd(at, amountOf(token)),
-        set: () => setAdd(state, ns, at, name),
-        log: () => logAppend(at, text(name)),
-      }[key.type](),
+        register: () => registerEntry(name, text(value)),
+        multi: () => multiValueWrite(state, ns, name, text(value)),
+        record: () => recordChange(state, ns, name, [{ name: field, value: text(value) }]),
+        counter: () => counterAdd(name, amount ?? amountOfText(value)),
+        set: () => setAdd(state, ns, name, value),
+        log: () => logAppend(name, text(value)),
+      }[type](),
     );
+  }
+
+  /** Removes the line that begins at an offset of a document. */
+  cut({ name }: Key, line: string, at: number): Promise<unknown> {
+    return this.#documents.edit(ns, name, {
+      splices: [{ at, remove: line.length + 1, insert: "" }],
+    });
   }
 
   /** `part` is the element to remove from a set, or the field to remove from a record instead of all of it. */
@@ -117,24 +139,81 @@ export class Desk {
     if (report.failed > 0 || report.fileError) throw new Error(`an import failed: ${reports}`);
   }
 
-  /** The stamps that `history` lists. */
-  async history({ type, name: key }: Key): Promise<string[]> {
+  async lookAt(key: Key): Promise<Look> {
+    const history = await this.history(key);
+    return { parts: await this.#partsOf(key, history), history };
+  }
+
+  async #partsOf({ type, name: key }: Key, [latest]: readonly Listed[]): Promise<Part[]> {
+    const { state } = this.#context;
+    const partOf = (place: string, { value, stamp }: { value: Value; stamp: bigint }): Part => ({
+      text: decodeUtf8(value.bytes),
+      place,
+      stamp: timestampText(stamp),
+    });
+    if (type === "register")
+      return latest?.value ? [{ text: latest.value, place: "", stamp: latest.stamp }] : [];
+    if (type === "multi")
+      return getMultiValue(state, ns, key)?.values.map((each) => partOf("", each)) ?? [];
+    if (type === "record")
+      return getRecord(state, ns, key)?.fields.map((each) => partOf(each.name, each)) ?? [];
+    if (type === "log") return this.#itemsOf(key);
+    const file = await this.#ask("GET /v1/export", { query: { namespaces: ns, prefix: key } });
+    const items = file
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line))
+      .filter((item) => item.key === key);
+    if (type === "set") return items.map(({ element }) => ({ text: element, place: element }));
+    const texts: string[] = items.flatMap((item) =>
+      type === "doc" ? (item.text.match(/.*\n|.+/g) ?? []) : countsIn(BigInt(item.value)),
+    );
+    return texts.map((each) => ({ text: each.replace(/\n$/, ""), place: "" }));
+  }
+
+  async #itemsOf(key: string, before?: string): Promise<Part[]> {
+    const answer = await ifFound(this.#ask("GET /v1/log/{ns}/{key}", { key, query: { before } }));
+    const page: { items?: LogItem[]; before?: string | null } = JSON.parse(answer ?? "{}");
+    const parts = (page.items ?? []).map(({ value, author, writtenAt }) => {
+      return { text: value, place: "", author, writtenAt };
+    });
+    return page.before ? [...(await this.#itemsOf(key, page.before)), ...parts] : parts;
+  }
+
+  /** What `history` lists, the latest first. */
+  async history({ type, name: key }: Key): Promise<Listed[]> {
     const answer = await ifFound(
       type === "register"
         ? this.#ask("GET /v1/history/{ns}/{key}", { key })
         : this.#ask("GET /v1/erasures/{ns}", { query: { type, key } }),
     );
     const { versions, items = versions ?? [] } = JSON.parse(answer ?? "{}");
-    return items.map(({ stamp }: { stamp: string }) => stamp);
+    return items;
   }
 
-  /** A deletion that the history listed may have been collected since. */
-  undo({ type, name: key }: Key, to: string): Promise<unknown> {
-    return ifFound(
-      type === "register"
-        ? this.#ask("POST /v1/undo/{ns}/{key}", { key, query: { to } })
-        : this.#ask("POST /v1/erasures/{ns}/undo", { query: { type, key, to } }),
-    );
+  async undo({ type, name: key }: Key, { to, replace }: UndoOptions = {}): Promise<Answer> {
+    const query = { ...(to && { to }), ...(replace && { replace }) };
+    try {
+      const answer = JSON.parse(
+        await (type === "register"
+          ? this.#ask("POST /v1/undo/{ns}/{key}", { key, query })
+          : this.#ask("POST /v1/erasures/{ns}/undo", { query: { type, key, ...query } })),
+      );
+      const { action, left } = answer.items?.[0] ?? answer;
+      // The command then exits with 5, and names the flag.
+      return left === undefined ? { action } : { action: "partly", hint: `${left}; --replace` };
+    } catch (error) {
+      if (!(error instanceof CoterieError)) throw error;
+      if (error.code === "CONFLICT") return { action: "refused", hint: error.hint };
+      if (error.code === "NOT_FOUND") return { action: "missing", hint: error.hint };
+      throw error;
+    }
+  }
+
+  /** Undoes, and answers a refusal with the flag that its hint names. */
+  async insist(key: Key, to?: string): Promise<Answer> {
+    const answer = await this.undo(key, { to });
+    return answer.hint?.includes("--replace") ? this.undo(key, { to, replace: true }) : answer;
   }
 
   /** The undo commands that the notices name. */

@@ -4,9 +4,16 @@
  * flushes fail on demand with the coded errors of src/host/store/store.ts.
  */
 import { CoterieError } from "../../src/core/errors.ts";
-import type { RangeOptions, Row, Store, StoreWriter } from "../../src/core/ports.ts";
+import type {
+  RangeOptions,
+  Row,
+  Store,
+  StoreWriter,
+  TransactionOptions,
+} from "../../src/core/ports.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { ProcessClock } from "../engine/virtual-clock.ts";
+import { DiskSpace } from "./disk-space.ts";
 
 /** What a commit changed, as it was before; undefined where there was nothing. */
 type Undo = Map<string, Uint8Array | undefined>;
@@ -30,6 +37,7 @@ const writeBackMs = 2_000;
 
 export class SimDisk {
   readonly faults: DiskFaults = { full: false, writeErrors: 0, flushErrors: 0, readErrors: 0 };
+  readonly space = new DiskSpace();
   /** Keys as strings of one character a byte, which sort as the bytes do. */
   readonly #keys: string[] = [];
   readonly #values = new Map<string, Uint8Array>();
@@ -71,7 +79,7 @@ export class SimDisk {
     this.#unsynced = [];
   }
 
-  open(clock: ProcessClock): Store {
+  open(clock: ProcessClock): Store & { spareBytes(): number } {
     let undo: Undo | undefined;
     let isOpen = true;
     this.fastUntilMs = 0;
@@ -87,13 +95,16 @@ export class SimDisk {
       put: (key, value) => change(key, Uint8Array.from(value)),
       remove: (key) => change(key, undefined),
     };
-    const commit = <T>(work: (tx: StoreWriter) => T): T => {
+    const commit = <T>(work: (tx: StoreWriter) => T, options?: TransactionOptions): T => {
+      const problem = this.space.problem(options);
+      if (problem !== undefined) throw problem;
       const changed: Undo = new Map();
       undo = changed;
       try {
         this.#mayWrite();
         const result = work(writer);
         this.#mayWrite();
+        this.space.charge(changed, this.#values, clock);
         if (changed.size > 0) this.#unsynced.push({ undo: changed, atMs: clock.monotonicMs() });
         return result;
       } catch (error) {
@@ -106,12 +117,14 @@ export class SimDisk {
     return {
       get: writer.get,
       range: writer.range,
-      transaction: (work) => {
+      transaction: (work, options) => {
         if (!isOpen || clock.hasEnded)
           throw new CoterieError("STORE_FAILED", "the store is closed");
-        return undo === undefined ? commit(work) : work(writer);
+        return undo === undefined ? commit(work, options) : work(writer);
       },
       flushed: (isUrgent = true) => (isUrgent ? this.#flushed(clock) : clock.sleep(writeBackMs)),
+      spaceProblem: () => this.space.problem(),
+      spareBytes: () => this.space.spareBytes,
       sizeBytes: () => this.#keys.length * 100,
       close: async () => {
         isOpen = false;
