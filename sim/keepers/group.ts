@@ -86,6 +86,7 @@ export abstract class Group extends World<Outcome> {
       version: "0.8.0",
       banned: () => this.report(`thrown: n${index} banned a node`),
       gracePeriodMs: () => gracePeriodMs,
+      ...(role === "keeper" && { historyLimits: { ageMs: 7 * 86_400_000, bytes: 2 ** 20 } }),
     });
     const member = new Member(this.#surroundings, node, role, this.prng.fork(`member ${index}`));
     for (const other of this.members) {

@@ -12,6 +12,7 @@ import type { Replication } from "../state/writes/local-writes.ts";
 import type { ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 import type { Access } from "./policy.ts";
+import { unmarkRetained } from "./retention.ts";
 import { ScopeCopy, type ScopeCopyDeps } from "./scope-copy.ts";
 import { ScopeSync, type ScopeSyncDeps } from "./scope-sync.ts";
 import { mergeUnsentWrites, noteUnsentWrites } from "./unsent-writes.ts";
@@ -109,6 +110,7 @@ export class HeldScope {
     const { access, current } = this;
     sync.updateNeighbours();
     if (access === "none") return this.#endStreams(new CoterieError("REFUSED", "access has ended"));
+    unmarkRetained(current);
     if (access === "read" && this.#copies.size > 1) noteUnsentWrites(copy);
     if (copy.isReady) {
       if (access === "read") return sync.hasOrphans ? this.#refill() : undefined;

@@ -161,10 +161,12 @@ export class Policies {
   #copiesOf(manager: PeerId, adopted: Adopted = "all"): PolicyRegister[] {
     return this.#known()
       .filter((policy) => policy.isManager(this.#deps.self))
-      .flatMap(({ inForce, removal }) => {
-        // A scope needs its settings again if its removal lapses.
+      .flatMap((policy) => {
+        const { inForce, removal } = policy;
+        // A scope needs its settings again if its removal lapses, or is undone from a sealed copy.
         const staysRemoved = removal && (adopted === "all" || removal.author !== manager);
-        return staysRemoved ? [removal] : [...inForce.values()];
+        const needsSettings = !staysRemoved || policy.retainedSeals().length > 0;
+        return [...(staysRemoved ? [removal] : []), ...(needsSettings ? inForce.values() : [])];
       })
       .filter(({ author, name }) => author === manager && name !== "genesis")
       .map((each) => {

@@ -5,7 +5,7 @@
  *  2. The rules of a former manager count as `none`, and its settings not at all. So access lapses, and never returns, with it.
  *  3. A rule for a member decides. Without one, the most generous rule that matches does. The creator starts as a writer.
  *     An untrusted member has no access, whatever the rules say.
- *  4. A manager's removal ends all access. It lapses with its author's rank, and a manager can then overrule it for good.
+ *  4. A manager's removal ends all access. It lapses with its author's rank, and a manager can overrule it.
  */
 import { encodeUtf8 } from "../core/codec.ts";
 import { sha256 } from "../core/identity.ts";
@@ -41,6 +41,15 @@ export const overruledPrefix = "overruled/";
 
 /** @internal */
 export const keeperPrefix = "keepers/";
+/** @internal */
+export const sealedName = "sealed";
+
+/** @internal A sealed copy that outlasts a removal by `keepsMs`. `sinceMs` is when its keeper heard of the removal, if it has. */
+export type RetainedSeal = {
+  readonly keeper: PeerId;
+  readonly keepsMs: number;
+  readonly sinceMs: number | undefined;
+};
 
 /** What a holder says about its copy. `store` is the id of its store. */
 export type CopyRecord = { readonly isReady: boolean; readonly store: string };
@@ -79,7 +88,11 @@ export class Policy {
   readonly removal: PolicyRegister | undefined;
   /** @internal The removals that would count if their authors became managers. */
   readonly lapsedRemovals: readonly PolicyRegister[];
+  /** @internal Those that are not overruled, whether or not they have lapsed. */
+  readonly standingRemovals: readonly PolicyRegister[];
   readonly #roster: Roster;
+  /** What keepers say about their sealed copies. */
+  readonly #sealed = new Map<PeerId, PolicyRegister["fields"]>();
   /** The rules as they were before a removal denied everybody. */
   readonly #rulesBefore = new Map<string, PolicyRule>();
   /** The holders that say that they collect deletions. */
@@ -106,6 +119,7 @@ export class Policy {
     for (const register of registers.toSorted((a, b) => this.#compare(a, b))) {
       const { author, name, fields } = register;
       if (name === "copy") this.#setCopy(author, fields);
+      else if (name === sealedName) this.#sealed.set(author, fields);
       else if (name === removalName) removals.push(register);
       else if (name === "joined") {
         if (fields["on"] === true) this.joined.set(author, { keepsCopy: fields["keep"] === true });
@@ -126,6 +140,7 @@ export class Policy {
       ({ author, position }) =>
         this.inForce.get(overruledPrefix + author)?.fields["removal"] !== timestampText(position),
     );
+    this.standingRemovals = standing;
     this.removal = standing.find(({ author }) => this.isManager(author));
     this.lapsedRemovals = standing.filter(({ author }) => !this.isManager(author));
   }
@@ -146,6 +161,11 @@ export class Policy {
   /** @internal What the removal took from a member; `none` if its manager ran 0.8.0 or earlier, or has lost its rank. */
   formerAccessOf(peer: PeerId): Access {
     return this.#accessBy(this.#rulesBefore, peer);
+  }
+
+  /** @internal The rules that gave access before a removal, by their text. */
+  formerRules(): [string, PolicyRule][] {
+    return [...this.#rulesBefore].filter(([, { access }]) => access !== "none");
   }
 
   #accessBy(rules: ReadonlyMap<string, PolicyRule>, peer: PeerId): Access {
@@ -211,6 +231,25 @@ export class Policy {
   keeperRemovedAt(peer: PeerId): number {
     const at = this.keeperSetting(peer)?.fields["removedAt"];
     return typeof at === "number" && Number.isSafeInteger(at) && at > 0 ? at : 0;
+  }
+
+  /** @internal The sealed copies that outlast a removal, in the order of their keepers' ids. Keepers up to 0.9.0 announce none. */
+  retainedSeals(): RetainedSeal[] {
+    return [...this.#sealed.keys()].toSorted().flatMap((keeper) => {
+      const { keepsMs, removedAt } = this.#sealed.get(keeper)!;
+      const isSet =
+        this.keeperSetting(keeper)?.fields["on"] === true || this.#keptForFormer.has(keeper);
+      if (!isSet || !this.#roster.isMember(keeper)) return [];
+      if (!isMs(keepsMs) || !isMs(removedAt) || removedAt < this.keeperRemovedAt(keeper)) return [];
+      return { keeper, keepsMs, sinceMs: this.sealedSinceMs(keeper) };
+    });
+  }
+
+  /** @internal When a keeper heard of the removal that is in force, in Unix ms by its own clock. */
+  sealedSinceMs(keeper: PeerId): number | undefined {
+    const { removal, sinceMs } = this.#sealed.get(keeper) ?? {};
+    const isCurrent = this.removal && removal === timestampText(this.removal.position);
+    return isCurrent && isMs(sinceMs) ? sinceMs : undefined;
   }
 
   /** @internal True if a member has its data, readable or sealed. */
@@ -331,5 +370,8 @@ export class Policy {
 
 const parseAccess = (level: unknown): Access =>
   accessLevels.find((each) => each === level) ?? "none";
+/** The bound keeps the sum of two within the range of a `Date`. */
+const isMs = (value: unknown): value is number =>
+  typeof value === "number" && value >= 0 && value < 2 ** 48;
 const ruleOf = (name: string): string => name.slice(rulePrefix.length);
 const keeperOf = (name: string): PeerId => name.slice(keeperPrefix.length);

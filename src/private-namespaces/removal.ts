@@ -13,6 +13,7 @@ import type { HeldScope } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
 import type { PolicyWrite } from "./policies.ts";
 import {
+  keeperPrefix,
   overruledPrefix,
   type Policy,
   type PolicyRegister,
@@ -66,12 +67,27 @@ export function removalWrites(
 }
 
 /** A manager that keeps a scope in use adds these, or promoting the author of a lapsed removal would erase it. */
-export function overrulingWrites({ id, lapsedRemovals }: Policy): PolicyWrite[] {
-  return lapsedRemovals.map(({ author, position }) => ({
-    scope: id,
+export function overrulingWrites(policy: Policy, removals = policy.lapsedRemovals): PolicyWrite[] {
+  return removals.map(({ author, position }) => ({
+    scope: policy.id,
     name: overruledPrefix + author,
     fields: { removal: timestampText(position) },
   }));
+}
+
+/** Brings a removed scope back under its own id, for which alone its sealed copies are valid. */
+export function revivalWrites(policy: Policy): PolicyWrite[] {
+  const rules = policy.formerRules().map(([who, { access }]) => {
+    return { scope: policy.id, name: rulePrefix + who, fields: { access } };
+  });
+  return [...overrulingWrites(policy, policy.standingRemovals), ...rules];
+}
+
+/** Tells a keeper to delete its sealed copy. */
+export function discardWrite(policy: Policy, keeper: PeerId, nowMs: number): PolicyWrite {
+  const removedAt = Math.max(Math.floor(nowMs), policy.keeperRemovedAt(keeper) + 1);
+  const fields = { ...policy.keeperSetting(keeper)?.fields, on: false, removedAt };
+  return { scope: policy.id, name: keeperPrefix + keeper, fields };
 }
 
 /** A member's part in a removal. The manager is not always the register's author, which changes when an admin adopts it. */

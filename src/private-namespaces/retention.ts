@@ -28,6 +28,11 @@ export function markRetained(
   store.transaction((tx) => tx.put(retainedKey, row));
 }
 
+/** A copy that is in use again must get its days anew if the same removal counts again. */
+export function unmarkRetained({ store }: ScopeCopy): void {
+  if (store.get(retainedKey) !== undefined) store.transaction((tx) => tx.remove(retainedKey));
+}
+
 /** False if there is nothing to bring back: the copy is empty, or lists the files of a folder, which stay. */
 export function hasKeys({ state }: ScopeCopy): boolean {
   state.author.closeBatch();

@@ -91,6 +91,8 @@ export type NodeHealth = {
 export type SealedCopies = {
   /** The namespaces of which this node has a sealed copy on its disk. */
   keptHere(): string[];
+  /** Deletes this node's sealed copy of a removed namespace, if it has one. */
+  purge(scope: string): Promise<void>;
   /** True if this node knows that each member with access can open the keeper's copy. */
   isResealed(scope: string, keeper: PeerId): boolean;
   /**

@@ -66,7 +66,10 @@ export function namespaceCommands(namespace: Command): void {
     )
     .option("--public", "list only the public namespaces")
     .addOption(
-      new Option("--removed", "list this node's copies of removed namespaces").conflicts("public"),
+      new Option(
+        "--removed",
+        "list the copies of removed namespaces here and on keepers",
+      ).conflicts("public"),
     )
     .examples("coterie namespace ls", "coterie namespace ls --public")
     .run(ls);
@@ -115,21 +118,23 @@ export function namespaceCommands(namespace: Command): void {
     .examples("coterie namespace recover @pay ann")
     .run(recover);
   about("purge", "delete this node's copy")
-    .description("Refuses unless a writer confirms that it has the same data. Other copies stay.")
+    .description(
+      "Refuses unless a writer confirms that it has the same data. Other copies stay. For a removed namespace, `@NAME.ID` also deletes the sealed copies: all of them on a manager, and its own on a keeper.",
+    )
     .option("--force", "delete it even if data would be lost")
     .option("-y, --yes", yesHelp)
     .examples("coterie namespace purge @pay")
     .run(purge);
   about("rm", "delete a private namespace on all members")
     .description(
-      "For the creator and the admins. Says what goes, and asks. Each holder keeps its copy for `coterie namespace undo`: for 7 days (state.historyDays), or until it is restored or purged if it has writes that this node has not seen. The files of a folder stay. The name can be used again.",
+      "For the creator and the admins. Says what goes, and asks. Each holder and keeper keeps its copy for `coterie namespace undo`: for 7 days (state.historyDays), or until it is restored or purged if it has writes that this node has not seen. The files of a folder stay. The name can be used again.",
     )
     .option("-y, --yes", "do not ask")
     .examples("coterie namespace rm @metrics")
     .run((call, name: string, { yes }: YesOption) => remove(call, withAt(name), yes));
-  about("undo", "bring back a removed namespace from this node's copy")
+  about("undo", "bring back a removed namespace or folder")
     .description(
-      "Restores the copy into the namespace of that name. If there is none, it creates one that only this node can read. Keys that the namespace has changed or deleted stay as they are, so it is safe to run again, and on each holder in turn. Exits with 5 if that leaves out writes that the manager had not seen.",
+      "If a keeper still has a sealed copy, a manager takes the removal back, and all members have the access that they had.\n\nOtherwise this restores this node's copy into the namespace of that name. If there is none, it creates one that only this node can read. Keys that the namespace has changed or deleted stay as they are, so it is safe to run again, and on each holder in turn. Exits with 5 if that leaves out writes that the manager had not seen.",
     )
     .option("--replace <key...>", "give these keys the copy's value even so")
     .option("--new-readers", "restore even if members can read who could not before")
@@ -313,10 +318,11 @@ async function purge(
     doing: `purging ${ns}`,
     question: "Delete this copy anyway?",
   });
-  const { namespaces } = await client.request("GET /v1/namespaces");
+  const { namespaces, removed = [] } = await client.request("GET /v1/namespaces");
   const answer = await client.request("DELETE /v1/namespaces/{ns}/copy", input);
   if (out.json) return out.printJson(withLosses(answer, losses));
-  out.noteOnTerminal(purgedText(ns, namespaces));
+  const isSealed = removed.some((each) => each.keeper !== undefined && each.name === ns);
+  out.noteOnTerminal(isSealed ? `purged ${ns}` : purgedText(ns, namespaces));
 }
 
 function purgedText(ns: string, before: readonly PrivateNamespaceSummary[]): string {

@@ -24,7 +24,10 @@ const columns: readonly Column<PrivateNamespaceSummary>[] = [
 const removedColumns: readonly Column<RemovedCopy>[] = [
   { title: "COPY", plain: ({ name }) => name },
   { title: "REMOVED BY", plain: ({ removedBy }) => removedBy },
-  { title: "VALUES", plain: ({ values }) => String(values) },
+  {
+    title: "VALUES",
+    plain: ({ keeper, values }) => (keeper === undefined ? String(values) : `sealed on ${keeper}`),
+  },
   {
     title: "KEPT",
     plain: ({ keptUntil }) => (keptUntil === null ? "-" : new Date(keptUntil).toISOString()),
@@ -48,7 +51,7 @@ export async function ls(
   if (out.json) return out.printJson(answer);
   if (removed.length > 0) {
     const command = call.commandLine("namespace ls --removed");
-    out.noteOnTerminal(`This node has copies of removed namespaces; list them with: ${command}`);
+    out.noteOnTerminal(`There are copies of removed namespaces; list them with: ${command}`);
   }
   if (out.tty) {
     const { namespaces, truncated } = await requestPublic(call);

@@ -21,7 +21,8 @@ export async function remove(call: CommandContext, name: string, yes = false): P
     // While the question is open, the name may get a successor, and a holder may return with more values.
     const exact = `${removal.name}.${removal.id}`;
     for (;;) {
-      const finality = isUndoable(removal) ? "" : " This cannot be undone.";
+      const finality =
+        isUndoable(removal) || removal.retainingKeepers?.length ? "" : " This cannot be undone.";
       await confirm(io, `Remove ${removal.name} from every member?${finality}`);
       const away = uncounted(removal).map(({ peerId }) => peerId);
       if (away.length === 0) break;
@@ -57,15 +58,32 @@ function printConsequences(call: CommandContext, removal: NamespaceRemoval): voi
 }
 
 function* wayBack(call: CommandContext, removal: NamespaceRemoval): Generator<string> {
-  if (!isUndoable(removal)) return;
-  const { name, retentionMs = 0 } = removal;
-  const days = plural(Math.round(retentionMs / 86_400_000), "day");
-  yield `  each holder keeps its copy for ${days}, or as its state.historyDays says`;
-  yield `  to bring it back, run on a holder: ${call.commandLine(`namespace undo ${quote(name)}`)}`;
+  const { name, id, retainingKeepers = [], retentionMs = 0 } = removal;
+  const days = (ms: number): string => plural(Math.round(ms / 86_400_000), "day");
+  const undo = call.commandLine(`namespace undo ${quote(name)}`);
+  if (isUndoable(removal))
+    yield `  each holder keeps its copy for ${days(retentionMs)}, or as its state.historyDays says`;
+  for (const keeper of retainingKeepers)
+    yield `  ${keeper.name} keeps its sealed copy for ${days(keeper.retentionMs)}`;
+  if (retainingKeepers.length > 0) {
+    const purge = `namespace purge ${quote(`${name}.${id.slice(0, 8)}`)} --force`;
+    yield `  to bring it back, run: ${undo}`;
+    yield `  to free that space sooner, run: ${call.commandLine(purge)}`;
+  } else if (isUndoable(removal)) yield `  to bring it back, run on a holder: ${undo}`;
 }
 
 function* consequences(removal: NamespaceRemoval): Generator<string> {
-  const { name, id, creator, holders, keepers, values, bytes, isFolder } = removal;
+  const {
+    name,
+    id,
+    creator,
+    holders,
+    keepers,
+    retainingKeepers = [],
+    values,
+    bytes,
+    isFolder,
+  } = removal;
   const names = (some: typeof holders): string => some.map((each) => each.name).join(", ");
   const away = uncounted(removal);
   const amount =
@@ -73,8 +91,9 @@ function* consequences(removal: NamespaceRemoval): Generator<string> {
   yield `${name}, created by ${creator}, id ${id.slice(0, 8)}`;
   if (holders.length === 0) yield `  no member has a ${keepers ? "readable " : ""}copy`;
   else yield `  removing it deletes ${amount} and its history on ${names(holders)}`;
-  if (keepers)
-    yield `  the sealed copy on ${keepers.join(", ")} is deleted, with any changes that no holder has read`;
+  const deleting = keepers?.filter((each) => !retainingKeepers.some((kept) => kept.name === each));
+  if (deleting?.length)
+    yield `  the sealed copy on ${deleting.join(", ")} is deleted at once, with any changes that no holder has read`;
   if (isFolder) yield "  the folder stops syncing; each member keeps the files that it has now";
   if (away.length > 0 && values === null) {
     yield "  this node has no copy to count, so the holders keep what it has not seen until they restore or purge it";

@@ -88,6 +88,9 @@ function describe(
   const keepers = [...policy.keepers(), ...policy.lapsedKeepers()].map((peer) =>
     memberName(context, peer),
   );
+  const retainingKeepers = policy
+    .retainedSeals()
+    .map(({ keeper, keepsMs }) => ({ name: memberName(context, keeper), retentionMs: keepsMs }));
   return {
     name: `@${policy.genesis.name}`,
     id: policy.id,
@@ -102,6 +105,6 @@ function describe(
       isCounted: present.includes(peerId),
     })),
     retentionMs: scopes.remover.retentionMs,
-    ...(keepers.length > 0 && { keepers }),
+    ...(keepers.length > 0 && { keepers, retainingKeepers }),
   };
 }

@@ -20,6 +20,7 @@ import {
 import { drainingOf } from "./placement-views.ts";
 import { purgeLosses } from "./purge-losses.ts";
 import { removeNamespace } from "./remove.ts";
+import { purgeSeals, sealLoss, sealsToPurge } from "./removed-seals.ts";
 import {
   Draining,
   NamespaceRemoval,
@@ -129,7 +130,7 @@ export function namespaceRoutes(context: FeatureContext) {
         jsonReply(await removeNamespace(context, privateName(params.ns), { dryRun, signal })),
     }),
     defineRoute("POST /v1/namespaces/{ns}/undo", {
-      summary: "Restore this node's copy of a removed namespace into the namespace of that name",
+      summary: "Bring back a removed namespace from this node's copy, or from its keepers",
       body: { as: "json", schema: UndoRequest },
       response: { as: "json", schema: NamespaceUndo },
       handle: async ({ params, body, signal }) => {
@@ -148,8 +149,12 @@ export function namespaceRoutes(context: FeatureContext) {
       summary: "List what would be lost by deleting this node's copy of a private namespace",
       query: PurgeQuery,
       response: { as: "json", schema: NotedLosses },
-      handle: async ({ params, query: { force = false }, signal }) =>
-        jsonReply(await purgeLosses(context, privateName(params.ns), { force, signal })),
+      handle: async ({ params, query: { force = false }, signal }) => {
+        const name = privateName(params.ns);
+        const seals = sealsToPurge(context, name);
+        if (seals) return jsonReply({ losses: force ? [sealLoss(context, seals)] : [] });
+        return jsonReply(await purgeLosses(context, name, { force, signal }));
+      },
     }),
     defineRoute("PUT /v1/namespaces/{ns}/copy", {
       summary: "Join a private namespace; waits up to 10 s for this node's copy to sync",
@@ -163,7 +168,10 @@ export function namespaceRoutes(context: FeatureContext) {
       query: PurgeQuery,
       response: { as: "json", schema: Ok },
       handle: async ({ params, query: { force = false }, signal }) => {
-        await purgeNamespace(context, privateName(params.ns), { force, signal });
+        const name = privateName(params.ns);
+        const seals = sealsToPurge(context, name);
+        if (seals) await purgeSeals(context, name, seals, { force, signal });
+        else await purgeNamespace(context, name, { force, signal });
         return jsonReply({ ok: true });
       },
     }),

@@ -79,6 +79,9 @@ export const RemovedCopy = Type.Object(
     keptUntil: Type.Union([Type.Number(), Type.Null()], {
       description: "Unix ms; null if it stays until it is restored or purged",
     }),
+    keeper: Type.Optional(
+      Type.String({ description: "who has it, if it is a sealed copy; `values` is then 0" }),
+    ),
   },
   { title: "RemovedCopy" },
 );
@@ -88,7 +91,9 @@ export const PrivateNamespaceList = Type.Object(
   {
     namespaces: Type.Array(PrivateNamespaceSummary, { description: "those held here first" }),
     removed: Type.Optional(
-      Type.Array(RemovedCopy, { description: "this node's copies of removed namespaces" }),
+      Type.Array(RemovedCopy, {
+        description: "this node's and the keepers' copies of removed namespaces",
+      }),
     ),
   },
   { title: "PrivateNamespaces" },
@@ -113,6 +118,11 @@ export const NamespaceRemoval = Type.Object(
     ),
     keepers: Type.Optional(
       Type.Array(Type.String(), { description: "names of members whose sealed copies go too" }),
+    ),
+    retainingKeepers: Type.Optional(
+      Type.Array(Type.Object({ name: Type.String(), retentionMs: Type.Number() }), {
+        description: "those of `keepers` that first keep their copy for this long",
+      }),
     ),
     retentionMs: Type.Optional(
       Type.Number({ description: "how long a holder with this node's settings keeps its copy" }),
@@ -157,6 +167,15 @@ export const NamespaceUndo = Type.Object(
     differences: Type.Array(Difference, { description: "the first of them, the unseen first" }),
     formerWriters: Type.Array(Type.String(), { description: "members that have no access now" }),
     formerReaders: Type.Array(Type.String(), { description: "likewise" }),
+    revived: Type.Optional(
+      Type.Object(
+        {
+          keepers: Type.Array(Type.String()),
+          next: Type.Optional(Type.String({ description: "the command that gets the data here" })),
+        },
+        { description: "present if the removal itself was taken back, since keepers have a copy" },
+      ),
+    ),
   },
   { title: "NamespaceUndo" },
 );

@@ -11,7 +11,8 @@ export async function undo(call: CommandContext, ns: string, options: UndoReques
   const { replace = [], newReaders = false } = options;
   const input = { ns, json: { replace, newReaders }, timeoutMs: Infinity };
   const result = await client.request("POST /v1/namespaces/{ns}/undo", input);
-  const { name, from, written, unchanged, differences } = result;
+  const { name, from, written, unchanged, differences, revived } = result;
+  if (revived && !out.json) return printRevival(call, name, revived);
   const replacing = (some: readonly Difference[]): string => {
     const keys = [...new Set(some.slice(0, shownMax).map(({ key }) => `--replace ${quote(key)}`))];
     return `namespace undo ${quote(from)}${newReaders ? " --new-readers" : ""} ${keys.join(" ")}`;
@@ -34,6 +35,17 @@ export async function undo(call: CommandContext, ns: string, options: UndoReques
   if (differences.length === 0) return;
   const command = call.commandLine(replacing(differences));
   out.noteUnlessJson(escapeText(`To overwrite them with the values of the copy: ${command}`));
+}
+
+async function printRevival(
+  call: CommandContext,
+  name: string,
+  { keepers, next }: NonNullable<NamespaceUndo["revived"]>,
+): Promise<void> {
+  const { out } = call;
+  const text = `${name} is back, with the access that it had, and its sealed copy on ${keepers.join(", ")}`;
+  await out.printWrapped(escapeText(text));
+  if (next !== undefined) out.note(`Get its data with: ${call.commandLine(next)}`);
 }
 
 function* differenceLines({ name, differing, differences }: NamespaceUndo): Generator<string> {

@@ -1,4 +1,4 @@
-/** Brings a removed namespace back from this node's copy. A removal is final for its id, so the data goes into a successor. */
+/** Brings a removed namespace back. This node's copy goes into a successor; for sealed copies, see removed-seals.ts. */
 import { CoterieError } from "../../../core/errors.ts";
 import type { PrivateName } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
@@ -10,6 +10,7 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import { memberName, removedText } from "../../framework/namespace-errors.ts";
 import { findBound, frozenName, frozenNames, hasName } from "../../framework/namespace-resolver.ts";
 import { createNamespace } from "./manage.ts";
+import { namesakeOf, revive } from "./removed-seals.ts";
 import { differenceId, restore, type Restored } from "./restore.ts";
 import type { Difference, NamespaceUndo, UndoRequest } from "./schema.ts";
 
@@ -26,8 +27,10 @@ export async function undoRemoval(
   signal: AbortSignal,
 ): Promise<NamespaceUndo> {
   const { scopes } = context.node;
-  const copy = findCopy(context, name);
-  const { held, policy } = copy;
+  const policy = findRemoved(context, name);
+  if (usesSeals(context, policy, name)) return revive(context, policy);
+  const held = findCopy(context, policy);
+  const copy = { held, policy };
   const { generation } = held.current;
   const from = frozenName(policy, name.setAside ?? generation);
   if (!frozenNames(held, policy).includes(from))
@@ -66,25 +69,34 @@ export async function undoRemoval(
 }
 
 /** Of several removed namespaces of one name, it takes the one that was removed last. */
-function findCopy(context: FeatureContext, name: PrivateName): RemovedCopy {
-  const { scopes } = context.node;
-  const [latest] = scopes.policies
+function findRemoved(context: FeatureContext, name: PrivateName): Policy {
+  const [latest] = context.node.scopes.policies
     .removed()
     .filter((policy) => hasName(policy, name))
     .toSorted((a, b) => Number(b.removal!.position - a.removal!.position));
-  if (latest) scopes.checkReadable(latest.id);
-  const held = latest && scopes.get(latest.id);
-  if (latest && held) return { held, policy: latest };
-  if (latest === undefined)
-    throw new CoterieError("NOT_FOUND", `no namespace @${name.name} was removed`, {
-      hint: listHint,
-    });
+  if (latest !== undefined) return latest;
+  throw new CoterieError("NOT_FOUND", `no namespace @${name.name} was removed`, { hint: listHint });
+}
+
+/** A sealed copy may have changes that no holder has read, so this node's copy is the second choice. */
+function usesSeals(context: FeatureContext, policy: Policy, { setAside }: PrivateName): boolean {
+  const { scopes } = context.node;
+  if (setAside !== undefined || policy.retainedSeals().length === 0) return false;
+  if (scopes.get(policy.id) === undefined) return true;
+  return policy.isManager(scopes.self) && namesakeOf(context, policy) === undefined;
+}
+
+function findCopy(context: FeatureContext, latest: Policy): HeldScope {
+  const { scopes } = context.node;
+  scopes.checkReadable(latest.id);
+  const held = scopes.get(latest.id);
+  if (held) return held;
   if (latest.inForce.has("folder")) {
     throw new CoterieError(
       "NOT_FOUND",
       `${removedText(context, latest)}, but its files have stayed`,
       {
-        hint: `share them again with: coterie folder add --name ${name.name} DIRECTORY`,
+        hint: `share them again with: coterie folder add --name ${latest.genesis.name} DIRECTORY`,
       },
     );
   }

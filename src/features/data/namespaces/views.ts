@@ -2,7 +2,7 @@
 import type { PrivateNamespaceSummary } from "../../../api/schema.ts";
 import { limits } from "../../../core/limits.ts";
 import type { PeerId } from "../../../core/ports.ts";
-import { scopeNamespace } from "../../../private-namespaces/genesis.ts";
+import { nameWithId, scopeNamespace } from "../../../private-namespaces/genesis.ts";
 import type { Access, Policy } from "../../../private-namespaces/policy.ts";
 import { stateHash } from "../../../state/storage/fingerprints.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
@@ -69,7 +69,16 @@ export function listNamespaces(context: ResolverContext): PrivateNamespaceSummar
 
 export function listRemoved(context: ResolverContext): RemovedCopy[] {
   const { scopes } = context.node;
-  return scopes.removedCopies().flatMap(({ held, policy }) =>
+  const sealed = scopes.policies.removed().flatMap((policy) =>
+    policy.retainedSeals().map(({ keeper, keepsMs, sinceMs = context.clock.wallMs() }) => ({
+      name: nameWithId(policy.genesis.name, policy.id),
+      removedBy: memberName(context, policy.removal!.author),
+      values: 0,
+      keptUntil: sinceMs + keepsMs,
+      keeper: memberName(context, keeper),
+    })),
+  );
+  const own = scopes.removedCopies().flatMap(({ held, policy }) =>
     [...held.setAside, held.current.generation].map((generation) => ({
       name: frozenName(policy, generation),
       removedBy: memberName(context, policy.removal!.author),
@@ -77,6 +86,7 @@ export function listRemoved(context: ResolverContext): RemovedCopy[] {
       keptUntil: scopes.remover.retainedUntilMs(held.id) ?? null,
     })),
   );
+  return [...own, ...sealed];
 }
 
 const byName = (policies: readonly Policy[]): Policy[] =>

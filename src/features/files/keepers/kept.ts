@@ -24,7 +24,8 @@ export function keptCopies({ keepers, node }: ViewContext): KeptView[] {
   return Array.from(new Set([...stored.keys(), ...wanted.map(({ id }) => id)]), (scope) => {
     const { bytes = 0, isBroken = false, isFull = false, damaged = [] } = stored.get(scope) ?? {};
     const policy = policies.get(scope);
-    const name = policy === undefined ? scope.slice(0, 8) : keptName(policy);
+    const note = policy?.removal ? " (removed)" : "";
+    const name = policy === undefined ? scope.slice(0, 8) : keptName(policy) + note;
     return { scope, name, bytes, isDamaged: isBroken || damaged.length > 0, isFull };
   }).toSorted(byName);
 }

@@ -6,6 +6,7 @@ import { isNothing } from "../../../durability/amount.ts";
 import type { ReasonCode } from "../../../durability/reasons.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { keeperPrefix, type Policy, rulePrefix } from "../../../private-namespaces/policy.ts";
+import { discardWrite } from "../../../private-namespaces/removal.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import type { LossContext } from "../../safety/losses/holder-losses.ts";
 import { readBeforeDiscard } from "../../safety/losses/sealed-losses.ts";
@@ -140,14 +141,7 @@ export async function removeKeeper(
   const losses = isMember ? await readBeforeDiscard(context, policy, peer) : [];
   signal.throwIfAborted();
   if (!dryRun) {
-    const removedAt = Math.max(Math.floor(clock.wallMs()), policy.keeperRemovedAt(peer) + 1);
-    await node.scopes.policies.write([
-      {
-        scope: policy.id,
-        name: keeperPrefix + peer,
-        fields: { ...policy.keeperSetting(peer)?.fields, on: false, removedAt },
-      },
-    ]);
+    await node.scopes.policies.write([discardWrite(policy, peer, clock.wallMs())]);
     keepers.update();
   }
   return { keepers: listCopies(context, policy), isMember, losses };

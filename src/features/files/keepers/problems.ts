@@ -19,7 +19,7 @@ import type { Exchange } from "./holder/exchange.ts";
 import type { ExchangeStatus } from "./holder/exchange-status.ts";
 import { historyMsOf } from "./holder/parts.ts";
 import { keeperLimits } from "./limits.ts";
-import { keptCopies, type ViewContext } from "./kept.ts";
+import { keptCopies, type KeptView, type ViewContext } from "./kept.ts";
 
 const diskFix = "free up space on the disk of the data directory";
 
@@ -109,8 +109,11 @@ function* historyProblems(
 export function ownProblems(context: ViewContext, only?: Pick<Policy, "id">): Problem[] {
   const all = keptCopies(context);
   const copies = all.filter(({ scope }) => scope === (only?.id ?? scope));
+  const isRemoved = ({ scope }: KeptView): boolean =>
+    context.node.scopes.policies.get(scope)?.removal !== undefined;
+  // Nobody can repair the copy of a removed namespace.
   const damaged = copies
-    .filter(({ isDamaged }) => isDamaged)
+    .filter((copy) => copy.isDamaged && !isRemoved(copy))
     .map(({ name }) =>
       warning(
         "SEALED_COPY_DAMAGED",
@@ -134,6 +137,10 @@ export function ownProblems(context: ViewContext, only?: Pick<Policy, "id">): Pr
     ? `the disk is full, apart from ${humanBytes(keeperLimits.headroomBytes)} that stay free`
     : `keeper.quota is ${humanBytes(quotaBytes)}`;
   const message = `this keeper has no room for what members would send: sealed data takes ${humanBytes(usedBytes)}, and ${bound}`;
-  const fix = onThisMachine + (isDiskBound ? diskFix : quotaFix);
+  const hasRemoved = all.some(isRemoved);
+  const purge = hasRemoved
+    ? "; or purge a copy that this lists: coterie namespace ls --removed"
+    : "";
+  const fix = onThisMachine + (isDiskBound ? diskFix : quotaFix) + purge;
   return [published(failure("SEALED_QUOTA_FULL", message, fix)), ...damaged];
 }

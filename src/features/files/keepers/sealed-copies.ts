@@ -20,6 +20,7 @@ export function sealedCopiesOf(deps: Deps, keepers: Keepers): SealedCopies {
     keepers.exchanges(scope).find(({ place }) => place.keeper === keeper);
   return {
     keptHere: () => keepers.server.list().flatMap(({ scope, bytes }) => (bytes > 0 ? scope : [])),
+    purge: (scope) => keepers.server.purge(scope),
     isResealed: (scope, keeper) => exchangeOf(scope, keeper)?.isResealed === true,
     read: async (scope, keeper, options) => {
       keepers.update();

@@ -20,13 +20,14 @@ export type Outlook = {
 
 const noKeepers: SealedCopies = {
   keptHere: () => [],
+  purge: async () => undefined,
   isResealed: () => false,
   read: async () => "this node does not run keepers",
   onlyThere: async () => ({ files: [], hasHistory: false, isUnreadable: false }),
 };
 const examplesMax = 3;
 
-function sealedCopies({ daemon }: LossContext): SealedCopies {
+export function sealedCopies({ daemon }: LossContext): SealedCopies {
   const [found = noKeepers] = daemon
     .features()
     .values()

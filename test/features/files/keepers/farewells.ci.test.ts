@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
 import { join } from "node:path";
-import { soon } from "../../../support/named-daemons.ts";
 import { keptNotes } from "./kept-notes.ts";
 
 test("a sealed copy counts for no purge, and is named when it is the only one", async () => {
@@ -28,9 +27,8 @@ test("a sealed copy counts for no purge, and is named when it is the only one", 
   await run("ann", "keeper recover @pay");
   expect(await run("ann", "kv get -n @pay second")).toBe("2\n");
   expect(await output("ann", "namespace rm @pay --yes")).toContain(
-    "the sealed copy on vps is deleted",
+    "vps keeps its sealed copy for 7 days",
   );
-  await expect.poll(() => sealedFiles().length, soon).toBeLessThan(before.length);
   expect(await run("vps", "keeper ls")).toMatch(/^notes\t[^\n]*\n$/);
   expect(await run("ann", "keeper verify notes")).toContain("intact");
 });

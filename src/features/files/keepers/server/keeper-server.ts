@@ -20,6 +20,7 @@ import {
 } from "../protocol.ts";
 import { KeptCopy } from "./kept-copy.ts";
 import { Room } from "./quota.ts";
+import { retainedForMs, sealedWrites } from "./removals.ts";
 
 type Want = { readonly bytes: number; readonly quotaBytes: number };
 
@@ -53,6 +54,7 @@ export class KeeperServer {
   /** Guards the opening and deleting of copies. */
   readonly #turns = new Semaphore(1);
   readonly #deletions: BackgroundTask;
+  readonly #announcing: BackgroundTask;
   readonly #upkeep: BackgroundTask;
   readonly #loading: RetriedStart;
   #isLoaded = false;
@@ -64,6 +66,13 @@ export class KeeperServer {
     this.#deletions = new BackgroundTask(deps, {
       failure: "could not delete a sealed copy",
       work: (signal) => this.#deleteDiscarded(signal),
+    });
+    this.#announcing = new BackgroundTask(deps, {
+      failure: "could not announce a sealed copy",
+      work: async () => {
+        const writes = sealedWrites(deps, this.#kept);
+        if (writes.length > 0) await deps.node.scopes.policies.write(writes);
+      },
     });
     this.#upkeep = new BackgroundTask(deps, {
       failure: "could not check the sealed copies",
@@ -81,7 +90,8 @@ export class KeeperServer {
   }
 
   async stop(): Promise<void> {
-    await Promise.all([this.#deletions.stop(), this.#upkeep.stop(), this.#loading.stop()]);
+    const tasks = [this.#deletions, this.#announcing, this.#upkeep, this.#loading];
+    await Promise.all(tasks.map((task) => task.stop()));
     await this.#turns.run(async () => undefined);
   }
 
@@ -110,7 +120,18 @@ export class KeeperServer {
 
   /** Call it when the policies may have changed. */
   update(): void {
-    if (this.#discarded().length > 0) this.#deletions.within(0);
+    if (!this.#isLoaded) return;
+    this.#announcing.within(0);
+    this.#deletions.within(0);
+  }
+
+  /** Deletes the copy of a removed namespace before its days of history have passed. */
+  purge(scope: ScopeId): Promise<void> {
+    return this.#turns.run(async () => {
+      await this.#loadAll();
+      const policy = this.#deps.node.scopes.policies.get(scope);
+      if (policy?.removal && this.#kept.has(scope)) await this.#delete(policy);
+    });
   }
 
   /** True if the member may write to a copy that this node keeps. */
@@ -261,6 +282,7 @@ export class KeeperServer {
       if (!this.#kept.has(scope)) {
         await this.#load(scope, policy.keeperRemovedAt(this.#deps.node.scopes.self));
         this.#upkeep.within(upkeepMs);
+        this.update();
       }
       return this.#kept.get(scope)!.copy;
     });
@@ -290,39 +312,51 @@ export class KeeperServer {
     this.#kept.set(scope, { copy, removedAt, waiting: new Map() });
   }
 
-  /** Only `keeper rm` and `namespace rm` discard a copy. A setting that has lapsed with its author does not. */
+  /** Only `keeper rm` discards a copy, and `namespace rm` after the days of history. A setting that has lapsed with its author does not. */
   #discarded(): ScopeId[] {
     const { policies, self } = this.#deps.node.scopes;
     return [...this.#kept].flatMap(([scope, { removedAt }]) => {
       const policy = policies.get(scope);
       if (policy === undefined) return [];
-      return policy.removal !== undefined || policy.keeperRemovedAt(self) > removedAt ? scope : [];
+      const isDue =
+        policy.keeperRemovedAt(self) > removedAt || retainedForMs(this.#deps, policy) <= 0;
+      return isDue ? scope : [];
     });
   }
 
   async #deleteDiscarded(signal: AbortSignal): Promise<void> {
-    const { log, node } = this.#deps;
+    const { node } = this.#deps;
     const suspected = this.#discarded();
     if (suspected.length === 0) return;
     await node.scopes.remover.checkRoster(signal);
+    // A session fetches the policies after the roster. They may show that a removal was undone while this node was away.
+    if (suspected.some((scope) => node.scopes.policies.get(scope)?.removal))
+      await node.scopes.remover.checkRoster(signal);
     for (const scope of suspected) {
       await this.#turns.run(async () => {
         if (!this.#discarded().includes(scope)) return;
         const policy = node.scopes.policies.get(scope)!;
         const { author } = policy.removal ?? policy.keeperSetting(node.scopes.self)!;
         invariant(policy.isManager(author), "only a manager discards a sealed copy");
-        await this.#kept.get(scope)!.copy.discard();
-        this.#kept.delete(scope);
-        log.info("deleted a sealed copy", { name: policy.genesis.name, by: author });
+        await this.#delete(policy, author);
       });
       this.#notify(scope);
     }
+  }
+
+  async #delete({ id, genesis }: Policy, by = this.#deps.node.scopes.self): Promise<void> {
+    await this.#kept.get(id)!.copy.discard();
+    this.#kept.delete(id);
+    this.#deps.log.info("deleted a sealed copy", { name: genesis.name, by });
+    this.#announcing.within(0);
   }
 
   async #check(signal: AbortSignal): Promise<void> {
     const { clock, files, log } = this.#deps;
     try {
       await this.#loading.run();
+      // The days of a removed namespace pass although nothing changes.
+      this.update();
       for (const [scope, kept] of this.#kept) {
         const { copy } = kept;
         // A read error may have passed, or the operator may have put a file back.

@@ -2,7 +2,7 @@
 import { expect, vi } from "vitest";
 import { idOf, noHash } from "../../../../../src/features/files/keepers/format/commit.ts";
 import { decodeState } from "../../../../../src/features/files/keepers/protocol.ts";
-import { keeperPrefix, removalName } from "../../../../../src/private-namespaces/policy.ts";
+import { keeperPrefix } from "../../../../../src/private-namespaces/policy.ts";
 import { type Story, story, text } from "./story.ts";
 
 const upload = (byte: number, length = 100) =>
@@ -235,12 +235,6 @@ story(
     expect([paths("object"), vps.disk.files.has(unknown)]).toEqual([before, true]);
   },
 );
-
-story("removing the namespace deletes the copy", async ({ corrupt, manage, vps }) => {
-  corrupt();
-  await manage(removalName, {}, 15_000);
-  expect([vps.policy!.keepers(), vps.disk.bytes]).toEqual([[], 0]);
-});
 
 story("a request that has opened a copy fails if that is discarded meanwhile", async (world) => {
   const { bob, corrupt, done, manage, send, vps } = world;
