@@ -83,7 +83,7 @@ export abstract class Group extends World<Outcome> {
       connectionsWanted: 8,
       disk: { flushesEarly: false },
       recorder: this.model,
-      version: "0.8.0",
+      version: "0.10.0",
       banned: () => this.report(`thrown: n${index} banned a node`),
       gracePeriodMs: () => gracePeriodMs,
       ...(role === "keeper" && { historyLimits: { ageMs: 7 * 86_400_000, bytes: 2 ** 20 } }),

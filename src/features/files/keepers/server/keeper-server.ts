@@ -4,6 +4,7 @@ import { BinaryReader, BinaryWriter } from "../../../../core/codec.ts";
 import { invariant } from "../../../../core/invariant.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import { Semaphore } from "../../../../core/semaphore.ts";
+import { runsVersionBefore } from "../../../../membership/versions.ts";
 import type { ScopeId } from "../../../../private-namespaces/genesis.ts";
 import type { Policy } from "../../../../private-namespaces/policy.ts";
 import { RetriedStart } from "../../../framework/retried-start.ts";
@@ -42,6 +43,8 @@ export type KeptSummary = Pick<LogState, "isBroken" | "damaged"> & {
 /** Has the time at which the copy was last found intact. */
 const checkedFile = "checked";
 const upkeepMs = 3_600_000;
+/** A holder that is ahead by less takes little from the days of history. */
+const aheadMsMax = 86_400_000;
 const repairMs = 1_000;
 /** Between two files of a scrub, which leaves most of a slow disk to the holders. */
 const scrubPauseMs = 50;
@@ -257,11 +260,20 @@ export class KeeperServer {
     // A writer that has not heard of a denial must not seal anything more to that member.
     if (commit.audience !== audienceOf(this.#policyOf(scope)!, keeper))
       return { status: "rulesDiffer" };
+    if (commit.isCheckpoint && copy.state.last > 0 && this.#mayExpireEarly(peer))
+      return { status: "rulesDiffer" };
     const status = await copy.append(bytes, commit, (after, newBytes) =>
       room.allows(after, newBytes, commit.isCheckpoint),
     );
     if (status === "ok") this.#notify(scope, peer);
     return { status };
+  }
+
+  /** Only a checkpoint drops history, and a keeper cannot see whether one does. Holders up to 0.9.0 decide that by their own clock. */
+  #mayExpireEarly(peer: PeerId): boolean {
+    const { clocks, members } = this.#deps.node;
+    const aheadMs = clocks.offsets().get(peer) ?? Infinity;
+    return aheadMs > aheadMsMax && runsVersionBefore(members, peer, "0.10.0");
   }
 
   /** A notice is only a hint, so its failure is ignored. Holders also ask when they connect, and releases up to 0.7.0 refuse it. */

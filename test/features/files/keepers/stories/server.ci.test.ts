@@ -236,6 +236,25 @@ story(
   },
 );
 
+story("a holder up to 0.9.0 replaces the log only if its clock is not far ahead", async (world) => {
+  const { ann, ask, commitBy, corrupt, vps } = world;
+  const { clocks, members } = vps.node.process!.node;
+  corrupt(() => new Promise(() => undefined));
+  const append = async (version: string, aheadMs: number | undefined, isCheckpoint = true) => {
+    const metadata = { ...members.metadata(ann.peer)!, version };
+    const offsets = new Map(aheadMs === undefined ? [] : [[ann.peer, aheadMs]]);
+    using _metadata = vi.spyOn(members, "metadata").mockReturnValue(metadata);
+    using _offsets = vi.spyOn(clocks, "offsets").mockReturnValue(offsets);
+    return (await ask(ann, { kind: "append", bytes: commitBy(ann, { isCheckpoint }) })).status;
+  };
+  const [hourMs, yearMs] = [3_600_000, 365 * 86_400_000];
+  expect(await append("0.9.0", yearMs)).toBe("rulesDiffer");
+  expect(await append("0.9.0", undefined)).toBe("rulesDiffer");
+  expect(await append("0.9.0", yearMs, false)).toBe("ok");
+  expect(await append("0.9.0", hourMs)).toBe("ok");
+  expect(await append("0.10.0", yearMs)).toBe("ok");
+});
+
 story("a request that has opened a copy fails if that is discarded meanwhile", async (world) => {
   const { bob, corrupt, done, manage, send, vps } = world;
   corrupt(() => new Promise(() => undefined));
