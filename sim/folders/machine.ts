@@ -164,7 +164,7 @@ export class Machine {
       followsGit: this.followsGit,
       root: this.root,
       mergeable: new Patterns("*.md"),
-      retention: { nowMs: () => clock.wallMs() },
+      retention: { nowMs: () => clock.wallMs(), startOf: (datedMs) => datedMs },
       historyCap: () => this.historyCap,
       hasCaughtUp: () => this.#world.hasCaughtUp(this),
       hasHeardAll: () => this.#world.hasHeardAll(this),

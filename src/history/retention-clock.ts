@@ -6,6 +6,8 @@
  *     Monday 9:00   a lone laptop starts with its clock a year ahead    it is still Sunday evening, when the laptop last ran
  *     Monday 9:30   the clock is corrected                              the year is forgotten, and the night is a new gap
  *     Wednesday     the laptop has run for 24 hours since then          the night counts, and the two nights since are the next gap
+ *
+ * A wall clock that was set far back gives dates that look old once it is corrected. Their days count from the correction: see `startOf`.
  */
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { freeingSpace } from "../core/headroom.ts";
@@ -26,7 +28,16 @@ type RetentionClockDeps = {
 /** `gapMs` is the gap that is not believed yet, or 0. `waitedMs` is how long the node has run since that gap appeared. */
 type Reading = { readonly nowMs: number; readonly gapMs: number; readonly waitedMs: number };
 
+/**
+ * `fromMs` is the time from which the wall clock was set back, or 0 once it is there again. Dates up to `untilMs` may be from such a
+ * clock, which was last corrected at `correctedMs`.
+ */
+type SetBack = { readonly fromMs: number; readonly untilMs: number; readonly correctedMs: number };
+
 const rowKey = metaKey("retention/1");
+const setBackKey = metaKey("set-back/1");
+/** A clock that is behind by less than twice this takes little from the days of history. */
+const slackMs = 12 * 3_600_000;
 const gapWaitMs = 86_400_000;
 /** Some systems count sleep as monotonic time, so one interval between two readings adds at most this much to `waitedMs`. */
 const readingMsMax = 1_200_000;
@@ -38,6 +49,7 @@ export class RetentionClock {
   #reading: Reading;
   #saved: Reading | undefined;
   #readAtMs: number;
+  #setBack: SetBack = { fromMs: 0, untilMs: 0, correctedMs: 0 };
 
   constructor(deps: RetentionClockDeps) {
     this.#deps = deps;
@@ -46,15 +58,46 @@ export class RetentionClock {
     this.#saved = reader && { nowMs: reader.u48(), gapMs: reader.u48(), waitedMs: reader.u32() };
     this.#reading = this.#saved ?? { nowMs: deps.writtenMs, gapMs: 0, waitedMs: 0 };
     this.#readAtMs = deps.clock.monotonicMs();
+    const setBack = deps.store.get(setBackKey);
+    if (setBack === undefined) return;
+    const times = new BinaryReader(setBack);
+    this.#setBack = { fromMs: times.u48(), untilMs: times.u48(), correctedMs: times.u48() };
   }
 
   /** Returns Unix ms. Something must call it every few minutes, or a gap is believed later. Throws errors of the store. */
   nowMs(): number {
     const monotonicMs = this.#deps.clock.monotonicMs();
+    const beforeMs = this.#reading.nowMs;
     this.#reading = this.#next(monotonicMs - this.#readAtMs);
     this.#readAtMs = monotonicMs;
+    const setBack = this.#nextSetBack(beforeMs);
+    if (setBack !== undefined) {
+      this.#setBack = setBack;
+      const { fromMs, untilMs, correctedMs } = setBack;
+      const row = new BinaryWriter();
+      for (const ms of [fromMs, untilMs, correctedMs]) row.u48(Math.ceil(ms));
+      unlessReadOnly(() => this.#put(setBackKey, row));
+    }
     if (this.#needsSaving()) unlessReadOnly(() => this.#save());
     return this.#reading.nowMs;
+  }
+
+  /** Returns from when the days count for something that the wall clock has dated. It goes by the last call of `nowMs`. */
+  startOf(datedMs: number): number {
+    const { untilMs, correctedMs } = this.#setBack;
+    return datedMs <= untilMs ? Math.max(datedMs, correctedMs) : datedMs;
+  }
+
+  /** Returns undefined if nothing has changed. */
+  #nextSetBack(beforeMs: number): SetBack | undefined {
+    const [last, wallMs, { nowMs }] = [this.#setBack, this.#deps.clock.wallMs(), this.#reading];
+    const fromMs = Math.max(last.fromMs, wallMs < beforeMs - 2 * slackMs ? beforeMs : 0);
+    if (fromMs === 0) return undefined;
+    if (nowMs > fromMs - slackMs) return { ...last, fromMs: 0, correctedMs: nowMs };
+    // The row is ahead of the dates, so that it is seldom written.
+    if (wallMs <= fromMs - slackMs && wallMs + slackMs / 2 > last.untilMs)
+      return { ...last, fromMs, untilMs: wallMs + slackMs };
+    return fromMs === last.fromMs ? undefined : { ...last, fromMs };
   }
 
   #next(ranMs: number): Reading {
@@ -86,7 +129,11 @@ export class RetentionClock {
       .u48(Math.max(0, Math.floor(nowMs)))
       .u48(Math.floor(gapMs))
       .u32(Math.floor(waitedMs));
-    this.#deps.store.transaction((tx) => tx.put(rowKey, row.finish()), freeingSpace);
+    this.#put(rowKey, row);
     this.#saved = this.#reading;
+  }
+
+  #put(key: Uint8Array, row: BinaryWriter): void {
+    this.#deps.store.transaction((tx) => tx.put(key, row.finish()), freeingSpace);
   }
 }

@@ -29,7 +29,7 @@ export type RemoverDeps = {
   readonly policies: Policies;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
   readonly historyLimits?: HistoryLimits;
-  readonly retention: Pick<RetentionClock, "nowMs">;
+  readonly retention: Pick<RetentionClock, "nowMs" | "startOf">;
   /** Of the public state. */
   readonly flushed: () => Promise<void>;
   /** Asks for a session that ends in `onRosterFetched`. */
@@ -88,7 +88,9 @@ export class Remover {
     const removal = this.#deps.policies.get(id)?.removal;
     if (removal === undefined || hasOtherStores(held)) return undefined;
     const sinceMs = retainedSinceMs(held.current, removal);
-    return sinceMs === undefined ? undefined : sinceMs + this.retentionMs;
+    return sinceMs === undefined
+      ? undefined
+      : this.#deps.retention.startOf(sinceMs) + this.retentionMs;
   }
 
   /** Lets a kept copy go after the days of history, since its user has restored the values that the manager had not seen. */
@@ -215,8 +217,9 @@ export class Remover {
     const { id } = held;
     if (this.retentionMs > 0 && hasKeys(held.current)) {
       this.#retain(held);
+      const nowMs = retention.nowMs();
       const untilMs = this.retainedUntilMs(id)!;
-      const leftMs = untilMs - retention.nowMs();
+      const leftMs = untilMs - nowMs;
       this.#awaitsNeighbour ||= leftMs > 0 && untilMs <= clock.wallMs();
       if (leftMs > 0) return this.#task.within(Math.min(leftMs, retainedPollMs));
     }

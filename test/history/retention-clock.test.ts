@@ -126,3 +126,52 @@ test("a node that runs all day writes the row only four times", () => {
   ann.run(dayMs);
   expect(transaction).toHaveBeenCalledTimes(4);
 });
+
+test("what a clock that was far behind has dated gets its days from the correction", () => {
+  const ann = new Laptop();
+  const ageOf = (datedMs: number): number => ann.clock.nowMs() - ann.clock.startOf(datedMs);
+  const earlier = ann.trueMs;
+  const dates: number[] = [];
+  // Its battery is dead, so the second start is as far back as the first.
+  for (const runMs of [3 * dayMs, minuteMs]) {
+    ann.sleep(40 * dayMs);
+    ann.errorMs = wallMs - yearMs - ann.trueMs;
+    ann.crash();
+    ann.run(runMs);
+    dates.push(ann.trueMs + ann.errorMs);
+  }
+  ann.errorMs = 0;
+  ann.crash();
+  ann.run(hourMs);
+  const later = ann.trueMs;
+  ann.neighbours = [0];
+  ann.run(2 * dayMs);
+  ann.crash();
+  expect([...dates, later].map(ageOf)).toEqual([2 * dayMs, 2 * dayMs, 2 * dayMs]);
+  expect([earlier, ann.trueMs - hourMs].map(ageOf)).toEqual([ann.trueMs - earlier, hourMs]);
+});
+
+test("neither a neighbour that is behind nor a small step back moves a date", () => {
+  const ann = new Laptop();
+  for (const [errorMs, neighbour] of [
+    [0, -yearMs],
+    [0, 0],
+    [-20 * hourMs, 0],
+    [0, 0],
+  ] as const) {
+    Object.assign(ann, { errorMs, neighbours: [neighbour] });
+    ann.run(hourMs);
+  }
+  expect(ann.clock.startOf(wallMs - 2 * yearMs)).toBe(wallMs - 2 * yearMs);
+});
+
+test("a clock that stays behind lets its own dates age, and writes seldom", () => {
+  const ann = new Laptop();
+  ann.errorMs = -yearMs;
+  const datedMs = ann.trueMs + ann.errorMs;
+  ann.run(minuteMs);
+  const transaction = vi.spyOn(ann.store, "transaction");
+  ann.run(dayMs);
+  expect(ann.clock.nowMs() - ann.clock.startOf(datedMs)).toBe(dayMs + minuteMs);
+  expect(transaction.mock.calls.length).toBeLessThanOrEqual(8);
+});

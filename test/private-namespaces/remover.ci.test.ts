@@ -41,7 +41,7 @@ function removerOf(group: Group, holder: Holder, ageMs = 0, bytes = 1) {
   };
   const remover = new Remover({
     clock: holder.clock,
-    retention: { nowMs: () => holder.clock.wallMs() },
+    retention: { nowMs: () => holder.clock.wallMs(), startOf: (datedMs) => datedMs },
     log: silentLog,
     self,
     held,

@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { lastCopiesIn, toPrune } from "../../../../src/features/files/folders/model/retention.ts";
 
+const ageOf = (untilMs: number): number => -untilMs;
+
 /** A version is its age in hours, with `t` for the ancestor of a text, and `e` if its bytes are gone. The others take one byte. */
 test.each([
   ["within its budget, only what has expired", "800 799t 48 1", 9, "800"],
@@ -20,7 +22,7 @@ test.each([
     isDeleted: false,
   }));
   for (const isCap of [false, true])
-    expect(toPrune(all, 0, { budget, isCap, spare: 0 }, 0).map(({ name }) => name)).toEqual(
+    expect(toPrune(all, 0, { budget, isCap, spare: 0 }, ageOf).map(({ name }) => name)).toEqual(
       pruned.split(" "),
     );
 });
@@ -46,7 +48,7 @@ test.each([
     isAncestor: false,
     isDeleted: name[0] !== "x",
   }));
-  expect(toPrune(all, 0, room, 0).map(({ name }) => name)).toEqual(pruned.split(" "));
+  expect(toPrune(all, 0, room, ageOf).map(({ name }) => name)).toEqual(pruned.split(" "));
 });
 
 test("the last copy of a deleted file is the last version that has bytes", () => {
@@ -63,6 +65,7 @@ test("a retention clock that lags lets nothing expire, but the cap still holds",
     isAncestor: false,
     isDeleted: true,
   }));
-  const pruned = (budget: number) => toPrune(all, 0, { budget, isCap: true, spare: 0 }, -1e10);
+  const pruned = (budget: number) =>
+    toPrune(all, 0, { budget, isCap: true, spare: 0 }, () => -1e10);
   expect([pruned(2), pruned(1)]).toEqual([[], [all[0]]]);
 });

@@ -77,7 +77,9 @@ export class History {
 
   /** Does what is due. No intent may be open. */
   async maintain(): Promise<void> {
-    const { clock, index } = this.#deps;
+    const { clock, index, retention } = this.#deps;
+    // It must notice if the wall clock was behind when these versions got their dates.
+    if (this.#unchecked.length > 0) retention.nowMs();
     if (this.#isCheckDue) {
       this.#isCheckDue = false;
       const breathe = createYielder(clock);
@@ -128,19 +130,20 @@ export class History {
       await breathe();
     }
     const [nowMs, retainedMs] = [clock.wallMs(), retention.nowMs()];
+    const ageOf = (datedMs: number): number => retainedMs - retention.startOf(datedMs);
     const spare = (await disk.freeBytes()) - folderLimits.nearlyFullBytes;
     const room = { budget: this.#budget, isCap: historyCap() !== undefined, spare };
-    const expired = toPrune(kept, nowMs, room, retainedMs).map(({ entry }) => entry);
+    const expired = toPrune(kept, nowMs, room, ageOf).map(({ entry }) => entry);
     const pruned = await this.#withoutHiddenEdits(await this.#withoutViolations(expired, nowMs));
     const lastCopies = new Set(room.isCap ? [] : lastCopiesIn(kept).map(({ entry }) => entry));
-    const strays = await this.#checkStrays(retainedMs);
+    const strays = await this.#checkStrays(ageOf);
     const files = [...strays, ...pruned.flatMap(([, { file }]) => file ?? [])];
     const stuck = new Set<string | undefined>(await disk.discard(files));
     for (const entry of pruned.filter(([, { file }]) => !stuck.has(file))) {
       const [path, past] = entry;
       index.store.transaction(() => {
         index.forgetPast(path, past);
-        if (retainedMs - past.untilMs > folderLimits.historyMs) return;
+        if (ageOf(past.untilMs) > folderLimits.historyMs) return;
         // The row outlasts its bytes, so that a restore asks other members for them, or names the file.
         index.setPast(path, { ...past, file: undefined });
         if (lastCopies.has(entry)) index.notices.add({ kind: "evicted", path });
@@ -184,7 +187,7 @@ export class History {
    * Looks for late writes to the newest strays, which a program may still have open, and to expired
    * ones. Returns the expired files that are unchanged.
    */
-  async #checkStrays(retainedMs: number): Promise<string[]> {
+  async #checkStrays(ageOf: (datedMs: number) => number): Promise<string[]> {
     const { clock, disk } = this.#deps;
     const strays = (await this.#strays()).toSorted((a, b) => b.displacedMs - a.displacedMs);
     const recent = strays.filter(
@@ -198,9 +201,7 @@ export class History {
       await this.#lateWrites.rescueStray(stray);
     }
     const unchanged: string[] = [];
-    for (const stray of strays.filter(
-      (each) => retainedMs - each.displacedMs > folderLimits.historyMs,
-    )) {
+    for (const stray of strays.filter((each) => ageOf(each.displacedMs) > folderLimits.historyMs)) {
       const isUnchanged =
         stray.digest === undefined || !(await this.#lateWrites.rescueStray(stray));
       if (isUnchanged) unchanged.push(stray.file);

@@ -31,7 +31,7 @@ export type BlockSource = {
 
 export type EngineDeps = {
   readonly clock: Clock;
-  readonly retention: Pick<RetentionClock, "nowMs">;
+  readonly retention: Pick<RetentionClock, "nowMs" | "startOf">;
   readonly random: Random;
   readonly log: Log;
   readonly self: PeerId;

@@ -25,13 +25,13 @@ export type Room = {
  * the last day always stay. Those between them may go, or a growing log would fill the disk. The last version of a deleted file may be its
  * only copy. Without a cap, it stays until it expires or the disk is nearly full.
  *
- * Versions expire by `retainedMs`, the retention clock. That can lag by weeks, so "the last day" goes by `nowMs`, or no limit would hold.
+ * Versions expire by `ageOf`, which reads the retention clock. That can lag by weeks, so "the last day" goes by `nowMs`, or no limit would hold.
  */
 export function toPrune<T extends Kept>(
   all: readonly T[],
   nowMs: number,
   room: Room,
-  retainedMs: number,
+  ageOf: (untilMs: number) => number,
 ): T[] {
   const sorted = all.toSorted((a, b) => a.untilMs - b.untilMs);
   const recent = sorted.filter(
@@ -40,7 +40,7 @@ export function toPrune<T extends Kept>(
   const byPath = Map.groupBy(recent, ({ path }) => path);
   const pinned = new Set(byPath.values().flatMap((list) => [list[0], list.at(-1)]));
   const hasExpired = ({ untilMs, isAncestor }: T): boolean =>
-    !isAncestor && retainedMs - untilMs > folderLimits.historyMs;
+    !isAncestor && ageOf(untilMs) > folderLimits.historyMs;
   const rest = sorted.filter((each) => !hasExpired(each));
   const stored = rest.filter(({ bytes }) => bytes > 0);
   const lastCopies = new Set(lastCopiesIn(stored));

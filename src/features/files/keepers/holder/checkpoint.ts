@@ -20,7 +20,7 @@ import { isSparse, packBytesOf } from "./garbage.ts";
 import { HistoryWriter } from "./history-writer.ts";
 import { Batch, type Item } from "./items.ts";
 import { destinationOf, Destinations, mayBeFound, sourceOf } from "./moves.ts";
-import { checkClocks, mayAppend, Outdated, type Parts } from "./parts.ts";
+import { leavingTimeOf, checkClocks, mayAppend, Outdated, type Parts } from "./parts.ts";
 import type { Past } from "./past.ts";
 import { hasContent, type LeftEntry } from "./path-rows.ts";
 import type { RemoteLog } from "./remote-log.ts";
@@ -213,8 +213,8 @@ export class Checkpoint {
 
   /** The versions whose successors enter the log only with this checkpoint, or never. */
   async #dropped(): Promise<LeftEntry[]> {
-    const { breathe, clock, ledger, sync } = this.#parts;
-    const leftAtMs = Math.floor(clock.wallMs());
+    const { breathe, ledger, sync } = this.#parts;
+    const leftAtMs = leavingTimeOf(this.#parts);
     const dropped: LeftEntry[] = [];
     for (const slice of ledger.paths.latest()) {
       for (const each of slice) {

@@ -66,6 +66,13 @@ export function expiryTimeOf({ node, place }: Parts): number {
   return node.clocks.offsets().has(place.keeper) ? node.retention.nowMs() : -Infinity;
 }
 
+/** The date of a version that leaves the log now. A holder whose clock is behind the keeper's would make it look old. */
+export function leavingTimeOf({ clock, node, place }: Parts): number {
+  const behindMs = Math.max(0, node.clocks.offsets().get(place.keeper) ?? 0);
+  // A keeper can claim any time, but the date must fit its 48 bits.
+  return Math.floor(Math.min(clock.wallMs() + behindMs, 2 ** 47));
+}
+
 /** Returns a test for the versions and sections that are within their period. */
 export function withinPeriod(parts: Parts): (left: { readonly leftAtMs: number }) => boolean {
   const [periodMs, nowMs] = [periodOf(parts), expiryTimeOf(parts)];

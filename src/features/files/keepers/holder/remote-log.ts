@@ -26,7 +26,7 @@ import type { BlockReader } from "./block-reader.ts";
 import type { Draft } from "./draft.ts";
 import { Batch } from "./items.ts";
 import { type Fact, factOf, type Incident, type Position } from "./ledger.ts";
-import { collectedOf, Outdated, type Parts, rootKeyOf } from "./parts.ts";
+import { collectedOf, leavingTimeOf, Outdated, type Parts, rootKeyOf } from "./parts.ts";
 import { compare } from "./verdict.ts";
 
 /** What `keeper recover` allows: commits of former writers count, and these seeds open commits too. */
@@ -369,8 +369,8 @@ export class RemoteLog {
   }
 
   #note(fact: Fact): void {
-    const { clock, ledger } = this.#parts;
-    ledger.add(fact, clock.wallMs());
+    const { ledger } = this.#parts;
+    ledger.add(fact, leavingTimeOf(this.#parts));
     if (fact.kind !== "end" || ledger.position.end === "vector") return;
     ledger.update({ end: fact.vector ? "vector" : "feed" });
   }

@@ -45,5 +45,7 @@ export function retainedForMs({ node }: Deps, policy: Policy): number {
   if (policy.removal === undefined) return Infinity;
   if (remover.retentionMs === 0) return 0;
   const sinceMs = policy.sealedSinceMs(node.scopes.self);
-  return sinceMs === undefined ? Infinity : sinceMs + remover.retentionMs - node.retention.nowMs();
+  if (sinceMs === undefined) return Infinity;
+  const nowMs = node.retention.nowMs();
+  return node.retention.startOf(sinceMs) + remover.retentionMs - nowMs;
 }

@@ -81,6 +81,23 @@ story(
   },
 );
 
+story(
+  "a version that a laptop deletes while its clock is a year behind gets its days",
+  async (world) => {
+    const { ann, checkpoint, past, restart, save, wait } = world;
+    await save(ann, { a: text("last") });
+    ann.node.skewMs -= 365 * dayMs;
+    await restart(ann, 10_000);
+    remove(ann, "a");
+    await wait(20_000);
+    expect(world.sealedFiles()).toEqual({});
+    ann.node.skewMs += 365 * dayMs;
+    await restart(ann, 10_000);
+    await checkpoint();
+    expect(await past(ann)).toEqual(["a: last"]);
+  },
+);
+
 story("the days count from when the keeper got the deletion", async (world) => {
   const { age, ann, checkpoint, past, restart, save, stop, vps, wait } = world;
   await save(ann, { a: text("first") });
