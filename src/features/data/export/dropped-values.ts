@@ -22,6 +22,8 @@ import { checkClaim } from "../../../host/data-dir/claim.ts";
 type DroppedValuesDeps = {
   readonly folder: string;
   readonly clock: Pick<Clock, "wallMs">;
+  /** Reads the retention clock. */
+  readonly retainedMs: () => number;
   readonly origin: Omit<Origin, "atMs">;
   readonly limits?: { readonly fileBytes: number; readonly folderBytes: number };
 };
@@ -42,9 +44,9 @@ export class DroppedValues {
   }
 
   async #append(values: readonly JudgedEntry[]): Promise<void> {
-    const { folder, clock, origin, limits = exportLimits.dropped } = this.#deps;
-    const atMs = clock.wallMs();
-    const lines = linesOf(values.filter((value) => !hasExpired(value, atMs)));
+    const { folder, clock, origin, retainedMs, limits = exportLimits.dropped } = this.#deps;
+    const [atMs, nowMs] = [clock.wallMs(), retainedMs()];
+    const lines = linesOf(values.filter((value) => !hasExpired(value, nowMs)));
     if (lines.length === 0) return;
     const end = endLine({ entries: lines.length, leftOut: [] });
     const text = headerLine({ ...origin, atMs }) + lines.join("") + end;

@@ -13,11 +13,12 @@ function valueOf(entry: Entry, namespace = "default") {
   return { namespace, entry, stamp: stampOf(wallMs), writer: none, hash: none };
 }
 
-function newSaver(folder: string) {
-  let nowMs = wallMs;
+function newSaver(folder: string, aheadMs = 0) {
+  let nowMs = wallMs + aheadMs;
   return new DroppedValues({
     folder,
     clock: { wallMs: () => (nowMs += 1_000) },
+    retainedMs: () => nowMs - aheadMs,
     origin: { network: "home", node: "ann" },
     limits: { fileBytes: 1_000, folderBytes: 5_000 },
   });
@@ -43,6 +44,13 @@ test("dropped values are saved as an export, without those that have expired", a
     { item: { key: "expiring", expiresAt: expect.any(Number) } },
     { kind: "end", entries: 3 },
   ]);
+});
+
+test("a wall clock that is a year ahead does not take a value for expired", async () => {
+  const folder = join(temporaryFolder(), "dropped");
+  const value = valueOf(withLifetime(register("expiring", "v"), 3_600_000));
+  await newSaver(folder, 365 * 86_400_000).save([value]);
+  expect(readFileSync(join(folder, readdirSync(folder)[0]!), "utf8")).toContain("expiring");
 });
 
 test("a full folder keeps its files, and takes more once the user has cleared it", async () => {

@@ -106,6 +106,8 @@ export class Member {
   /** A job with a longer timeout is returned after a few seconds, as by a cluster. */
   timeoutMsMax = Infinity;
   returns = 0;
+  /** By how much its wall clock is ahead of its retention clock. */
+  aheadMs = 0;
   /** How long it takes to fetch a result. */
   downloadMs: number | undefined;
   /** Results that are being fetched now. */
@@ -194,7 +196,7 @@ export class Member {
 
   #start(): void {
     const { prng, time } = this.#network;
-    this.clock = new ProcessClock(time, () => Math.round(time.nowMs) + 1e12);
+    this.clock = new ProcessClock(time, () => Math.round(time.nowMs) + 1e12 + this.aheadMs);
     this.#handlers.clear();
     const content = this.#contentStore();
     const uses = new ContentUses(this.clock, content);
@@ -218,6 +220,10 @@ export class Member {
         },
       },
       node: {
+        retention: {
+          nowMs: () => this.clock.wallMs() - this.aheadMs,
+          startOf: (datedMs: number) => datedMs,
+        },
         penalize: (_peer: PeerId, { reason }: { readonly reason: string }) => {
           throw new Error(`penalized: ${reason}`);
         },

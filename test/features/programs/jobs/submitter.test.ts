@@ -290,3 +290,24 @@ test("a new job gets one try at once, and a result ends the back-off", async () 
   member.timeoutMsMax = 0;
   expect(await returnsAfterSubmit()).toBeGreaterThan(2);
 });
+
+test("a wall clock that is a year ahead erases neither a job nor a result that waits on its worker", async () => {
+  const { member, time } = await startMember();
+  void member.submit(1, { spec: { command: ["true", "1"], cpus: 1 } });
+  const list = () => {
+    const lines: unknown[] = [];
+    const session = member.worker.connect("absent", (line) => void lines.push(line));
+    session.receive({ list: true });
+    return { lines, session };
+  };
+  const id = "a".repeat(32);
+  const limits = { cpus: 1, memoryBytes: jobLimits.memoryBytesMin, timeoutMs: 60_000 };
+  list().session.receive({
+    start: { id, spec: { command: ["sleep", "1"], inputs: [], ...limits } },
+  });
+  await time.runUntil(time.nowMs + 60_000);
+  member.aheadMs = 365 * 86_400_000;
+  await time.runUntil(time.nowMs + 60_000);
+  expect.soft(member.jobs.list()).toMatchObject([{ state: "succeeded" }]);
+  expect(list().lines[0]).toEqual({ attempts: [id] });
+});

@@ -445,12 +445,17 @@ export class Jobs {
 
   /** Removes jobs that ended long ago, and later ones if new jobs need their places. An undelivered result may be the only copy, so its job stays. */
   #removeOld(newJobs = 0): void {
-    const nowMs = this.#deps.clock.wallMs();
+    const { clock, node } = this.#deps;
+    const [wallMs, retainedMs] = [clock.wallMs(), node.retention.nowMs()];
     for (const job of this.#jobs.values()) {
       const isFull = this.#jobs.size + newJobs > jobLimits.jobsMax;
-      const oldest = nowMs - (isFull ? jobLimits.keptMsMin : jobLimits.keptMs);
-      if (job.submittedAt > oldest) return;
-      if (job.endedAt === null || job.endedAt > oldest) continue;
+      // The retention clock can lag by days, for which new jobs must not wait.
+      const isOld = (datedMs: number): boolean =>
+        isFull
+          ? wallMs - datedMs >= jobLimits.keptMsMin
+          : retainedMs - node.retention.startOf(datedMs) >= jobLimits.keptMs;
+      if (!isOld(job.submittedAt)) return;
+      if (job.endedAt === null || !isOld(job.endedAt)) continue;
       if (undeliveredParts(job).length === 0) this.#remove(job);
     }
   }

@@ -47,6 +47,7 @@ type Session = {
 };
 
 type LocalWorkerDeps = Pick<FeatureContext, "clock" | "config" | "log" | "net"> & {
+  readonly node: Pick<FeatureContext["node"], "retention">;
   readonly rows: RowWriter;
   readonly lending: Pick<Lending, "isFor" | "isUnsandboxedFor" | "settings">;
   readonly ownerUse: Pick<OwnerUse, "look">;
@@ -304,10 +305,12 @@ export class LocalWorker {
   }
 
   #removeOld(): void {
-    const oldest = this.#deps.clock.wallMs() - jobLimits.keptMs;
+    const { retention } = this.#deps.node;
+    const oldest = retention.nowMs() - jobLimits.keptMs;
     for (const attempt of this.#attempts.values()) {
       const { endedAt, startedAt, stop } = attempt;
-      if (stop === undefined && (endedAt ?? startedAt) < oldest) this.#forget(attempt);
+      if (stop === undefined && retention.startOf(endedAt ?? startedAt) < oldest)
+        this.#forget(attempt);
     }
   }
 
