@@ -3,6 +3,7 @@ import { expect, vi } from "vitest";
 import { keeperPrefix, sealedName } from "../../../../../src/private-namespaces/policy.ts";
 import type { PolicyWrite } from "../../../../../src/private-namespaces/policies.ts";
 import { removalWrites, revivalWrites } from "../../../../../src/private-namespaces/removal.ts";
+import { markRetained, retainedSinceMs } from "../../../../../src/private-namespaces/retention.ts";
 import { type Story, story, text } from "./story.ts";
 
 const dayMs = 86_400_000;
@@ -73,6 +74,14 @@ story("a second removal gets its own days", async (world) => {
   await write(world, removalWrites(ann.policy!, [ann.peer], undefined, 0));
   expect(await staysAfter(world, 2)).toBe(true);
   expect(await staysAfter(world, 7.1)).toBe(false);
+});
+
+story("a holder that uses its copy again forgets when its days began", async (world) => {
+  const { ann } = world;
+  const removal = { author: ann.peer, scope: "", name: "", position: 1n, fields: {} };
+  markRetained(ann.held!.current, removal, 1);
+  await world.done(ann.held!.update());
+  expect(retainedSinceMs(ann.held!.current, removal)).toBeUndefined();
 });
 
 story("a keeper without history says so, and deletes the copy at once", async (world) => {

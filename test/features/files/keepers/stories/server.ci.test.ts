@@ -243,8 +243,8 @@ story("a holder up to 0.9.0 replaces the log only if its clock is not far ahead"
   const append = async (version: string, aheadMs: number | undefined, isCheckpoint = true) => {
     const metadata = { ...members.metadata(ann.peer)!, version };
     const offsets = new Map(aheadMs === undefined ? [] : [[ann.peer, aheadMs]]);
-    using _metadata = vi.spyOn(members, "metadata").mockReturnValue(metadata);
-    using _offsets = vi.spyOn(clocks, "offsets").mockReturnValue(offsets);
+    vi.spyOn(members, "metadata").mockReturnValue(metadata);
+    vi.spyOn(clocks, "offsets").mockReturnValue(offsets);
     return (await ask(ann, { kind: "append", bytes: commitBy(ann, { isCheckpoint }) })).status;
   };
   const [hourMs, yearMs] = [3_600_000, 365 * 86_400_000];
