@@ -4,6 +4,8 @@ const MiB = 1024 * KiB;
 export const scopeLimits = {
   /** Scopes that one node holds. */
   heldMax: 64,
+  /** @internal Retained copies that stay open, the last used. A reader of any other one gets an error. */
+  retainedOpenMax: 4,
   /** Stores of one scope that a reader has set aside. With so many it refills no more. */
   setAsideMax: 8,
   quotaBytes: 256 * MiB,

@@ -14,6 +14,7 @@ import { invariant } from "../core/invariant.ts";
 import type { Clock, Log, PeerId } from "../core/ports.ts";
 import type { HistoryLimits } from "../history/history.ts";
 import type { RetentionClock } from "../history/retention-clock.ts";
+import type { ClosedCopy } from "./closed-copies.ts";
 import type { ScopeId } from "./genesis.ts";
 import type { HeldScope } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
@@ -28,6 +29,10 @@ export type RemoverDeps = {
   readonly self: PeerId;
   readonly policies: Policies;
   readonly held: ReadonlyMap<ScopeId, HeldScope>;
+  readonly closed: ReadonlyMap<ScopeId, ClosedCopy>;
+  /** Moves a copy from `closed` to `held`, if it can. */
+  readonly open: (id: ScopeId) => void;
+  readonly closeUnused: () => Promise<void>;
   readonly historyLimits?: HistoryLimits;
   readonly retention: Pick<RetentionClock, "nowMs" | "startOf">;
   /** Of the public state. */
@@ -83,14 +88,19 @@ export class Remover {
 
   /** When a retained copy goes, in Unix ms. Undefined for any other copy. */
   retainedUntilMs(id: ScopeId): number | undefined {
-    const held = this.#deps.held.get(id);
-    if (held === undefined) return undefined;
-    const removal = this.#deps.policies.get(id)?.removal;
-    if (removal === undefined || hasOtherStores(held)) return undefined;
-    const sinceMs = retainedSinceMs(held.current, removal);
+    const sinceMs = this.#retainedSinceMs(id);
     return sinceMs === undefined
       ? undefined
       : this.#deps.retention.startOf(sinceMs) + this.retentionMs;
+  }
+
+  #retainedSinceMs(id: ScopeId): number | undefined {
+    const [held, closed] = [this.#deps.held.get(id), this.#deps.closed.get(id)];
+    const removal = (held ?? closed) && this.#deps.policies.get(id)?.removal;
+    if (removal === undefined) return undefined;
+    if (held === undefined)
+      return closed!.position === removal.position ? closed!.sinceMs : undefined;
+    return hasOtherStores(held) ? undefined : retainedSinceMs(held.current, removal);
   }
 
   /** Lets a kept copy go after the days of history, since its user has restored the values that the manager had not seen. */
@@ -110,7 +120,8 @@ export class Remover {
   /** Call this when the policies have changed. */
   update(): void {
     if (this.#task.signal.aborted) return;
-    if (this.#progress.size > 0 || this.#unfinished().length > 0) this.#task.within(0);
+    const hasWork = this.#progress.size + this.#deps.closed.size > 0;
+    if (hasWork || this.#unfinished().length > 0) this.#task.within(0);
   }
 
   /** Resolves once a peer's roster was fetched after the call, and the public state is on disk. It guards other deletions as steps 1 and 2 do. */
@@ -145,11 +156,30 @@ export class Remover {
   }
 
   async #work(): Promise<void> {
+    const { closed, closeUnused, open } = this.#deps;
     this.#awaitsNeighbour = false;
+    for (const id of closed.keys()) {
+      if (this.#staysRetained(id)) continue;
+      open(id);
+      // After a long absence, all are due. Each goes before the next one is opened.
+      if (this.#isRemoved(id)) await this.#advance(this.#deps.policies.get(id)!);
+    }
     const unfinished = this.#unfinished();
     for (const id of this.#progress.keys())
       if (!unfinished.some((policy) => policy.id === id)) this.#progress.delete(id);
     for (const policy of unfinished) await this.#advance(policy);
+    await closeUnused();
+  }
+
+  /** True if the copy has days of history left. It then looks again in time. */
+  #staysRetained(id: ScopeId): boolean {
+    const { clock, retention } = this.#deps;
+    const nowMs = retention.nowMs();
+    const untilMs = this.retainedUntilMs(id) ?? nowMs;
+    if (untilMs <= nowMs) return false;
+    this.#awaitsNeighbour ||= untilMs <= clock.wallMs();
+    this.#task.within(Math.min(untilMs - nowMs, retainedPollMs));
+    return true;
   }
 
   async #advance(policy: Policy): Promise<void> {
@@ -194,7 +224,7 @@ export class Remover {
     if (copy?.isWriting) return this.#task.within(writingPollMs);
     const reason = copy && (await this.#reasonToKeep(copy, policy));
     if (!this.#isRemoved(id)) return;
-    if (reason === undefined && held.has(id)) await this.#expire(copy!);
+    if (reason === undefined && copy && held.has(id)) await this.#expire(copy);
     if (policy.joined.has(self)) await unjoin(policy);
     this.#progress.set(id, reason === undefined ? { step: "due" } : { step: "kept", reason });
   }
@@ -213,15 +243,11 @@ export class Remover {
 
   /** Begins the days of history, and deletes the copy once they have passed. */
   async #expire(held: HeldScope): Promise<void> {
-    const { clock, log, policies, purge, retention } = this.#deps;
+    const { log, policies, purge } = this.#deps;
     const { id } = held;
     if (this.retentionMs > 0 && hasKeys(held.current)) {
       this.#retain(held);
-      const nowMs = retention.nowMs();
-      const untilMs = this.retainedUntilMs(id)!;
-      const leftMs = untilMs - nowMs;
-      this.#awaitsNeighbour ||= leftMs > 0 && untilMs <= clock.wallMs();
-      if (leftMs > 0) return this.#task.within(Math.min(leftMs, retainedPollMs));
+      if (this.#staysRetained(id)) return;
     }
     const policy = policies.get(id)!;
     const { author } = policy.removal!;

@@ -9,16 +9,18 @@ import type { MemberList } from "../membership/members.ts";
 import type { Replication } from "../state/writes/local-writes.ts";
 import type { State } from "../state/state.ts";
 import type { Roster } from "../trust/roster.ts";
+import { ClosedCopies } from "./closed-copies.ts";
 import { CopyAnnouncer, copyFields } from "./copy-announcer.ts";
 import { CopyNeeds } from "./copy-needs.ts";
 import { Downtimes } from "./downtimes.ts";
-import { genesisOf, type ScopeId, scopeIdOf } from "./genesis.ts";
+import { genesisOf, type ScopeId, scopeIdOf, scopeNamespace } from "./genesis.ts";
 import { HeldScope, type HeldScopeDeps } from "./held-scope.ts";
 import { scopeLimits } from "./limits.ts";
 import { Placer } from "./placer.ts";
 import { type Adopted, Policies, type PolicyWrite } from "./policies.ts";
 import type { Policy } from "./policy.ts";
 import { Remover, type RemoverDeps } from "./remover.ts";
+import { retainedSinceMs } from "./retention.ts";
 import { ringPeers } from "./ring.ts";
 import { ScopeStreams } from "./scope-streams.ts";
 
@@ -36,6 +38,13 @@ export type ScopesDeps = Omit<HeldScopeDeps, OfOneScope> & {
   readonly syncIntervalMs: () => number;
   /** @internal */
   readonly removal: Pick<RemoverDeps, "fetchRoster" | "flushed" | "retention">;
+};
+
+/** @internal One store of a removed scope. */
+export type RemovedStore = {
+  readonly policy: Policy;
+  readonly generation: number;
+  readonly values: number;
 };
 
 /** After an error of a store. */
@@ -62,11 +71,17 @@ export class Scopes {
   readonly #streams: ScopeStreams;
   readonly #announcer: CopyAnnouncer;
   readonly #held = new Map<ScopeId, HeldScope>();
-  /** The copies that could not be opened since the start, with the reasons. They are not held, but must not pass for absent. */
+  /** The copies that could not be opened, with the reasons. They are not held, but must not pass for absent. */
   readonly #unreadable = new Map<ScopeId, unknown>();
   /** The monotonic time before which each of those copies is not opened again. */
   readonly #nextOpenMs = new Map<ScopeId, number>();
   readonly #openListeners = new Set<() => void>();
+  readonly #closed: ClosedCopies;
+  /** The closed copy whose store is not released yet. */
+  #closing: { readonly id: ScopeId; readonly done: Promise<void> } | undefined;
+  /** When each open copy was last asked for, as a count of `get`. */
+  readonly #lastUse = new WeakMap<HeldScope, number>();
+  #uses = 0;
   readonly #purging = new Set<ScopeId>();
   readonly #updates: BackgroundTask;
   readonly #reopening: BackgroundTask;
@@ -75,6 +90,7 @@ export class Scopes {
 
   constructor(deps: ScopesDeps) {
     this.#deps = deps;
+    this.#closed = new ClosedCopies(deps.store);
     this.#updates = new BackgroundTask(deps, {
       failure: "could not update a private namespace; will retry",
       work: () => this.#update(),
@@ -113,6 +129,9 @@ export class Scopes {
       self,
       policies,
       held: this.#held,
+      closed: this.#closed.all,
+      open: (id) => this.#openClosed(id),
+      closeUnused: () => this.#closeUnused(),
       purge: (id) => this.purge(id),
       unjoin: (policy) => this.unjoin(policy),
       onRetained: onChange,
@@ -135,7 +154,7 @@ export class Scopes {
     for (const [id, error] of stores.unreadable?.() ?? []) this.#openLater(id, error);
     for (const [id, found] of Map.groupBy(stores.list(this.#unreadable), ({ scope }) => scope)) {
       try {
-        this.#holdStored(id, found);
+        if (found.length > 1 || !this.#closed.load(id)) this.#holdStored(id, found);
       } catch (error) {
         const failure = toCoterieError(error);
         if (failure.code !== "STORE_FULL") throw error;
@@ -161,7 +180,7 @@ export class Scopes {
     const held = [...this.#held.values()];
     this.#held.clear();
     const reason = new CoterieError("SHUTTING_DOWN", "the daemon is stopping");
-    await Promise.all(held.map((scope) => scope.close(reason)));
+    await Promise.all([this.#closing?.done, ...held.map((scope) => scope.close(reason))]);
   }
 
   /** Without the copies of removed scopes that are only retained, which `get` still returns. */
@@ -174,16 +193,32 @@ export class Scopes {
     return this.remover.retainedUntilMs(id) !== undefined;
   }
 
-  /** @internal The removed scopes of which this node has a copy. */
-  removedCopies(): { readonly held: HeldScope; readonly policy: Policy }[] {
-    return this.policies
-      .removed()
-      .filter(({ id }) => this.#held.has(id))
-      .map((policy) => ({ held: this.#held.get(policy.id)!, policy }));
+  /** @internal This node's stores of removed scopes. It opens no closed copy. */
+  removedStores(): RemovedStore[] {
+    return this.policies.removed().flatMap((policy) => {
+      const [held, closed] = [this.#held.get(policy.id), this.#closed.all.get(policy.id)];
+      if (closed) return { policy, generation: closed.generation, values: closed.values };
+      return (held ? [...held.setAside, held.current.generation] : []).map((generation) => {
+        return {
+          policy,
+          generation,
+          values: held!.serve(generation).state.valueCount(scopeNamespace),
+        };
+      });
+    });
   }
 
+  /** Opens a retained copy that was closed. */
   get(id: ScopeId): HeldScope | undefined {
-    return this.#held.get(id);
+    this.#openClosed(id);
+    const held = this.#held.get(id);
+    if (held !== undefined) this.#lastUse.set(held, ++this.#uses);
+    return held;
+  }
+
+  /** @internal True if this node has a copy, even if that is closed or unreadable. */
+  hasCopy(id: ScopeId): boolean {
+    return this.#held.has(id) || this.#closed.all.has(id) || this.#unreadable.has(id);
   }
 
   /** @internal The scopes of which this node has a copy that it cannot open yet. `get` and `held` leave them out. */
@@ -191,8 +226,10 @@ export class Scopes {
     return [...this.#unreadable.keys()];
   }
 
-  /** @internal Undefined unless the scope is one of `unreadable`. */
+  /** @internal Undefined unless the scope is one of `unreadable`, or is just being closed. */
   readError(id: ScopeId): CoterieError | undefined {
+    if (this.#closing?.id === id)
+      return new CoterieError("OVERLOADED", "this copy is being closed", { hint: "try again" });
     if (!this.#unreadable.has(id)) return undefined;
     const name = this.policies.get(id)?.genesis.name;
     const { code, message } = toCoterieError(this.#unreadable.get(id));
@@ -224,7 +261,7 @@ export class Scopes {
   /** True if this node's user has bound the scope's name, by `create` or `join`. */
   hasJoined({ id, joined, sharding }: Policy): boolean {
     if (sharding !== undefined) return joined.has(this.self);
-    return this.#held.has(id) || this.#unreadable.has(id);
+    return this.hasCopy(id);
   }
 
   /** Unbinds the name of a sharded scope. */
@@ -283,7 +320,7 @@ export class Scopes {
       this.#checkName(id, genesis.name);
       return this.policies.write([{ scope: id, ...joinedRegister(keepsCopy) }]);
     }
-    if (this.#held.has(id)) return;
+    if (this.hasCopy(id)) return;
     const { copy } = this.#add(id, genesis.name).sync;
     this.policies.remember(id, genesis);
     this.#updateSoon();
@@ -317,10 +354,12 @@ export class Scopes {
     if (this.#purging.has(id)) return; // A handoff and a removal can end together.
     const held = this.#held.get(id);
     this.#held.delete(id);
+    if (this.#closed.all.has(id)) this.#closed.delete(id);
     this.#purging.add(id);
     this.policies.remember(id, undefined);
     try {
       await held?.close(new CoterieError("BAD_NAMESPACE", "this node's copy was purged"));
+      if (this.#closing?.id === id) await this.#closing.done;
       await this.#deps.stores.remove(id);
     } finally {
       this.#purging.delete(id);
@@ -338,7 +377,7 @@ export class Scopes {
 
   /** For the placer. It binds no name. */
   #take({ id, genesis }: Policy): void {
-    if (this.#purging.has(id) || this.#unreadable.has(id)) return;
+    if (this.#purging.has(id) || this.hasCopy(id)) return;
     this.#hold(id, [1]);
     this.policies.remember(id, genesis);
     this.#deps.metrics.count("scopes.taken");
@@ -365,6 +404,42 @@ export class Scopes {
     ).mayBeInBackup = true;
   }
 
+  /** A copy that fails to open becomes one of `unreadable`. */
+  #openClosed(id: ScopeId): void {
+    const closed = this.#closed.all.get(id);
+    if (closed === undefined || this.#closing?.id === id || this.#stops.length === 0) return;
+    this.#closed.delete(id);
+    try {
+      this.#holdStored(id, [closed]);
+    } catch (error) {
+      return this.#openLater(id, toCoterieError(error));
+    }
+    this.#updateSoon();
+    for (const notify of this.#openListeners) notify();
+  }
+
+  /** Closes the retained copies that were not used last. */
+  async #closeUnused(): Promise<void> {
+    const useOf = (held: HeldScope): number => this.#lastUse.get(held) ?? 0;
+    while (this.#stops.length > 0) {
+      const open = [...this.#held.values()].filter(({ id }) => this.isRetained(id));
+      if (open.length <= scopeLimits.retainedOpenMax) return;
+      const held = open.toSorted((a, b) => useOf(a) - useOf(b))[0]!;
+      const { id, current } = held;
+      const removal = this.policies.get(id)!.removal!;
+      this.#closed.add(id, {
+        position: removal.position,
+        sinceMs: retainedSinceMs(current, removal)!,
+        generation: current.generation,
+        values: current.state.valueCount(scopeNamespace),
+      });
+      this.#held.delete(id);
+      const done = held.close(new CoterieError("OVERLOADED", "this copy was closed"));
+      this.#closing = { id, done };
+      await done.finally(() => (this.#closing = undefined));
+    }
+  }
+
   #openLater(id: ScopeId, error: Error): void {
     const { log } = this.#deps;
     log.error("a private namespace cannot be read; will retry", { id, reason: error.message });
@@ -374,6 +449,7 @@ export class Scopes {
 
   #reopen(): void {
     const { clock, log, stores } = this.#deps;
+    if (this.#unreadable.size === 0) return;
     this.#reopening.backOff(retryMs);
     const still = stores.unreadable?.() ?? new Map<ScopeId, Error>();
     const stored = Map.groupBy(stores.list(still), ({ scope }) => scope);
@@ -400,7 +476,6 @@ export class Scopes {
       this.#updateSoon();
       for (const notify of this.#openListeners) notify();
     }
-    if (this.#unreadable.size === 0) void this.#reopening.stop();
   }
 
   #hold(id: ScopeId, generations: readonly number[]): HeldScope {

@@ -25,7 +25,7 @@ export function noSuchNamespace(
     .toSorted((a, b) => Number(b.removal!.position - a.removal!.position));
   const message = latest ? removedText(context, latest) : `there is no private namespace @${name}`;
   const hint =
-    latest && (latest.retainedSeals().length > 0 || context.node.scopes.get(latest.id))
+    latest && (latest.retainedSeals().length > 0 || context.node.scopes.hasCopy(latest.id))
       ? `bring it back with: coterie namespace undo ${quote(nameWithId(name, latest.id))}; list the copies that are left with: coterie namespace ls --removed`
       : "list the namespaces with: coterie namespace ls";
   return new CoterieError(code, message, { hint });

@@ -2,7 +2,7 @@
 import type { PrivateNamespaceSummary } from "../../../api/schema.ts";
 import { limits } from "../../../core/limits.ts";
 import type { PeerId } from "../../../core/ports.ts";
-import { nameWithId, scopeNamespace } from "../../../private-namespaces/genesis.ts";
+import { nameWithId } from "../../../private-namespaces/genesis.ts";
 import type { Access, Policy } from "../../../private-namespaces/policy.ts";
 import { stateHash } from "../../../state/storage/fingerprints.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
@@ -78,14 +78,12 @@ export function listRemoved(context: ResolverContext): RemovedCopy[] {
       keeper: memberName(context, keeper),
     })),
   );
-  const own = scopes.removedCopies().flatMap(({ held, policy }) =>
-    [...held.setAside, held.current.generation].map((generation) => ({
-      name: frozenName(policy, generation),
-      removedBy: memberName(context, policy.removal!.author),
-      values: held.serve(generation).state.valueCount(scopeNamespace),
-      keptUntil: scopes.remover.retainedUntilMs(held.id) ?? null,
-    })),
-  );
+  const own = scopes.removedStores().map(({ policy, generation, values }) => ({
+    name: frozenName(policy, generation),
+    removedBy: memberName(context, policy.removal!.author),
+    values,
+    keptUntil: scopes.remover.retainedUntilMs(policy.id) ?? null,
+  }));
   return [...own, ...sealed];
 }
 

@@ -11,7 +11,13 @@ import { folderGroup } from "./folder-group.ts";
 import { group, largestFirst, part, sumOf } from "./parts.ts";
 import type { Group, Part, Usage } from "./schema.ts";
 import { sealedGroup } from "./sealed-group.ts";
-import { privateGroup, publicGroups, scopeStore, setAsideGroups } from "./state-groups.ts";
+import {
+  privateGroup,
+  publicGroups,
+  scopeStore,
+  setAsideGroup,
+  setAsideGroups,
+} from "./state-groups.ts";
 import type { Survey } from "./survey.ts";
 
 export async function reportUsage(context: FeatureContext, signal: AbortSignal): Promise<Usage> {
@@ -42,10 +48,11 @@ async function scopeGroups(survey: Survey): Promise<Group[]> {
   const directories = apiOf(survey, folders).directories();
   const stores = new Map<string, Pick<Group, "parts" | "quotas">>();
   const groups: Group[] = [];
-  const removed = scopes.removedCopies().map(({ held }) => held);
-  for (const held of new Set([...scopes.held(), ...removed])) {
+  for (const { policy, generation } of scopes.removedStores())
+    groups.push(await setAsideGroup(survey, policy, generation));
+  for (const held of scopes.held()) {
     const policy = scopes.policies.get(held.id);
-    if (policy === undefined || scopes.get(held.id) !== held) continue;
+    if (policy === undefined || policy.removal || scopes.get(held.id) !== held) continue;
     for (const copy of await setAsideGroups(survey, held, policy)) groups.push(copy);
     if (held.access === "none" || scopes.get(held.id) !== held) continue;
     if (directories.some(({ id }) => id === held.id)) {

@@ -77,12 +77,19 @@ export async function publicGroups(survey: Survey): Promise<Group[]> {
 export async function setAsideGroups(survey: Survey, held: HeldScope, policy: Policy) {
   const groups: Group[] = [];
   const frozen = held.access === "none" ? [held.current.generation] : [];
-  for (const generation of [...held.setAside, ...frozen]) {
-    const name = frozenName(policy, generation);
-    const bytes = await survey.meter.measure(scopePaths(survey.paths, held.id, generation).root);
-    groups.push(group("setAside", name, [part("store", bytes, advice.setAside(name))]));
-  }
+  for (const generation of [...held.setAside, ...frozen])
+    groups.push(await setAsideGroup(survey, policy, generation));
   return groups;
+}
+
+export async function setAsideGroup(
+  survey: Survey,
+  policy: Policy,
+  generation: number,
+): Promise<Group> {
+  const name = frozenName(policy, generation);
+  const bytes = await survey.meter.measure(scopePaths(survey.paths, policy.id, generation).root);
+  return group("setAside", name, [part("store", bytes, advice.setAside(name))]);
 }
 
 /** The store of a private namespace or folder. `liveAdvice` says how to free its live entries. */

@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
 import { coterie } from "../../../../harness/coterie-command.ts";
 import { treeOf, write } from "../../../../harness/folder-of-test.ts";
+import { scopeLimits } from "../../../../src/private-namespaces/limits.ts";
 import { soon } from "../../../support/named-daemons.ts";
 import { keptNotes } from "./kept-notes.ts";
 import { onlyLaptop } from "./lost-laptop.ts";
@@ -111,4 +112,19 @@ test("a purge frees the sealed copy, on a manager or on the keeper", async () =>
   await expect.poll(sealedFiles, soon).toEqual([]);
   await untilPrints("ann", "namespace ls --removed", /^$/);
   expect(await output("ann", "namespace undo @pay")).toContain("this node has no copy");
+});
+
+test("a holder whose copy was closed uses it again after another manager's undo", async () => {
+  const { joinBoth, output, run, start, stop, untilPrints } = await keptNotes(["bob"]);
+  await joinBoth("bob");
+  await run("ann", "namespace rm @pay --yes");
+  for (let at = 0; at < scopeLimits.retainedOpenMax; at++)
+    for (const line of ["namespace create @p", "kv put -n @p key 1", "namespace rm @p --yes"])
+      await run("ann", line);
+  await stop("ann");
+  await start("ann");
+  await untilPrints("bob", "kv get -n @pay first", "namespace undo");
+  await run("bob", "namespace undo @pay");
+  await untilPrints("bob", "namespace show @pay", /copies +(ann, bob|bob, ann)\n/);
+  expect(await output("ann", "kv get -n @pay first")).toBe("1\n");
 });
