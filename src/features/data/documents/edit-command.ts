@@ -62,7 +62,9 @@ async function edit(
   const base = await openMergeBase(dataDir, { ...options, key, file, pinned });
   const kept: string[] = [];
   const keep: Exchange["keep"] = async (side, text) =>
-    void kept.push(await keepReplaced(dataDir, { key, side, text }, new Date()));
+    void kept.push(
+      await keepReplaced(dataDir, { key, namespaceId: pinned.id, side, text }, new Date()),
+    );
   const result = await syncFile(
     { ...options, namespace: pinned.ns, client, key, file, keep },
     base,

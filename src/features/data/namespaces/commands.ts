@@ -121,7 +121,10 @@ export function namespaceCommands(namespace: Command): void {
     .description(
       "Refuses unless a writer confirms that it has the same data. Other copies stay. For a removed namespace, `@NAME.ID` also deletes the sealed copies: all of them on a manager, and its own on a keeper.",
     )
-    .option("--force", "delete it even if data would be lost")
+    .option(
+      "--force",
+      "delete it even if data would be lost, and the texts that doc edit has kept of it",
+    )
     .option("-y, --yes", yesHelp)
     .examples("coterie namespace purge @pay")
     .run(purge);

@@ -5,9 +5,10 @@ import { Ok } from "../../../api/schema.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
-import { privateName } from "../../framework/namespace-resolver.ts";
+import { findBound, findHeld, privateName } from "../../framework/namespace-resolver.ts";
 import { accessLosses } from "../../safety/losses/access-losses.ts";
 import { Losses, NotedLosses } from "../../safety/losses/loss-schema.ts";
+import { purgeReplaced } from "../documents/replaced-texts.ts";
 import {
   changePolicy,
   createNamespace,
@@ -170,8 +171,11 @@ export function namespaceRoutes(context: FeatureContext) {
       handle: async ({ params, query: { force = false }, signal }) => {
         const name = privateName(params.ns);
         const seals = sealsToPurge(context, name);
+        const { id } = seals?.policy ?? findBound(context, name) ?? findHeld(context, name).policy;
         if (seals) await purgeSeals(context, name, seals, { force, signal });
         else await purgeNamespace(context, name, { force, signal });
+        // They may be last copies, and they belong to the namespace, not to a store that was set aside.
+        if (force && !scopes.hasCopy(id)) await purgeReplaced(context.paths.root, id);
         return jsonReply({ ok: true });
       },
     }),
