@@ -175,3 +175,15 @@ test("a clock that stays behind lets its own dates age, and writes seldom", () =
   expect(ann.clock.nowMs() - ann.clock.startOf(datedMs)).toBe(dayMs + minuteMs);
   expect(transaction.mock.calls.length).toBeLessThanOrEqual(8);
 });
+
+test("a clock that falls back to the same day again is noticed again", () => {
+  const ann = new Laptop();
+  const datedMs = wallMs - yearMs;
+  for (let turn = 0; turn < 2; turn++) {
+    Object.assign(ann, { errorMs: datedMs - ann.trueMs, neighbours: [] });
+    ann.run(minuteMs);
+    Object.assign(ann, { errorMs: 0, neighbours: [0] });
+    ann.run(10 * dayMs);
+    expect(ann.clock.nowMs() - ann.clock.startOf(datedMs)).toBe(10 * dayMs);
+  }
+});

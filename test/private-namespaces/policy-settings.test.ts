@@ -46,3 +46,30 @@ test("a manager's removal is not among those that can be overruled", () => {
   const { lapsedRemovals } = policyOf([owner, "removed", {}], [formerAdmin, "removed", {}]);
   expect(lapsedRemovals.map(({ author }) => author)).toEqual([formerAdmin]);
 });
+
+const sealed = { keepsMs: 7, removedAt: 0 };
+test.each([
+  ["a keeper", owner, bob, { on: true }, sealed, true],
+  ["a keeper whose setting has lapsed", formerAdmin, bob, { on: true }, sealed, true],
+  ["a member that is no keeper", owner, bob, { on: false }, sealed, false],
+  ["a keeper that is no member", owner, creator, { on: true }, sealed, false],
+  ["a discarded copy", owner, bob, { on: true, removedAt: 1 }, sealed, false],
+  ["a copy without its number", owner, bob, { on: true }, { keepsMs: 7 }, false],
+  ["a period that is text", owner, bob, { on: true }, { ...sealed, keepsMs: "7" }, false],
+  ["a negative period", owner, bob, { on: true }, { ...sealed, keepsMs: -1 }, false],
+  ["a period beyond any date", owner, bob, { on: true }, { ...sealed, keepsMs: 2 ** 60 }, false],
+])("whether a sealed copy outlasts a removal: %s", (_, manager, keeper, setting, said, counts) => {
+  const policy = policyOf([manager, `keepers/${keeper}`, setting], [keeper, "sealed", said]);
+  expect(policy.retainedSeals().map((seal) => seal.keeper)).toEqual(counts ? [keeper] : []);
+});
+
+test("a keeper's days begin only at a valid time, and for the removal that is in force", () => {
+  const sinceOf = (removal: string, sinceMs: unknown): number | undefined =>
+    policyOf([owner, "removed", {}], [bob, "sealed", { removal, sinceMs }]).sealedSinceMs(bob!);
+  const [current, other] = ["0".repeat(16), "1".repeat(16)];
+  expect([sinceOf(current, 5), sinceOf(other, 5), sinceOf(current, "5")]).toEqual([
+    5,
+    undefined,
+    undefined,
+  ]);
+});

@@ -342,8 +342,7 @@ export class KeeperServer {
     if (suspected.length === 0) return;
     await node.scopes.remover.checkRoster(signal);
     // A session fetches the policies after the roster. They may show that a removal was undone while this node was away.
-    if (suspected.some((scope) => node.scopes.policies.get(scope)?.removal))
-      await node.scopes.remover.checkRoster(signal);
+    await node.scopes.remover.checkRoster(signal);
     for (const scope of suspected) {
       await this.#turns.run(async () => {
         if (!this.#discarded().includes(scope)) return;

@@ -44,8 +44,7 @@ export function retainedForMs({ node }: Deps, policy: Policy): number {
   const { remover } = node.scopes;
   if (policy.removal === undefined) return Infinity;
   if (remover.retentionMs === 0) return 0;
-  const sinceMs = policy.sealedSinceMs(node.scopes.self);
-  if (sinceMs === undefined) return Infinity;
+  const sinceMs = policy.sealedSinceMs(node.scopes.self) ?? Infinity;
   const nowMs = node.retention.nowMs();
   return node.retention.startOf(sinceMs) + remover.retentionMs - nowMs;
 }

@@ -1,6 +1,6 @@
 /** How long a keeper has the copy of a removed namespace. */
 import { expect, vi } from "vitest";
-import { keeperPrefix, sealedName } from "../../../../../src/private-namespaces/policy.ts";
+import { sealedName } from "../../../../../src/private-namespaces/policy.ts";
 import type { PolicyWrite } from "../../../../../src/private-namespaces/policies.ts";
 import { removalWrites, revivalWrites } from "../../../../../src/private-namespaces/removal.ts";
 import { markRetained, retainedSinceMs } from "../../../../../src/private-namespaces/retention.ts";
@@ -65,6 +65,31 @@ story("a keeper that was away hears of an undo before it deletes the copy", asyn
   expect(ann.policy!.accessOf(world.cat.peer)).toBe("read");
 });
 
+story("an undo counts although it arrives after the roster", async (world) => {
+  const { ann, vps } = world;
+  await remove(world);
+  const policies = Promise.withResolvers<void>();
+  vi.spyOn(vps.node.process!.node.scopes.remover, "checkRoster")
+    .mockResolvedValueOnce()
+    .mockReturnValueOnce(policies.promise);
+  await world.age(8 * dayMs);
+  vps.keepers!.update();
+  await world.wait();
+  await write(world, revivalWrites(ann.policy!));
+  policies.resolve();
+  await world.wait();
+  expect(world.sealedFiles()).toEqual({ a: text("a") });
+});
+
+story("a keeper announces only its copies, and no removal before there is one", async (world) => {
+  const { done, vps, wait } = world;
+  const { policies } = vps.node.process!.node.scopes;
+  await done(policies.write([{ scope: "a".repeat(64), name: "joined", fields: { on: false } }]));
+  await wait();
+  const own = policies.registersOf(vps.peer).filter(({ name }) => name === sealedName);
+  expect(own.map(({ fields }) => fields)).toEqual([{ keepsMs: 7 * dayMs, removedAt: 0 }]);
+});
+
 story("a second removal gets its own days", async (world) => {
   const { ann, stop, vps } = world;
   await remove(world);
@@ -88,25 +113,9 @@ story("a keeper without history says so, and deletes the copy at once", async (w
   const { remover } = world.vps.node.process!.node.scopes;
   vi.spyOn(remover, "retentionMs", "get").mockReturnValue(0);
   world.vps.keepers!.update();
-  await world.wait();
-  expect(retaining(world)).toEqual([]);
+  const before = world.paths("commit");
+  await world.wait(15_000);
+  expect([retaining(world), world.paths("commit")]).toEqual([[], before]);
   await remove(world);
   expect(world.vps.disk.bytes).toBe(0);
-});
-
-story("only a keeper's word about its present copy counts", async (world) => {
-  const { ann, done, manage, stop, vps, wait } = world;
-  const { id: scope } = ann.policy!;
-  await manage(sealedName, { keepsMs: dayMs, removedAt: 0 });
-  expect(retaining(world)).toEqual([vps.peer]);
-  await done(vps.keepers!.server.stop());
-  const { policies } = vps.node.process!.node.scopes;
-  for (const keepsMs of ["1", -1, 2 ** 60, dayMs]) {
-    await done(policies.write([{ scope, name: sealedName, fields: { keepsMs, removedAt: 0 } }]));
-    await wait(2_000);
-    expect(retaining(world)).toEqual(keepsMs === dayMs ? [vps.peer] : []);
-  }
-  stop(vps);
-  await manage(keeperPrefix + vps.peer, { on: true, removedAt: 1 });
-  expect(retaining(world)).toEqual([]);
 });
