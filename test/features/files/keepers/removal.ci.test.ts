@@ -105,6 +105,8 @@ test("a purge frees the sealed copy, on a manager or on the keeper", async () =>
     await untilPrints(name, "namespace ls --removed", /(sealed on vps[^]*){2}/);
   expect(await output("cat", "namespace undo @pay")).toContain("only its creator and the admins");
   expect(await output("cat", pay)).toContain("was removed by ann");
+  expect(await output("ann", "namespace purge @pay --force")).toContain("was removed by ann");
+  expect(await output("ann", "namespace purge @no.0123abcd --force")).toContain("there is no");
   expect(await output("ann", pay.replace(" --force", ""))).toContain("add --force");
   expect(await output("ann", pay)).toContain("the sealed copy on vps is deleted");
   await untilPrints("vps", "namespace ls --removed", /^@notes[^\n]*\n$/);

@@ -28,7 +28,7 @@ export function sealedWrites(
     const removal = policy?.removal && timestampText(policy.removal.position);
     const sinceMs = policy?.sealedSinceMs(self) ?? Math.ceil(deps.clock.wallMs());
     const fields =
-      copy && policy && remover.retentionMs > 0
+      copy && remover.retentionMs > 0
         ? {
             keepsMs: remover.retentionMs,
             removedAt: copy.removedAt,
