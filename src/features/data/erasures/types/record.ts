@@ -8,6 +8,7 @@ import {
   recordChange,
   recordKeyRef,
 } from "../../../../crdt/record.ts";
+import { subjectOf } from "../../../../history/marks.ts";
 import { fieldsOf, type WrittenField } from "../../../../state/format/record-fields.ts";
 import type { LiveEntry } from "../../../../state/storage/live-entries.ts";
 import { type DeferredWrite, epochOf } from "../../../../state/write.ts";
@@ -65,14 +66,15 @@ export const recordRestorer: Restorer = {
               left.map(({ name }) => name),
             )}`
           : undefined,
-      unfinished: left.filter((field) => isHeld(undo, field)).map(({ erasure }) => erasure),
+      unfinished: left.filter(isHeld).map(({ erasure }) => erasure),
     };
   },
 };
 
-function isHeld({ place }: Undo, { writer, erasure: { hold } }: ErasedField): boolean {
-  const isOwn = equals(writer.subarray(0, authorBytes), place.state.erasures.author);
-  return hold !== undefined && (hold.isRequested || isOwn);
+/** True for a field that an import has reverted, or that its eraser may not have seen. */
+function isHeld({ writer, name, erasure: { hold } }: ErasedField): boolean {
+  if (hold === undefined) return false;
+  return hold.isRequested || hold.unproven.has(subjectOf(writer.subarray(0, authorBytes), name));
 }
 
 type Plan = { readonly changes: FieldChange[]; readonly left: ErasedField[] };
@@ -95,8 +97,7 @@ function planner(undo: Undo): (live: readonly LiveEntry[]) => Plan {
         const isLater = current.stamp > (undoneTo.get(name) ?? erasure.stamp);
         if (isLater) plan.left.push(field);
         // Another member has undone this deletion, and had a newer value than this node.
-        const isNewer =
-          erasure.stamp === epoch && current.stamp >= original && !isHeld(undo, field);
+        const isNewer = erasure.stamp === epoch && current.stamp >= original && !isHeld(field);
         if (isLater || isNewer) continue;
       }
       const next = (current?.stamp ?? 0n) + 1n;

@@ -1,0 +1,234 @@
+/** The undo of documents. */
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { docCheckpoint, docDelete, docKeyRef, piecesOf } from "../../../../src/crdt/text.ts";
+import { replaceText } from "../../../../src/features/data/documents/replace-text.ts";
+import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
+import { somePeer } from "../../../../harness/state.ts";
+import { meet, ns } from "../../../crdt/writing-node.ts";
+import { type Member, members } from "./member.ts";
+
+const appending = (line: string) => (text: string) => `${text}${line}\n`;
+
+async function sharing(text: string): Promise<[Member, Member, Member]> {
+  const all = members();
+  await all[0].edit(() => text);
+  meet(...all);
+  return all;
+}
+
+async function importText(member: Member, text: string): Promise<void> {
+  const replacement = { key: "k", base: await member.text(), text, isNewer: () => true };
+  await replaceText(
+    member.place("doc"),
+    member.documents,
+    replacement,
+    new AbortController().signal,
+  );
+}
+
+function compact(member: Member): void {
+  const writer = member.state.author.runWriter.bytes;
+  const pieces = [...member.state.live(docKeyRef(ns, "k"), { rows: "items", writer })].flatMap(
+    piecesOf,
+  );
+  const range = { from: pieces[0]!.stamp, to: pieces.at(-1)!.stamp };
+  member.write(docCheckpoint("k", { epoch: 0n, writer }, range, pieces));
+}
+
+test("members that undo apart, each with another part of the unseen edits, get every line once", async () => {
+  const [ann, bob, cat] = await sharing("a\n");
+  await bob.edit((text) => `b\n${text}`);
+  cat.take(bob);
+  await bob.edit((text) => `c\n${text}`);
+  await ann.deleteDocument();
+  for (const each of [bob, cat]) each.take(ann);
+  expect([await bob.undo("doc", { dryRun: true }), await bob.text()]).toMatchObject([
+    { action: "restore", content: "6 characters: c\nb\na\n" },
+    undefined,
+  ]);
+  for (const each of [ann, bob, cat])
+    expect(await each.undo("doc")).toMatchObject({ action: "restore" });
+  await ann.edit(appending("later"));
+  meet(ann, bob, cat);
+  expect([await ann.text(), bob.holds]).toEqual(["c\nb\na\nlater\n", 0]);
+  await ann.edit((text) => text.replace("b\n", ""));
+  bob.take(ann);
+  expect(await bob.undo("doc", { dryRun: true })).toMatchObject({ action: "none" });
+  expect([await bob.undo("doc"), await bob.text()]).toMatchObject([
+    { action: "none" },
+    "c\na\nlater\n",
+  ]);
+});
+
+test("an undo whose last entry has not arrived is recognized by its text", async () => {
+  const [ann, bob] = await sharing("a\n");
+  await ann.deleteDocument();
+  await ann.undo("doc");
+  ann.bundles.pop();
+  await ann.edit(appending("later"));
+  bob.take(ann);
+  expect([await bob.undo("doc"), await bob.text()]).toEqual([
+    expect.not.objectContaining({ left: expect.anything() }),
+    "a\nlater\n",
+  ]);
+  expect(await bob.undo("doc")).toMatchObject({ action: "none" });
+});
+
+test("a member that lacks edits of the eraser has to insist, and one that has them adds them later", async () => {
+  const [ann, bob, cat] = await sharing("a\n\nz\n");
+  await ann.edit((text) => `ann\n${text}`);
+  await ann.deleteDocument();
+  await bob.edit(appending("bob"));
+  bob.take(ann);
+  cat.state.ingest(ann.bundles.at(-1)!, somePeer, cat.nowMs);
+  expect(await cat.undo("doc")).toMatchObject({
+    action: "none",
+    left: expect.stringContaining("undo it there first"),
+  });
+  await cat.undo("doc", { replace: true, dryRun: true });
+  expect(cat.bundles).toEqual([]);
+  await cat.undo("doc", { replace: true });
+  bob.take(cat);
+  await bob.undo("doc");
+  expect(await bob.text()).toBe("ann\na\n\nz\nbob\n");
+});
+
+test("a new text stays, and so does the hold, until the user insists", async () => {
+  const [ann, bob] = await sharing("old\n");
+  await bob.edit(appending("unseen"));
+  await ann.deleteDocument();
+  await ann.edit(() => "new\n");
+  bob.take(ann);
+  const written = bob.bundles.length;
+  expect([await bob.undo("doc"), bob.holds, bob.bundles.length]).toMatchObject([
+    { left: "the document has a new text" },
+    1,
+    written,
+  ]);
+  await bob.undo("doc", { replace: true });
+  expect([await bob.text(), await bob.undo("doc"), bob.holds]).toMatchObject([
+    "old\nunseen\n",
+    { isUndone: true },
+    0,
+  ]);
+  const [to, deletion] = await bob.stamps("doc");
+  await bob.undo("doc", { to: to! });
+  expect([await bob.text(), await bob.undo("doc", { to: deletion! })]).toMatchObject([
+    "new\n",
+    { action: "none" },
+  ]);
+});
+
+test("edits that conflict with later ones are left, after those that merge", async () => {
+  const lines = Array.from({ length: 12 }, (_, at) => `line number ${at} of the list\n`);
+  const [ann, bob] = await sharing(`top\n\n${lines.join("")}`);
+  await bob.edit((text) => `first\n${text}`);
+  await bob.edit((text) => text.replace("number 3 ", "number three "));
+  await ann.deleteDocument();
+  await ann.undo("doc");
+  await ann.edit(() => `top\n\n${lines.toReversed().join("")}`);
+  bob.take(ann);
+  const left = "later edits conflict with the erased ones";
+  expect([await bob.undo("doc"), await bob.undo("doc"), bob.holds]).toMatchObject([
+    { action: "restore", left },
+    { action: "none", left },
+    1,
+  ]);
+  expect(await bob.text()).toBe(`first\ntop\n\n${lines.toReversed().join("")}`);
+});
+
+test("a checkpoint that spans seen and unseen edits is not guessed at", async () => {
+  const [ann, bob] = await sharing("a\n");
+  await bob.edit(appending("seen"));
+  ann.take(bob);
+  await bob.edit(appending("unseen"));
+  compact(bob);
+  await ann.deleteDocument();
+  bob.take(ann);
+  expect((await bob.undo("doc")).left).toContain("undo it there first");
+  await ann.undo("doc");
+  bob.take(ann);
+  expect([(await bob.undo("doc")).left, await bob.text()]).toEqual([
+    expect.stringContaining("cannot tell"),
+    "a\nseen\n",
+  ]);
+});
+
+test("edits of many runs are recognized", async () => {
+  const [ann, bob] = await sharing("0\n");
+  for (let run = 1; run < 8; run++) {
+    ann.state.author.runWriter.onReceived(ann.state.author.runWriter.bytes);
+    await ann.edit(appending(`${run}`));
+  }
+  bob.take(ann);
+  await ann.deleteDocument();
+  bob.take(ann);
+  for (const each of [ann, bob]) await each.undo("doc");
+  meet(ann, bob);
+  expect([await ann.text(), await ann.undo("doc", { dryRun: true })]).toMatchObject([
+    "0\n1\n2\n3\n4\n5\n6\n7\n",
+    { action: "none" },
+  ]);
+});
+
+test.each(["", "text\n"])(
+  "%j comes back after a deletion by 0.9.0, which names no edits",
+  async (text) => {
+    const [ann] = await sharing("first\n");
+    await ann.edit(() => text);
+    ann.write(docDelete("k"));
+    await ann.undo("doc");
+    expect(await ann.text()).toBe(text);
+  },
+);
+
+test("what an import has replaced comes back unless the document was edited since", async () => {
+  const [ann] = await sharing("mine\n");
+  await importText(ann, "imported\n");
+  await importText(ann, "again\r\n");
+  await ann.edit(appending("later"));
+  expect(await ann.undo("doc")).toMatchObject({
+    action: "none",
+    left: "the document was edited since",
+  });
+  await ann.edit(() => "imported\n");
+  expect([await ann.undo("doc", { since: 0, dryRun: true }), await ann.text()]).toMatchObject([
+    { action: "restore" },
+    "imported\n",
+  ]);
+  await ann.undo("doc", { since: 0 });
+  expect([await ann.text(), ann.holds]).toEqual(["mine\n", 1]);
+  const to = (await ann.stamps("doc")).at(-1)!;
+  expect(await ann.undo("doc", { to })).toMatchObject({ action: "none" });
+  await ann.deleteDocument();
+  await ann.undo("doc", { to });
+  expect(await ann.text()).toBe("mine\n");
+});
+
+test("shared insertions land where ordinary ones would", async () => {
+  const hunk = fc.tuple(fc.nat(3), fc.nat(3), fc.constantFrom("", "x", "中文"));
+  const property = fc.property(
+    fc.array(fc.array(hunk, { maxLength: 4 }), { maxLength: 4 }),
+    (edits) => {
+      const document = new YjsText();
+      let text = "abcdefghijklmnop";
+      document.create(text);
+      for (const [round, steps] of edits.entries()) {
+        let end = -1;
+        const hunks = steps
+          .map(([gap, length, insert]) => ({
+            from: end + 1 + gap,
+            to: (end += 1 + gap + length),
+            insert: insert && insert + round,
+          }))
+          .filter(({ to }) => to <= text.length);
+        for (const { from, to, insert } of hunks.toReversed())
+          text = text.slice(0, from) + insert + text.slice(to);
+        document.editShared(16, hunks);
+        expect(document.toString()).toBe(text);
+      }
+    },
+  );
+  await fc.assert(property, { seed: 150, numRuns: 200 });
+});

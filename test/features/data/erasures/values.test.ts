@@ -1,0 +1,219 @@
+/** The undo of records, multi-value keys and plain keys, whose writes replace each other. */
+import { describe, expect, test } from "vitest";
+import { multiValueWrite } from "../../../../src/crdt/multi-value.ts";
+import { recordDelete } from "../../../../src/crdt/record.ts";
+import {
+  planUndo,
+  type Target,
+  undoWrite,
+  versionsOf,
+} from "../../../../src/features/data/kv/history/history.ts";
+import { timestampText } from "../../../../src/state/hybrid-clock.ts";
+import { register, somePeer, wallMs } from "../../../../harness/state.ts";
+import { meet, ns, text } from "../../../crdt/writing-node.ts";
+import { type Member, members } from "./member.ts";
+
+describe("a record", () => {
+  test("gets back the fields that nobody has written since, and the others with replace", async () => {
+    const [ann] = members();
+    ann.set({ a: "1", b: "2", gone: "3" });
+    ann.set({ gone: undefined });
+    ann.write(recordDelete("k"));
+    ann.set({ b: "later" });
+    const partly = {
+      action: "restore",
+      content: "2 fields: a=1, b=2",
+      left: "later writes have changed 1 field: b",
+    };
+    expect([await ann.undo("record", { dryRun: true }), ann.fields()]).toMatchObject([
+      partly,
+      { b: "later" },
+    ]);
+    expect(ann.fields()).not.toHaveProperty("a");
+    expect([await ann.undo("record"), ann.fields()]).toEqual([
+      { key: "k", ...partly },
+      { a: "1", b: "later" },
+    ]);
+    expect(await ann.undo("record")).toMatchObject({ ...partly, action: "none" });
+    expect(await ann.undo("record", { replace: true })).not.toHaveProperty("left");
+    expect([await ann.undo("record"), ann.fields()]).toMatchObject([
+      { isUndone: true },
+      { b: "2" },
+    ]);
+    await ann.undo("record", { to: (await ann.stamps("record"))[0]! });
+    expect(ann.fields()).toEqual({ a: "1", b: "later" });
+  });
+
+  test.each([
+    ["overwritten", (ann: Member) => ann.set({ a: "wrong" })],
+    ["deleted", (ann: Member) => ann.write(recordDelete("k"))],
+  ])("keeps a write that an undo has not seen, if its field was %s", async (_, erase) => {
+    const [ann, bob, cat] = members();
+    ann.set({ a: "old" });
+    erase(ann);
+    meet(ann, bob, cat);
+    ann.set({ a: "new" });
+    for (const each of [bob, cat]) await each.undo("record");
+    meet(bob, cat);
+    expect([await bob.undo("record"), bob.fields()]).toMatchObject([
+      { action: "none" },
+      { a: "old" },
+    ]);
+    meet(ann, bob, cat);
+    expect([cat.fields(), ann.holds]).toEqual([{ a: "new" }, 0]);
+  });
+
+  test("keeps a write that arrives while the undo waits for its turn", async () => {
+    const [ann] = members();
+    ann.set({ a: "old" });
+    ann.write(recordDelete("k"));
+    ann.beforeWrite = () => ann.set({ a: "new" });
+    expect([await ann.undo("record"), ann.fields()]).toMatchObject([
+      { action: "none" },
+      { a: "new" },
+    ]);
+  });
+
+  test("is not reverted by a member that has missed the undo's own entry", async () => {
+    const [ann, bob] = members();
+    bob.set({ a: "right", b: "1" });
+    bob.set({ a: "wrong" });
+    ann.take(bob);
+    await ann.undo("record");
+    ann.set({ b: "2" });
+    bob.state.ingest(ann.bundles.at(-1)!, somePeer, bob.nowMs);
+    expect([await bob.undo("record"), bob.fields()]).toMatchObject([
+      { content: "1 field: b=1" },
+      { a: "right", b: "1" },
+    ]);
+  });
+
+  test("takes unseen fields over restored ones, but no older field of another member", async () => {
+    const [ann, bob, cat] = members();
+    ann.set({ a: "old", b: "old", c: "old" });
+    meet(ann, bob, cat);
+    ann.set({ a: "unseen" });
+    bob.set({ c: "unseen" });
+    cat.set({ a: "seen", b: "seen" });
+    cat.write(recordDelete("k"));
+    await cat.undo("record");
+    for (const each of [ann, bob]) each.state.ingest(cat.bundles.at(-1)!, somePeer, cat.nowMs);
+    for (const each of [ann, bob]) await each.undo("record");
+    meet(ann, bob, cat);
+    expect(ann.fields()).toEqual({ a: "unseen", b: "seen", c: "unseen" });
+    expect(await ann.undo("record")).toMatchObject({ isUndone: true });
+  });
+
+  test.each([
+    ["own", 1],
+    ["other", 0],
+  ])("whose %s field was written since has %i holds after the undo", async (name, holds) => {
+    const [ann, bob] = members();
+    bob.set({ other: "seen" });
+    ann.take(bob);
+    ann.set({ own: "unseen" });
+    bob.write(recordDelete("k"));
+    bob.set({ [name]: "later" });
+    ann.take(bob);
+    await ann.undo("record", { dryRun: true });
+    expect(ann.holds).toBe(1);
+    await ann.undo("record");
+    expect(ann.holds).toBe(holds);
+  });
+
+  test("goes back to a time, over the eraser's writes and its own, but not over a third member's", async () => {
+    const [ann, bob, cat] = members();
+    ann.set({ a: "right", b: "right", c: "right", d: "right" });
+    ann.set({ d: "earlier" });
+    bob.take(ann);
+    for (const value of ["wrong", "worse"]) bob.set({ a: value, b: value, c: value });
+    meet(ann, bob, cat);
+    cat.set({ b: "cat" });
+    await cat.undo("record", { to: (await cat.stamps("record"))[1]! });
+    ann.take(cat);
+    ann.set({ c: "ann" });
+    await ann.undo("record", { since: wallMs + 1 });
+    expect(ann.fields()).toEqual({ a: "right", b: "cat", c: "right", d: "earlier" });
+    await expect(ann.undo("record", { to: "0".repeat(16) })).rejects.toThrow("no erasure");
+  });
+});
+
+describe("a multi-value key", () => {
+  const put = (member: Member, value?: string): void =>
+    member.write(multiValueWrite(member.state, ns, "k", value === undefined ? value : text(value)));
+
+  test("gets its values back once, in place of the one that erased them", async () => {
+    const [ann, bob, cat] = members();
+    put(ann, "a");
+    put(bob, "b");
+    meet(ann, bob, cat);
+    put(cat, "wrong");
+    meet(ann, bob, cat);
+    expect([await ann.undo("multi", { dryRun: true }), ann.multi()]).toMatchObject([
+      { action: "restore", content: "2 values: b, a" },
+      ["wrong"],
+    ]);
+    for (const each of [ann, bob]) await each.undo("multi");
+    meet(ann, bob, cat);
+    expect([await cat.undo("multi"), cat.multi()]).toMatchObject([{ isUndone: true }, ["b", "a"]]);
+    const to = (await cat.stamps("multi")).at(-1)!;
+    expect(await cat.undo("multi", { to, replace: true })).toMatchObject({ action: "none" });
+  });
+
+  test("keeps later values, unless it is told to replace them", async () => {
+    const [ann] = members();
+    for (const value of ["old", undefined, "new"]) put(ann, value);
+    await ann.undo("multi");
+    expect([await ann.undo("multi"), ann.multi()]).toMatchObject([
+      { action: "none" },
+      ["new", "old"],
+    ]);
+    await ann.undo("multi", { replace: true });
+    expect(ann.multi()).toEqual(["old"]);
+  });
+});
+
+describe("a plain key", () => {
+  const plan = ({ state }: Member, target: Target = {}) =>
+    planUndo({ state, namespace: ns }, "k", target);
+  const undo = (member: Member, target?: Target): void =>
+    member.write(undoWrite(member.place("log"), plan(member, target), () => {}));
+  const first = ({ state }: Member): string =>
+    timestampText([...versionsOf({ state, namespace: ns }, "k")].at(-1)!.stamp);
+
+  /** A step is a member and its value. `-` deletes, and `<` undoes. Ann then goes back to the first value. */
+  test.each([
+    ["a1 b2", "restore", "restore"],
+    ["a1 b2 a3", "restore", "restore"],
+    ["a1 b2 b3", "changed", "restore"],
+    ["a1 b- c3", "changed", "changed"],
+    ["a1 b2 c-", "restore", "restore"],
+    ["a1 b2 c3 c<", "restore", "restore"],
+    ["a1 b2 c3 c4 c<", "changed", "changed"],
+    ["a1 b2 c1", "none", "none"],
+  ])("after %s, --to would %s and --since would %s", (steps, withTo, withSince) => {
+    const all = members();
+    for (const [who, value] of steps.split(" ")) {
+      const member = all["abc".indexOf(who!)]!;
+      if (value === "<") undo(member);
+      else member.write(register("k", value === "-" ? undefined : value));
+      meet(...all);
+    }
+    const [ann] = all;
+    const targets = [{ to: first(ann) }, { since: wallMs + 1 }];
+    expect(targets.map((target) => plan(ann, target).action)).toEqual([withTo, withSince]);
+    expect(plan(ann, { to: first(ann), replace: true }).action).toBe(
+      withTo === "none" ? "none" : "restore",
+    );
+    expect(plan(ann).isUndone ?? false).toBe(steps.endsWith("<"));
+    expect(plan(ann).action).not.toBe("changed");
+  });
+
+  test("keeps a later value even on a member that has missed the eraser's write", () => {
+    const [ann, bob] = members();
+    ann.write(register("k", "unseen"));
+    bob.write(register("k", "erases"), register("k", "later"));
+    ann.state.ingest(bob.bundles.at(-1)!, somePeer, bob.nowMs);
+    expect(plan(ann, { to: first(ann) }).action).toBe("changed");
+  });
+});
