@@ -62,7 +62,7 @@ export class RestoredCounts {
   missing(subject: number, wanted: bigint): MissingSource | undefined {
     const source = this.#sources.get(subject) ?? { amounts: 0n, withoutTotal: 0n, total: 0n };
     const back = countOf(source);
-    if (wanted <= back || wanted > 2n ** 64n - 1n) return undefined;
+    if (wanted <= back) return undefined;
     const amount = (subject & 3) === sourceKinds.upTo ? wanted : wanted - back;
     return { subject, amount, total: wanted - source.withoutTotal };
   }

@@ -4,8 +4,8 @@
  * another. A deletion opens an epoch: it removes all fields, also those that others edit concurrently. Layout:
  * docs/reference/formats/state.md, "Values".
  *
- * An undo dates a field back, so that every later write wins, even one that it has not seen. A field that it replaces is followed by
- * exactly one tick. Other writes leave a tick unused, so that the history can tell them from an undo.
+ * An undo dates a field back, so that every later write wins, even one that it has not seen. It follows the field that it replaces by
+ * one tick, which other writes leave unused.
  */
 import { compareBytes, encodeUtf8 } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";
@@ -20,6 +20,7 @@ import {
   encodeFields,
   fieldsOf,
   isLaterField,
+  withFields,
   type WrittenField,
 } from "../state/format/record-fields.ts";
 import { stateLimits } from "../state/limits.ts";
@@ -69,7 +70,8 @@ export function recordKeyRef(namespace: string, key: string): KeyRef {
 
 function toEncodedField(change: FieldChange, now: bigint): EncodedField {
   const { name, value, stamp = now } = change;
-  return { name, stamp, value: value === undefined ? new Uint8Array(0) : encodeValue(value) };
+  const encoded = value === undefined ? new Uint8Array(0) : encodeValue(value);
+  return { name, stamp, value: encoded, isRestored: change.stamp !== undefined };
 }
 
 /** The latest write of a field. */
@@ -131,8 +133,8 @@ export function recordChange(
   for (const { encoded } of state.live(recordKeyRef(namespace, key), own)) bytes += encoded.length;
   const horizon = readHorizon(state.signed);
   const make: DeferredWrite["make"] = (live, at) => {
-    const body = changedBody(live, changes, at, horizon);
-    return body && { ...recordEntry(key), body, epoch: epochField(epochOf(live)) };
+    const fields = changedFields(live, changes, at, horizon);
+    return fields && withFields({ ...recordEntry(key), epoch: epochField(epochOf(live)) }, fields);
   };
   const onlyRemoves = changes.every(({ value }) => value === undefined);
   return { ...recordEntry(key), bytes, make, onlyRemoves, reservesStamp: true };
@@ -151,16 +153,16 @@ function recordEntry(key: string): Pick<Entry, "class" | "type" | "key"> {
 }
 
 /**
- * Returns the next body of a writer, or undefined if nothing changes. It keeps what others have overwritten for the grace period
+ * Returns the next fields of a writer, or undefined if nothing changes. It keeps what others have overwritten for the grace period
  * if there is room: this entry may arrive before theirs, and the field would be missing until then. Removed fields are kept as
  * long, and then while they hide values of others.
  */
-function changedBody(
+function changedFields(
   live: KeyEntries,
   changes: readonly FieldChange[],
   { writer, stamp }: WriterStamp,
   horizon: bigint,
-): Uint8Array | undefined {
+): EncodedField[] | undefined {
   const latest = latestFields(live);
   const made = changes
     .filter(({ name, value }) => value !== undefined || hasValue(latest.get(name)))
@@ -172,16 +174,16 @@ function changedBody(
   if (made.some(hasValue)) requireRoom([...latest.values()].filter(isNeeded));
   const before = [...live.select({ rows: "items", writer })].flatMap(fieldsOf);
   const own = new Map([...before, ...made].map((field) => [field.name, field]));
-  const encodeSince = (since: bigint): Uint8Array => {
+  const keptSince = (since: bigint): EncodedField[] => {
     const kept = [...own.values()].filter(({ name, stamp: writtenAt }) => {
       const last = latest.get(name); // undefined beyond the fields that are read
       const isLast = last === undefined || (equals(last.writer, writer) && isNeeded(last));
       return isLast || writtenAt >= since;
     });
-    return encodeFields(kept.toSorted(byName));
+    return kept.toSorted(byName);
   };
-  const body = encodeSince(horizon);
-  return body.length <= stateLimits.recordBytesMax ? body : encodeSince(stamp);
+  const fields = keptSince(horizon);
+  return encodeFields(fields).length <= stateLimits.recordBytesMax ? fields : keptSince(stamp);
 }
 
 /** Throws `TOO_LARGE`. */

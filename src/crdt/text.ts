@@ -29,6 +29,7 @@ import {
   type Entry,
   type TimestampRange,
 } from "../state/format/entry.ts";
+import { withOrigin } from "../state/format/extensions.ts";
 import type { LiveEntry } from "../state/storage/live-entries.ts";
 import type { EntryMetadata, KeyRef } from "../state/storage/tables.ts";
 import {
@@ -314,10 +315,12 @@ export function docAppend(
   precondition: DocPrecondition,
   update: Uint8Array,
   stale: () => void,
+  isRestored = false,
 ): DeferredWrite {
   return docWrite(key, update.length, (live, at) => {
+    const entry = { ...docEntry(key, precondition.epoch), body: update };
     if (!isStale(precondition, live, at))
-      return { ...docEntry(key, precondition.epoch), body: update };
+      return isRestored ? withOrigin(entry, new Uint8Array(0)) : entry;
     stale();
     return undefined;
   });

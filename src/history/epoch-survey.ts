@@ -29,9 +29,10 @@ export class EpochSurvey {
   add(entries: readonly LiveEntry[]): void {
     for (const { isDeletion, encoded } of entries)
       if (isDeletion) this.#carried.push(marksOf(decodeEntry(encoded)));
-    for (const work of workIn(entries.filter(hasBody))) {
-      const { author, subject, state, rows } = work;
-      this.bytes += erasedBytes(rows);
+    const erased = entries.filter(hasBody);
+    this.bytes += erasedBytes(erased);
+    for (const work of workIn(erased)) {
+      const { author, subject, state } = work;
       if (equals(author, this.#author)) this.#addOwn(work);
       else this.#others.set(subject, state ^ (this.#others.get(subject) ?? 0n));
     }

@@ -2,6 +2,8 @@
  * *Work* is what one author has contributed to a key. This module works out whose work a new entry erases: a register's value, all entries
  * of an earlier epoch, the values of a multi-value key or an element, or fields of a record. Counting and compacting also supersede
  * entries, but erase nothing: a counter's entry that says 6 still contains the 5 of the entry that it replaces.
+ *
+ * What an undo has restored is no work. It was seen before, so a member that replaces it unknowingly takes nothing from anybody.
  */
 import { equals } from "uint8arrays/equals";
 import { BinaryReader, bytesKey } from "../core/codec.ts";
@@ -73,7 +75,9 @@ export function erasedBy(
     if (epochOf(rows) < epoch) {
       // A field that another one hides was in the eraser's store, but not seen.
       const work =
-        entry.type === recordType ? shownFields(rows).values().map(workOn).toArray() : workIn(rows);
+        entry.type === recordType
+          ? [...shownFields(rows).values()].filter(isWork).map(workOn)
+          : workIn(rows);
       return { kind: "epoch", stamp: epoch, author, work, entries: rows };
     }
   }
@@ -89,9 +93,17 @@ export function erasedBy(
   return { kind: "value", ...by, work, entries };
 }
 
+export const isRestored = ({ encoded }: Pick<LiveEntry, "encoded">): boolean =>
+  originOf(decodeEntry(encoded)) !== undefined;
+
+const isWork = (field: WrittenField): boolean => field.isRestored !== true;
+
 /** The state of an author's work is a digest of its entries, so that a gap among them shows. */
 export function workIn(entries: readonly LiveEntry[]): Work[] {
-  const byAuthor = Map.groupBy(entries, (row) => bytesKey(authorOf(row)));
+  const byAuthor = Map.groupBy(
+    entries.filter((row) => !isRestored(row)),
+    (row) => bytesKey(authorOf(row)),
+  );
   return Array.from(byAuthor.values(), (rows) => {
     const author = authorOf(rows[0]!);
     const state = rows.reduce((digest, { hash }) => digest ^ new BinaryReader(hash).u64(), 0n);
@@ -126,11 +138,12 @@ function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undef
   const erased = fieldsOf({ ...next, encoded: encodeEntry(next.entry) }).flatMap((field) => {
     const old = shown.get(field.name);
     if (old === undefined || !isLaterField(field, old)) return [];
-    // Only an undo dates a field like this (crdt/record.ts).
-    const isByUndo = field.stamp === old.stamp + 1n || field.stamp <= (next.entry.epoch ?? 0n);
+    const isByUndo = !isWork(field);
     return { ...old, isByUndo, isRepeated: equals(old.value, field.value) };
   });
-  const work = erased.map((field) => ({ ...workOn(field), isRepeated: field.isRepeated }));
+  const work = erased
+    .filter(isWork)
+    .map((field) => ({ ...workOn(field), isRepeated: field.isRepeated }));
   const changed = erased.filter(({ isRepeated }) => !isRepeated);
   const { class: entryClass, type, key } = next.entry;
   const groups = Map.groupBy(changed, ({ row, isByUndo }) => `${isByUndo} ${bytesKey(row.writer)}`);

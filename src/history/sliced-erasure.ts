@@ -17,6 +17,7 @@ import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
 import type { Arrival } from "../state/storage/live-entries-writer.ts";
 import { progressKey, type Sweep } from "../state/storage/sweep-rows.ts";
 import { epochOf, hasBody } from "../state/write.ts";
+import { isRestored } from "./erased-work.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 import { encodeErasedEntries, erasureIdsOf, erasureParts, historyName } from "./erasure-rows.ts";
 import type { Erasures } from "./erasures.ts";
@@ -135,8 +136,10 @@ class SlicedErasure {
     // Freeing space must never need more than the headroom, so the copy gives way to a disk that fills up meanwhile.
     if (progress.extent !== "none" && this.#store.spaceProblem?.() !== undefined)
       progress.extent = this.#leastExtent(progress.unseen, progress.unseenBytes);
-    const isSeen = ({ writer, stamp }: LiveEntry): boolean =>
-      stamp <= progress.seenTo || !equals(writer.subarray(0, authorBytes), this.#erasures.author);
+    const isSeen = (row: LiveEntry): boolean =>
+      row.stamp <= progress.seenTo ||
+      !equals(row.writer.subarray(0, authorBytes), this.#erasures.author) ||
+      isRestored(row);
     const isSplit = progress.unseen !== undefined && this.#opening.keyRef.type === "log";
     const groups = Map.groupBy(removed.filter(hasBody), (row) =>
       isSplit && isSeen(row) ? "seen" : "main",

@@ -14,6 +14,7 @@ import {
 import { logAppendAll } from "../../src/crdt/log-bulk.ts";
 import { logRestores, notRestored, runsOf } from "../../src/crdt/log-restore.ts";
 import { hasNewItems } from "../../src/state/format/extensions.ts";
+import type { Write } from "../../src/state/write.ts";
 import { meet, Node, ns, text } from "./writing-node.ts";
 import { wallMs } from "../../harness/state.ts";
 
@@ -117,7 +118,7 @@ test("a write whose spare writer another undo has taken replaces nothing", () =>
 test("items that were written and deleted while the clock was ahead come back once after its correction", () => {
   const ann = member("ann");
   const aheadMs = 365 * 86_400_000;
-  const write = (entries: Parameters<Node["write"]>) =>
+  const write = (entries: Write[]) =>
     ann.state.author.write([{ namespace: ns, entries }], wallMs + aheadMs, false);
   write(logAppends("k", [text("a"), text("b")]));
   write([logDelete("k")]);

@@ -10,13 +10,16 @@ import {
 } from "../../core/codec.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { stateLimits } from "../limits.ts";
-import { decodeEntry } from "./entry.ts";
+import { decodeEntry, type Entry } from "./entry.ts";
+import { originOf, withOrigin } from "./extensions.ts";
 
 export type EncodedField = {
   readonly name: string;
   readonly stamp: bigint;
   /** As in core/value.ts; empty if the field is removed. */
   readonly value: Uint8Array;
+  /** True if an undo has written it. */
+  readonly isRestored?: boolean;
 };
 
 export type WrittenField = EncodedField & { readonly writer: Uint8Array };
@@ -33,12 +36,27 @@ export function encodeFields(fields: readonly EncodedField[]): Uint8Array {
   return out.finish();
 }
 
+/** Gives an entry its fields. Its origin has a bit for each, which is set for a restored one. */
+export function withFields(entry: Entry, fields: readonly EncodedField[]): Entry {
+  const written = { ...entry, body: encodeFields(fields) };
+  const bits = new Uint8Array(Math.ceil(fields.length / 8));
+  for (const [at, { isRestored }] of fields.entries())
+    if (isRestored) bits[at >> 3]! |= 1 << (at & 7);
+  return bits.some(Boolean) ? withOrigin(written, bits) : written;
+}
+
 /** Returns the fields in a live entry; none if its body is malformed. */
 export function fieldsOf(row: Origin & { readonly encoded: Uint8Array }): WrittenField[] {
-  const { body } = decodeEntry(row.encoded);
+  const entry = decodeEntry(row.encoded);
+  const { body } = entry;
   if (body === undefined) return [];
   try {
-    return decodeFields(body, row);
+    const [fields, bits] = [decodeFields(body, row), originOf(entry)];
+    if (bits === undefined) return fields;
+    return fields.map((field, at) => ({
+      ...field,
+      isRestored: ((bits[at >> 3] ?? 0) & (1 << (at & 7))) > 0,
+    }));
   } catch (error) {
     if (error instanceof CoterieError && error.code === "BAD_FORMAT") return [];
     throw error;

@@ -266,7 +266,8 @@ export class OpenDocument {
     if (updates.length === 0) return { log, stamp: undefined, outcomes };
     let isStale = false;
     const stale = (): void => void (isStale = true);
-    const items = updates.map((update) => docAppend(this.#key, basis, update, stale));
+    const isUndo = edits.every((edit) => "first" in edit || "isShared" in edit);
+    const items = updates.map((update) => docAppend(this.#key, basis, update, stale, isUndo));
     const stamp = await node.write(this.#namespace, items);
     if (!isStale) return { log, stamp, outcomes };
     if (attempt < writeAttemptsMax) return this.#write(edits, attempt + 1);

@@ -12,7 +12,7 @@ import type { YjsText } from "./yjs-text.ts";
 export function* mergeCopy(
   document: YjsText,
   client: number,
-  copy: { readonly base: string; readonly text: string; readonly isShared?: boolean },
+  copy: { readonly base: string; readonly text: string; readonly isShared?: true },
 ): Generator<Uint8Array> {
   const [base, text] = [withLineFeeds(copy.base), withLineFeeds(copy.text)];
   if (document.isNew && text !== "") {

@@ -203,7 +203,7 @@ function* applyBatches(pieces: readonly DocPiece[]): Generator<DocPiece[]> {
  */
 export type DocEdit =
   | { readonly splices: readonly Splice[] }
-  | { readonly base: string; readonly text: string; readonly isShared?: boolean }
+  | { readonly base: string; readonly text: string; readonly isShared?: true }
   | { readonly first: string }
   | { readonly update: Uint8Array };
 

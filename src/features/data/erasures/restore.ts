@@ -1,5 +1,4 @@
 /** Chooses erasures, and brings them back by the rules of their type. An undo restores once, and replaces no later write unless told to. */
-import { equals } from "uint8arrays/equals";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
@@ -46,13 +45,10 @@ export async function chooseErasures(
   const breathe = createYielder(place.clock);
   const chosen: KeyErasure[] = [];
   for (const erasure of await listErasures(place, key, signal)) {
-    if (
-      since === undefined &&
-      timestampText(erasure.stamp) === (to ?? timestampText(erasure.stamp))
-    )
-      return [erasure];
-    if (since !== undefined && timestampMs(erasure.stamp) < since) break;
-    if (since !== undefined) chosen.push(erasure);
+    if (since === undefined) {
+      if (to === undefined || timestampText(erasure.stamp) === to) return [erasure];
+    } else if (timestampMs(erasure.stamp) >= since) chosen.push(erasure);
+    else break;
     await breathe();
   }
   if (to === undefined) return chosen;
@@ -80,12 +76,11 @@ export async function restoreKey(
   const selection = { ...chosen, erasures, includesUndone };
   const { content, count = 0 } = await restorer.describe(selection);
   // What a third member has written since is no part of the mistake.
-  const authors = [place.state.erasures.author, erasures.at(-1)!.author];
+  const authors = new Set(
+    [place.state.erasures.author, erasures.at(-1)!.author].map((each) => each?.toHex()),
+  );
   const yielding = chosen.erasures.filter(
-    (each) =>
-      each === erasures.at(-1) ||
-      isByUndo(each) ||
-      authors.some((author) => author && each.author && equals(author, each.author)),
+    (each) => authors.has(each.author?.toHex()) || isByUndo(each),
   );
   const undo = {
     ...selection,

@@ -7,14 +7,15 @@ import {
   encodeCounterSums,
   sumMax,
 } from "../../../../src/crdt/counter.ts";
-import { logAppend, logDelete } from "../../../../src/crdt/log.ts";
+import { itemsOf, logAppend, logDelete, logKeyRef } from "../../../../src/crdt/log.ts";
 import { logAppendAll } from "../../../../src/crdt/log-bulk.ts";
+import { notRestored } from "../../../../src/crdt/log-restore.ts";
 import { setAdd, setRemove } from "../../../../src/crdt/set.ts";
 import { counterRestore } from "../../../../src/features/data/erasures/types/counter.ts";
 import { itemWrites } from "../../../../src/features/data/export/item-writes.ts";
 import { subjectOf } from "../../../../src/history/marks.ts";
 import { restoredSourcesOf, withRestoredSources } from "../../../../src/state/format/extensions.ts";
-import { wallMs } from "../../../../harness/state.ts";
+import { somePeer, wallMs } from "../../../../harness/state.ts";
 import { meet, ns, text } from "../../../crdt/writing-node.ts";
 import { type Member, members } from "./member.ts";
 
@@ -66,6 +67,33 @@ describe("a log", () => {
     ]);
   });
 
+  test("is followed without repeats, whoever restores it", async () => {
+    const [ann, bob] = members();
+    append(ann, numbers(2));
+    ann.write(logDelete("k"));
+    bob.take(ann);
+    for (const each of [ann, bob]) await each.undo("log");
+    ann.take(bob);
+    const keyRef = logKeyRef(ns, "k");
+    const copies = [...ann.state.live(keyRef, { rows: "checkpoints" })].toSorted((a, b) =>
+      Number(a.revision - b.revision),
+    );
+    expect(
+      copies.map((row) => notRestored(ann.state, keyRef, itemsOf(row), row.revision).length),
+    ).toEqual([2, 0]);
+  });
+
+  test("gets back an item that an earlier undo had missed between two others", async () => {
+    const [ann, bob] = members();
+    append(ann, numbers(3));
+    for (const at of [0, 2]) bob.state.ingest(ann.bundles[at]!, somePeer, bob.nowMs);
+    bob.write(logDelete("k"));
+    await bob.undo("log");
+    ann.take(bob);
+    await ann.undo("log");
+    expect(ann.log()).toEqual(numbers(3));
+  });
+
   test("comes back whole from two undos at once", async () => {
     const [ann] = members();
     append(ann, numbers(3));
@@ -77,6 +105,22 @@ describe("a log", () => {
     expect(ann.log()).toEqual(numbers(3));
   });
 });
+
+test.each([
+  ["log", logAppend("k", text("x")), logDelete("k")],
+  ["counter", counterAdd("k", 1n), counterDelete("k")],
+] as const)(
+  "a restored %s that another member deletes unseen is not held",
+  async (type, write, deletion) => {
+    const [ann, bob] = members();
+    ann.write(write, deletion);
+    bob.take(ann);
+    for (const each of [ann, bob]) await each.undo(type);
+    ann.write(deletion);
+    bob.take(ann);
+    expect(bob.holds).toBe(0);
+  },
+);
 
 describe("a counter", () => {
   const add = (member: Member, amount: bigint): void => member.write(counterAdd("k", amount));
@@ -149,6 +193,43 @@ describe("a counter", () => {
     expect(ann.count()).toBe(25n);
   });
 
+  test("comes back once from two undos at once, of this deletion and of another", async () => {
+    const [ann] = members();
+    for (const amount of [1n, 10n]) ann.write(counterAdd("k", amount), counterDelete("k"));
+    const [last, first] = await ann.stamps("counter");
+    const [erasure] = ann.state.erasures.of(counterKeyRef(ns, "k"));
+    const taking = (spareWriter: number) => () =>
+      ann.write({ ...counterRestore("k", [...erasure!.entries()]), spareWriter });
+    ann.beforeWrite = taking(0);
+    await ann.undo("counter", { to: first! });
+    const written = ann.bundles.length;
+    taking(5)();
+    expect([
+      ann.count(),
+      ann.bundles.length,
+      await ann.undo("counter", { to: last! }),
+    ]).toMatchObject([11n, written, { action: "none" }]);
+    ann.write(counterDelete("k"));
+    await ann.undo("counter", { to: first! });
+    expect([await ann.undo("counter", { since: 0 }), ann.count()]).toMatchObject([
+      { action: "restore" },
+      11n,
+    ]);
+  });
+
+  test("shows only a part of a count while an earlier undo has not arrived", async () => {
+    const [ann, bob, cat] = members();
+    add(bob, 25n);
+    ann.take(bob);
+    add(bob, 5n);
+    ann.write(counterDelete("k"));
+    await ann.undo("counter");
+    bob.take(ann);
+    await bob.undo("counter");
+    cat.state.ingest(bob.bundles.at(-1)!, somePeer, cat.nowMs);
+    expect(cat.count()).toBe(5n);
+  });
+
   test("comes back although its sums do not fit in one entry", async () => {
     const [ann, bob] = members();
     for (const each of [ann, bob]) add(each, sumMax);
@@ -160,7 +241,8 @@ describe("a counter", () => {
 
   test("that was imported and then deleted gets both back, and no other deletion", async () => {
     const [ann] = members();
-    add(ann, 100n);
+    add(ann, 1n);
+    setByImport(ann, 100n);
     ann.write(counterDelete("k"));
     add(ann, 3n);
     setByImport(ann, 10n);

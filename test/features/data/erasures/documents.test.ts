@@ -1,6 +1,10 @@
 /** The undo of documents. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { CoterieError } from "../../../../src/core/errors.ts";
+import { Coverage } from "../../../../src/features/data/documents/coverage.ts";
+import { encodeEntry } from "../../../../src/state/format/entry.ts";
+import { originOf } from "../../../../src/state/format/extensions.ts";
 import { docCheckpoint, docDelete, docKeyRef, piecesOf } from "../../../../src/crdt/text.ts";
 import { replaceText } from "../../../../src/features/data/documents/replace-text.ts";
 import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
@@ -68,6 +72,7 @@ test("an undo whose last entry has not arrived is recognized by its text", async
   ann.bundles.pop();
   await ann.edit(appending("later"));
   bob.take(ann);
+  expect(await bob.undo("doc")).toMatchObject({ action: "none" });
   expect([await bob.undo("doc"), await bob.text()]).toEqual([
     expect.not.objectContaining({ left: expect.anything() }),
     "a\nlater\n",
@@ -135,6 +140,9 @@ test("edits that conflict with later ones are left, after those that merge", asy
     { action: "none", left },
     1,
   ]);
+  const written = bob.bundles.length;
+  await bob.undo("doc");
+  expect(bob.bundles).toHaveLength(written);
   expect(await bob.text()).toBe(`first\ntop\n\n${lines.toReversed().join("")}`);
 });
 
@@ -200,10 +208,71 @@ test("what an import has replaced comes back unless the document was edited sinc
   await ann.undo("doc", { since: 0 });
   expect([await ann.text(), ann.holds]).toEqual(["mine\n", 1]);
   const to = (await ann.stamps("doc")).at(-1)!;
-  expect(await ann.undo("doc", { to })).toMatchObject({ action: "none" });
+  expect(await ann.undo("doc", { to, replace: true })).toMatchObject({ action: "none" });
   await ann.deleteDocument();
   await ann.undo("doc", { to });
   expect(await ann.text()).toBe("mine\n");
+});
+
+test("an earlier deletion can be undone, unless its text was restored and deleted again", async () => {
+  const [ann, bob, cat] = await sharing("v1\n");
+  await ann.deleteDocument();
+  await ann.edit(() => "v2\n");
+  await ann.deleteDocument();
+  bob.take(ann);
+  await ann.undo("doc", { since: 0 });
+  await ann.edit(appending("later"));
+  await ann.deleteDocument();
+  const to = (await ann.stamps("doc")).at(-1)!;
+  cat.state.ingest(ann.bundles.at(-1)!, somePeer, cat.nowMs);
+  const refused = { action: "none", left: expect.stringContaining("last deletion") };
+  expect([await ann.undo("doc", { to }), await cat.undo("doc")]).toMatchObject([refused, refused]);
+  await bob.undo("doc");
+  bob.take(ann);
+  await ann.undo("doc", { since: 0 });
+  expect([await ann.text(), bob.holds]).toEqual(["v1\nlater\n", 0]);
+});
+
+test("a text that 0.9.0 has replaced comes back only on request", async () => {
+  const [ann] = await sharing("mine\n");
+  const keyRef = docKeyRef(ns, "k");
+  ann.state.erasures.keep(keyRef, ann.state.clock.last + 1n, [...ann.state.live(keyRef)]);
+  await ann.edit(() => "imported\n");
+  expect((await ann.undo("doc")).left).toBe("the document was edited since");
+  await ann.undo("doc", { replace: true });
+  expect([await ann.text(), ann.live(keyRef).every(({ body }) => body)]).toEqual(["mine\n", true]);
+});
+
+test("a failed write is no conflict", async () => {
+  const [ann] = await sharing("a\n");
+  await ann.deleteDocument();
+  ann.beforeWrite = () => {
+    throw new CoterieError("STORE_FULL", "full");
+  };
+  await expect(ann.undo("doc")).rejects.toThrow("full");
+});
+
+test.each(["", "a\r\n"])(
+  "an import writes %j exactly, and keeps no erasure of nothing",
+  async (text) => {
+    const [ann] = members();
+    await importText(ann, text);
+    expect([await ann.text(), await ann.stamps("doc")]).toEqual([text, []]);
+  },
+);
+
+test("a coverage goes by the latest edit of each writer, and a deletion names a limited number of authors", () => {
+  const entry = docKeyRef(ns, "k");
+  const edit = (author: number, stamp: bigint) => {
+    const writer = new Uint8Array(40).fill(author);
+    return { writer, stamp, index: 0, hash: writer, encoded: encodeEntry(entry) };
+  };
+  expect([...new Coverage([edit(1, 9n), edit(1, 5n)]).covered.values()]).toEqual([9n]);
+  const named = (authors: number) =>
+    originOf(
+      new Coverage(Array.from({ length: authors }, (_, at) => edit(at, 1n))).describe(entry),
+    );
+  expect([named(80)?.length, named(81)]).toEqual([960, undefined]);
 });
 
 test("shared insertions land where ordinary ones would", async () => {

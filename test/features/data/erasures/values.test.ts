@@ -8,6 +8,9 @@ import {
   undoWrite,
   versionsOf,
 } from "../../../../src/features/data/kv/history/history.ts";
+import { commandOf } from "../../../../src/features/data/erasures/restore.ts";
+import { itemWrites } from "../../../../src/features/data/export/item-writes.ts";
+import { withLifetime } from "../../../../src/state/format/extensions.ts";
 import { timestampText } from "../../../../src/state/hybrid-clock.ts";
 import { register, somePeer, wallMs } from "../../../../harness/state.ts";
 import { meet, ns, text } from "../../../crdt/writing-node.ts";
@@ -60,7 +63,7 @@ describe("a record", () => {
       { a: "old" },
     ]);
     meet(ann, bob, cat);
-    expect([cat.fields(), ann.holds]).toEqual([{ a: "new" }, 0]);
+    expect([cat.fields(), ann.holds, bob.holds, cat.holds]).toEqual([{ a: "new" }, 0, 0, 0]);
   });
 
   test("keeps a write that arrives while the undo waits for its turn", async () => {
@@ -121,6 +124,20 @@ describe("a record", () => {
     expect(ann.holds).toBe(holds);
   });
 
+  test("keeps the hold of an import while one of its fields is left", async () => {
+    const [ann] = members();
+    ann.set({ a: "newer" });
+    const fields = [{ name: "a", value: { kind: "bytes", bytes: Uint8Array.of(1) } }] as const;
+    ann.write(...itemWrites(ann.place("record"), { type: "record", key: "k", fields }, () => true));
+    const [to] = await ann.stamps("record");
+    ann.set({ a: "later" });
+    expect([await ann.undo("record", { to: to! }), ann.holds]).toMatchObject([
+      { action: "none" },
+      1,
+    ]);
+    expect((await ann.undo("record")).content).toBe("1 field: a=(1 byte)");
+  });
+
   test("goes back to a time, over the eraser's writes and its own, but not over a third member's", async () => {
     const [ann, bob, cat] = members();
     ann.set({ a: "right", b: "right", c: "right", d: "right" });
@@ -134,7 +151,13 @@ describe("a record", () => {
     ann.set({ c: "ann" });
     await ann.undo("record", { since: wallMs + 1 });
     expect(ann.fields()).toEqual({ a: "right", b: "cat", c: "right", d: "earlier" });
-    await expect(ann.undo("record", { to: "0".repeat(16) })).rejects.toThrow("no erasure");
+    await expect(ann.undo("record", { to: "0".repeat(16) })).rejects.toMatchObject({
+      hint: expect.stringContaining("coterie record history"),
+    });
+    expect(["register", "multi"].map((type) => commandOf(type, "undo"))).toEqual([
+      "kv undo",
+      "kv undo --multi",
+    ]);
   });
 });
 
@@ -206,7 +229,20 @@ describe("a plain key", () => {
       withTo === "none" ? "none" : "restore",
     );
     expect(plan(ann).isUndone ?? false).toBe(steps.endsWith("<"));
-    expect(plan(ann).action).not.toBe("changed");
+    expect(plan(ann).action === "changed").toBe(steps === "a1 b- c3");
+    expect(plan(all[2]).action).not.toBe("changed");
+  });
+
+  test("that has expired and was written again by another member is deleted by an undo", () => {
+    const [ann, bob] = members();
+    ann.write(withLifetime(register("k", "brief"), 1));
+    bob.take(ann);
+    bob.write(register("k", "again"));
+    ann.take(bob);
+    expect([
+      plan(ann).action,
+      plan(ann, { to: timestampText(ann.state.clock.last) }).action,
+    ]).toEqual(["delete", "none"]);
   });
 
   test("keeps a later value even on a member that has missed the eraser's write", () => {

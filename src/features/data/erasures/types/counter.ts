@@ -134,6 +134,7 @@ function missingSources(erased: readonly ReadEntry[], live: Iterable<ReadEntry>)
       );
   }
   return [...new Map([...carried.sources, ...counted])].flatMap(
-    ([subject, amount]) => present.missing(subject, amount) ?? [],
+    // Only forged amounts can add up to more than an entry holds.
+    ([subject, amount]) => present.missing(subject, amount < sumMax ? amount : sumMax) ?? [],
   );
 }

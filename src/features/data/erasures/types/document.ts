@@ -10,6 +10,7 @@ import { plural } from "../../../../cli/format.ts";
 import { createYielder } from "../../../../core/concurrency.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
 import { docKeyRef } from "../../../../crdt/text.ts";
+import { isRestored } from "../../../../history/erased-work.ts";
 import type { ErasedEntry } from "../../../../history/erasure-rows.ts";
 import { decodeEntry } from "../../../../state/format/entry.ts";
 import { decodeMarks, originOf } from "../../../../state/format/extensions.ts";
@@ -22,19 +23,21 @@ import {
   shareOf,
 } from "../../documents/coverage.ts";
 import { isReplacedBy, replaceText } from "../../documents/replace-text.ts";
-import { entriesOf } from "../erased-keys.ts";
-import {
-  type Outcome,
-  type Restorer,
-  type Selection,
-  startOf,
-  type Undo,
-  wantedEntries,
-} from "./restorer.ts";
+import { entriesOf, erasuresOf, type KeyErasure } from "../erased-keys.ts";
+import { type Outcome, type Restorer, type Selection, startOf, type Undo } from "./restorer.ts";
 
-/** Of texts that replace each other, the earliest is wanted. */
+const hasRestoredText = (erasure: KeyErasure): boolean => erasure.entries().some(isRestored);
+
+/** Of several texts, the earliest is wanted, unless it was restored and deleted again with further edits. */
+const wantedErasure = ({ erasures }: Selection): KeyErasure =>
+  erasures.find((each) => hasRestoredText(each) && !isReplacement(each)) ?? erasures.at(-1)!;
+
+/** True if an import or an undo has replaced the text (documents/replace-text.ts). */
+const isReplacement = (erasure: KeyErasure): boolean =>
+  erasure.entries().some(({ encoded }) => decodeEntry(encoded).body === undefined);
+
 function erasedEdits(selection: Selection): ErasedEntry[] {
-  return wantedEntries(selection, selection.erasures.at(-1)!).filter(
+  return entriesOf(wantedErasure(selection)).filter(
     ({ encoded }) => decodeEntry(encoded).body !== undefined,
   );
 }
@@ -52,11 +55,11 @@ export const documentRestorer: Restorer = {
   async restore(undo) {
     const { place, key, erasures, replace } = undo;
     const edits = erasedEdits(undo);
-    const erasure = erasures.at(-1)!;
+    const erasure = wantedErasure(undo);
     const { epoch = 0n } = decodeEntry(edits[0]!.encoded);
+    // 0.9.0 has not marked the texts that it replaced.
     const isDeletion =
-      epoch < epochOf(place.state.live(docKeyRef(place.namespace, key))) &&
-      entriesOf(erasure).length === edits.length;
+      epoch < epochOf(place.state.live(docKeyRef(place.namespace, key))) && !isReplacement(erasure);
     const outcome = await (isDeletion && !replace ? merge(undo, edits) : putBack(undo, edits));
     if (isDeletion && replace) await noteBack(undo, edits);
     const done = outcome.left === undefined ? erasure : undefined;
@@ -79,18 +82,22 @@ async function putBack(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outco
 async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome> {
   const { place, documents, key, dryRun, signal } = undo;
   const { seen, back } = await readCoverage(undo);
-  const isBegun = edits.some((row) => shareOf(back, row) !== "none");
-  const covered = isBegun ? back : seen;
+  const isAbout = (covered: Covered): boolean =>
+    edits.some((row) => shareOf(covered, row) !== "none");
+  const isBegun = isAbout(back);
+  const covered = isBegun ? back : seen && isAbout(seen) ? seen : undefined;
   const shares = Object.groupBy(edits, (row) => (covered ? shareOf(covered, row) : "all"));
   const { all: first = [], none: rest = [] } = shares;
   if (isBegun && first.length === edits.length) return { isWritten: false };
   if (isBegun && shares.part)
     return { isWritten: false, left: "this node cannot tell which of its edits are back" };
-  if (!isBegun && seen && (shares.part || !new Coverage(first).includes(seen))) {
+  if (covered && !isBegun && !new Coverage(first).includes(covered)) {
     const left =
       "its eraser had another version than this node, so undo it there first, and then here";
     return { isWritten: false, left };
   }
+  if (seen && !covered && mayBeInLastDeletion(undo))
+    return { isWritten: false, left: "the document's last deletion has taken another version" };
   if (dryRun) return { isWritten: true };
   const steps = [
     first,
@@ -101,7 +108,7 @@ async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome
   try {
     for await (const text of documents.textsOf(place.namespace, key, steps)) {
       const edit =
-        done > 0 ? { base, text, isShared: true } : isBegun ? undefined : { first: text };
+        done > 0 ? { base, text, isShared: true as const } : isBegun ? undefined : { first: text };
       if (edit && (await documents.edit(place.namespace, key, edit, signal)).stamp)
         isWritten = true;
       [base, done] = [text, done + 1];
@@ -112,6 +119,16 @@ async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome
   }
   if (done > Number(isBegun)) await noteBack(undo, steps.slice(0, done).flat());
   return { isWritten, left };
+}
+
+/** Another member may be undoing the last deletion, so an earlier text must not return beside a copy of itself. */
+function mayBeInLastDeletion(undo: Undo): boolean {
+  const { stamp } = wantedErasure(undo);
+  const later = erasuresOf(undo.place, undo.key)
+    .filter((each) => each.stamp > stamp)
+    .toArray();
+  // A node that was away has dated its erasure by a deletion whose text it never had.
+  return later.length === 0 || later.some(hasRestoredText);
 }
 
 /** `seen` is what the last deletion has taken, unless 0.9.0 wrote it or it has not arrived. */

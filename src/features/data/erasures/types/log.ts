@@ -93,7 +93,9 @@ export async function restoreLog(
     for (let missing = missingIn(slice); missing.length > 0;) {
       if (dryRun) return true;
       if (epochOf(state.live(keyRef)) !== epoch)
-        throw new CoterieError("CONFLICT", "the log was deleted again during the undo");
+        throw new CoterieError("CONFLICT", "the log was deleted again during the undo", {
+          hint: "to get all items back, repeat it with --since and a time before the first deletion",
+        });
       const unwritten = new Set(missing);
       const writes = logRestores(state, keyRef, missing, (run) => unwritten.delete(run));
       await node.write(namespace, writes, signal);

@@ -1,6 +1,5 @@
 /** The history has a set's erasures under its elements. Those that one command removed count as one erasure, a *removal*. */
 import { createYielder } from "../../../../core/concurrency.ts";
-import { equals } from "uint8arrays/equals";
 import { limits } from "../../../../core/limits.ts";
 import { getElement, setAdd, setKey, setKeyParts } from "../../../../crdt/set.ts";
 import { eraserOf, historyName, typedKeyOf } from "../../../../history/erasure-rows.ts";
@@ -104,9 +103,7 @@ function joined(batches: readonly Removal[]): Removal[] {
     const continues =
       previous !== undefined &&
       previous.count >= limits.batchEntriesMax / 2 &&
-      previous.author !== undefined &&
-      batch.author !== undefined &&
-      equals(previous.author, batch.author) &&
+      previous.author?.toHex() === batch.author?.toHex() &&
       timestampMs(batch.stamp) - timestampMs(previous.stamp) <= batchGapMsMax;
     if (continues)
       removals[removals.length - 1] = {

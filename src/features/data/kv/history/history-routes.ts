@@ -181,15 +181,15 @@ const json = (text: string): Reply => ({ kind: "json", text });
 
 const noSuchKey = (): CoterieError =>
   new CoterieError("NOT_FOUND", "there is no such key", {
-    hint: "other types have a history of their own, as in: coterie record history KEY",
+    hint: "other types have a history of their own, as in: coterie record history KEY; a multi-value key needs --multi",
   });
 
 const writtenSince = (): CoterieError =>
   new CoterieError(
     "CONFLICT",
-    "nothing was restored: another member has written the key since that version was erased",
+    "nothing was restored: another member has written the key since it was erased",
     {
-      hint: "to restore it anyway, add --replace; what that replaces stays in the history",
+      hint: "check it with: coterie kv history KEY; to go back anyway, add --replace, which keeps the present value in the history",
     },
   );
 

@@ -120,11 +120,11 @@ export function planUndo(place: Place, key: string, target: Target): Undo {
     });
   }
   const change = version?.body === undefined ? "delete" : "restore";
+  const found = version && { current, restoredStamp, version, next, since };
   const isKept =
     !replace &&
-    (to ?? since) !== undefined &&
-    version !== undefined &&
-    isLaterWork(place, { current, restoredStamp, version, next, since });
+    found !== undefined &&
+    ((to ?? since) === undefined ? followsDeletion(place, found) : isLaterWork(place, found));
   const action = isSame(version, current) ? "none" : isKept ? "changed" : change;
   const plan = { key, action, current, version } as const;
   if (to !== undefined) return plan;
@@ -151,6 +151,12 @@ type Found = {
   readonly next: PastEntry | undefined;
   readonly since: number | undefined;
 };
+
+/** True if another member has written a deleted key again. The user who undoes that deletion may not know. */
+function followsDeletion({ state }: Place, { current, version }: Found): boolean {
+  const isDeletion = version.body === undefined && !isExpiry(version);
+  return isDeletion && !equals(current!.author, state.erasures.author);
+}
 
 /** True if the current value is neither this node's nor the one that erased the version. With `since`, all of the eraser's writes yield. */
 function isLaterWork(

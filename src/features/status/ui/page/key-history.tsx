@@ -59,7 +59,7 @@ async function undo(target: Target, to: string | undefined, check: Check): Promi
 
 async function undoForm({ target, members }: Props): Promise<Form> {
   const check = await checkOfKey(target);
-  const query = { dryRun: true };
+  const query = { dryRun: true, replace: true };
   const { version, isUndone } = await client.request("POST /v1/undo/{ns}/{key}", {
     ...target,
     query,
