@@ -110,7 +110,7 @@ export class HistoryRoom {
     this.start(this.limits);
     if (this.bytes === 0) return false;
     const beforeMs = this.isOn ? nowMs - this.limits.ageMs : Infinity;
-    const isDiskFull = this.#large.bytes > 0 && store.spaceProblem?.() !== undefined;
+    const isDiskFull = store.spaceProblem?.() !== undefined;
     const expire = (tx: StoreWriter, queue: HistoryQueue): boolean =>
       this.#drain(
         tx,
@@ -183,7 +183,7 @@ export class HistoryRoom {
         sinceMs = Math.max(sinceMs, (row.replacedMs % undated) + 1);
       }
     }
-    if (sinceMs > 0 && sinceMs > this.completeSinceMs) this.setCompleteSince(tx, sinceMs);
+    if (sinceMs > this.completeSinceMs) this.setCompleteSince(tx, sinceMs);
     return rows === rowsAtOnce;
   }
 }

@@ -114,3 +114,95 @@ test("what is erased while the clock is behind the last write gets its days once
   prune(node, 18);
   expect(valuesOf(node, "k")).toEqual([]);
 });
+
+function roomWith(count: number, replacedMs = 1_000, clock?: { wallMs(): number }) {
+  const store = memoryStore();
+  const room = new HistoryRoom({ store, isLastCopy: (key) => key[0] === 1 });
+  room.start({ ageMs: 100, bytes: 1e9 });
+  room.clock = clock;
+  const add = (kind: number, bytes = 10, erasureBytes = 0, atMs = replacedMs): void =>
+    store.transaction((tx) =>
+      room.add(tx, { key: Uint8Array.of(kind), bytes, replacedMs: atMs }, erasureBytes),
+    );
+  for (let left = count; left > 0; left--) add(0);
+  const prunes = (nowMs: number): number => (room.prune(nowMs) ? 1 + prunes(nowMs) : 1);
+  return { store, room, add, prunes };
+}
+
+test("much is pruned in slices, whether it is too old, too much or undated", () => {
+  const [old, much, undated] = [
+    roomWith(600),
+    roomWith(600),
+    roomWith(600, 1e7, { wallMs: () => 0 }),
+  ];
+  for (let left = 600; left > 0; left--) much.add(1);
+  much.room.start({ ageMs: 1e9, bytes: 100 });
+  expect([old.prunes(2_000), much.prunes(0), undated.prunes(2e7)]).toEqual([3, 7, 3]);
+  expect([old, much, undated].map(({ room }) => room.bytes)).toEqual([0, 100, 6_000]);
+});
+
+test.each([
+  { ageMs: 0, bytes: 1e9 },
+  { ageMs: 1e9, bytes: 0 },
+])("a history with the limits %j is off, and is erased", (off) => {
+  const { room, add, prunes } = roomWith(1);
+  add(0, 10, Infinity);
+  room.start(off);
+  prunes(0);
+  expect([room.isOn, room.bytes]).toEqual([false, 0]);
+});
+
+test("a history is complete from the latest time of what has left it", () => {
+  const { store, room, add, prunes } = roomWith(1, 1_000);
+  const since = (ms: number): void => store.transaction((tx) => room.setCompleteSince(tx, ms));
+  since(500);
+  prunes(2_000);
+  add(0, 10, 0, 700);
+  prunes(2_000);
+  expect(room.completeSinceMs).toBe(1_001);
+  since(Infinity);
+  expect(room.completeSinceMs).toBe(Infinity);
+});
+
+test("nothing leaves below the limit, and a new start finds all queues again", () => {
+  const { store, room, add } = roomWith(0);
+  room.start({ ageMs: 100, bytes: 1_000 });
+  add(2, 600, 600);
+  for (const kind of [1, 0, 3, 4]) add(kind, 249);
+  expect(room.bytes).toBe(600 + 996);
+  add(5, 249);
+  const again = new HistoryRoom({ store, isLastCopy: () => false });
+  again.start(room.limits);
+  const rows = [...again.rows(0)];
+  expect([again.bytes, rows.map(({ key }) => key[0])]).toEqual([600 + 747, [2, 1, 4, 5]]);
+  expect([0, 600, 849].map((offset) => again.rowAt(offset)!.key[0])).toEqual([2, 1, 4]);
+  expect([...again.rows(rows[2]!.position)]).toEqual(rows.slice(2));
+});
+
+test("no last copy is a deletion, a feature's record or of an unknown type", () => {
+  const node = ann();
+  node.write(
+    register("k", "last"),
+    register("k"),
+    register("k"),
+    register("never"),
+    register("never"),
+  );
+  for (const value of ["job", undefined])
+    node.state.author.write([{ namespace: "schedules", entries: [register("k", value)] }], wallMs);
+  const version = {
+    author: new Uint8Array(32),
+    stamp: 1n,
+    rank: 0,
+    predecessor: undefined,
+    body: Uint8Array.of(0),
+  };
+  const name = { namespace: ns, key: "\u0001other\u0001k" };
+  node.store.transaction((tx) => node.state.history.add(tx, { name, version, replacedMs: wallMs }));
+  for (let round = 0; round < 30; round++) node.write(register("busy", large(round)));
+  const { versions } = node.state.history.page(0, { versionsMax: 100, bytesMax: 1e6 });
+  expect(versions.filter((each) => each.name.key !== "busy")).toMatchObject([
+    { name: { namespace: ns, key: "k" } },
+  ]);
+  expect(valuesOf(node, "k")).toEqual(["last"]);
+});

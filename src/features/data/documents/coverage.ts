@@ -10,12 +10,7 @@ import { subjectOf } from "../../../history/marks.ts";
 import { decodeEntry, type Entry } from "../../../state/format/entry.ts";
 import { encodeMarks, type Marks, withOrigin } from "../../../state/format/extensions.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
-import {
-  type DeferredWrite,
-  entryOverheadBytesMax,
-  epochField,
-  epochOf,
-} from "../../../state/write.ts";
+import { type DeferredWrite, entryOverheadBytesMax, epochOf } from "../../../state/write.ts";
 
 export type Covered = Marks;
 
@@ -80,18 +75,22 @@ export function shareOf(covered: Covered, row: ReadEntry): "all" | "part" | "non
 
 /** Returns entries without a body that name what is back. The lasting writer signs them, so no checkpoint replaces them. */
 export function coverageWrites(key: string, { covered }: Coverage): DeferredWrite[] {
-  const { class: entryClass, type } = docKeyRef("", key);
   const subjects = [...covered];
-  return Array.from({ length: Math.ceil(subjects.length / subjectsMax) }, (_, at) => {
-    const origin = encodeMarks(subjects.slice(at * subjectsMax, (at + 1) * subjectsMax));
-    const make: DeferredWrite["make"] = (live) =>
-      withOrigin({ class: entryClass, type, key, epoch: epochField(epochOf(live)) }, origin);
-    return {
-      class: entryClass,
-      type,
-      key,
-      bytes: origin.length + encodeUtf8(key).length + entryOverheadBytesMax,
-      make,
-    };
-  });
+  return Array.from({ length: Math.ceil(subjects.length / subjectsMax) }, (_, at) =>
+    noteWrite(key, encodeMarks(subjects.slice(at * subjectsMax, (at + 1) * subjectsMax))),
+  );
+}
+
+/** Returns an entry that names nothing. It says that the whole text was replaced, so that nothing is back any more. */
+export const replacementWrite = (key: string): DeferredWrite => noteWrite(key, new Uint8Array(0));
+
+/** A document that was never deleted needs no such entry. */
+function noteWrite(key: string, origin: Uint8Array): DeferredWrite {
+  const { class: entryClass, type } = docKeyRef("", key);
+  const make: DeferredWrite["make"] = (live) => {
+    const epoch = epochOf(live);
+    return epoch === 0n ? undefined : withOrigin({ class: entryClass, type, key, epoch }, origin);
+  };
+  const bytes = origin.length + encodeUtf8(key).length + entryOverheadBytesMax;
+  return { class: entryClass, type, key, bytes, make };
 }

@@ -9,7 +9,7 @@ import { nextTimestamp } from "../../../state/hybrid-clock.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
 import { hasBody } from "../../../state/write.ts";
 import type { OpenNamespace } from "../../framework/namespace-resolver.ts";
-import { lastStampOf } from "./coverage.ts";
+import { lastStampOf, replacementWrite } from "./coverage.ts";
 import type { Documents } from "./documents.ts";
 
 type Replacement = {
@@ -39,6 +39,7 @@ export async function replaceText(
   const change = text !== "" && text === withLineFeeds(text) ? { base, text } : { splices };
   if (base !== "") keepText(open, replacement);
   await documents.edit(open.namespace, key, change, signal);
+  await open.node.write(open.namespace, [replacementWrite(key)]);
 }
 
 /** The erasure ends with an entry without a body, whose hash is that of the new text. */

@@ -121,7 +121,7 @@ test("a new text stays, and so does the hold, until the user insists", async () 
   await bob.undo("doc", { to: to! });
   expect([await bob.text(), await bob.undo("doc", { to: deletion! })]).toMatchObject([
     "new\n",
-    { action: "none" },
+    { action: "none", left: "the document has a new text" },
   ]);
 });
 

@@ -101,7 +101,8 @@ describe("a record", () => {
     cat.write(recordDelete("k"));
     await cat.undo("record");
     for (const each of [ann, bob]) each.state.ingest(cat.bundles.at(-1)!, somePeer, cat.nowMs);
-    for (const each of [ann, bob]) await each.undo("record");
+    expect((await ann.undo("record")).left).toBe("later writes have changed 1 field: b");
+    await bob.undo("record");
     meet(ann, bob, cat);
     expect(ann.fields()).toEqual({ a: "unseen", b: "seen", c: "unseen" });
     expect(await ann.undo("record")).toMatchObject({ isUndone: true });

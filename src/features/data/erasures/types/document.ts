@@ -26,6 +26,8 @@ import { isReplacedBy, replaceText } from "../../documents/replace-text.ts";
 import { entriesOf, erasuresOf, type KeyErasure } from "../erased-keys.ts";
 import { type Outcome, type Restorer, type Selection, startOf, type Undo } from "./restorer.ts";
 
+const newText = "the document has a new text";
+
 const hasRestoredText = (erasure: KeyErasure): boolean => erasure.entries().some(isRestored);
 
 /** Of several texts, the earliest is wanted, unless it was restored and deleted again with further edits. */
@@ -81,10 +83,11 @@ async function putBack(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outco
 
 async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome> {
   const { place, documents, key, dryRun, signal } = undo;
-  const { seen, back } = await readCoverage(undo);
+  const { seen, back, isReplaced } = await readNotes(undo);
   const isAbout = (covered: Covered): boolean =>
     edits.some((row) => shareOf(covered, row) !== "none");
   const isBegun = isAbout(back);
+  if (isReplaced && !isBegun) return { isWritten: false, left: newText };
   const covered = isBegun ? back : seen && isAbout(seen) ? seen : undefined;
   const shares = Object.groupBy(edits, (row) => (covered ? shareOf(covered, row) : "all"));
   const { all: first = [], none: rest = [] } = shares;
@@ -115,7 +118,7 @@ async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome
     }
   } catch (error) {
     if (toCoterieError(error).code !== "CONFLICT") throw error;
-    left = done > 0 ? "later edits conflict with the erased ones" : "the document has a new text";
+    left = done > 0 ? "later edits conflict with the erased ones" : newText;
   }
   if (done > Number(isBegun)) await noteBack(undo, steps.slice(0, done).flat());
   return { isWritten, left };
@@ -131,25 +134,33 @@ function mayBeInLastDeletion(undo: Undo): boolean {
   return later.length === 0 || later.some(hasRestoredText);
 }
 
-/** `seen` is what the last deletion has taken, unless 0.9.0 wrote it or it has not arrived. */
-async function readCoverage({
-  place,
-  key,
-}: Undo): Promise<{ seen: Covered | undefined; back: Covered }> {
+/** `seen` is what the last deletion has taken, unless 0.9.0 wrote it or it has not arrived. `back` is what was restored since the last replacement. */
+type Notes = {
+  readonly seen: Covered | undefined;
+  readonly back: Covered;
+  readonly isReplaced: boolean;
+};
+
+async function readNotes({ place, key }: Undo): Promise<Notes> {
   const breathe = createYielder(place.clock);
-  const back = new Map<number, bigint>();
+  const notes: { stamp: bigint; covered: Covered }[] = [];
   let seen: Covered | undefined;
-  for (const { isDeletion, encoded, stamp } of place.state.live(docKeyRef(place.namespace, key))) {
+  for (const { encoded, stamp } of place.state.live(docKeyRef(place.namespace, key))) {
     await breathe();
-    const entry = isDeletion ? decodeEntry(encoded) : undefined;
-    const origin = entry && originOf(entry);
-    if (origin === undefined) continue;
-    if (entry!.epoch === stamp) seen = decodeMarks(origin);
-    else
-      for (const [subject, to] of decodeMarks(origin))
-        if (to > (back.get(subject) ?? 0n)) back.set(subject, to);
+    const entry = decodeEntry(encoded);
+    const origin = originOf(entry);
+    if (entry.body !== undefined || origin === undefined) continue;
+    if (entry.epoch === stamp) seen = decodeMarks(origin);
+    else notes.push({ stamp, covered: decodeMarks(origin) });
   }
-  return { seen, back };
+  const sorted = notes.toSorted((a, b) => Number(a.stamp - b.stamp));
+  const replacedAt = sorted.findLastIndex(({ covered }) => covered.size === 0);
+  const ends = sorted.slice(replacedAt + 1).flatMap(({ covered }) => [...covered]);
+  return {
+    seen,
+    back: new Map(ends.toSorted(([, a], [, b]) => Number(a - b))),
+    isReplaced: replacedAt >= 0,
+  };
 }
 
 async function noteBack(

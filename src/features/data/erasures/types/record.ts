@@ -93,12 +93,14 @@ function planner(undo: Undo): (live: readonly LiveEntry[]) => Plan {
       const current = present.get(name);
       const original = stamp < erasure.stamp ? stamp : erasure.stamp;
       if (current !== undefined && equals(current.value, value)) continue;
-      if (current !== undefined && !undo.replace) {
-        const isLater = current.stamp > (undoneTo.get(name) ?? erasure.stamp);
-        if (isLater) plan.left.push(field);
-        // Another member has undone this deletion, and had a newer value than this node.
-        const isNewer = erasure.stamp === epoch && current.stamp >= original && !isHeld(field);
-        if (isLater || isNewer) continue;
+      // Another member that has undone the same deletion may have had a newer value than this node.
+      const laterThan =
+        erasure.stamp === epoch && !isHeld(field)
+          ? original
+          : (undoneTo.get(name) ?? erasure.stamp);
+      if (current !== undefined && current.stamp > laterThan && !undo.replace) {
+        plan.left.push(field);
+        continue;
       }
       const next = (current?.stamp ?? 0n) + 1n;
       plan.changes.push({
