@@ -14,12 +14,6 @@ import { type Agreement, changeOf, type Rules, type Violation } from "./rules.ts
 const identityOf = ({ text, author, writtenAt }: Part): string =>
   `${text} by ${author} at ${writtenAt}`;
 
-/** Returns the last other text above the line that a write has inserted. */
-function lineAbove({ before, after, text }: Written): string | undefined {
-  const at = after.parts.findIndex((part, line) => part.text !== before.parts[line]?.text);
-  return after.parts.slice(0, at).findLast((part) => part.text !== text)?.text;
-}
-
 export class CollectionRules implements Rules {
   readonly #diary: Diary;
 
@@ -134,19 +128,6 @@ export class CollectionRules implements Rules {
   /** Equal lines cannot be told apart, so each cut excuses one line with its text. */
   #lacking({ parts }: Look, owed: readonly Part[]): string[] {
     const wanted = this.#diary.key.type === "set" ? [...new Set(textsOf(owed))] : textsOf(owed);
-    return without(wanted, textsOf([...parts, ...this.#diary.all("cut"), ...this.#twins()]));
-  }
-
-  /** A text merge applies an edit once if both sides have made it. Returns the later of two such edits with an erasure between them. */
-  #twins(): Written[] {
-    const diary = this.#diary;
-    const isTwin = (first: Written, second: Written): boolean =>
-      first.text === second.text &&
-      lineAbove(first) === lineAbove(second) &&
-      diary.all("erase").some((each) => knew(first, each) !== knew(second, each));
-    const writes = diary.key.type === "doc" ? diary.all("write") : [];
-    return writes.filter((write, at) =>
-      writes.slice(0, at).some((earlier) => isTwin(earlier, write) && !knew(write, earlier)),
-    );
+    return without(wanted, textsOf([...parts, ...this.#diary.all("cut")]));
   }
 }

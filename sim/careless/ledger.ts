@@ -75,6 +75,11 @@ export class Ledger {
     for (const token of tokens) if (this.#authors.get(token) === laptop) this.#settled.add(token);
   }
 
+  /** The user has undone the import that added these. */
+  unimported(tokens: readonly Token[]): void {
+    for (const token of tokens) this.#settled.add(token);
+  }
+
   promises(historySinceMs: number): Map<Token, Promised> {
     const promises = new Map<Token, Promised>();
     for (const [token, author] of this.#authors) {

@@ -116,13 +116,17 @@ export class Mishaps extends Household {
       if (listed.length === 0) return;
       // Undo takes from a counter only what an import has added, and the user still has that file.
       const aimedAt = key.type === "counter" ? [] : undefined;
-      const [, after] = await this.#upset(
+      const [before, after] = await this.#upset(
         node,
         "undone",
         key,
         () => desk.insist(key, user.pick(listed).stamp),
         aimedAt,
       );
+      if (key.type === "counter")
+        this.#ledger.unimported(
+          tokens.filter((each) => isShown(before, each) && !isShown(after, each)),
+        );
       this.#ledger.answered(node.index, key);
       this.#ledger.decided(
         node.index,

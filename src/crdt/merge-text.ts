@@ -17,18 +17,27 @@ export type Merge = {
 /** A replacement must remove this many more units than a routine change, or it is a rival version of the same word. */
 const absorbingUnitsMin = 4;
 
-/** Applies the changes between `base` and `mine` to `current`. Undefined if one side changed text in which the other's edits are unsure. */
-export function mergeTexts(base: string, mine: string, current: string): string | undefined {
+/**
+ * Applies the changes between `base` and `mine` to `current`. Undefined if one side changed text in which the other's edits are unsure.
+ * `isNew` says that `current` certainly lacks my insertions, so equal ones are another author's.
+ */
+export function mergeTexts(
+  base: string,
+  mine: string,
+  current: string,
+  isNew = false,
+): string | undefined {
   if (current === base) return mine;
   if (mine === base) return current;
   const [own, others] = [differenceBetween(base, mine), differenceBetween(base, current)];
-  return mergeDifferences(base, own, others)?.text;
+  return mergeDifferences(base, own, others, isNew)?.text;
 }
 
 export function mergeDifferences(
   base: string,
   mine: Difference,
   theirs: Difference,
+  isNew = false,
 ): Merge | undefined {
   // Equal changes count here: two people who move one chapter to different places make the same deletion.
   const isUnsure =
@@ -38,7 +47,7 @@ export function mergeDifferences(
   if (isUnsure && haveOwn) return undefined;
   let [text, next, hasClashes] = ["", 0, false];
   for (const meeting of meetingsOf(base, mine.changes, theirs.changes)) {
-    const kept = survivorsOf(base, meeting.sides);
+    const kept = survivorsOf(base, meeting.sides, isNew);
     const merged = textOfMeeting(base, meeting, kept);
     text += base.slice(next, meeting.from) + merged.text;
     next = meeting.to;
@@ -78,9 +87,13 @@ function meetingsOf(base: string, mine: Side, theirs: Side): Meeting[] {
 }
 
 /** The changes of a meeting that apply, in the order of the merged text. */
-function survivorsOf(base: string, [mine, theirs]: Meeting["sides"]): readonly Change[] {
+function survivorsOf(
+  base: string,
+  [mine, theirs]: Meeting["sides"],
+  isNew: boolean,
+): readonly Change[] {
   if (mine.length === 0 || theirs.length === 0) return [...mine, ...theirs];
-  const made = new Set(theirs.map(keyOf));
+  const made = new Set(theirs.filter(({ from, to }) => !isNew || from < to).map(keyOf));
   const all = [...theirs, ...mine.filter((change) => !made.has(keyOf(change)))];
   // Whatever absorbs a change comes before it, and is the one that reaches furthest.
   let outer: Change | undefined;

@@ -315,12 +315,11 @@ export function docAppend(
   precondition: DocPrecondition,
   update: Uint8Array,
   stale: () => void,
-  isRestored = false,
+  origin?: Uint8Array,
 ): DeferredWrite {
   return docWrite(key, update.length, (live, at) => {
     const entry = { ...docEntry(key, precondition.epoch), body: update };
-    if (!isStale(precondition, live, at))
-      return isRestored ? withOrigin(entry, new Uint8Array(0)) : entry;
+    if (!isStale(precondition, live, at)) return origin ? withOrigin(entry, origin) : entry;
     stale();
     return undefined;
   });

@@ -7,7 +7,7 @@ import { bytesKey, encodeUtf8 } from "../../../core/codec.ts";
 import { authorBytes } from "../../../core/ids.ts";
 import { docKeyRef } from "../../../crdt/text.ts";
 import { subjectOf } from "../../../history/marks.ts";
-import { decodeEntry, type Entry } from "../../../state/format/entry.ts";
+import { decodeEntry } from "../../../state/format/entry.ts";
 import { encodeMarks, type Marks, withOrigin } from "../../../state/format/extensions.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
 import { type DeferredWrite, entryOverheadBytesMax, epochOf } from "../../../state/write.ts";
@@ -58,10 +58,10 @@ export class Coverage {
     return other.entries().every(([subject, to]) => covered.get(subject) === to);
   }
 
-  /** Adds it to a deletion. One with too many authors names nothing, like one of 0.9.0. */
-  describe(deletion: Entry): Entry {
+  /** Undefined if it has too many authors for one entry. A deletion then names nothing, like one of 0.9.0. */
+  get origin(): Uint8Array | undefined {
     const { covered } = this;
-    return covered.size > subjectsMax ? deletion : withOrigin(deletion, encodeMarks(covered));
+    return covered.size > subjectsMax ? undefined : encodeMarks(covered);
   }
 }
 

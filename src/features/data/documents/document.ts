@@ -14,6 +14,7 @@ import {
   docKeyRef,
   isClientOf,
 } from "../../../crdt/text.ts";
+import { withOrigin } from "../../../state/format/extensions.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { Coverage } from "./coverage.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf } from "./document-load.ts";
@@ -163,8 +164,8 @@ export class OpenDocument {
     return this.#enqueue(() => {
       const [deletion, coverage] = [docDelete(this.#key), new Coverage()];
       const make: typeof deletion.make = (live, at) => {
-        const entry = deletion.make(live, at);
-        return entry && coverage.describe(entry);
+        const [entry, { origin }] = [deletion.make(live, at), coverage];
+        return entry && origin ? withOrigin(entry, origin) : entry;
       };
       const place = { ...this.#deps, namespace: this.#namespace };
       return deleteInSlices(place, { ...deletion, make }, undefined, (row) => coverage.add(row));
@@ -266,8 +267,17 @@ export class OpenDocument {
     if (updates.length === 0) return { log, stamp: undefined, outcomes };
     let isStale = false;
     const stale = (): void => void (isStale = true);
-    const isUndo = edits.every((edit) => "first" in edit || "isShared" in edit);
-    const items = updates.map((update) => docAppend(this.#key, basis, update, stale, isUndo));
+    const [edit] = edits;
+    const origin = edits.length === 1 && "restores" in edit! ? edit.restores : undefined;
+    const items = updates.map((update, at) =>
+      docAppend(
+        this.#key,
+        basis,
+        update,
+        stale,
+        at === updates.length - 1 ? origin : origin?.subarray(0, 0),
+      ),
+    );
     const stamp = await node.write(this.#namespace, items);
     if (!isStale) return { log, stamp, outcomes };
     if (attempt < writeAttemptsMax) return this.#write(edits, attempt + 1);

@@ -12,16 +12,17 @@ import type { YjsText } from "./yjs-text.ts";
 export function* mergeCopy(
   document: YjsText,
   client: number,
-  copy: { readonly base: string; readonly text: string; readonly isShared?: true },
+  copy: { readonly base: string; readonly text: string; readonly restores?: Uint8Array },
 ): Generator<Uint8Array> {
   const [base, text] = [withLineFeeds(copy.base), withLineFeeds(copy.text)];
   if (document.isNew && text !== "") {
     yield* document.create(text);
     return;
   }
+  const isUndo = copy.restores !== undefined;
   const current = document.toString();
   const plain = withLineFeeds(current);
-  const merged = mergeTexts(base, text, plain);
+  const merged = mergeTexts(base, text, plain, isUndo);
   if (merged === undefined) {
     const message =
       "the copy cannot be merged exactly: one side changed text that the other moved, sorted, rewrote or mixed with similar lines";
@@ -37,7 +38,5 @@ export function* mergeCopy(
   }));
   yield* document.edit(client, returns.toReversed());
   const hunks = editsOfCopy(plain, merged);
-  yield* copy.isShared
-    ? document.editShared(client, hunks)
-    : document.edit(client, splicesOf(hunks));
+  yield* isUndo ? document.editShared(client, hunks) : document.edit(client, splicesOf(hunks));
 }

@@ -199,12 +199,12 @@ function* applyBatches(pieces: readonly DocPiece[]): Generator<DocPiece[]> {
 
 /**
  * Splices, an edited copy `text` of the earlier text `base`, or a Yjs update made by an editor. An undo begins with a `first`
- * text, and inserts shared text.
+ * text, and inserts shared text. `restores` becomes the origin of its last update.
  */
 export type DocEdit =
   | { readonly splices: readonly Splice[] }
-  | { readonly base: string; readonly text: string; readonly isShared?: true }
-  | { readonly first: string }
+  | { readonly base: string; readonly text: string; readonly restores?: Uint8Array }
+  | { readonly first: string; readonly restores: Uint8Array }
   | { readonly update: Uint8Array };
 
 export type DocRequest =

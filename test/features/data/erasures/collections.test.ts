@@ -234,6 +234,12 @@ describe("a counter", () => {
     const [ann, bob] = members();
     for (const each of [ann, bob]) add(each, sumMax);
     ann.take(bob);
+    const malformed = counterAdd("k", 0n);
+    ann.write({
+      ...malformed,
+      spareWriter: 9,
+      make: (live, at) => ({ ...malformed.make(live, at)!, body: Uint8Array.of(1) }),
+    });
     ann.write(counterDelete("k"));
     await ann.undo("counter");
     expect(ann.count()).toBe(2n * sumMax);

@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import { Coverage } from "../../../../src/features/data/documents/coverage.ts";
 import { encodeEntry } from "../../../../src/state/format/entry.ts";
-import { originOf } from "../../../../src/state/format/extensions.ts";
 import { docCheckpoint, docDelete, docKeyRef, piecesOf } from "../../../../src/crdt/text.ts";
 import { replaceText } from "../../../../src/features/data/documents/replace-text.ts";
 import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
@@ -269,10 +268,41 @@ test("a coverage goes by the latest edit of each writer, and a deletion names a 
   };
   expect([...new Coverage([edit(1, 9n), edit(1, 5n)]).covered.values()]).toEqual([9n]);
   const named = (authors: number) =>
-    originOf(
-      new Coverage(Array.from({ length: authors }, (_, at) => edit(at, 1n))).describe(entry),
-    );
+    new Coverage(Array.from({ length: authors }, (_, at) => edit(at, 1n))).origin;
   expect([named(80)?.length, named(81)]).toEqual([960, undefined]);
+});
+
+test("an unseen line comes back beside an equal later one, and once although the undo was cut short", async () => {
+  const [ann, bob, cat] = await sharing("a\n");
+  await bob.edit(appending("coffee"));
+  cat.take(bob);
+  await ann.deleteDocument();
+  await ann.undo("doc");
+  await ann.edit(appending("coffee"));
+  meet(ann, bob, cat);
+  await bob.undo("doc");
+  bob.bundles.pop();
+  cat.take(bob);
+  expect([await cat.undo("doc"), await cat.text()]).toMatchObject([
+    { action: "none" },
+    "a\ncoffee\ncoffee\n",
+  ]);
+});
+
+test("no edit is merged into a text that has replaced the restored one", async () => {
+  const [ann, bob] = await sharing("a\n");
+  await bob.edit(appending("unseen"));
+  await ann.deleteDocument();
+  await ann.undo("doc");
+  await importText(ann, "imported\n");
+  bob.take(ann);
+  expect([(await bob.undo("doc")).left, await bob.text()]).toEqual([
+    "the document has a new text",
+    "imported\n",
+  ]);
+  await importText(ann, "again\n");
+  await ann.undo("doc", { since: 0, replace: true });
+  expect(await ann.text()).toBe("a\n");
 });
 
 test("shared insertions land where ordinary ones would", async () => {

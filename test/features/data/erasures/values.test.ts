@@ -8,6 +8,7 @@ import {
   undoWrite,
   versionsOf,
 } from "../../../../src/features/data/kv/history/history.ts";
+import { registerKeyRef } from "../../../../src/crdt/register.ts";
 import { commandOf } from "../../../../src/features/data/erasures/restore.ts";
 import { itemWrites } from "../../../../src/features/data/export/item-writes.ts";
 import { withLifetime } from "../../../../src/state/format/extensions.ts";
@@ -64,6 +65,18 @@ describe("a record", () => {
     ]);
     meet(ann, bob, cat);
     expect([cat.fields(), ann.holds, bob.holds, cat.holds]).toEqual([{ a: "new" }, 0, 0, 0]);
+  });
+
+  test("keeps a write that an undo has not seen, even one that is older than the unseen field", async () => {
+    const [ann, bob] = members();
+    ann.set({ a: "old" });
+    ann.write(recordDelete("k"));
+    bob.set({ a: "x".repeat(300) });
+    bob.take(ann);
+    ann.set({ a: "new" });
+    expect((await bob.undo("record")).content).toMatch(/^1 field: a=x{198}…$/);
+    meet(ann, bob);
+    expect(bob.fields()).toEqual({ a: "new" });
   });
 
   test("keeps a write that arrives while the undo waits for its turn", async () => {
@@ -244,6 +257,16 @@ describe("a plain key", () => {
       plan(ann).action,
       plan(ann, { to: timestampText(ann.state.clock.last) }).action,
     ]).toEqual(["delete", "none"]);
+  });
+
+  test("whose deletion was collected is left alone", () => {
+    const [ann] = members();
+    ann.write(register("k", "value"), register("k"));
+    ann.state.remove([...ann.state.live(registerKeyRef(ns, "k"))]);
+    expect([plan(ann).action, plan(ann, { to: first(ann) }).action]).toEqual([
+      "unknown",
+      "restore",
+    ]);
   });
 
   test("keeps a later value even on a member that has missed the eraser's write", () => {

@@ -1,7 +1,8 @@
 /**
  * A deleted document returns in two layers, both as shared text (crdt/text.ts), so that members which undo apart write the same updates.
  * The first layer is the text that the eraser had, which its deletion names (documents/coverage.ts). The edits that the eraser had not
- * seen follow one by one, each merged into what the document has become. A last entry names the edits that are back.
+ * seen follow one by one, each merged into what the document has become. The updates name the edits that are back, and so does a
+ * last entry, which outlasts their checkpoint.
  *
  *     Ann deletes "a", restores it, and adds "c"     her undo writes "a", and names her edit
  *     Bob, who was away, had added "b"               his undo finds "a" back, and merges the change from "a" to "a b" into "a c"
@@ -108,10 +109,13 @@ async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome
   ];
   let [base, done, isWritten] = ["", 0, false];
   let left: string | undefined;
+  const restored = new Coverage();
   try {
     for await (const text of documents.textsOf(place.namespace, key, steps)) {
+      for (const row of steps[done]!) restored.add(row);
+      const restores = restored.origin ?? new Uint8Array(0);
       const edit =
-        done > 0 ? { base, text, isShared: true as const } : isBegun ? undefined : { first: text };
+        done > 0 ? { base, text, restores } : isBegun ? undefined : { first: text, restores };
       if (edit && (await documents.edit(place.namespace, key, edit, signal)).stamp)
         isWritten = true;
       [base, done] = [text, done + 1];
@@ -149,7 +153,7 @@ async function readNotes({ place, key }: Undo): Promise<Notes> {
     await breathe();
     const entry = decodeEntry(encoded);
     const origin = originOf(entry);
-    if (entry.body !== undefined || origin === undefined) continue;
+    if (origin === undefined || (entry.body !== undefined && origin.length === 0)) continue;
     if (entry.epoch === stamp) seen = decodeMarks(origin);
     else notes.push({ stamp, covered: decodeMarks(origin) });
   }
