@@ -1,0 +1,171 @@
+/** Reading erasures from their parts, and keeping logs and documents a slice at a time. */
+import { expect, test } from "vitest";
+import { BinaryWriter } from "../../src/core/codec.ts";
+import { CoterieError } from "../../src/core/errors.ts";
+import { itemsOf, logAppend, logDelete, logKeyRef } from "../../src/crdt/log.ts";
+import {
+  decodeErasedEntries,
+  encodeErasedEntries,
+  encodeErasure,
+  erasureParts,
+} from "../../src/history/erasure-rows.ts";
+import { encodeEntry, type Entry } from "../../src/state/format/entry.ts";
+import { progressKey } from "../../src/state/storage/sweep-rows.ts";
+import type { Write } from "../../src/state/write.ts";
+import { Node, ns, text } from "../crdt/writing-node.ts";
+import { steppedClock } from "../support/stepped-clock.ts";
+import { memoryStore } from "../../harness/memory-store.ts";
+import { openState, somePeer, testWriter, wallMs } from "../../harness/state.ts";
+
+const keyRef = logKeyRef(ns, "k");
+const eraser = { stamp: 5n, author: undefined };
+
+function entry(index: number, bytes = 1, hash = 7) {
+  const encoded = encodeEntry({ ...keyRef, body: new Uint8Array(bytes) });
+  return {
+    writer: new Uint8Array(40),
+    stamp: 1n,
+    index,
+    hash: new Uint8Array(32).fill(hash),
+    encoded,
+  };
+}
+
+const indexesIn = (...versions: ReturnType<typeof erasureParts>): number[] =>
+  Array.from(decodeErasedEntries(versions), ({ index }) => index);
+
+test("an erasure is read whole, or skipped without its beginning, or fails without its end", () => {
+  const [first, second, third] = encodeErasure(
+    eraser,
+    [0, 1, 2].map((index) => entry(index, 200_000)),
+  ) as [never, never, never];
+  const other = encodeErasure(eraser, [entry(9, 1, 8)]);
+  expect(indexesIn(first, second, third, ...other)).toEqual([0, 1, 2, 9]);
+  expect(indexesIn(second, third, ...other)).toEqual([9]);
+  for (const parts of [
+    [first, second],
+    [first, third],
+    [first, ...other],
+  ])
+    expect(() => indexesIn(...parts)).toThrow("only a part");
+  expect(encodeErasure(eraser, [])).toEqual([]);
+});
+
+test("malformed parts are skipped, and so is what follows the stated number of entries", () => {
+  const counted = (count: number, rest: Uint8Array) =>
+    erasureParts(eraser, new BinaryWriter().u32(count).bytes(rest).finish(), 1, 0);
+  const two = encodeErasedEntries([entry(0), entry(1)]);
+  expect(indexesIn(...counted(1, two), ...erasureParts(eraser, two, 1, 1))).toEqual([0]);
+  expect(indexesIn(...erasureParts(eraser, Uint8Array.of(1), 1, 0))).toEqual([]);
+  expect(indexesIn(...counted(2, new Uint8Array(0)), ...erasureParts(eraser, two, 1, 2))).toEqual(
+    [],
+  );
+  expect(indexesIn(...erasureParts(eraser, counted(2, two)[0]!.body!, 1, 1))).toEqual([]);
+  expect(
+    indexesIn(...counted(1, new Uint8Array(1e6)), ...encodeErasure(eraser, [entry(9)])),
+  ).toEqual([]);
+});
+
+test("an entry says whether an undo has erased it, also in the way of 0.9.0", () => {
+  const entries = [{ ...entry(3), isByUndo: true }, entry(1, 1, 0), entry(1), entry(0, 1, 0)];
+  const read = Array.from(
+    decodeErasedEntries(encodeErasure(eraser, entries)),
+    ({ index, isByUndo }) => [index, isByUndo],
+  );
+  expect(read).toEqual([
+    [3, true],
+    [1, true],
+    [1, false],
+    [0, false],
+  ]);
+});
+
+/** Ann sweeps two entries at a time. Bob has seen her first item, but not her second. */
+function unseenDeletion(
+  type: "log" | "doc",
+  { spareBytes = Infinity, unseenBytes = 1, isOn = true } = {},
+) {
+  const [store, clock, bob] = [memoryStore(), steppedClock(), new Node("bob")];
+  const state = openState(store, {
+    writer: testWriter("ann"),
+    sweepSlice: { entries: 2, bytes: Infinity },
+  });
+  state.keepHistory({ ageMs: isOn ? 1e6 : 0, bytes: 2 ** 24 }, wallMs - 1);
+  state.commits.sweeper.start({ clock, onError: (error) => expect.unreachable(error.message) });
+  store.spareBytes = () => spareBytes;
+  const item = (line: string): Entry => ({ ...keyRef, type, body: Buffer.from(`\0${line}`) });
+  const write = (each: Write) =>
+    state.author.write([{ namespace: ns, entries: [each] }], wallMs)[0]!.bundle;
+  bob.state.ingest(write(item("seen")), somePeer, wallMs);
+  for (let left = Math.ceil(unseenBytes / 200_000); left > 0; left--)
+    write(item("unseen".padEnd(Math.min(unseenBytes, 200_000))));
+  bob.write(...["a", "b", "c", "d"].map(item), {
+    ...logDelete("k"),
+    type,
+    make: (_, { stamp }) => ({ ...keyRef, type, epoch: stamp }),
+  });
+  state.ingestAll(bob.bundles, somePeer, wallMs);
+  const erased = (): number =>
+    [...state.erasures.of({ ...keyRef, type })].flatMap((erasure) =>
+      [...erasure.entries()].flatMap(itemsOf),
+    ).length;
+  /** Returns the number of entries that are kept, and of those that never expire. */
+  const finish = (): number[] => {
+    state.commits.sweeper.finish();
+    const kept = erased();
+    while (state.history.prune(wallMs + 1e7));
+    return [kept, erased()];
+  };
+  return { store, state, clock, finish, write };
+}
+
+test.each([
+  ["log", {}, [6, 1], 0],
+  ["doc", {}, [6, 6], 0],
+  ["log", { isOn: false }, [0, 0], 0],
+  ["log", { spareBytes: 0 }, [1, 1], 0],
+  ["doc", { spareBytes: 0 }, [0, 0], 1],
+  ["log", { spareBytes: 0, unseenBytes: 1_200_000 }, [0, 0], 1],
+  ["log", { spareBytes: 2_401_700, unseenBytes: 1_200_000 }, [6, 6], 0],
+] as const)(
+  "of a %s with %j, the history keeps and holds %j entries",
+  (type, options, counts, refused) => {
+    const { state, finish } = unseenDeletion(type, options);
+    expect([finish(), state.history.unseen.totals().refused]).toEqual([counts, refused]);
+    expect(Array.from(state.history.unseen.list(), ({ bytes }) => bytes < 200)).toEqual(
+      counts[1] > 0 ? [!("unseenBytes" in options)] : [],
+    );
+  },
+);
+
+test.each([
+  ["log", [1, 1]],
+  ["doc", [0, 0]],
+] as const)(
+  "a disk that fills up during the sweep of a %s leaves %j entries, and no part for good",
+  (type, counts) => {
+    const { store, state, clock, finish } = unseenDeletion(type);
+    while ([...state.history.sizesIn(ns)].length === 0) clock.step();
+    store.spaceProblem = () => new CoterieError("STORE_FULL", "full");
+    expect([finish(), [...state.history.sizesIn(ns)].length]).toEqual([counts, 2 * counts[0]]);
+  },
+);
+
+test("a sweep that 0.9.0 has begun is continued", () => {
+  const { store, state, clock, finish } = unseenDeletion("doc");
+  while ([...state.history.sizesIn(ns)].length === 0) clock.step();
+  const key = progressKey({ ...keyRef, type: "doc" });
+  store.transaction((tx) => tx.put(key, tx.get(key)!.slice(0, 1 + 4 + 4 + 6 + 8)));
+  expect(finish()).toEqual([6, 6]);
+});
+
+test("a release queues only what was held, and a seen deletion holds nothing", () => {
+  const { state, write } = unseenDeletion("log");
+  state.commits.sweeper.finish();
+  state.history.release([...state.history.unseen.list()][0]!);
+  expect(state.history.bytes).toBe(state.history.sizesIn(ns).reduce((sum, bytes) => sum + bytes));
+  for (const each of [logAppend("k", text("x")), logDelete("k")]) write(each);
+  expect([[...state.erasures.of(keyRef)].length, state.history.unseen.totals().holds]).toEqual([
+    2, 0,
+  ]);
+});
