@@ -33,7 +33,7 @@ type CollectorDeps = {
   readonly state: State;
   readonly gracePeriodMs: () => number;
   /** Tells how late it is at least. An undo needs the deletion, so a clock that is ahead must not collect it. */
-  readonly retention?: { nowMs(): number };
+  readonly retention?: { nowMs(): number } | undefined;
   /** While it returns false, the node only follows its neighbours. */
   readonly mayCollect?: () => boolean;
   /** The members whose confirmations deletions wait for. */
