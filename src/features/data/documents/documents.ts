@@ -3,7 +3,7 @@ import { mergeClasses } from "../../../state/format/entry.ts";
 import { liveKeys } from "../../../state/storage/list-keys.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
 import { changesOfKey, followChanges } from "../../../state/change-feed.ts";
-import { comparePieces, docKeyRef, type DocPiece, docType } from "../../../crdt/text.ts";
+import { docKeyRef, docType } from "../../../crdt/text.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf, isFilling } from "./document-load.ts";
 import {
@@ -13,8 +13,9 @@ import {
   OpenDocument,
 } from "./document.ts";
 import { documentLimits } from "./limits.ts";
-import { readDocSize, readUpdateRow } from "./updates.ts";
-import { type DocEdit, WorkerDocument } from "./worker-client.ts";
+import { ScratchDocument } from "./scratch-document.ts";
+import { readDocSize } from "./updates.ts";
+import type { DocEdit } from "./worker-client.ts";
 
 export type DocumentText = {
   readonly key: string;
@@ -84,29 +85,13 @@ export class Documents {
 
   /** @internal Returns the text that erased entries of a document had. Throws as `get`. */
   async textOf(namespace: string, key: string, entries: readonly ReadEntry[]): Promise<string> {
-    return (await Array.fromAsync(this.textsOf(namespace, key, [entries])))[0]!;
+    await using copy = this.scratch(namespace, key);
+    return await copy.add(entries);
   }
 
-  /** @internal As `textOf`, for each step together with those before it. */
-  async *textsOf(
-    namespace: string,
-    key: string,
-    steps: readonly (readonly ReadEntry[])[],
-  ): AsyncGenerator<string, void> {
-    const { thread, metrics, random } = this.#deps;
-    const keyRef = docKeyRef(namespace, key);
-    const copy = new WorkerDocument(thread, metrics, `erased ${random.bytes(8).toHex()}`, key);
-    let pieces: DocPiece[] = [];
-    try {
-      for (const entries of steps) {
-        const added = entries.flatMap((row) => readUpdateRow({ ...row, keyRef }).found ?? []);
-        pieces = [...pieces, ...added].toSorted(comparePieces);
-        await copy.sync({ pieces, skipped: 0 });
-        yield await copy.text();
-      }
-    } finally {
-      await copy.drop();
-    }
+  /** @internal Returns an empty document that is only in memory. */
+  scratch(namespace: string, key: string): ScratchDocument {
+    return new ScratchDocument(this.#deps, docKeyRef(namespace, key));
   }
 
   /** In key order, without their texts. */

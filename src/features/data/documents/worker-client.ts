@@ -105,7 +105,7 @@ export class WorkerDocument {
   async edit(
     client: number,
     edits: readonly DocEdit[],
-    { exists, writer }: DocUpdates,
+    { exists, writer }: Pick<DocUpdates, "exists" | "writer">,
   ): Promise<DocAnswers["edit"]> {
     this.#isKnown = false;
     const answer = await this.#ask({ kind: "edit", doc: this.#doc, client, exists, edits });
@@ -199,11 +199,16 @@ function* applyBatches(pieces: readonly DocPiece[]): Generator<DocPiece[]> {
 
 /**
  * Splices, an edited copy `text` of the earlier text `base`, or a Yjs update made by an editor. An undo begins with a `first`
- * text, and inserts shared text. `restores` becomes the origin of its last update.
+ * text, and inserts shared text. `restores` becomes the origin of its last update. It writes `replayed` instead of merging, if those fit.
  */
 export type DocEdit =
   | { readonly splices: readonly Splice[] }
-  | { readonly base: string; readonly text: string; readonly restores?: Uint8Array }
+  | {
+      readonly base: string;
+      readonly text: string;
+      readonly restores?: Uint8Array;
+      readonly replayed?: readonly Uint8Array[] | undefined;
+    }
   | { readonly first: string; readonly restores: Uint8Array }
   | { readonly update: Uint8Array };
 

@@ -115,6 +115,7 @@ function updatesOfEdit(
   }
   if ("splices" in each) return document.edit(client, each.splices);
   if ("first" in each) return document.begin(client, each.first);
+  if (each.replayed && document.applyReplayed(client, each.replayed)) return each.replayed;
   if (isGone && each.base !== "") {
     throw new CoterieError("NOT_FOUND", "there is no such document", {
       hint: "use an empty base to create it",

@@ -205,6 +205,28 @@ export class YjsText {
     return [...this.edit(client, removals.toReversed()), ...this.#applyShared(client, insertions)];
   }
 
+  /** Applies what `editShared` has returned in another copy. Returns false if this one lacks text that they refer to, or has their text. */
+  applyReplayed(client: number, updates: readonly Uint8Array[]): boolean {
+    const inserted = new Set<number | undefined>();
+    const has = (owner: number, end: number): boolean =>
+      inserted.has(owner) || end <= Y.getState(this.#doc.store, owner);
+    const fit = updates.every((update) => {
+      const { structs, deletes } = decodeDocUpdate(update, client);
+      const ids = structs.flatMap(({ origin, rightOrigin }) =>
+        [origin ?? [], rightOrigin ?? []].flat(),
+      );
+      const ends = [...deletes].flatMap(([owner, ranges]) =>
+        ranges.map(({ clock, length }) => ({ client: owner, clock: clock + length - 1 })),
+      );
+      const fits =
+        !this.#has(update) && [...ids, ...ends].every((id) => has(id.client, id.clock + 1));
+      inserted.add(clientOfUpdate(update));
+      return fits;
+    });
+    if (fit) this.#applyShared(client, updates);
+    return fit;
+  }
+
   #applyShared(client: number, updates: readonly Uint8Array[]): Uint8Array[] {
     const missing = updates.filter((update) => !this.#has(update));
     if (missing.length > 0) this.apply(missing.map((update) => ({ client, update })));

@@ -127,9 +127,12 @@ test("a new text stays, and so does the hold, until the user insists", async () 
 test("edits that conflict with later ones are left, after those that merge", async () => {
   const lines = Array.from({ length: 12 }, (_, at) => `line number ${at} of the list\n`);
   const [ann, bob] = await sharing(`top\n\n${lines.join("")}`);
+  // Bob lacks this edit, so his own can only be merged as text.
+  await ann.edit((text) => `${text}gone\n`);
   await bob.edit((text) => `first\n${text}`);
   await bob.edit((text) => text.replace("number 3 ", "number three "));
   await ann.deleteDocument();
+  bob.state.ingest(ann.bundles.at(-1)!, somePeer, bob.nowMs);
   await ann.undo("doc");
   await ann.edit(() => `top\n\n${lines.toReversed().join("")}`);
   bob.take(ann);
@@ -303,6 +306,20 @@ test("no edit is merged into a text that has replaced the restored one", async (
   await importText(ann, "again\n");
   await ann.undo("doc", { since: 0, replace: true });
   expect(await ann.text()).toBe("a\n");
+});
+
+test("two members restore an unseen line once, although one of them has a later line in its place", async () => {
+  const [ann, bob, cat] = await sharing("a\n");
+  await bob.edit(appending("unseen"));
+  cat.take(bob);
+  await ann.deleteDocument();
+  meet(ann, bob, cat);
+  await ann.undo("doc");
+  await ann.edit(appending("later"));
+  cat.take(ann);
+  for (const each of [bob, cat]) await each.undo("doc");
+  meet(ann, bob, cat);
+  expect((await ann.text())!.split("\n").toSorted()).toEqual(["", "a", "later", "unseen"]);
 });
 
 test("shared insertions land where ordinary ones would", async () => {

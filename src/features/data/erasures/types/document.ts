@@ -1,11 +1,11 @@
 /**
  * A deleted document returns in two layers, both as shared text (crdt/text.ts), so that members which undo apart write the same updates.
  * The first layer is the text that the eraser had, which its deletion names (documents/coverage.ts). The edits that the eraser had not
- * seen follow one by one, each merged into what the document has become. The updates name the edits that are back, and so does a
+ * seen follow one by one, and merge with what the document has become. The updates name the edits that are back, and so does a
  * last entry, which outlasts their checkpoint.
  *
  *     Ann deletes "a", restores it, and adds "c"     her undo writes "a", and names her edit
- *     Bob, who was away, had added "b"               his undo finds "a" back, and merges the change from "a" to "a b" into "a c"
+ *     Bob, who was away, had added "b"               his undo finds "a" back, and inserts "b" after it
  */
 import { plural } from "../../../../cli/format.ts";
 import { createYielder } from "../../../../core/concurrency.ts";
@@ -83,48 +83,78 @@ async function putBack(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outco
 }
 
 async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome> {
-  const { place, documents, key, dryRun, signal } = undo;
   const { seen, back, isReplaced } = await readNotes(undo);
   const isAbout = (covered: Covered): boolean =>
     edits.some((row) => shareOf(covered, row) !== "none");
   const isBegun = isAbout(back);
   if (isReplaced && !isBegun) return { isWritten: false, left: newText };
-  const covered = isBegun ? back : seen && isAbout(seen) ? seen : undefined;
-  const shares = Object.groupBy(edits, (row) => (covered ? shareOf(covered, row) : "all"));
-  const { all: first = [], none: rest = [] } = shares;
-  if (isBegun && first.length === edits.length) return { isWritten: false };
-  if (isBegun && shares.part)
+  const isBack = (row: ErasedEntry): boolean => shareOf(back, row) === "all";
+  if (edits.every(isBack)) return { isWritten: false };
+  if (edits.some((row) => shareOf(back, row) === "part"))
     return { isWritten: false, left: "this node cannot tell which of its edits are back" };
-  if (covered && !isBegun && !new Coverage(first).includes(covered)) {
-    const left =
-      "its eraser had another version than this node, so undo it there first, and then here";
-    return { isWritten: false, left };
+  const erased = edits.filter((row) => seen && shareOf(seen, row) === "all");
+  const hasAllSeen = seen !== undefined && new Coverage(erased).includes(seen);
+  if (seen && !hasAllSeen && !isBegun) {
+    if (isAbout(seen))
+      return {
+        isWritten: false,
+        left: "its eraser had another version than this node, so undo it there first, and then here",
+      };
+    if (mayBeInLastDeletion(undo))
+      return { isWritten: false, left: "the document's last deletion has taken another version" };
   }
-  if (seen && !covered && mayBeInLastDeletion(undo))
-    return { isWritten: false, left: "the document's last deletion has taken another version" };
-  if (dryRun) return { isWritten: true };
-  const steps = [
-    first,
-    ...rest.toSorted((a, b) => Number(lastStampOf(a) - lastStampOf(b))).map((row) => [row]),
-  ];
-  let [base, done, isWritten] = ["", 0, false];
-  let left: string | undefined;
+  if (undo.dryRun) return { isWritten: true };
+  const isCommon = hasAllSeen && (!isBegun || erased.every(isBack));
+  return writeLayers(
+    undo,
+    edits,
+    isCommon ? erased : isBegun ? edits.filter(isBack) : edits,
+    isBack,
+  );
+}
+
+/**
+ * Writes the `first` edits as one text, and then each other one. A rehearsal without later edits gives the same updates on every member.
+ * Where the document lacks the text that they refer to, as after `--replace`, the edit is merged as text instead.
+ */
+async function writeLayers(
+  undo: Undo,
+  edits: readonly ErasedEntry[],
+  first: readonly ErasedEntry[],
+  isBack: (row: ErasedEntry) => boolean,
+): Promise<Outcome> {
+  const { place, documents, key, signal } = undo;
+  const isFirst = new Set(first);
+  const rest = edits
+    .filter((row) => !isFirst.has(row))
+    .toSorted((a, b) => Number(lastStampOf(a) - lastStampOf(b)));
+  await using erased = documents.scratch(place.namespace, key);
+  await using rehearsal = documents.scratch(place.namespace, key);
   const restored = new Coverage();
-  try {
-    for await (const text of documents.textsOf(place.namespace, key, steps)) {
-      for (const row of steps[done]!) restored.add(row);
-      const restores = restored.origin ?? new Uint8Array(0);
-      const edit =
-        done > 0 ? { base, text, restores } : isBegun ? undefined : { first: text, restores };
-      if (edit && (await documents.edit(place.namespace, key, edit, signal)).stamp)
-        isWritten = true;
-      [base, done] = [text, done + 1];
+  let base: string | undefined;
+  let [isWritten, hasNewLayer] = [false, false];
+  let left: string | undefined;
+  const done: ErasedEntry[][] = [];
+  for (const layer of [[...first], ...rest.map((row) => [row])]) {
+    const text = await erased.add(layer);
+    for (const row of layer) restored.add(row);
+    const restores = restored.origin ?? new Uint8Array(0);
+    const edit = base === undefined ? { first: text, restores } : { base, text, restores };
+    const replayed = await rehearsal.rehearse(edit);
+    try {
+      if (!layer.every(isBack)) {
+        const { stamp } = await documents.edit(place.namespace, key, { ...edit, replayed }, signal);
+        [isWritten, hasNewLayer] = [isWritten || stamp !== undefined, true];
+      }
+    } catch (error) {
+      if (toCoterieError(error).code !== "CONFLICT") throw error;
+      left = base === undefined ? newText : "later edits conflict with the erased ones";
+      break;
     }
-  } catch (error) {
-    if (toCoterieError(error).code !== "CONFLICT") throw error;
-    left = done > 0 ? "later edits conflict with the erased ones" : newText;
+    done.push(layer);
+    base = text;
   }
-  if (done > Number(isBegun)) await noteBack(undo, steps.slice(0, done).flat());
+  if (hasNewLayer) await noteBack(undo, done.flat());
   return { isWritten, left };
 }
 
