@@ -2,23 +2,33 @@
 import { expect, test } from "vitest";
 import { BinaryWriter } from "../../src/core/codec.ts";
 import { CoterieError } from "../../src/core/errors.ts";
+import { counterAdd, counterDelete } from "../../src/crdt/counter.ts";
+import { logRestores } from "../../src/crdt/log-restore.ts";
 import { itemsOf, logAppend, logDelete, logKeyRef } from "../../src/crdt/log.ts";
 import {
   decodeErasedEntries,
   encodeErasedEntries,
   encodeErasure,
   erasureParts,
+  typedKeyOf,
 } from "../../src/history/erasure-rows.ts";
+import { keepSwept } from "../../src/history/sliced-erasure.ts";
 import { encodeEntry, type Entry } from "../../src/state/format/entry.ts";
-import { progressKey } from "../../src/state/storage/sweep-rows.ts";
+import { firstSweep, progressKey } from "../../src/state/storage/sweep-rows.ts";
 import type { Write } from "../../src/state/write.ts";
 import { Node, ns, text } from "../crdt/writing-node.ts";
 import { steppedClock } from "../support/stepped-clock.ts";
 import { memoryStore } from "../../harness/memory-store.ts";
-import { openState, somePeer, testWriter, wallMs } from "../../harness/state.ts";
+import { openState, register, somePeer, testWriter, wallMs } from "../../harness/state.ts";
 
 const keyRef = logKeyRef(ns, "k");
 const eraser = { stamp: 5n, author: undefined };
+
+function keeping(name: string, bytes = 2 ** 24): Node {
+  const node = new Node(name);
+  node.state.keepHistory({ ageMs: 1e6, bytes }, wallMs - 1);
+  return node;
+}
 
 function entry(index: number, bytes = 1, hash = 7) {
   const encoded = encodeEntry({ ...keyRef, body: new Uint8Array(bytes) });
@@ -151,6 +161,33 @@ test.each([
   },
 );
 
+test("a copy that was given up is not resumed, and a planned one is not planned again", () => {
+  const full = unseenDeletion("log", { spareBytes: 0, unseenBytes: 1_200_000 });
+  while (full.store.get(progressKey(keyRef)) === undefined) full.clock.step();
+  full.store.spareBytes = () => Infinity;
+  full.store.spaceProblem = () => new CoterieError("STORE_FULL", "full");
+  expect(full.finish()).toEqual([0, 0]);
+  const { store, state, clock, finish } = unseenDeletion("log", { spareBytes: 0 });
+  while (store.get(progressKey(keyRef)) === undefined) clock.step();
+  store.spareBytes = () => Infinity;
+  const keeper = keepSwept(store, state.erasures, firstSweep(store)!);
+  expect([[...keeper.plan([[]])], finish(), state.history.bytes]).toEqual([[], [1, 1], 0]);
+  const unkept = keepSwept(store, state.erasures, {
+    keyRef,
+    entry: { ...keyRef, epoch: 1n },
+    writer: state.author.writer,
+    stamp: 1n,
+    keepsHistory: false,
+  });
+  expect([...unkept.plan([[]])]).toEqual([]);
+});
+
+test("without room, no part of the seen items is stored", () => {
+  const { state } = unseenDeletion("log", { spareBytes: 0 });
+  state.commits.sweeper.finish();
+  expect(state.history.bytes).toBe(0);
+});
+
 test("a sweep that 0.9.0 has begun is continued", () => {
   const { store, state, clock, finish } = unseenDeletion("doc");
   while ([...state.history.sizesIn(ns)].length === 0) clock.step();
@@ -168,4 +205,75 @@ test("a release queues only what was held, and a seen deletion holds nothing", (
   expect([[...state.erasures.of(keyRef)].length, state.history.unseen.totals().holds]).toEqual([
     2, 0,
   ]);
+});
+
+test("a seen log is one erasure, which is not kept at all without room", () => {
+  const kept = (spareBytes: number): number => {
+    const [ann, bob] = [keeping("ann"), new Node("bob")];
+    ann.store.spareBytes = () => spareBytes;
+    bob.write(logAppend("k", text("b")));
+    ann.take(bob);
+    ann.write(logAppend("k", text("a")), logDelete("k"));
+    expect(ann.state.history.unseen.totals().refused).toBe(0);
+    return [...ann.state.history.sizesIn(ns)].length;
+  };
+  expect([kept(Infinity), kept(0)]).toEqual([2, 0]);
+});
+
+test("only logs and documents of users are kept in slices, and only by a history that is on", () => {
+  const [ann, off] = [keeping("ann"), new Node("off")];
+  const path = { ...keyRef, type: "path" };
+  ann.write(
+    { ...path, body: Uint8Array.of(0) },
+    { ...logDelete("k"), type: "path", make: (_, { stamp }) => ({ ...path, epoch: stamp }) },
+  );
+  ann.write(counterAdd("k", 1n), counterDelete("k"));
+  expect([[...ann.state.history.sizesIn(ns)].length, off.state.history.canKeep(0)]).toEqual([
+    1,
+    false,
+  ]);
+});
+
+test("a hold has no restored item, and an unknown eraser stays unknown", () => {
+  const [ann, bob] = [keeping("ann"), new Node("bob")];
+  ann.write(logAppend("k", text("old")), logDelete("k"));
+  bob.take(ann);
+  const items = [...ann.state.erasures.of(keyRef)][0]!.entries().flatMap(itemsOf).toArray();
+  ann.write(...logRestores(ann.state, keyRef, [items], () => {}), logAppend("k", text("unseen")));
+  bob.nowMs += 1_000;
+  bob.write(logAppend("k", text("b")), logDelete("k"), logAppend("k", text("c")));
+  ann.state.ingest(bob.bundles.at(-1)!, somePeer, bob.nowMs);
+  while (ann.state.history.prune(wallMs + 1e9));
+  const kept = Array.from(ann.state.erasures.of(keyRef), (each) => [
+    each.author,
+    [...each.entries()].length,
+  ]);
+  expect(kept).toEqual([[undefined, 1]]);
+});
+
+test("a released erasure can be large, but a released value cannot", () => {
+  const [ann, bob] = [keeping("ann", 100_000), new Node("bob")];
+  bob.nowMs += 1_000;
+  ann.write(logAppend("k", text("x".repeat(60_000))));
+  bob.write(logAppend("k", text("b")), logDelete("k"));
+  const release = (): void => {
+    ann.take(bob);
+    ann.state.history.release([...ann.state.history.unseen.list()][0]!);
+  };
+  release();
+  ann.write(register("k", "x".repeat(60_000)));
+  bob.nowMs += 1_000;
+  bob.write(register("k", "theirs"));
+  release();
+  ann.store.spaceProblem = () => new CoterieError("STORE_FULL", "full");
+  ann.state.history.prune(wallMs);
+  expect([...ann.state.history.sizesIn(ns)].filter((bytes) => bytes > 60_000)).toHaveLength(1);
+  expect([...ann.state.history.versionsOf({ namespace: ns, key: "k" })]).toHaveLength(1);
+});
+
+test("the name of a plain key is no erasure's, whatever it contains", () => {
+  expect(typedKeyOf({ namespace: ns, key: "a\u0001b" })).toMatchObject({
+    type: "register",
+    key: "a\u0001b",
+  });
 });

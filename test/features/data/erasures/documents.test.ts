@@ -322,6 +322,17 @@ test("two members restore an unseen line once, although one of them has a later 
   expect((await ann.text())!.split("\n").toSorted()).toEqual(["", "a", "later", "unseen"]);
 });
 
+test("a text of several updates is not taken for a replacement, and its first part is written once", async () => {
+  const [ann, bob] = await sharing("line\n".repeat(8_000));
+  await bob.edit(appending("unseen"));
+  await ann.deleteDocument();
+  await ann.undo("doc");
+  ann.bundles.splice(-2);
+  bob.take(ann);
+  expect(await bob.undo("doc")).not.toHaveProperty("left");
+  expect(await bob.text()).toBe(`${"line\n".repeat(8_000)}unseen\n`);
+});
+
 test("shared insertions land where ordinary ones would", async () => {
   const hunk = fc.tuple(fc.nat(3), fc.nat(3), fc.constantFrom("", "x", "中文"));
   const property = fc.property(
