@@ -49,7 +49,6 @@ export type ScopeDeletionsDeps = {
     | Pick<Policy, "accessOf" | "genesis" | "holders" | "keepers" | "legacyHolders">
     | undefined;
   readonly gracePeriodMs: () => number;
-  readonly retention?: { nowMs(): number } | undefined;
   readonly replication: Pick<Replication, "write">;
   readonly saveDropped: SaveDropped;
   readonly onCollected: () => void;

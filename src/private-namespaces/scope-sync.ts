@@ -44,10 +44,7 @@ export type ScopeSyncDeps = {
   /** Called when `isFilled` or `hasOrphans` may have become true. It must not act in the same turn. */
   readonly onProgress: () => void;
   /** @internal */
-  readonly collection: Pick<
-    ScopeDeletionsDeps,
-    "members" | "gracePeriodMs" | "saveDropped" | "retention"
-  >;
+  readonly collection: Pick<ScopeDeletionsDeps, "members" | "gracePeriodMs" | "saveDropped">;
 };
 
 /** After a session that could not cover everything. */

@@ -60,7 +60,6 @@ type PublicSyncDeps = Pick<
   /** The members that a deletion waits for. */
   readonly awaitedMembers: () => readonly PeerId[];
   readonly gracePeriodMs: () => number;
-  readonly retention: { nowMs(): number } | undefined;
   readonly saveDropped: SaveDropped;
   readonly onCommitResult: (error: CoterieError | undefined) => void;
 };

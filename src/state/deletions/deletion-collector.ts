@@ -32,8 +32,6 @@ type CollectorDeps = {
   readonly store: Store;
   readonly state: State;
   readonly gracePeriodMs: () => number;
-  /** Tells how late it is at least. An undo needs the deletion, so a clock that is ahead must not collect it. */
-  readonly retention?: { nowMs(): number } | undefined;
   /** While it returns false, the node only follows its neighbours. */
   readonly mayCollect?: () => boolean;
   /** The members whose confirmations deletions wait for. */
@@ -116,10 +114,7 @@ export class DeletionCollector {
     // members that are upgraded later may lack deletions of any age
     const isUpgrading = wallMs < Number(readNumber(store, metaKeys.migrated)) + gracePeriodMs();
     const waits = isUpgrading || this.#deps.mayCollect?.() === false;
-    const due = horizonAt(
-      Math.min(wallMs, this.#deps.retention?.nowMs() ?? wallMs),
-      gracePeriodMs(),
-    );
+    const due = horizonAt(wallMs, gracePeriodMs());
     // The archive restores a horizon that moved back with a wrong clock.
     const last = (waits ? undefined : this.#lastCollectable(due)) ?? lastArchivedStamp(store);
     if (last === undefined) return 0n;
