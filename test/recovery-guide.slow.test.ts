@@ -159,7 +159,7 @@ test("overwritten values come back from the history, and from a backup", async (
   const undo = "coterie kv undo --prefix config/ --since 10m";
   expect(await follow("ann", `${undo} --dry-run`)).toBe("would delete config/wrong\n");
   await has(bob, { greeting: "hello", "config/wrong": "imported" });
-  await follow("ann", undo);
+  await follow("ann", `${undo} --yes`);
   await has(bob, { greeting: "hello" });
 
   await put(ann, "greeting", "oops");

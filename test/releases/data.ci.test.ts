@@ -61,7 +61,8 @@ async function expectUndo(ann: DaemonProcess, ben: DaemonProcess, release: strin
   for (const ns of ["default", "@pay", "@metrics"]) {
     const values = ["second", "first"];
     for (const value of ["first", "second"]) {
-      expect(await kv(ann, `undo -n ${ns} edited`)).toMatchObject({
+      const to = value === "first" ? "" : ` --to ${(await history(ns))[1]!.stamp}`;
+      expect(await kv(ann, `undo -n ${ns} edited${to}`)).toMatchObject({
         out: `restored edited: ${value}\n`,
       });
       values.unshift(value);
