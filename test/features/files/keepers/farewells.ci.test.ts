@@ -29,7 +29,7 @@ test("a sealed copy counts for no purge, and is named when it is the only one", 
   expect(await output("ann", "namespace rm @pay --yes")).toContain(
     "vps keeps its sealed copy for 7 days",
   );
-  expect(await run("vps", "keeper ls")).toMatch(/^notes\t[^\n]*\n$/);
+  await untilPrints("vps", "keeper ls", /^notes\t[^\n]*\n$/);
   expect(await run("ann", "keeper verify notes")).toContain("intact");
 });
 

@@ -32,7 +32,7 @@ test("a member that was away undoes what it knows, and names a member for the re
   await arrived("one", "p/apart", "worse");
 
   expect((await kv("other", "undo p/missed")).err).toMatch(/left alone[^]*run it on one/);
-  const undo = `undo --prefix p/ --since ${new Date(sinceMs).toISOString()}`;
+  const undo = `undo --prefix p/ --since ${new Date(sinceMs).toISOString()} --yes`;
   const { code, out } = await kv("other", undo);
   expect(out).toMatch(
     /^deleted p\/added\nleft p\/apart: .* on one\nrestored p\/known: good\nleft p\/missed: .* on one\n$/,
