@@ -38,6 +38,7 @@ test("a member that was away undoes what it knows, and names a member for the re
     /^deleted p\/added\nleft p\/apart: .* on one\nrestored p\/known: good\nleft p\/missed: .* on one\n$/,
   );
   expect(code).toBe(5);
-  await kv("one", undo);
+  expect((await kv("one", undo)).out).toContain("left p/apart: it was written since");
+  await kv("one", `${undo} --replace`);
   for (const key of ["known", "missed", "apart"]) await arrived("other", `p/${key}`, "good");
 });
