@@ -202,7 +202,7 @@ export class RecordedState extends StateWithHistory {
     const isRestored = live.some(
       (row) => row.hash.toHex() === hash && originOf(decodeEntry(row.encoded)),
     );
-    if (lives && (others.length === 1 || isRestored)) return;
+    if (lives && (others.length === 1 || (isRestored && subject.type === "multi"))) return;
     const what = lives ? "did not replace what it had seen" : "does not live";
     this.#recorder.violation(`n${this.#node} wrote ${subjectName(subject)}, which ${what}`);
   }
