@@ -233,7 +233,10 @@ export class OpenDocument {
 
   /** Never rejects: errors go to the callers of `edit`. */
   async #writeWaiting(): Promise<void> {
-    const waiting = this.#waiting.splice(0);
+    // An undo is written alone, since its updates name what they restore.
+    const undoAt = this.#waiting.findIndex((each) => "restores" in each.edit);
+    const waiting = this.#waiting.splice(0, undoAt < 0 ? Infinity : Math.max(undoAt, 1));
+    if (this.#waiting.length > 0) void this.#enqueue(() => this.#writeWaiting());
     const edits = waiting.filter(({ signal, reject }) => {
       if (signal?.aborted === true) reject(signal.reason);
       return signal?.aborted !== true;
@@ -268,7 +271,7 @@ export class OpenDocument {
     let isStale = false;
     const stale = (): void => void (isStale = true);
     const [edit] = edits;
-    const origin = edits.length === 1 && "restores" in edit! ? edit.restores : undefined;
+    const origin = edit && "restores" in edit ? edit.restores : undefined;
     const items = updates.map((update, at) =>
       docAppend(
         this.#key,

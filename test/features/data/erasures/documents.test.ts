@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { CoterieError } from "../../../../src/core/errors.ts";
 import { Coverage } from "../../../../src/features/data/documents/coverage.ts";
 import { encodeEntry } from "../../../../src/state/format/entry.ts";
+import { originOf } from "../../../../src/state/format/extensions.ts";
 import { docCheckpoint, docDelete, docKeyRef, piecesOf } from "../../../../src/crdt/text.ts";
 import { replaceText } from "../../../../src/features/data/documents/replace-text.ts";
 import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
@@ -358,4 +359,19 @@ test("shared insertions land where ordinary ones would", async () => {
     },
   );
   await fc.assert(property, { seed: 150, numRuns: 200 });
+});
+
+test("an undo that waits beside another edit is written alone, and names what it restores", async () => {
+  const [ann] = await sharing("a\n");
+  const splices = [{ at: 0, remove: 0, insert: "x" }];
+  const edits = [
+    { splices },
+    { base: "a\n", text: "a\nb\n", restores: Uint8Array.of(7) },
+    { splices },
+  ];
+  await Promise.all(edits.map((edit) => ann.documents.edit(ns, "k", edit)));
+  expect(await ann.text()).toBe("xxa\nb\n");
+  expect(ann.live(docKeyRef(ns, "k")).flatMap((entry) => originOf(entry) ?? [])).toEqual([
+    Uint8Array.of(7),
+  ]);
 });
