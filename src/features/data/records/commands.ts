@@ -1,6 +1,7 @@
 import { authorColumn, authorNames } from "../../../cli/author-names.ts";
 import type { Command } from "../../../cli/command.ts";
 import { deleteAndReport, noteRemovedParts, readForNote } from "../../../cli/confirmations.ts";
+import { confirmIrreversible } from "../../../cli/irreversible.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeBlock, escapeText, fieldsText, plural, valueText } from "../../../cli/format.ts";
 import { listPages, printListing } from "../../../cli/listing.ts";
@@ -123,6 +124,7 @@ async function unset(
   { namespace: ns }: NamespaceOptions,
 ): Promise<void> {
   const { client, out } = call;
+  await confirmIrreversible(call, "record", { ns, key });
   const present = await readForNote(call, async () => {
     const record = await ifFound(client.request("GET /v1/record/{ns}/{key}", { ns, key }));
     return new Set(Object.keys(record?.fields ?? {}));

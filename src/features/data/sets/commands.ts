@@ -1,6 +1,7 @@
 import { authorColumn, authorNames } from "../../../cli/author-names.ts";
 import type { Command } from "../../../cli/command.ts";
 import { type KeyTarget, noteRemovedParts, readForNote } from "../../../cli/confirmations.ts";
+import { confirmIrreversible } from "../../../cli/irreversible.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, plural } from "../../../cli/format.ts";
 import { listPages, printListing } from "../../../cli/listing.ts";
@@ -73,6 +74,7 @@ async function changeSet(
 ): Promise<void> {
   const { client, out } = call;
   const elements = "add" in change ? change.add : change.remove;
+  if ("remove" in change) await confirmIrreversible(call, "set", { ns, key });
   const present = await readForNote(call, () => findElements(call, { ns, key }, new Set(elements)));
   let result = { written: 0 };
   for (let at = 0; at < elements.length; at += setLimits.elementsPerRequestMax) {

@@ -49,4 +49,6 @@ test("on a nearly full disk, the command asks first, and the deletion frees the 
   await expect
     .poll(async () => (await runOnTerminal(["kv", "del", "small"], dataDir, "n\n")).err, soon)
     .toContain("too full");
+  for (const line of ["set rm fruits apple", "record unset task done"])
+    expect((await runOnTerminal(line.split(" "), dataDir, "n\n")).err).toContain("too full");
 });
