@@ -72,6 +72,13 @@ export const carelessPlants: Readonly<Record<string, Plant>> = {
     to: "false &&",
     found: found(1, /^undo re(verted|peated)/),
   },
+  /** An undo of a plain key wins over a value that was written after the erasure, while the members were apart. */
+  "undo-overrules": {
+    file: "src/history/erasures.ts",
+    from: "if (rewrite) this",
+    to: "if (false) this",
+    found: found(13, /^undo harmed unseen/),
+  },
   /** The oldest versions leave a full history first, whatever they are. */
   "last-copies-go-first": {
     file: "src/history/history-room.ts",

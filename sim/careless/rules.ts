@@ -4,7 +4,7 @@
  * 1. Once. However many members undo an erasure, each item, count and line comes back exactly once (`restored twice`, `not restored`,
  *    `made up`). A log's items keep their author and time (`restored as new`, `out of order`).
  * 2. No harm. Without `--replace`, an undo leaves what was written after the erasure (`undo harmed`), and what its node had not received
- *    (`undo harmed unseen`, `lost without a notice`). It may refuse, but only for a reason (`refused needlessly`) and with a hint
+ *    (`undo harmed unseen`). It may refuse, but only for a reason (`refused needlessly`) and with a hint
  *    (`refused without a way on`). What `--replace` replaces is in the history (`replaced for good`).
  * 3. A bare undo never reverts an undo (`undo reverted`), and its repetition reports that there is nothing to do (`undo repeated`).
  * 4. An undo that refuses, or finds nothing to do, changes nothing (`undo misreported`).
@@ -17,11 +17,10 @@ export type Violation = readonly [rule: string, detail: string];
 /** How far the users have got with recovering. `advised`: all have followed `status`. `exhausted`: all have undone every erasure. */
 export type Stage = "met" | "advised" | "exhausted";
 
-/** What all laptops show once they agree, and which of them have a notice of the key. */
+/** What all laptops show once they agree. */
 export type Agreement = {
   readonly stage: Stage;
   readonly look: Look;
-  readonly noticed: readonly boolean[];
 };
 
 export type Rules = {

@@ -29,15 +29,34 @@ export class Undos extends Household {
 
   protected async story(): Promise<void> {
     for (let round = 0; round < roundsPerStory; round++) {
-      const type = this.user.pick(types);
-      this.#diary = new Diary({ type, name: `${type}${round}`, addOnly: false }, this.nodes.length);
-      this.#rules = new (valueTypes.includes(type) ? ValueRules : CollectionRules)(this.#diary);
-      this.#broken.clear();
+      this.#takeKey(this.user.pick(types), round);
       await this.#makeMistake();
       if (this.user.chance(0.5)) await this.#rush();
       await this.#muddleThrough();
       await this.#recover();
     }
+    this.#takeKey(this.user.pick(valueTypes), roundsPerStory);
+    await this.#undoPastWriters();
+  }
+
+  #takeKey(type: ItemType, round: number): void {
+    this.#diary = new Diary({ type, name: `${type}${round}`, addOnly: false }, this.nodes.length);
+    this.#rules = new (valueTypes.includes(type) ? ValueRules : CollectionRules)(this.#diary);
+    this.#broken.clear();
+  }
+
+  /** In a long round, some later write nearly always excuses a lost value. This one ends right after an undo that is made apart. */
+  async #undoPastWriters(): Promise<void> {
+    const { user, nodes } = this;
+    const [away, ...others] = user.some(nodes, nodes.length) as [SimNode, ...SimNode[]];
+    await this.#edit(user.pick(nodes));
+    await this.#reunite();
+    await this.#erase(user.pick(nodes));
+    await this.#reunite();
+    this.partition([away]);
+    for (const node of others) if (user.chance(0.8)) await this.#edit(node);
+    await this.#undo(away, {});
+    await this.#reunite();
   }
 
   async #makeMistake(): Promise<void> {
@@ -234,13 +253,10 @@ export class Undos extends Household {
     await this.#agree(this.nodes);
     await this.pass(50); // Sweeps have ended by then.
     const looks = await Array.fromAsync(this.nodes, (node) => this.#look(node));
-    const noticed = await Array.fromAsync(this.nodes, async (node) => {
-      return (await this.#advice(node)).length > 0;
-    });
     const shown = new Set(looks.map(({ parts }) => describe(parts)));
     this.note(this.nodes[0]!, `agreed when ${stage}`, [...shown].join(" "));
     if (shown.size > 1) this.#judge([["unequal", [...shown].join(" ")]]);
-    this.#judge(this.#rules.afterAgreement({ stage, look: looks[0]!, noticed }));
+    this.#judge(this.#rules.afterAgreement({ stage, look: looks[0]! }));
   }
 
   #look(node: SimNode): Promise<Look> {

@@ -38,13 +38,12 @@ export class ValueRules implements Rules {
       yield ["not restored", `${describe(undo.after.parts)} lacks ${describe(removedBy(erasure))}`];
   }
 
-  *afterAgreement({ look, noticed }: Agreement): Generator<Violation> {
+  *afterAgreement({ look }: Agreement): Generator<Violation> {
     for (const write of this.#diary.all("write")) {
       if (shows(look, write) || this.#diary.steps.some((step) => this.#mayErase(step, write)))
         continue;
       const detail = `${describe(look.parts)} lacks ${describe([write])} of n${write.node}`;
-      if (!this.#isRegister) yield ["undo harmed unseen", detail];
-      else if (!noticed[write.node]) yield ["lost without a notice", detail];
+      yield ["undo harmed unseen", detail];
     }
   }
 
@@ -97,7 +96,7 @@ export class ValueRules implements Rules {
     }
     if (isReplace(step)) return true;
     if (isLater && shows(step.before, write) && !shows(step.after, write)) return true;
-    // Writing a plain key answers its notice, and losing to an equal value needs none.
+    // A member's own undo may replace its write, and an equal value takes nothing away.
     return this.#isRegister && (step.node === write.node || shows(step.after, write));
   }
 

@@ -54,6 +54,7 @@ import {
 import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
 import { subjectOf } from "./marks.ts";
+import { type Rewrite, rewriteOf } from "./overruled-writes.ts";
 import { slicesOf } from "../state/storage/slices.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 
@@ -80,6 +81,8 @@ export class Erasures {
   readonly #store: Store;
   readonly history: History;
   readonly author: Uint8Array;
+  /** @internal Set while the state takes local writes. */
+  rewrite: Rewrite | undefined;
   /** See `holdReplaced`. */
   readonly #requests = new Set<string>();
   /** The timestamp of the latest local write, which tells it from one that returns after a rollback. */
@@ -211,6 +214,8 @@ export class Erasures {
     const isLocal = this.#isOwn(writer) && stamp === this.#writtenStamp;
     const mayBeUnseen = this.#isOwn(row.writer) && !isLocal && !isBookkeeping(keyRef.namespace);
     if (!mayBeUnseen && this.#requests.size === 0) return this.history.record(tx, row, stamp);
+    const rewrite = mayBeUnseen ? rewriteOf(row, arrival) : undefined;
+    if (rewrite) this.rewrite?.(keyRef.namespace, rewrite);
     const erased = mayBeUnseen ? erasedBy(arrival, superseded, live) : undefined;
     const unseen = erased ? this.#unseenIn(erased, arrival) : [];
     this.add(tx, keyRef, {

@@ -8,7 +8,7 @@ import { isBookkeeping, keyProblem, systemNamespaces } from "../core/ids.ts";
 import { freeingSpace } from "../core/headroom.ts";
 import type { Clock, Store, StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "../state/format/bundle.ts";
-import { type Entry, mergeClasses } from "../state/format/entry.ts";
+import { encodeEntry, type Entry, mergeClasses } from "../state/format/entry.ts";
 import { predecessorOf, withPredecessor } from "../state/format/extensions.ts";
 import {
   decodeRow,
@@ -27,6 +27,7 @@ import {
 } from "./history-rows.ts";
 import { timestampMax, timestampMs } from "../state/hybrid-clock.ts";
 import { stateLimits } from "../state/limits.ts";
+import type { VersionedEntry } from "../state/merge.ts";
 import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
 import type { ApplyResult } from "../state/storage/live-entries-writer.ts";
 import { anyBody } from "../state/write.ts";
@@ -41,6 +42,7 @@ import {
   withMovedEntries,
 } from "./erasure-rows.ts";
 import { type HistoryDeps, type HistoryLimits, HistoryRoom } from "./history-room.ts";
+import { restoredStampIn } from "./overruled-writes.ts";
 import { type Hold, UnseenWork } from "./unseen-work.ts";
 import { noteReceived, readReceived } from "./received-batches.ts";
 import { type KeyRef, keyRefOf, keyTextOf, prefixEnd, tables } from "../state/storage/tables.ts";
@@ -136,6 +138,16 @@ export class History {
       version: versionOf(replaced),
       replacedMs: timestampMs(by),
     });
+  }
+
+  /** @internal Keeps a collected deletion while the value that it erased is here, since a clock that is ahead collects too early. */
+  recordCollected(tx: StoreWriter, deletion: VersionedEntry & { readonly keyRef: KeyRef }): void {
+    const { keyRef: name, entry } = deletion;
+    // A row of the history does not say that an undo wrote it, so the next undo would revert that one.
+    if (!this.#covers(name) || restoredStampIn(entry) !== undefined) return;
+    if (this.versionsOf(name).take(1).toArray().length === 0) return;
+    const version = versionOf({ ...deletion, encoded: encodeEntry(entry) });
+    this.#addIfMissing(tx, { name, version, replacedMs: timestampMs(version.stamp) });
   }
 
   /** Call it after applying a peer's bundle. Keeps the versions that were superseded before they arrived. */

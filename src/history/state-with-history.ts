@@ -30,6 +30,7 @@ export class StateWithHistory extends State {
       },
       onReceived: (tx, bundle, result, fetchedMs) =>
         history.recordReceived(tx, bundle, result, fetchedMs),
+      onCollected: (tx, deletion) => history.recordCollected(tx, deletion),
       onMoved: (tx, keyRef, after, move) => history.move(tx, keyRef, after, move),
       onSweep: (sweep) => keepSwept(store, erasures, sweep),
     });

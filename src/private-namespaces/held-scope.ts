@@ -4,6 +4,7 @@
  * aside for export, and only `purge` deletes one. A copy of a sharded scope also goes after `handOff`.
  */
 import { CoterieError } from "../core/errors.ts";
+import { rewritingWith } from "../history/overruled-writes.ts";
 import { invariant } from "../core/invariant.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { StateWithHistory } from "../history/state-with-history.ts";
@@ -85,21 +86,23 @@ export class HeldScope {
   /** The caller has checked for reading. Writes are checked again, since a stream of them can outlast the access. */
   serve(generation = this.current.generation): ServedCopy {
     const copy = this.#open(generation);
-    const write: Replication["write"] = async (...request) => {
-      if (this.access !== "write") throw new CoterieError("REFUSED", "access has ended");
-      if (copy !== this.#sync.copy || !copy.isReady || this.#sync.isLeaving) {
-        const message = "this copy is being replaced or purged";
-        throw new CoterieError("OVERLOADED", message, { hint: "try again" });
-      }
-      this.#writing++;
-      this.#writesBegun++;
-      const sync = this.#sync;
-      const stamp = await sync.writes.write(...request).finally(() => this.#writing--);
-      await sync.untilConfirmed();
-      return stamp;
-    };
+    const write: Replication["write"] = (...request) => this.#write(copy, ...request);
     const node = { write, onChange: copy.onChange.bind(copy) };
     return { state: copy.state, node, ended: this.#serving.signal };
+  }
+
+  async #write(copy: ScopeCopy, ...request: Parameters<Replication["write"]>): Promise<bigint> {
+    if (this.access !== "write") throw new CoterieError("REFUSED", "access has ended");
+    if (copy !== this.#sync.copy || !copy.isReady || this.#sync.isLeaving) {
+      const message = "this copy is being replaced or purged";
+      throw new CoterieError("OVERLOADED", message, { hint: "try again" });
+    }
+    this.#writing++;
+    this.#writesBegun++;
+    const sync = this.#sync;
+    const stamp = await sync.writes.write(...request).finally(() => this.#writing--);
+    await sync.untilConfirmed();
+    return stamp;
   }
 
   /** Acts on the policy, and on what sessions have found. One call at a time. Rejects with errors of the store; call it again then. */
@@ -206,6 +209,9 @@ export class HeldScope {
   #open(generation: number): ScopeCopy {
     const copy = this.#copies.get(generation) ?? new ScopeCopy(this.#deps, generation);
     this.#copies.set(generation, copy);
+    copy.state.erasures.rewrite ??= rewritingWith(this.#deps.clock, (...request) =>
+      this.#write(copy, ...request),
+    );
     return copy;
   }
 

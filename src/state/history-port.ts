@@ -5,6 +5,7 @@
 import type { StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "./format/bundle.ts";
 import type { Entry } from "./format/entry.ts";
+import type { VersionedEntry } from "./merge.ts";
 import type { ApplyResult, Arrival } from "./storage/live-entries-writer.ts";
 import type { LiveEntry } from "./storage/live-entries.ts";
 import type { Sweep } from "./storage/sweep-rows.ts";
@@ -29,6 +30,8 @@ export type HistoryPort = {
     result: ApplyResult,
     fetchedMs?: number,
   ): void;
+  /** A deletion was collected; see storage/deletions.ts. */
+  onCollected(tx: StoreWriter, deletion: VersionedEntry & { readonly keyRef: KeyRef }): void;
   /** This node's timestamps after `after` have moved; see author/unshared-writes.ts. */
   onMoved(tx: StoreWriter, keyRef: KeyRef, after: bigint, move: (stamp: bigint) => bigint): void;
   /** A sweep begins or resumes; see deletions/sweeper.ts. */

@@ -363,6 +363,7 @@ export class State {
         invariant(areDeletions, "only deletions that open no epoch are collected");
         saveCollected(tx, gone);
         archiveDeletions(tx, gone, this.#options.keepsProofs?.());
+        for (const deletion of gone) this.#history.onCollected(tx, deletion);
       } else if (gone.length > 0) {
         renewStoreId(tx, this.#options.random);
         archiveReplaced(tx, gone);

@@ -156,7 +156,7 @@ test("a collected deletion does not bring back what it deleted", () => {
   put("k", undefined, 2);
   moveHorizon(store, timestampAt(timeOf(3)), timestampAt(timeOf(3)));
   state.remove([...state.live(registerKeyRef(namespace, "k"))]);
-  expect(undo("k", 3)).toBe("unknown");
+  expect(undo("k", 3)).toBeUndefined();
   put("k", "new", 4);
   expect(undo("k")).toBe("unknown");
 });

@@ -39,13 +39,7 @@ test("a start with the clock a year ahead erases no way back", async (context) =
   await switchOff(ann, bob);
 
   await ann.start(0);
-  // The wrong clock has collected the key's deletion, so `kv undo` asks for a version.
-  const { versions } = await ann.daemon.client.request("GET /v1/history/{ns}/{key}", {
-    ns: "default",
-    key: "key",
-  });
-  await ann.run(`kv undo key --to ${versions.find(({ deleted }) => !deleted)!.stamp}`);
-  for (const line of ["log undo diary", "namespace undo @pay"]) await ann.run(line);
+  for (const line of ["kv undo key", "log undo diary", "namespace undo @pay"]) await ann.run(line);
   await ann.run("folder restore", join(here, "plan"));
   expect((await ann.attempt("kv get key")).out).toContain("value");
   expect((await ann.attempt("log tail diary")).out).toContain("item");

@@ -85,9 +85,10 @@ function* distinctKeys(
   }
 }
 
-function* mergeSorted(
-  one: Generator<Uint8Array>,
-  other: Generator<Uint8Array>,
+/** @internal Yields a key that both have once. */
+export function* mergeSorted(
+  one: Iterator<Uint8Array>,
+  other: Iterator<Uint8Array>,
 ): Generator<Uint8Array> {
   let [a, b] = [one.next(), other.next()];
   while (a.done !== true || b.done !== true) {

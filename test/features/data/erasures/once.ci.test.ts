@@ -114,6 +114,26 @@ test("two members that undo apart bring every type back once", async () => {
   expect(await run("ann", "log history sales")).toMatch(/2 items[^]*2 items/);
 });
 
+test("an undo that is made apart leaves what another member has written since the deletion", async () => {
+  const { all, run, sync, apart, untilPrints, output } = await annAndBob();
+  await untilPrints("ann", "members", "bob");
+  await run("ann", "namespace create @shop --write all");
+  await untilPrints("bob", "namespace join @shop", "ready");
+  const inBoth = (line: string) => [line, `${line} -n @shop`];
+  await all("ann", ...inBoth("kv put price old"), ...inBoth("kv del price"));
+  await sync();
+  await apart(
+    () => all("ann", ...inBoth("kv put price new")),
+    () => all("bob", ...inBoth("kv undo price")),
+  );
+  for (const line of inBoth("kv get price")) await untilPrints("bob", line, "new");
+  await sync();
+  for (const name of ["ann", "bob"]) {
+    for (const line of inBoth("kv get price")) expect(await run(name, line)).toContain("new");
+    expect(await output(name, "status")).not.toContain("erased");
+  }
+});
+
 test("the undo that status advises keeps what another member has written in the restored document", async () => {
   const { all, run, sync, apart, edit, create, advice } = await annAndBob();
   await create("ann", "first\n\nlast\n");

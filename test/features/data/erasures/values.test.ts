@@ -1,9 +1,10 @@
 /** The undo of records, multi-value keys and plain keys, whose writes replace each other. */
 import { describe, expect, test } from "vitest";
 import { multiValueWrite } from "../../../../src/crdt/multi-value.ts";
-import { recordDelete } from "../../../../src/crdt/record.ts";
+import { recordChange, recordDelete } from "../../../../src/crdt/record.ts";
 import {
   planUndo,
+  registersAfter,
   type Target,
   undoWrite,
   versionsOf,
@@ -13,6 +14,7 @@ import { commandOf } from "../../../../src/features/data/erasures/restore.ts";
 import { itemWrites } from "../../../../src/features/data/export/item-writes.ts";
 import { withLifetime } from "../../../../src/state/format/extensions.ts";
 import { timestampText } from "../../../../src/state/hybrid-clock.ts";
+import type { Write } from "../../../../src/state/write.ts";
 import { register, somePeer, wallMs } from "../../../../harness/state.ts";
 import { meet, ns, text } from "../../../crdt/writing-node.ts";
 import { type Member, members } from "./member.ts";
@@ -197,6 +199,13 @@ describe("a multi-value key", () => {
     expect(await cat.undo("multi", { to, replace: true })).toMatchObject({ action: "none" });
   });
 
+  test("gets a value back beside an equal later one", async () => {
+    const [ann] = members();
+    for (const value of ["same", undefined, "same"]) put(ann, value);
+    for (let round = 0; round < 2; round++) await ann.undo("multi");
+    expect(ann.multi()).toEqual(["same", "same"]);
+  });
+
   test("keeps later values, unless it is told to replace them", async () => {
     const [ann] = members();
     for (const value of ["old", undefined, "new"]) put(ann, value);
@@ -259,14 +268,95 @@ describe("a plain key", () => {
     ]).toEqual(["delete", "none"]);
   });
 
-  test("whose deletion was collected is left alone", () => {
+  const collect = ({ state }: Member, key = "k", notify = false): number =>
+    state.remove([...state.live(registerKeyRef(ns, key))], notify);
+  const values = ({ state }: Member) =>
+    Array.from(
+      versionsOf({ state, namespace: ns }, "k"),
+      ({ body }) => body && Buffer.from(body.subarray(1)).toString(),
+    );
+
+  test("whose deletion was collected comes back, also by its prefix", () => {
+    const [ann] = members();
+    for (const key of ["j", "k", "l", "m"]) ann.write(register(key, "value"));
+    ann.write(recordChange(ann.state, ns, "r", [{ name: "a", value: text("1") }]));
+    ann.write(recordDelete("r"), register("j"), register("k"), register("never"));
+    ann.write(register("m", "dropped"));
+    for (const key of ["j", "k", "never"]) collect(ann, key);
+    collect(ann, "m", true);
+    const place = { state: ann.state, namespace: ns };
+    expect([...registersAfter(place, "", undefined)]).toEqual(["j", "k", "l"]);
+    expect([...registersAfter(place, "", "j")]).toEqual(["k", "l"]);
+    expect(values(ann)).toEqual([undefined, "value"]);
+    undo(ann);
+    expect(values(ann)).toEqual(["value", undefined, "value"]);
+  });
+
+  test("whose collected deletion returns from a member lists it once", () => {
     const [ann] = members();
     ann.write(register("k", "value"), register("k"));
-    ann.state.remove([...ann.state.live(registerKeyRef(ns, "k"))]);
-    expect([plan(ann).action, plan(ann, { to: first(ann) }).action]).toEqual([
-      "unknown",
-      "restore",
-    ]);
+    collect(ann);
+    ann.state.ingest(ann.bundles.at(-1)!, somePeer, ann.nowMs);
+    expect(values(ann)).toEqual([undefined, "value"]);
+  });
+
+  test.each([
+    ["a later value was dropped", true],
+    ["the deletion was an undo", false],
+  ])("without a live entry is left alone if %s", (_, isDropped) => {
+    const [ann] = members();
+    ann.write(register("k", "first"), register("k"), register("k", "second"));
+    if (!isDropped) undo(ann);
+    collect(ann, "k", isDropped);
+    expect(plan(ann).action).toBe("unknown");
+  });
+
+  /** Bob's steps, after he has heard of Ann's deletion and before she undoes it. */
+  test.each([
+    ["writes it", (bob: Member) => bob.write(register("k", "new")), "new"],
+    ["undoes it too", (bob: Member) => undo(bob), "old"],
+    ["restores and deletes it", (bob: Member) => (undo(bob), bob.write(register("k"))), undefined],
+    ["writes a lifetime", (bob: Member) => bob.write(withLifetime(register("k", "x"), 1e6)), "old"],
+  ])("that is restored while another member %s ends with the right value", (_, steps, value) => {
+    const [ann, bob] = members();
+    const rewrites: Write[] = [];
+    bob.state.erasures.rewrite = (_ns, write) => rewrites.push(write);
+    ann.write(register("k", "old"), register("k"));
+    meet(ann, bob);
+    steps(bob);
+    ann.nowMs += 5_000;
+    undo(ann);
+    meet(ann, bob);
+    expect(rewrites).toHaveLength(Number(value !== "old"));
+    bob.write(...rewrites);
+    meet(ann, bob);
+    expect([values(ann)[0], values(bob)[0], ann.holds, bob.holds]).toEqual([value, value, 0, 0]);
+  });
+
+  test("is not written again over a later write, or after an undo that knew it", () => {
+    const [ann, bob] = members();
+    const rewrites: Write[] = [];
+    bob.state.erasures.rewrite = (_ns, write) => rewrites.push(write);
+    ann.write(register("k", "old"));
+    meet(ann, bob);
+    bob.write(register("k"));
+    meet(ann, bob);
+    collect(ann);
+    undo(ann);
+    meet(ann, bob);
+    bob.write(register("k", "wrong"));
+    meet(ann, bob);
+    undo(ann);
+    meet(ann, bob);
+    expect([rewrites, values(bob)[0]]).toEqual([[], "old"]);
+    bob.write(register("k", "new"));
+    ann.nowMs += 5_000;
+    undo(ann, { to: timestampText(versionsOf(ann.place("log"), "k").toArray()[1]!.stamp) });
+    meet(ann, bob);
+    ann.write(register("k", "latest"));
+    meet(ann, bob);
+    bob.write(...rewrites);
+    expect([rewrites.length, values(bob)[0]]).toEqual([1, "latest"]);
   });
 
   test("keeps a later value even on a member that has missed the eraser's write", () => {

@@ -119,7 +119,7 @@ export function historyRoutes(context: FeatureContext) {
       handle: async ({ params, query, signal }) => {
         const place = openHistory(context, params, query.dryRun ? "read" : "restore");
         const all = registersAfter(place, query.prefix ?? "", query.after);
-        const plans = all.map(({ keyRef }) => planUndo(place, keyRef.key, query));
+        const plans = all.map((key) => planUndo(place, key, query));
         const { items, isCut } = firstOf(plans, ({ version }) => version?.body);
         const checked = await witnesses.check(params.ns, items, signal);
         const changes = checked.filter(({ action }) => action !== "none");

@@ -1,18 +1,21 @@
 /** The versions of registers, and the writes that bring earlier ones back. */
 import { equals } from "uint8arrays/equals";
-import { BinaryReader, BinaryWriter, compareBytes } from "../../../../core/codec.ts";
+import { BinaryReader, compareBytes, decodeUtf8, encodeUtf8 } from "../../../../core/codec.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import { peerIdOf } from "../../../../core/ids.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import { registerKeyRef, registerType } from "../../../../crdt/register.ts";
-import { originOf, withLifetime, withOrigin } from "../../../../state/format/extensions.ts";
+import { withLifetime } from "../../../../state/format/extensions.ts";
 import { collectedRevision, readHorizon } from "../../../../state/storage/deletions.ts";
 import { decodeEntry, entryBytesUpperBound, mergeClasses } from "../../../../state/format/entry.ts";
 import type { Span } from "../../../../history/history.ts";
 import { isExpiry, type PastEntry, versionOf } from "../../../../history/history-rows.ts";
+import { isErasureName } from "../../../../history/erasure-rows.ts";
+import { asUndo, restoredStampIn } from "../../../../history/overruled-writes.ts";
+import { archivedDeletion } from "../../../../state/deletions/deletion-archive.ts";
 import { timestampAt, timestampMs, timestampText } from "../../../../state/hybrid-clock.ts";
 import { deadlineAfter } from "../../../../state/lifetimes.ts";
-import { entriesAfter } from "../../../../state/storage/list-keys.ts";
+import { entriesAfter, mergeSorted } from "../../../../state/storage/list-keys.ts";
 import type { LiveEntry } from "../../../../state/storage/live-entries.ts";
 import type { DeferredWrite } from "../../../../state/write.ts";
 import type { OpenNamespace } from "../../../framework/namespace-resolver.ts";
@@ -50,20 +53,40 @@ function asOf(version: PastEntry, atMs: number): PastEntry {
   return { ...version, body: undefined, predecessor: stamp };
 }
 
-/** Yields the live version, after its expiry if that is due but not written yet. */
-function* liveVersions({ state, namespace }: Place, key: string): Generator<PastEntry> {
-  for (const live of state.live(registerKeyRef(namespace, key)).map(versionOf)) {
-    const current = asOf(live, state.nowMs());
-    if (current !== live) yield current;
-    yield live;
-  }
+/** Returns the key's last write: its live entry, or else a collected deletion that the history still has. */
+function lastWrite(
+  { state, namespace }: Place,
+  key: string,
+  entries?: Iterable<LiveEntry>,
+): PastEntry | undefined {
+  const keyRef = registerKeyRef(namespace, key);
+  const [live] = entries ?? state.live(keyRef);
+  if (live !== undefined) return versionOf(live);
+  const [last] = state.history.versionsOf(keyRef);
+  const archived = archivedDeletion(state.signed, keyRef);
+  if (last === undefined || last.body !== undefined || archived === undefined) return undefined;
+  // The archive also has values that were dropped on a peer's word, which the history lacks.
+  return new BinaryReader(archived.hash).u32() === last.rank ? last : undefined;
+}
+
+/** Yields the last write, after its expiry if that is due but not written yet. */
+function* liveVersions(place: Place, key: string): Generator<PastEntry> {
+  const last = lastWrite(place, key);
+  if (last === undefined) return;
+  const current = asOf(last, place.state.nowMs());
+  if (current !== last) yield current;
+  yield last;
 }
 
 /** The latest first. */
 export function* versionsOf(place: Place, key: string): Generator<PastEntry> {
   const live = [...liveVersions(place, key)];
   yield* live;
-  yield* place.state.history.versionsOf({ namespace: place.namespace, key }, live[0]?.stamp);
+  const stamp = live[0]?.stamp;
+  // The history also has the last deletion if that was ever collected.
+  yield* place.state.history
+    .versionsOf({ namespace: place.namespace, key }, stamp)
+    .filter((each) => each.body !== undefined || each.stamp !== stamp);
 }
 
 /**
@@ -139,8 +162,7 @@ export function planUndo(place: Place, key: string, target: Target): Undo {
 /** If an undo has written the live entry, returns the timestamp of the version that it restored, or 0 for none. */
 function restoredStampOf({ state, namespace }: Place, key: string): bigint | undefined {
   const [live] = state.live(registerKeyRef(namespace, key));
-  const origin = live && originOf(decodeEntry(live.encoded));
-  return origin?.length === 8 ? new BinaryReader(origin).u64() : undefined;
+  return live && restoredStampIn(decodeEntry(live.encoded));
 }
 
 /** `next` is the first version after the wanted one that this node has. */
@@ -193,24 +215,35 @@ function follows(
 
 /** The registers after a key that have the prefix, deleted ones too, in order. */
 export function registersAfter(
-  { state, namespace }: Place,
+  place: Place,
   prefix: string,
   after: string | undefined,
-): Generator<LiveEntry> {
-  return entriesAfter(state.reader(namespace), registerKeyRef(namespace, ""), { prefix, after });
+): IteratorObject<string> {
+  const { state, namespace } = place;
+  const space = registerKeyRef(namespace, "");
+  const live = entriesAfter(state.reader(namespace), space, { prefix, after });
+  const past = state.history
+    .namesFrom({ namespace, key: prefix }, after === undefined ? prefix : `${after}\u0001`)
+    .filter((name) => !isErasureName(name));
+  return mergeSorted(
+    live.map(({ keyRef }) => encodeUtf8(keyRef.key)),
+    past.map(({ key }) => encodeUtf8(key)),
+  )
+    .map((key) => decodeUtf8(key))
+    .filter((key) => lastWrite(place, key) !== undefined);
 }
 
 /** Writes nothing if the key has changed since the plan. A lifetime starts anew. */
 export function undoWrite(
-  place: LifetimePlace,
+  place: LifetimePlace & Place,
   { key, current, version }: Undo,
   onAccepted: () => void,
 ): DeferredWrite {
   const name = { class: mergeClasses.lastWriterWins, type: registerType, key };
   const lifetimeMs = entryLifetime(place, version?.body && version.lifetimeMs);
-  const origin = new BinaryWriter().u64(version?.stamp ?? 0n).finish();
-  const entry = withOrigin(withLifetime({ ...name, body: version?.body }, lifetimeMs), origin);
-  const make: DeferredWrite["make"] = ([live]) =>
-    (live && versionOf(live).stamp) === current?.stamp ? entry : undefined;
+  const value = withLifetime({ ...name, body: version?.body }, lifetimeMs);
+  const entry = asUndo(value, version?.stamp ?? 0n);
+  const make: DeferredWrite["make"] = (live) =>
+    lastWrite(place, key, live)?.stamp === current?.stamp ? entry : undefined;
   return { ...name, bytes: entryBytesUpperBound(entry), make, onAccepted };
 }
