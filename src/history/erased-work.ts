@@ -26,6 +26,7 @@ import type { LiveEntry } from "../state/storage/live-entries.ts";
 import { epochOf, hasBody, type WriterStamp } from "../state/write.ts";
 import type { ErasedEntry } from "./erasure-rows.ts";
 import { subjectOf } from "./marks.ts";
+import { firstStampIn } from "./overruled-writes.ts";
 
 export type NewEntry = WriterStamp & { readonly entry: Entry };
 
@@ -93,8 +94,10 @@ export function erasedBy(
   return { kind: "value", ...by, work, entries };
 }
 
-export const isRestored = ({ encoded }: Pick<LiveEntry, "encoded">): boolean =>
-  originOf(decodeEntry(encoded)) !== undefined;
+export function isRestored({ encoded }: Pick<LiveEntry, "encoded">): boolean {
+  const entry = decodeEntry(encoded);
+  return originOf(entry) !== undefined && firstStampIn(entry) === undefined;
+}
 
 const isWork = (field: WrittenField): boolean => field.isRestored !== true;
 

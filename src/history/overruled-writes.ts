@@ -6,10 +6,17 @@
  *     9:10   Bob writes "new"
  *     9:20   Ann undoes the deletion
  *     9:30   they meet: "old" wins, and Bob's node writes "new" again
+ *
+ * A repeated write yields in the same way to those after 9:10, so the key ends as if there had been no undo.
  */
 import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import type { Clock } from "../core/ports.ts";
-import { decodeEntry, type Entry, entryBytesUpperBound } from "../state/format/entry.ts";
+import {
+  decodeEntry,
+  type Entry,
+  entryBytesUpperBound,
+  mergeClasses,
+} from "../state/format/entry.ts";
 import { lifetimeOf, originOf, predecessorOf, withOrigin } from "../state/format/extensions.ts";
 import type { LiveEntry } from "../state/storage/live-entries.ts";
 import type { DeferredWrite } from "../state/write.ts";
@@ -28,18 +35,31 @@ export function restoredStampIn(entry: Entry): bigint | undefined {
   return origin?.length === 8 ? new BinaryReader(origin).u64() : undefined;
 }
 
+/** If the entry is a repeated write, returns when it was first written. Its origin has that timestamp and one more byte. */
+export function firstStampIn(entry: Entry): bigint | undefined {
+  const origin = entry.class === mergeClasses.lastWriterWins ? originOf(entry) : undefined;
+  return origin?.length === 9 ? new BinaryReader(origin).u64() : undefined;
+}
+
+/** Returns the time after which writes must win over the entry, unless that is its own timestamp. */
+function trueStampOf(entry: Entry): bigint | undefined {
+  if (restoredStampIn(entry) === undefined) return firstStampIn(entry);
+  // The predecessor is 0 once the deletion was collected, which says nothing about its time.
+  return predecessorOf(entry) || undefined;
+}
+
 /** Takes this node's version of a register and the entry that supersedes it. Returns the write that brings the version back, if it must. */
 export function rewriteOf(own: LiveEntry, next: NewEntry): DeferredWrite | undefined {
-  // The predecessor is 0 once the deletion was collected, which says nothing about its time.
-  const erasedAt = predecessorOf(next.entry) || Infinity;
-  if (restoredStampIn(next.entry) === undefined || own.stamp <= erasedAt) return undefined;
+  const nextStamp = trueStampOf(next.entry);
+  if (nextStamp === undefined) return undefined;
   const old = decodeEntry(own.encoded);
-  // A rewrite is an undo too and is not repeated, so two nodes cannot overrule each other forever.
-  if (restoredStampIn(old) !== undefined) return undefined;
+  const firstStamp = firstStampIn(old) ?? own.stamp;
+  if (firstStamp <= nextStamp || restoredStampIn(old) !== undefined) return undefined;
   // A value with a lifetime was not meant to stay, and a deletion with an epoch is only signed again.
   if (lifetimeOf(old) !== undefined || old.epoch !== undefined) return undefined;
   const name = { class: old.class, type: old.type, key: old.key };
-  const entry = asUndo({ ...name, body: old.body }, own.stamp);
+  const origin = new BinaryWriter().u64(firstStamp).u8(1).finish();
+  const entry = withOrigin({ ...name, body: old.body }, origin);
   const make: DeferredWrite["make"] = ([live]) => (live?.stamp === next.stamp ? entry : undefined);
   return { ...name, bytes: entryBytesUpperBound(entry), make };
 }

@@ -1,4 +1,5 @@
 /** The undo of records, multi-value keys and plain keys, whose writes replace each other. */
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { multiValueWrite } from "../../../../src/crdt/multi-value.ts";
 import { recordChange, recordDelete } from "../../../../src/crdt/record.ts";
@@ -17,7 +18,7 @@ import { timestampText } from "../../../../src/state/hybrid-clock.ts";
 import type { Write } from "../../../../src/state/write.ts";
 import { register, somePeer, wallMs } from "../../../../harness/state.ts";
 import { meet, ns, text } from "../../../crdt/writing-node.ts";
-import { type Member, members } from "./member.ts";
+import { Member, members } from "./member.ts";
 
 describe("a record", () => {
   test("gets back the fields that nobody has written since, and the others with replace", async () => {
@@ -331,6 +332,50 @@ describe("a plain key", () => {
     bob.write(...rewrites);
     meet(ann, bob);
     expect([values(ann)[0], values(bob)[0], ann.holds, bob.holds]).toEqual([value, value, 0, 0]);
+  });
+
+  test("ends with the latest write, in whatever order the members meet after undos made apart", () => {
+    const who = fc.nat(2);
+    const steps = fc.array(fc.tuple(who, fc.constantFrom("x", "y", undefined)), { minLength: 1 });
+    const property = fc.property(steps, fc.array(fc.tuple(who, fc.nat(3))), (writes, meetings) => {
+      const all = [...members(), new Member("dan")];
+      const rewrites = all.map((): Write[] => []);
+      for (const [at, { state }] of all.entries())
+        state.erasures.rewrite = (_ns, write) => rewrites[at]!.push(write);
+      let nowMs = wallMs + 10_000;
+      const later = (at: number): Member => Object.assign(all[at]!, { nowMs: (nowMs += 10) });
+      const hear = (at: number, from: number): void => {
+        later(at).take(all[from]!);
+        later(at).write(...rewrites[at]!.splice(0));
+      };
+      later(0).write(register("k", "old"), register("k", "oops"));
+      meet(...all);
+      for (const [at, value] of writes) later(at).write(register("k", value));
+      undo(later(3));
+      for (const [at, from] of meetings) hear(at, from);
+      for (let round = 0; round < 3; round++)
+        for (const at of all.keys()) for (const from of all.keys()) hear(at, from);
+      expect(all.map((each) => values(each)[0])).toEqual(all.map(() => writes.at(-1)![1]));
+      expect(plan(all[3]!).isUndone).toBeUndefined();
+    });
+    fc.assert(property, { numRuns: 25 });
+  });
+
+  test("whose repeated write loses to a later one is held like any other", () => {
+    const [ann, bob, cat] = members();
+    const rewrites: Write[] = [];
+    bob.state.erasures.rewrite = (_ns, write) => rewrites.push(write);
+    ann.write(register("k", "old"), register("k"));
+    meet(ann, bob, cat);
+    bob.write(register("k", "bob"));
+    ann.nowMs += 1_500;
+    undo(ann);
+    bob.take(ann);
+    bob.write(...rewrites);
+    expect(bob.holds).toBe(0);
+    cat.write(register("k", "cat"));
+    bob.take(cat);
+    expect([values(bob)[0], bob.holds]).toEqual(["cat", 1]);
   });
 
   test("is not written again over a later write, or after an undo that knew it", () => {
