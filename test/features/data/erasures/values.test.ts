@@ -200,11 +200,11 @@ describe("a multi-value key", () => {
     expect(await cat.undo("multi", { to, replace: true })).toMatchObject({ action: "none" });
   });
 
-  test("gets a value back beside an equal later one", async () => {
+  test("gets no value back beside an equal one", async () => {
     const [ann] = members();
     for (const value of ["same", undefined, "same"]) put(ann, value);
-    for (let round = 0; round < 2; round++) await ann.undo("multi");
-    expect(ann.multi()).toEqual(["same", "same"]);
+    await ann.undo("multi");
+    expect(ann.multi()).toEqual(["same"]);
   });
 
   test("keeps later values, unless it is told to replace them", async () => {

@@ -23,6 +23,9 @@ function erasedValues(selection: Selection): ErasedEntry[] {
 
 const idOf = (row: ErasedEntry): string => bytesKey(identityOf(row));
 
+const valueIdOf = ({ encoded }: ErasedEntry): string | undefined =>
+  decodeEntry(encoded).body?.toBase64();
+
 export const multiRestorer: Restorer = {
   async describe(selection) {
     const { values = [] } = readMultiValue(selection.key, erasedValues(selection)) ?? {};
@@ -42,8 +45,9 @@ export const multiRestorer: Restorer = {
       !erased.has(idOf(row)) && (replace || yielding.some(({ stamp }) => stamp === row.stamp));
     const replaced = before.filter(isUndone);
     // A context also covers the earlier entries of its writers, so a value that is back may have to be written again.
-    const present = new Set(anyBody(replaced) ? [] : before.map(idOf));
-    const missing = [...erased.values()].filter((row) => !present.has(idOf(row)));
+    const present = new Set(anyBody(replaced) ? [] : before.map(valueIdOf));
+    // Values are alternatives, so an equal one adds nothing. It may even be the same, which an import has written under a new identity.
+    const missing = [...erased.values()].filter((row) => !present.has(valueIdOf(row)));
     // All entries get one context, so none supersedes another, or what arrives meanwhile.
     const { context } = readContext(replaced);
     const writes = missing.map((row): DeferredWrite => {
