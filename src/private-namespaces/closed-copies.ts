@@ -32,13 +32,14 @@ export class ClosedCopies {
     return this.#copies;
   }
 
-  /** Returns false if the copy was open when the node stopped. */
-  load(id: ScopeId): boolean {
+  /** Returns false if the copy was open when the node stopped, or if the row describes another store, as after a downgrade. */
+  load(id: ScopeId, generation: number): boolean {
     const row = this.#store.get(keyOf(id));
     if (row === undefined) return false;
     const reader = new BinaryReader(row);
     const [position, sinceMs] = [reader.u64(), reader.u48()];
-    this.#copies.set(id, { position, sinceMs, generation: reader.u32(), values: reader.u48() });
+    if (reader.u32() !== generation) return false;
+    this.#copies.set(id, { position, sinceMs, generation, values: reader.u48() });
     return true;
   }
 

@@ -154,7 +154,8 @@ export class Scopes {
     for (const [id, error] of stores.unreadable?.() ?? []) this.#openLater(id, error);
     for (const [id, found] of Map.groupBy(stores.list(this.#unreadable), ({ scope }) => scope)) {
       try {
-        if (found.length > 1 || !this.#closed.load(id)) this.#holdStored(id, found);
+        const isClosed = found.length === 1 && this.#closed.load(id, found[0]!.generation);
+        if (!isClosed) this.#holdStored(id, found);
       } catch (error) {
         const failure = toCoterieError(error);
         if (failure.code !== "STORE_FULL") throw error;
