@@ -1,5 +1,5 @@
 /** When the copy of a removed namespace goes. removal.test.ts has what counts as unseen. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { PeerId } from "../../src/core/ports.ts";
 import { scopeNamespace } from "../../src/private-namespaces/genesis.ts";
 import { scopeLimits } from "../../src/private-namespaces/limits.ts";
@@ -129,6 +129,16 @@ test("a restore or a purge skips no check, and marks no copy that is gone or in 
   held.clear();
   remover.onRestored(id);
   expect([steps, remover.retainedUntilMs(id)]).toEqual([[], undefined]);
+});
+
+test("a copy that its user purges during the search for unseen values is left alone", async () => {
+  const { group, held, steps, announce, confirm } = await withValue(7 * dayMs);
+  await announce();
+  const members = group.policy.members();
+  // The search begins with the list of members.
+  vi.spyOn(group.policy, "members").mockImplementation(() => (held.clear(), members));
+  await confirm();
+  expect([steps, held.size]).toEqual([["flush"], 0]);
 });
 
 test("the days go on across a restart and a sleep, and need no peer", async () => {
