@@ -44,6 +44,12 @@ function entry(index: number, bytes = 1, hash = 7) {
 const indexesIn = (...versions: ReturnType<typeof erasureParts>): number[] =>
   Array.from(decodeErasedEntries(versions), ({ index }) => index);
 
+test("the list of erasures ends at one with the timestamp 0, which any writer can send", () => {
+  const { erasures } = keeping("ann").state;
+  for (const stamp of [0n, 5n]) erasures.keep(keyRef, stamp, [entry(0)]);
+  expect(Array.from(erasures.of(keyRef).take(3), ({ stamp }) => stamp)).toEqual([5n, 0n]);
+});
+
 test("an erasure is read whole, or skipped without its beginning, or fails without its end", () => {
   const [first, second, third] = encodeErasure(
     eraser,

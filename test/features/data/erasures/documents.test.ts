@@ -65,6 +65,15 @@ test("members that undo apart, each with another part of the unseen edits, get e
   ]);
 });
 
+test("the undo of an unseen edit that the eraser had made too reports no change", async () => {
+  const [ann, bob] = await sharing("a\nb\n");
+  for (const each of [ann, bob]) await each.edit(() => "a\n");
+  await ann.deleteDocument();
+  await ann.undo("doc");
+  bob.take(ann);
+  expect([await bob.undo("doc"), await bob.text()]).toMatchObject([{ action: "none" }, "a\n"]);
+});
+
 test("an undo whose last entry has not arrived is recognized by its text", async () => {
   const [ann, bob] = await sharing("a\n");
   await ann.deleteDocument();

@@ -13,6 +13,7 @@ import {
 import { registerKeyRef } from "../../../../src/crdt/register.ts";
 import { commandOf } from "../../../../src/features/data/erasures/restore.ts";
 import { itemWrites } from "../../../../src/features/data/export/item-writes.ts";
+import { trimArchive } from "../../../../src/state/deletions/deletion-archive.ts";
 import { withLifetime } from "../../../../src/state/format/extensions.ts";
 import { timestampText } from "../../../../src/state/hybrid-clock.ts";
 import type { Write } from "../../../../src/state/write.ts";
@@ -293,6 +294,33 @@ describe("a plain key", () => {
     expect(values(ann)).toEqual(["value", undefined, "value"]);
   });
 
+  test("that was never written, or has changed since the plan, is left alone", () => {
+    const [ann] = members();
+    expect(plan(ann).action).toBe("unknown");
+    ann.write(register("k", "value"), register("k"));
+    const planned = undoWrite(ann.place("log"), plan(ann), () => {});
+    ann.write(register("k", "later"), planned);
+    expect(values(ann)).toEqual(["later", undefined, "value"]);
+  });
+
+  test("gets no version from the collected deletion of another type", () => {
+    const [ann] = members();
+    ann.write(register("k", "first"), register("k", "second"));
+    const deletion = { ...register("k"), type: "path" };
+    ann.write(deletion);
+    ann.state.remove([...ann.state.live({ ...deletion, namespace: ns })], false);
+    expect(values(ann)).toEqual(["second", "first"]);
+    expect([...ann.state.history.versionsOf({ namespace: ns, key: "k" })]).toHaveLength(1);
+  });
+
+  test("is left alone once the archive has forgotten its collected deletion", () => {
+    const [ann] = members();
+    ann.write(register("k", "value"), register("k"));
+    collect(ann);
+    expect(trimArchive(ann.store, 0, 10)).toBe(1);
+    expect(plan(ann).action).toBe("unknown");
+  });
+
   test("whose collected deletion returns from a member lists it once", () => {
     const [ann] = members();
     ann.write(register("k", "value"), register("k"));
@@ -312,11 +340,17 @@ describe("a plain key", () => {
     expect(plan(ann).action).toBe("unknown");
   });
 
+  function signAgain(member: Member): void {
+    const epoch = member.state.clock.last + 1n;
+    member.write({ ...register("k"), epoch });
+  }
+
   /** Bob's steps, after he has heard of Ann's deletion and before she undoes it. */
   test.each([
     ["writes it", (bob: Member) => bob.write(register("k", "new")), "new"],
     ["undoes it too", (bob: Member) => undo(bob), "old"],
     ["restores and deletes it", (bob: Member) => (undo(bob), bob.write(register("k"))), undefined],
+    ["signs the deletion again", signAgain, "old"],
     ["writes a lifetime", (bob: Member) => bob.write(withLifetime(register("k", "x"), 1e6)), "old"],
   ])("that is restored while another member %s ends with the right value", (_, steps, value) => {
     const [ann, bob] = members();
