@@ -10,6 +10,7 @@ import {
   encodeErasedEntries,
   encodeErasure,
   erasureParts,
+  historyName,
   typedKeyOf,
 } from "../../src/history/erasure-rows.ts";
 import { keepSwept } from "../../src/history/sliced-erasure.ts";
@@ -48,6 +49,27 @@ test("the list of erasures ends at one with the timestamp 0, which any writer ca
   const { erasures } = keeping("ann").state;
   for (const stamp of [0n, 5n]) erasures.keep(keyRef, stamp, [entry(0)]);
   expect(Array.from(erasures.of(keyRef).take(3), ({ stamp }) => stamp)).toEqual([5n, 0n]);
+});
+
+test("an erasure whose first part has expired is not listed", () => {
+  const { state, store } = keeping("ann");
+  const [version] = erasureParts(eraser, encodeErasedEntries([entry(0)]), 7, 1);
+  const part = { name: historyName(keyRef), version: version!, replacedMs: wallMs };
+  store.transaction((tx) => state.history.add(tx, part));
+  expect([[...state.erasures.of(keyRef)], state.history.bytes > 0]).toEqual([[], true]);
+});
+
+test("a member whose write only follows a deletion is not named as the eraser", () => {
+  const [ann, bob] = [keeping("ann"), keeping("bob")];
+  ann.write(counterAdd("k", 1n));
+  bob.take(ann);
+  bob.write(counterDelete("k"));
+  const cat = keeping("cat");
+  cat.take(bob);
+  cat.write(counterAdd("k", 1n));
+  ann.take(cat);
+  const erasures = ann.state.erasures.of({ namespace: ns, type: "counter", key: "k" });
+  expect(Array.from(erasures, ({ author }) => author)).toEqual([undefined]);
 });
 
 test("an erasure is read whole, or skipped without its beginning, or fails without its end", () => {

@@ -206,3 +206,24 @@ test("no last copy is a deletion, a feature's record or of an unknown type", () 
   ]);
   expect(valuesOf(node, "k")).toEqual(["last"]);
 });
+
+test("large deleted records may exceed the size limit, but the versions of a plain key may not", () => {
+  const node = ann();
+  for (const value of "abcd") node.write(register("plain", value.repeat(60_000)));
+  expect(node.state.history.bytes).toBeLessThanOrEqual(limits.bytes);
+  const field = { name: "a", value: text("x".repeat(60_000)) };
+  for (const key of ["k", "other"])
+    node.write(recordChange(node.state, ns, key, [field]), recordDelete(key));
+  prune(node, 1);
+  expect(erasuresOf(node, "record")).toBe(1);
+});
+
+test("a feature's own namespace keeps a deleted record, but no replaced field", () => {
+  const { state } = ann();
+  const namespace = "schedules";
+  const set = (value: string) =>
+    recordChange(state, namespace, "k", [{ name: "a", value: text(value) }]);
+  for (const write of [() => set("1"), () => set("2"), () => recordDelete("k")])
+    state.author.write([{ namespace, entries: [write()] }], wallMs);
+  expect([...state.erasures.of({ namespace, type: "record", key: "k" })]).toHaveLength(1);
+});

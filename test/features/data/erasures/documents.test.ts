@@ -10,7 +10,7 @@ import { replaceText } from "../../../../src/features/data/documents/replace-tex
 import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
 import { somePeer } from "../../../../harness/state.ts";
 import { meet, ns } from "../../../crdt/writing-node.ts";
-import { type Member, members } from "./member.ts";
+import { Member, members } from "./member.ts";
 
 const appending = (line: string) => (text: string) => `${text}${line}\n`;
 
@@ -65,13 +65,47 @@ test("members that undo apart, each with another part of the unseen edits, get e
   ]);
 });
 
-test("the undo of an unseen edit that the eraser had made too reports no change", async () => {
+test.each([
+  ["has undone its deletion", "none"],
+  ["has not", "restore"],
+])("an unseen edit that the eraser had made too adds nothing, if that %s", async (_, action) => {
   const [ann, bob] = await sharing("a\nb\n");
   for (const each of [ann, bob]) await each.edit(() => "a\n");
   await ann.deleteDocument();
-  await ann.undo("doc");
+  if (action === "none") await ann.undo("doc");
   bob.take(ann);
-  expect([await bob.undo("doc"), await bob.text()]).toMatchObject([{ action: "none" }, "a\n"]);
+  expect([await bob.undo("doc"), await bob.text()]).toMatchObject([{ action }, "a\n"]);
+});
+
+test("members that continue another's undo apart get the remaining edit once", async () => {
+  const [ann, bob, cat] = await sharing("a\n");
+  const dan = new Member("dan");
+  await bob.edit(appending("b"));
+  cat.take(bob);
+  await bob.edit(appending("c"));
+  for (const other of [ann, bob]) dan.take(other);
+  await ann.deleteDocument();
+  for (const each of [bob, cat, dan]) each.take(ann);
+  await cat.undo("doc");
+  for (const each of [bob, dan]) {
+    each.take(cat);
+    expect(await each.undo("doc")).toMatchObject({ action: "restore" });
+  }
+  meet(bob, dan);
+  expect(await bob.text()).toBe("a\nb\nc\n");
+});
+
+test("a deletion by 0.9.0 is undone once, although only one member had compacted the edits", async () => {
+  const [ann, bob] = await sharing("a\n");
+  await ann.edit(appending("b"));
+  bob.take(ann);
+  compact(ann);
+  ann.bundles.pop();
+  ann.write(docDelete("k"));
+  bob.take(ann);
+  for (const each of [ann, bob]) await each.undo("doc");
+  meet(ann, bob);
+  expect(await ann.text()).toBe("a\nb\n");
 });
 
 test("an undo whose last entry has not arrived is recognized by its text", async () => {

@@ -321,6 +321,45 @@ describe("a plain key", () => {
     expect(plan(ann).action).toBe("unknown");
   });
 
+  test("that is new is deleted by an undo, and stays so if its value returns and is dropped", () => {
+    const [ann] = members();
+    ann.write(register("k", "value"));
+    undo(ann);
+    expect(values(ann)).toEqual([undefined, "value"]);
+    collect(ann);
+    trimArchive(ann.store, 0, 10);
+    ann.state.ingest(ann.bundles[0]!, somePeer, ann.nowMs);
+    expect(collect(ann, "k", true)).toBe(1);
+    expect(plan(ann)).toMatchObject({ action: "unknown", current: undefined });
+  });
+
+  test("that an undo has restored is not held as unseen work when a later write wins", () => {
+    const [ann, bob] = members();
+    ann.write(register("k", "old"), register("k"));
+    meet(ann, bob);
+    undo(ann);
+    bob.write(register("k", "new"));
+    ann.take(bob);
+    expect([values(ann)[0], ann.holds]).toEqual(["new", 0]);
+  });
+
+  test("is no longer held once a writer has seen it, although the eraser had an older one", () => {
+    const [ann, bob, cat] = members();
+    ann.write(register("k", "first"));
+    bob.take(ann);
+    bob.write(register("k", "second"));
+    meet(ann, bob, cat);
+    ann.write(register("k", "unseen"));
+    bob.take(ann);
+    cat.write(register("k", "erases"));
+    ann.take(cat);
+    expect(ann.holds).toBe(1);
+    bob.nowMs += 5_000;
+    bob.write(register("k", "knows it"));
+    ann.take(bob);
+    expect(ann.holds).toBe(0);
+  });
+
   test("whose collected deletion returns from a member lists it once", () => {
     const [ann] = members();
     ann.write(register("k", "value"), register("k"));
