@@ -209,13 +209,20 @@ test("no last copy is a deletion, a feature's record or of an unknown type", () 
 
 test("large deleted records may exceed the size limit, but the versions of a plain key may not", () => {
   const node = ann();
-  for (const value of "abcd") node.write(register("plain", value.repeat(60_000)));
+  const bob = new Node("bob");
+  for (const value of "abc") {
+    node.write(register("plain", value.repeat(60_000)));
+    bob.take(node);
+    bob.write(register("plain", "short"));
+    node.take(bob);
+  }
   expect(node.state.history.bytes).toBeLessThanOrEqual(limits.bytes);
   const field = { name: "a", value: text("x".repeat(60_000)) };
   for (const key of ["k", "other"])
     node.write(recordChange(node.state, ns, key, [field]), recordDelete(key));
   prune(node, 1);
-  expect(erasuresOf(node, "record")).toBe(1);
+  expect(["k", "other"].map((key) => erasuresOf(node, "record", key))).toEqual([1, 1]);
+  expect(node.state.history.bytes).toBeGreaterThan(limits.bytes);
 });
 
 test("a feature's own namespace keeps a deleted record, but no replaced field", () => {

@@ -77,7 +77,7 @@ test.each([
   expect([await bob.undo("doc"), await bob.text()]).toMatchObject([{ action }, "a\n"]);
 });
 
-test("members that continue another's undo apart get the remaining edit once", async () => {
+test("an undo that continues another, and one made apart, add the remaining edit once", async () => {
   const [ann, bob, cat] = await sharing("a\n");
   const dan = new Member("dan");
   await bob.edit(appending("b"));
@@ -87,11 +87,10 @@ test("members that continue another's undo apart get the remaining edit once", a
   await ann.deleteDocument();
   for (const each of [bob, cat, dan]) each.take(ann);
   await cat.undo("doc");
-  for (const each of [bob, dan]) {
-    each.take(cat);
+  bob.take(cat);
+  for (const each of [bob, dan])
     expect(await each.undo("doc")).toMatchObject({ action: "restore" });
-  }
-  meet(bob, dan);
+  meet(bob, cat, dan);
   expect(await bob.text()).toBe("a\nb\nc\n");
 });
 

@@ -451,6 +451,31 @@ describe("a plain key", () => {
     expect([values(bob)[0], bob.holds]).toEqual(["cat", 1]);
   });
 
+  test("is not written again after it has lost to an ordinary write", () => {
+    const [ann, bob] = members();
+    const rewrites: Write[] = [];
+    ann.state.erasures.rewrite = (_ns, write) => rewrites.push(write);
+    ann.write(register("k", "old"));
+    bob.take(ann);
+    ann.write(register("k", "loses"));
+    bob.write(register("k", "wins"));
+    ann.take(bob);
+    expect([rewrites, values(ann)[0]]).toEqual([[], "wins"]);
+  });
+
+  test("whose hold is released twice, as by two requests, counts as released once", () => {
+    const [ann, bob] = members();
+    ann.write(register("k", "loses"), register("other", "loses"));
+    bob.write(register("k", "wins"), register("other", "wins"));
+    ann.take(bob);
+    const { history } = ann.state;
+    const [hold] = history.unseen.list({ namespace: ns, key: "k" });
+    history.release(hold!, wallMs);
+    const { bytes } = history;
+    history.release(hold!, wallMs);
+    expect([ann.holds, history.bytes]).toEqual([1, bytes]);
+  });
+
   test("is not written again over a later write, or after an undo that knew it", () => {
     const [ann, bob] = members();
     const rewrites: Write[] = [];
