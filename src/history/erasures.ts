@@ -54,7 +54,7 @@ import {
 import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
 import { subjectOf } from "./marks.ts";
-import { type Rewrite, rewriteOf } from "./overruled-writes.ts";
+import { firstStampIn, type Rewrite, rewriteOf } from "./overruled-writes.ts";
 import { slicesOf } from "../state/storage/slices.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 
@@ -140,6 +140,8 @@ export class Erasures {
     known?: readonly LiveEntry[],
   ): Entry {
     this.#writtenStamp = at.stamp;
+    // A repeated write keeps the predecessor and marks of the first, since its user has seen nothing more.
+    if (firstStampIn(entry) !== undefined) return entry;
     const keyRef = keyRefOf(namespace, entry);
     const isRegister = entry.class === mergeClasses.lastWriterWins;
     // A register's deletion has an epoch if it is only signed again.

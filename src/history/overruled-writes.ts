@@ -59,7 +59,7 @@ export function rewriteOf(own: LiveEntry, next: NewEntry): DeferredWrite | undef
   if (lifetimeOf(old) !== undefined || old.epoch !== undefined) return undefined;
   const name = { class: old.class, type: old.type, key: old.key };
   const origin = new BinaryWriter().u64(firstStamp).u8(1).finish();
-  const entry = withOrigin({ ...name, body: old.body }, origin);
+  const entry = withOrigin(old, origin);
   const make: DeferredWrite["make"] = ([live]) => (live?.stamp === next.stamp ? entry : undefined);
   return { ...name, bytes: entryBytesUpperBound(entry), make };
 }

@@ -22,7 +22,10 @@ async function expectToPass(
 
 test("careless users get back what they were promised", async () => {
   // The large seeds mix the deletions, imports and undos with rollbacks.
-  const large = [62000276, 64001068, 65000689, 66003559, 67002403, 68000765, 69000815, 70001456];
+  const large = [
+    7001538, 8003238, 62000276, 64001068, 65000689, 66003559, 67002403, 68000765, 69000815,
+    70001456,
+  ];
   expect(await expectToPass(Mishaps, [...upTo(30), ...large])).toEqual(
     expect.arrayContaining([
       "rolled back",

@@ -335,6 +335,25 @@ test("an unseen line comes back beside an equal later one, and once although the
   ]);
 });
 
+test("two members restore an unseen line once, after a third has restored the line before it", async () => {
+  const [ann, bob, cat] = await sharing("a\n");
+  const dan = new Member("dan");
+  await bob.edit(appending("tea"));
+  cat.take(bob);
+  await bob.edit(appending("coffee"));
+  for (const other of [ann, bob]) dan.take(other);
+  await ann.deleteDocument();
+  cat.take(ann);
+  await cat.undo("doc");
+  for (const each of [bob, dan]) {
+    for (const other of [ann, cat]) each.take(other);
+    if (each === dan) await each.edit(appending("later"));
+    await each.undo("doc");
+  }
+  meet(bob, dan);
+  expect((await bob.text())!.split("\n").toSorted()).toEqual(["", "a", "coffee", "later", "tea"]);
+});
+
 test("no edit is merged into a text that has replaced the restored one", async () => {
   const [ann, bob] = await sharing("a\n");
   await bob.edit(appending("unseen"));

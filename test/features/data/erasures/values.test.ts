@@ -2,7 +2,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { multiValueWrite } from "../../../../src/crdt/multi-value.ts";
-import { recordChange, recordDelete } from "../../../../src/crdt/record.ts";
+import { recordChange, recordDelete, recordKeyRef } from "../../../../src/crdt/record.ts";
 import {
   planUndo,
   registersAfter,
@@ -14,7 +14,9 @@ import { registerKeyRef } from "../../../../src/crdt/register.ts";
 import { commandOf } from "../../../../src/features/data/erasures/restore.ts";
 import { itemWrites } from "../../../../src/features/data/export/item-writes.ts";
 import { trimArchive } from "../../../../src/state/deletions/deletion-archive.ts";
-import { withLifetime } from "../../../../src/state/format/extensions.ts";
+import { isRestored } from "../../../../src/history/erased-work.ts";
+import { encodeEntry } from "../../../../src/state/format/entry.ts";
+import { withLifetime, withOrigin } from "../../../../src/state/format/extensions.ts";
 import { timestampText } from "../../../../src/state/hybrid-clock.ts";
 import type { Write } from "../../../../src/state/write.ts";
 import { register, somePeer, wallMs } from "../../../../harness/state.ts";
@@ -81,6 +83,11 @@ describe("a record", () => {
     expect((await bob.undo("record")).content).toMatch(/^1 field: a=x{198}…$/);
     meet(ann, bob);
     expect(bob.fields()).toEqual({ a: "new" });
+  });
+
+  test("is not taken for a repeated write because its origin has nine bytes", () => {
+    const entry = withOrigin(recordKeyRef(ns, "k"), new Uint8Array(9));
+    expect(isRestored({ encoded: encodeEntry(entry) })).toBe(true);
   });
 
   test("keeps a write that arrives while the undo waits for its turn", async () => {
@@ -446,9 +453,14 @@ describe("a plain key", () => {
     bob.take(ann);
     bob.write(...rewrites);
     expect(bob.holds).toBe(0);
+    // Cat's write is later than Bob's, but earlier than its repetition, so Cat repeats hers too.
+    cat.nowMs = ann.nowMs - 100;
+    cat.state.erasures.rewrite = (_ns, write) => rewrites.push(write);
     cat.write(register("k", "cat"));
-    bob.take(cat);
-    expect([values(bob)[0], bob.holds]).toEqual(["cat", 1]);
+    cat.take(bob);
+    cat.write(rewrites[1]!);
+    meet(ann, bob, cat);
+    expect([values(bob)[0], ann.holds, bob.holds, cat.holds]).toEqual(["cat", 0, 1, 0]);
   });
 
   test("is not written again after it has lost to an ordinary write", () => {
