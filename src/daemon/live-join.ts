@@ -10,6 +10,7 @@ import type {
   JoinRequest,
   Joins,
 } from "../features/framework/join-schema.ts";
+import { refuseTrustedRemains } from "../features/network/untrusted/trusted-remains.ts";
 import type { DataDirPaths } from "../host/data-dir/data-dir.ts";
 import { readNetwork } from "../host/data-dir/node-files.ts";
 import type { State } from "../state/state.ts";
@@ -62,6 +63,7 @@ export class LiveJoin implements Joins {
     const known = await readNetwork(paths);
     if (known === undefined) throw new CoterieError("BAD_DATA_DIR", `${paths.network}: is missing`);
     checkAdmits(ticket, known);
+    await refuseTrustedRemains(paths, ticket);
     const finishWith = (work: () => Promise<unknown>): void =>
       onJoin(() => work().then(() => name));
     if (equals(known.keys.id, ticket.network.id)) {

@@ -9,6 +9,7 @@ import type { Config, ConfigFlags } from "../config/config.ts";
 import { CoterieError } from "../core/errors.ts";
 import type { NetworkKeys } from "../core/ports.ts";
 import { decodeTicket } from "../core/ticket.ts";
+import { refuseTrustedRemains } from "../features/network/untrusted/trusted-remains.ts";
 import type { JoinRequest, PreviousNetwork } from "../features/framework/join-schema.ts";
 import { adminLimits } from "../features/status/admin/limits.ts";
 import { dataDirPaths, type DataDirPaths, prepareDataDir } from "../host/data-dir/data-dir.ts";
@@ -51,6 +52,7 @@ export async function switchStoppedNode(
     return joinNode({ dataDir, ...request });
   }
   return withLock(dataDir, async (paths) => {
+    await refuseTrustedRemains(paths, ticket);
     const { config } = await readConfig(dataDir);
     await admitSuccessor({ paths, config, openNode }, request);
     return switchToSuccessor(paths, known.keys.name, request);

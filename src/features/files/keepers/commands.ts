@@ -156,7 +156,7 @@ async function add(
     );
   if (copy.isUntrusted) return;
   out.note(
-    `${keeper} cannot read ${copy.name}, but is an ordinary member otherwise: it can write public keys, and has whatever access all members have. To prevent that, let a keeper join with: ${call.commandLine("invite --untrusted")}`,
+    `${keeper} cannot read ${copy.name}, but is an ordinary member otherwise: it can write public keys, and has whatever access all members have. To prevent that, remove it, and let it join from an empty data directory with: ${call.commandLine("invite --untrusted")}`,
   );
 }
 

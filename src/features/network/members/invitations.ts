@@ -10,6 +10,7 @@ import { limits } from "../../../core/limits.ts";
 import { invitationSecretBytes } from "../../../core/network.ts";
 import { recoveryInvitation } from "../../../core/recovery-ticket.ts";
 import { encodeTicket } from "../../../core/ticket.ts";
+import { untrustedInvitation } from "../../../core/untrusted-ticket.ts";
 import { usesOf } from "../../../trust/invitation.ts";
 import {
   type Invitation,
@@ -108,7 +109,8 @@ async function invite(context: InvitationContext, query: InviteQuery): Promise<I
   if (admin && untrusted)
     throw new CoterieError("BAD_REQUEST", "an untrusted member cannot be an admin");
   const issuer = requireIssuer(context, admin ? ranks.admin : ranks.member);
-  const secret = random.bytes(invitationSecretBytes);
+  const seed = random.bytes(invitationSecretBytes);
+  const secret = untrusted ? untrustedInvitation(seed) : seed;
   const ticket = ticketWith(context, secret);
   const tags = grantedTags(parseTags(query.tag ?? []), untrusted);
   const signedAtMs = clock.wallMs();

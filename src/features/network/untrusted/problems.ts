@@ -1,5 +1,7 @@
 /** Finds what keeps the limits of untrusted members from being enforced, and the rules that those limits make void. */
+import { existsSync } from "node:fs";
 import { plural } from "../../../cli/format.ts";
+import { quotePath } from "../../../core/errors.ts";
 import { publicKeyOf } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { userValues } from "../../../durability/public-data.ts";
@@ -9,6 +11,7 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import { type Problem, published, warning } from "../../framework/problem.ts";
 import { namesText } from "../../safety/sync/text.ts";
 import type { Handovers } from "./handovers.ts";
+import { type Remains, removalOf } from "./trusted-remains.ts";
 
 export function untrustedProblems(context: FeatureContext, handovers: Handovers): Problem[] {
   const untrusted = context.admission.roster.untrustedMembers();
@@ -20,6 +23,18 @@ export function untrustedProblems(context: FeatureContext, handovers: Handovers)
     ...[...ofMembers, ...untrusted.flatMap((peer) => plainGrant(context, peer))].map(published),
     ...untrusted.flatMap((peer) => privateAccess(context, peer)),
   ];
+}
+
+/** A ticket of 0.9.0 has no mark, so nothing has refused it beside the remains. */
+export function remainsProblems({ state }: FeatureContext, all: readonly Remains[]): Problem[] {
+  const present = state.isUntrusted ? all.filter(({ directory }) => existsSync(directory)) : [];
+  return present.map((remains) =>
+    warning(
+      "UNTRUSTED_HAS_DATA",
+      `this node is untrusted, but ${quotePath(remains.directory)} has a trusted member's key or data`,
+      `${removalOf(remains)}; then delete that directory`,
+    ),
+  );
 }
 
 const nameOf = ({ members }: FeatureContext, peer: PeerId): string => members.name(peer) ?? peer;
