@@ -104,6 +104,7 @@ export function kvCommands(kv: Command): void {
     .argument("[key]", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
     .option("--prefix <prefix>", "delete all keys with this prefix, after asking")
+    .option("--all", "delete all keys of the namespace, after asking")
     .option("-y, --yes", "do not ask")
     .option("--multi", "the key was written with --multi")
     .addOption(copiesOption())
@@ -233,11 +234,10 @@ async function del(
   key: string | undefined,
   options: DeleteOptions & { readonly prefix?: string },
 ): Promise<void> {
-  const { namespace: ns, multi, prefix } = options;
-  if (key === undefined && prefix !== undefined) return deletePrefix(call, prefix, options);
-  if (key === undefined || prefix !== undefined) {
-    throw new CoterieError("USAGE", "give either a key or --prefix");
-  }
+  const { namespace: ns, multi, prefix, all } = options;
+  if ([key, prefix, all].filter((each) => each !== undefined).length !== 1)
+    throw new CoterieError("USAGE", "give either a key, --prefix or --all");
+  if (key === undefined) return deletePrefix(call, prefix ?? "", options);
   const type = multi ? "multi" : "kv";
   const send = (): Promise<unknown> =>
     sendWrite(writeOptionsOf(call, options), (input) =>

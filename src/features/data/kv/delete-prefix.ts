@@ -15,7 +15,7 @@ import { type WriteFlags, writeOptionsOf } from "./write-flags.ts";
 import { requestNames } from "./list-names.ts";
 
 export type DeleteOptions = NamespaceOptions &
-  WriteFlags & { readonly multi?: boolean; readonly yes?: boolean };
+  WriteFlags & { readonly multi?: boolean; readonly yes?: boolean; readonly all?: boolean };
 
 const shownKeys = 5;
 const keysPerRequest = 512;
@@ -27,9 +27,9 @@ export async function deletePrefix(
 ): Promise<void> {
   const { out } = call;
   const { namespace: ns, multi = false, yes = false } = options;
-  if (prefix === "" && yes) {
+  if (prefix === "" && yes && !options.all) {
     throw new CoterieError("USAGE", "the prefix is empty, as from an unset variable", {
-      hint: "to delete every key, run this on a terminal without --yes",
+      hint: "to delete every key, give --all instead of --prefix",
     });
   }
   const versions = await listVersions(call, prefix, options);

@@ -55,9 +55,9 @@ function keptFix({ lacks }: MemberProgress, keeper: string): string {
     `coterie namespace create @${name} --write all`,
     `coterie keeper add @${name} ${quote(keeper)}`,
     `coterie export -n ${name} | coterie import - -n ${name} --into @${name}`,
-    `coterie kv del -n ${name} --prefix ""`,
+    `coterie kv del -n ${name} --all --yes`,
   ];
-  return `keep the daemon running while a trusted member is online; or move the values into a kept namespace with: ${commands.join("; then: ")}; then delete values of other types by their own commands`;
+  return `keep the daemon running while a trusted member is online; or delete the values that you do not need; or move them into a kept namespace with: ${commands.join("; then: ")}; then delete values of other types by their own commands`;
 }
 
 function fixThere(member: MemberProgress, kind: string, fixes: Fixes): string | undefined {

@@ -24,7 +24,7 @@ test("sync names the public values, and its commands move them to the keeper", a
 
   const commands = /namespace with: (.*); then delete/.exec(out)![1]!.split("; then: ");
   expect(commands).toHaveLength(4);
-  for (const command of commands.slice(0, 3)) {
+  for (const command of commands) {
     const line = command.replaceAll(
       "coterie --data-dir",
       `"${process.execPath}" "${program}" --data-dir`,
@@ -32,8 +32,6 @@ test("sync names the public values, and its commands move them to the keeper", a
     expect(command).toContain(folder);
     execSync(line, { stdio: "pipe" });
   }
-  expect(commands[3]).toMatch(/ kv del -n default --prefix ""$/);
-  await runOnTerminal(["kv", "del", "-n", "default", "--prefix", ""], join(folder, "ann"), "y\n");
   await run("ann", "counter del visits");
   expect(await run("ann", "sync")).toMatch(/@default: sealed on vps[^]*Synced/);
   expect(await run("ann", "kv get -n @default 钥匙")).toBe("值\n");

@@ -77,7 +77,8 @@ test("del --prefix deletes nothing unasked", async () => {
     code: 2,
     err: expect.stringMatching(/2 keys.*--yes/s),
   });
-  expect(await one("del", "--prefix", "", "--yes")).toMatchObject({ code: 2 });
+  for (const words of [["--prefix", ""], ["--all", "key"], ["--all", "--prefix", "x"], []])
+    expect(await one("del", ...words, "--yes")).toMatchObject({ code: 2 });
   expect((await answering("\n")).err).toMatch(/d\/1\n.*d\/2\nDelete 2 keys[^]*nothing was changed/);
   expect(await valuesOn(pair.one, "d")).toEqual({ d: "v", "d/1": "v", "d/2": "v" });
   await answering("y\n");
