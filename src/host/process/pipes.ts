@@ -12,14 +12,15 @@ export type PipedTree = SupervisedTree & { readonly child: ChildProcessWithoutNu
 
 /**
  * The pipeline lasts while background processes hold it open, so the exit code comes on descriptor 3. When we are gone their output
- * is discarded, instead of ending them with SIGPIPE.
+ * is discarded, instead of ending them with SIGPIPE. A hook gets the inode of its input, by which `coterie run` tells that from a pipeline.
  */
 function pipelineScript(mergesOutput: boolean): string {
   const run = 'feed | run "$@" | copy';
   return `trap : TERM
 feed() { PATH=$PATH:/bin:/usr/bin cat; }
 copy() { trap '' TERM; feed || feed >/dev/null; }
-run() { trap : TERM; (exec "$@" 2>&${mergesOutput ? 1 : 4} 3>&- 4>&- 5>&-); echo $? >&3; }
+mark() { [ -z "$COTERIE_HOOK" ] || export COTERIE_HOOK_INPUT="$(command -p ls -iL /dev/fd/0)"; }
+run() { trap : TERM; mark; (exec "$@" 2>&${mergesOutput ? 1 : 4} 3>&- 4>&- 5>&-); echo $? >&3; }
 exec 4>&2 2>/dev/null
 ${mergesOutput ? run : `{ { ${run} >&5; } 4>&1 | copy >&4; } 5>&1`}`;
 }

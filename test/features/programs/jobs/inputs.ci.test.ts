@@ -35,6 +35,9 @@ test.each([
   "(sleep 1; echo late) | coterie run --detach -- wc -l",
   "yes | coterie run -- wc -l",
   "echo a >file; coterie run -- wc -l <file",
+  // A wrapper passes its input on, as npx does.
+  'echo a | sh -c \'"$@"; exit\' sh "$node" "$program" run -- wc -l',
+  "echo a | while read x; do echo $x | coterie run -- wc -l || exit; done",
 ])("%s is refused, and submits nothing", async (script) => {
   const { length } = await jobs();
   expect(await shell(script)).toMatchObject(refusedStdin);
@@ -51,6 +54,27 @@ test.each([
 ])("%s runs", async (script, lines) => {
   const { code, out } = await shell(script);
   expect([code, out.trim()]).toEqual([0, lines]);
+});
+
+const echoJob = '"$node" "$program" run -- echo';
+test.each([
+  `printf 'a\\nb\\n' >list; while read x; do ${echoJob} $x; done <list`,
+  `printf 'a\\nb\\n' | while read x; do echo "$(${echoJob} $x)"; done`,
+  `export node program; printf '%s a\\n%s b\\n' '${echoJob}' '${echoJob}' >script; bash <script`,
+  `export node program; printf '%s a\\n%s b\\n' '${echoJob}' '${echoJob}' | bash`,
+])("%s leaves the input to its loop or script", async (script) => {
+  expect(await shell(script)).toMatchObject({ code: 0, out: "a\nb\n" });
+});
+
+test("a hook runs a job, and still has its events", async () => {
+  const file = join(temporaryFolder(), "output");
+  const script =
+    '{ "$1" "$2" run -- echo ran; echo a | "$1" "$2" run -- cat; echo $?; cat; } >"$3"';
+  const command = ["sh", "-c", script, "sh", process.execPath, program, file];
+  expect(await cli("on", "change", "-n", "hooked", "--", ...command)).toMatchObject({ code: 0 });
+  await cli("kv", "put", "-n", "hooked", "key", "value");
+  const output = () => (fs.existsSync(file) ? fs.readFileSync(file, "utf8") : "");
+  await expect.poll(output, soon).toMatch(/^ran\n2\n.*"key"/);
 });
 
 test("input that arrives while the job runs cancels it", async () => {

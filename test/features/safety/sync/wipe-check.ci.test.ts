@@ -121,4 +121,7 @@ test("results of jobs count until they are delivered or removed", async () => {
   expect(readFileSync(join(saved, "answer"), "utf8")).toBe("43\n");
   await run("ann", hinted(output, "jobs rm"));
   await run("ann", "sync");
+
+  await run("ann", "run -- sh -c", "touch stray");
+  expect(await run("ann", "sync")).toMatch(/not covered: jobs: the files of \w{8}, which ran/);
 });

@@ -13,12 +13,14 @@ export class DeliveryReports {
     this.#client = client;
   }
 
-  async add(job: Job, hasArrived: (part: ResultPart) => boolean): Promise<void> {
+  /** `isPrinted`: the user has all that the command asked for, even if the job has left files. */
+  async add(job: Job, hasArrived: (part: ResultPart) => boolean, isPrinted = false): Promise<void> {
     const parts = undeliveredParts(job).filter(hasArrived);
-    if (parts.length === 0) return;
+    const hasStrayFiles = isPrinted && undeliveredParts(job).includes("files");
+    if (parts.length === 0 && !hasStrayFiles) return;
     const report = this.#client.request("POST /v1/jobs/{id}/delivered", {
       id: job.id,
-      json: { parts },
+      json: { parts, ...(hasStrayFiles && { isPrinted }) },
     });
     // If this fails, as with an older daemon, the result is merely kept for longer.
     this.#pending.push(report.catch(() => undefined));

@@ -5,6 +5,7 @@ import type { Io } from "../../../../cli/output.ts";
 import { settledWithin } from "../../../../core/concurrency.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import { unlessFailing } from "../../../../host/files.ts";
+import { isReadByCaller } from "../../../../host/platform/processes/shared-input.ts";
 import { quote } from "../../../../host/platform/shell.ts";
 import { systemClock } from "../../../../host/system.ts";
 import { jobLimits } from "../limits.ts";
@@ -58,14 +59,18 @@ export type StdinWatch = Disposable & { readonly signal: AbortSignal };
  * Only data tells a pipeline from the idle pipe that ssh, CI or a parent process leaves open. This waits briefly for data or the end of the
  * input, and rejects with `USAGE` on data. It then keeps watching, for a writer that is slower.
  */
-export async function watchUnsentStdin({ stdin }: Io): Promise<StdinWatch> {
+export async function watchUnsentStdin({ stdin, env }: Io): Promise<StdinWatch> {
   const { fd } = stdin as { readonly fd?: number };
   const found = fd === undefined ? undefined : unlessFailing(() => fstatSync(fd));
   const stop = new AbortController();
-  // A file is not read, since the caller's loop or script may continue in it.
-  if (found?.isFile() && found.size > 0) throw unsentError();
-  if (stdin.isTTY || found?.isFile())
-    return { signal: stop.signal, [Symbol.dispose]: () => undefined };
+  const leftAlone = { signal: stop.signal, [Symbol.dispose]: () => undefined };
+  const hookInode = /\d+/.exec(env["COTERIE_HOOK_INPUT"] ?? "")?.[0];
+  const isOfHook = found?.isFIFO() === true && found.ino === Number(hookInode);
+  if (stdin.isTTY || isOfHook || (found && (await isReadByCaller(fd!)))) return leftAlone;
+  if (found?.isFile()) {
+    if (found.size > 0) throw unsentError();
+    return leftAlone;
+  }
   const { promise: isKnown, resolve: onKnown } = Promise.withResolvers<void>();
   const onData = (chunk: Buffer): void => {
     if (/^\r?\n$/.test(chunk.toString("latin1"))) return; // Enter was pressed in an ssh session.

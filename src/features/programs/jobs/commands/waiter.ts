@@ -175,7 +175,9 @@ export class Waiter {
     if (job.state !== "succeeded" || files === undefined || !isWhole) this.#failures++;
     else if (hasArrived.stdout || this.#delivery.folder !== undefined)
       batch?.onDelivered(job, files);
-    await this.#reports.add(job, (part) => hasArrived[part]);
+    const wantsNoFiles = job.state === "succeeded" && this.#delivery.folder === undefined;
+    const hasOutput = hasArrived.stdout && hasArrived.stderr;
+    await this.#reports.add(job, (part) => hasArrived[part], wantsNoFiles && hasOutput);
     for (const gap of droppedOutput(job)) out.note(`warning: ${prefixOf(job)}${gap}`);
     if (job.state !== "succeeded") await this.#sayWhyFailed(job);
   }

@@ -83,6 +83,9 @@ export const Job = Type.Object(
       description:
         "parts of the result that the user has, which make room when files.quota is full",
     }),
+    isPrinted: Type.Optional(
+      Type.Literal(true, { description: "its command printed all output, and wanted no files" }),
+    ),
   },
   { title: "Job" },
 );

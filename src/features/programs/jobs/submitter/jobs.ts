@@ -207,11 +207,12 @@ export class Jobs {
   }
 
   /** Records that the user has these parts of the result. Throws `NOT_FOUND`, or `CONFLICT` if the job has not ended. */
-  async markDelivered(id: string, parts: readonly ResultPart[]): Promise<Job> {
+  async markDelivered(id: string, parts: readonly ResultPart[], isPrinted = false): Promise<Job> {
     const job = this.#ended(id);
     await this.#results.cache(job, parts);
     this.get(job.id); // it may have been removed meanwhile
     this.#results.markDelivered(job, parts);
+    if (isPrinted) job.isPrinted = true;
     this.#rows.put(job.id, job);
     await this.#deps.rows.saved();
     if (storedParts(job).length > 0) this.#results.releaseNow();

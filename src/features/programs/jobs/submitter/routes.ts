@@ -76,7 +76,7 @@ const OutputQuery = Type.Object(
 );
 
 const Delivery = Type.Object(
-  { parts: ResultParts },
+  { parts: ResultParts, isPrinted: Job.properties.isPrinted },
   { title: "JobDelivery", additionalProperties: false },
 );
 const Removal = Type.Object(
@@ -156,7 +156,7 @@ export function jobRoutes(deps: JobRoutesDeps) {
       body: { as: "json", schema: Delivery },
       response: { as: "json", schema: JobView },
       handle: async ({ params: { id }, body }) =>
-        jsonReply(view(await jobs.markDelivered(id, body.value.parts))),
+        jsonReply(view(await jobs.markDelivered(id, body.value.parts, body.value.isPrinted))),
     }),
     defineRoute("GET /v1/jobs/{id}/output", {
       summary: "Get a job's output",

@@ -10,13 +10,21 @@ const idsShownMax = 8;
 export function jobWipeRisks(jobs: readonly Job[]): WipeRisk[] {
   const unfinished = jobs.filter(({ endedAt }) => endedAt === null);
   // The user has given up a cancelled job, and what remains of it is only the end of its output.
-  const ids = jobs
+  const undelivered = jobs
     .filter(({ endedAt, state }) => endedAt !== null && state !== "cancelled")
-    .flatMap((job) => (undeliveredParts(job).length > 0 ? job.id.slice(0, 8) : []));
+    .filter((job) => undeliveredParts(job).length > 0);
+  const idsOf = (isPrinted?: true): string[] =>
+    undelivered.flatMap((job) => (job.isPrinted === isPrinted ? job.id.slice(0, 8) : []));
+  const [ids, printed] = [idsOf(), idsOf(true)];
   const risks: WipeRisk[] = [];
   if (unfinished.length > 0) {
     risks.push({
       message: `${plural(unfinished.length, "unfinished job")}, whose results only this machine can receive`,
+    });
+  }
+  if (printed.length > 0) {
+    risks.push({
+      message: `jobs: the files of ${namesText(printed)}, which ran without --out; see them with: coterie jobs show ${printed[0]}`,
     });
   }
   if (ids.length === 0) return risks;
