@@ -168,7 +168,7 @@ async function runProgram(
   const call = new CommandContext(io, root.opts());
   const disown = addOwnDataDir(() => call.dataDir);
   try {
-    if (root.invocation) await checkSecretOutput(root.invocation.command, io);
+    if (root.invocation) await checkSecretOutput(root.invocation.command, call);
     return (await root.invocation?.run(call)) ?? exitCodes.ok;
   } catch (thrown) {
     const error = call.errorToReport(thrown);

@@ -1,11 +1,12 @@
 /** Says which commands write keys or private values in clear text, and keeps that output out of synchronized folders. */
-import { refuseSecretAt, type Secret } from "../host/data-dir/synced-folder.ts";
+import { folderAround, refuseSecretAt, type Secret } from "../host/data-dir/synced-folder.ts";
 import type { Command } from "./command.ts";
+import type { CommandContext } from "./context.ts";
 import type { Io } from "./output.ts";
 
 type Options = Readonly<Record<string, unknown>>;
 /** Without `file`, or with `-`, it goes to stdout. */
-type SecretOutput = Secret & { readonly file?: unknown };
+type SecretOutput = Secret & { readonly file?: unknown; readonly namespace?: string };
 
 /** `coterie export` is missing here, since only its content tells. It calls `refuseSecretOutput` itself. */
 const keyOutputs: Readonly<
@@ -42,30 +43,45 @@ function secretOutputOf({ path, args }: Command, options: Options): SecretOutput
     return false;
   return {
     what: `data of ${namespace}`,
+    namespace,
     otherWay: `encrypt it with: coterie export --namespace ${namespace} --recipient KEY FILE`,
     file: output ?? otlp ?? args[fileArguments[path] ?? -1],
   };
 }
 
 /** Call it before the command does anything. Rejects with `BAD_FILE`. */
-export async function checkSecretOutput(command: Command, io: Io): Promise<void> {
+export async function checkSecretOutput(command: Command, call: CommandContext): Promise<void> {
   const secret = secretOutputOf(command, command.opts());
-  if (secret) await refuseSecretOutput(io, secret.file as string | undefined, secret);
+  if (!secret) return;
+  const path = await outputPath(call.io, secret.file as string | undefined);
+  const folder = path && folderAround(path);
+  if (!folder) return;
+  if (secret.namespace !== undefined) {
+    const { showsNoMore } = await import("./folder-readers.ts");
+    // Without an answer, as from a daemon that is down, the folder may have any reader.
+    if (await showsNoMore(call.client, folder, secret.namespace).catch(() => false)) return;
+  }
+  refuseSecretAt(path, secret);
 }
 
-/** Rejects with `BAD_FILE` if the file, or else the one that stdout was redirected to, is in a synchronized folder. */
+/** Rejects with `BAD_FILE` if the output goes to a synchronized folder. */
 export async function refuseSecretOutput(
-  { stdout }: Io,
+  io: Io,
   file: string | undefined,
   secret: Secret,
 ): Promise<void> {
+  const path = await outputPath(io, file);
+  if (path !== undefined) refuseSecretAt(path, secret);
+}
+
+/** Returns the file, or else the one that stdout was redirected to. */
+async function outputPath({ stdout }: Io, file: string | undefined): Promise<string | undefined> {
   if (file !== undefined && file !== "-") {
     const { followLinks } = await import("./output-file.ts");
     // Writing reports a bad path.
-    return refuseSecretAt(await followLinks(file).catch(() => file), secret);
+    return followLinks(file).catch(() => file);
   }
   const { fd } = stdout as { readonly fd?: number };
   const { descriptorPath } = await import("../host/platform/files/descriptor-path.ts");
-  const path = fd === undefined ? undefined : await descriptorPath(fd);
-  if (path !== undefined) refuseSecretAt(path, secret);
+  return fd === undefined ? undefined : descriptorPath(fd);
 }

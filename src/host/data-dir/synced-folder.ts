@@ -31,7 +31,7 @@ function* upwardsFrom(path: string): Generator<string> {
 }
 
 /** The top of the folder that a path leads to or into. The path need not exist. */
-function folderAround(path: string): string | undefined {
+export function folderAround(path: string): string | undefined {
   return upwardsFrom(resolve(resolveLinks(path))).find(isFolderTop);
 }
 
