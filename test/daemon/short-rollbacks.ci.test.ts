@@ -170,6 +170,8 @@ slowTest(
     const keys = 'file "plan.txt" in @notes, multi "owner" in default, multi "secret" in @p';
     const message = `ann was rolled back or cloned, and may have overwritten its own earlier changes to: ${keys}`;
     for (const each of [ann, bob]) await expect.poll(() => forkWarnings(each)).toEqual([message]);
+    expect((await bob.attempt("dismiss ann")).out).toContain("dismissed: ann was rolled back");
+    expect([await forkWarnings(bob), await forkWarnings(ann)]).toEqual([[], [message]]);
     ann.setClock(31);
     await expect.poll(() => forkWarnings(ann)).toEqual([]);
   },

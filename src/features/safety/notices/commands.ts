@@ -9,7 +9,7 @@ export function dismissCommand(command: Command): void {
     .description(
       "When another member removes a folder, namespace or share of this node, or makes a folder read-only here, status and sync say so until you dismiss the notice. Status also names files that may have been damaged. Dismissing that notice lets their earlier versions expire, and it is not given again for those files. It also names hooks that have missed messages, and keys with work that was erased unseen; dismissing lets that work expire, so without a name it asks first.",
     )
-    .argument("[name]", "of the folder, namespace, share, hook or key (all)")
+    .argument("[name]", "of the folder, namespace, share, hook, key or member (all)")
     .option("--dry-run", "only list the notices")
     .option("-y, --yes", "do not ask before it gives up all erased work")
     .examples("coterie dismiss")

@@ -8,6 +8,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import { getRegister } from "../../../crdt/register.ts";
 import { setKeyParts, setType } from "../../../crdt/set.ts";
 import { docType } from "../../../crdt/text.ts";
+import { quote } from "../../../host/platform/shell.ts";
 import { mergeClasses } from "../../../state/format/entry.ts";
 import { authorOfWriter, retiredWriterKey } from "../../../state/format/fork-proof.ts";
 import {
@@ -18,9 +19,11 @@ import {
 } from "../../../state/forks/fork-windows.ts";
 import { timestampMs } from "../../../state/hybrid-clock.ts";
 import type { State } from "../../../state/state.ts";
+import { metaKey } from "../../../state/storage/tables.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
+import type { ReportedNotice } from "../../safety/notices/notices.ts";
 import { forkWarning } from "./status-problems.ts";
 
 const shownForMs = 30 * 86_400_000;
@@ -34,19 +37,48 @@ type NamedStore = { readonly state: State; readonly name?: string };
 type Sighting = ForkWindow & { readonly state: State };
 type KeysAtRisk = { readonly names: readonly string[]; readonly isComplete: boolean };
 
+/** `ids` name what a dismissal ends: the forked writer ids, which are retired, so that another rollback warns again. */
+type Fork = { readonly name: string; readonly problem: Problem; readonly ids: readonly string[] };
+
+const dismissalKey = (id: string): Uint8Array => metaKey(`dismissed-forks/1/${id}`);
+
 export function forkProblems(context: FeatureContext): Problem[] {
+  return forksOf(context).map(({ name, problem }) => {
+    return { ...problem, fix: `${problem.fix}; then run: coterie dismiss ${quote(name)}` };
+  });
+}
+
+export function forkNotices(context: FeatureContext): ReportedNotice[] {
+  return forksOf(context).map(({ name, problem: { message }, ids }) => {
+    const dismiss = async (): Promise<void> =>
+      context.store.transaction((tx) => {
+        for (const id of ids) tx.put(dismissalKey(id), Uint8Array.of(1));
+      });
+    return { name, message, dismiss };
+  });
+}
+
+function forksOf(context: FeatureContext): Fork[] {
+  const isOpen = (id: string): boolean => context.store.get(dismissalKey(id)) === undefined;
   const stores = storesOf(context);
   const sightings = stores.flatMap(({ state }) => sightingsIn(context, state));
-  if (sightings.length === 0)
-    return context.state.commits.forks > 0 ? [forkWithoutWindow(context)] : [];
+  const { forks } = context.state.commits;
+  if (sightings.length === 0) {
+    const ids = forks > 0 ? [`${forks}`].filter(isOpen) : [];
+    return ids.length > 0 ? [{ name: "rollback", problem: forkWithoutWindow(context), ids }] : [];
+  }
   const sinceMs = context.clock.wallMs() - shownForMs;
-  const recent = sightings.filter(({ until }) => timestampMs(until) > sinceMs);
+  const recent = sightings.filter(
+    ({ until, writer }) => timestampMs(until) > sinceMs && isOpen(writer.toHex()),
+  );
   const byMember = Map.groupBy(recent, ({ writer }) => peerIdOf(authorOfWriter(writer)));
   return [...byMember].flatMap(([peer, ofMember]) => {
     const keys = keysAtRisk(stores, ofMember);
     const isHarmless =
       keys.names.length === 0 && ofMember.every(({ state }) => state.commits.forks === 0);
-    return isHarmless ? [] : [forkProblem(context, peer, keys)];
+    if (isHarmless) return [];
+    const ids = ofMember.map(({ writer }) => writer.toHex());
+    return { name: memberName(context, peer), problem: forkProblem(context, peer, keys), ids };
   });
 }
 

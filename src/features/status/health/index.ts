@@ -1,8 +1,14 @@
 /** Tells other members how this node is, for their `coterie status --all`. The routes of this folder belong to `admin`. */
-import type { Feature } from "../../framework/feature.ts";
+import { apiOf, type Feature } from "../../framework/feature.ts";
+import { feature as notices } from "../../safety/notices/index.ts";
+import { forkNotices } from "./fork-problems.ts";
 import { serveReports } from "./member-report.ts";
 
 export const feature: Feature = {
   name: "member-health",
-  start: (context) => ({ stop: serveReports(context) }),
+  needs: [notices],
+  start(context) {
+    apiOf(context, notices).include(() => forkNotices(context));
+    return { stop: serveReports(context) };
+  },
 };
