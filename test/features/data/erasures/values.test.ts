@@ -414,7 +414,7 @@ describe("a plain key", () => {
     expect([values(ann)[0], values(bob)[0], ann.holds, bob.holds]).toEqual([value, value, 0, 0]);
   });
 
-  test("ends with the latest write, in whatever order the members meet after undos made apart", () => {
+  test("ends with the latest write, in whatever order the members meet after undos made apart", async () => {
     const who = fc.nat(2);
     const steps = fc.array(fc.tuple(who, fc.constantFrom("x", "y", undefined)), { minLength: 1 });
     const property = fc.property(steps, fc.array(fc.tuple(who, fc.nat(3))), (writes, meetings) => {
@@ -438,7 +438,7 @@ describe("a plain key", () => {
       expect(all.map((each) => values(each)[0])).toEqual(all.map(() => writes.at(-1)![1]));
       expect(plan(all[3]!).isUndone).toBeUndefined();
     });
-    fc.assert(property, { numRuns: 25 });
+    await fc.assert(property, { numRuns: 25 });
   });
 
   test("whose repeated write loses to a later one is held like any other", () => {
