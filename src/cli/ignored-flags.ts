@@ -45,6 +45,8 @@ export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, C
   ],
   invite: [
     ["--uses --expires --admin --untrusted --recovery --tag --qr", withAction("ls", "revoke")],
+    ["--fresh-docs", withAction("ls", "revoke")],
+    ["--fresh-docs", withFlag("--recovery")],
     ["--qr", withFlag("--json")],
     ["[id]", withAction("ls")],
   ],
@@ -52,6 +54,10 @@ export const ignoredFlags: Readonly<Record<string, readonly (readonly [string, C
     ["--watch --status --tag --label --addresses", withAction("remove", ...memberChanges)],
     ["--root-key --void --wait", ({ args: [action = "ls"] }) => action === "ls" && "in a listing"],
     ["--void", withAction(...memberChanges)],
+    [
+      "--fresh-docs",
+      ({ args: [action = "ls"] }) => !/^(?:tag|readmit)$/.test(action) && `with ${action}`,
+    ],
     ["[tags]", withAction("ls", "remove", "forget", "readmit", "promote")],
     ["--addresses", (given) => !given.flags.has("--json") && withFlag("--watch")(given)],
   ],

@@ -59,7 +59,7 @@ export type DocStruct = {
 
 export type ClockRange = { readonly clock: number; readonly length: number };
 
-type DocUpdate = {
+export type DocUpdate = {
   /** Structs of one client without gaps. */
   readonly structs: readonly DocStruct[];
   /** Deleted ranges by client, in ascending order and not adjacent. */
@@ -259,7 +259,7 @@ export function comparePieces(a: DocPiece, b: DocPiece): number {
 export type DocEntry = EntryMetadata & { readonly encoded: Uint8Array };
 
 /** Returns the updates of a live entry; none for a deletion. Throws `BAD_FORMAT` for a malformed checkpoint. */
-export function piecesOf(row: DocEntry): DocPiece[] {
+export function piecesOf(row: Omit<DocEntry, "keyRef">): DocPiece[] {
   const { body, range } = decodeEntry(row.encoded);
   const { writer, stamp, index, hash } = row;
   if (body === undefined) return [];

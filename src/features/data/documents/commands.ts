@@ -18,6 +18,7 @@ import type { Output } from "../../../cli/output.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { erasureCommands } from "../erasure-commands.ts";
 import { editCommand } from "./edit-command.ts";
+import { refreshCommand } from "./refresh-command.ts";
 import type { DocList } from "./routes.ts";
 
 export function docCommands(doc: Command): void {
@@ -89,6 +90,7 @@ export function docCommands(doc: Command): void {
     .option("-y, --yes", irreversibleHelp)
     .examples("coterie doc del notes")
     .run(del);
+  refreshCommand(doc);
   erasureCommands(doc, "doc");
 }
 

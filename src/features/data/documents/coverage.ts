@@ -4,13 +4,21 @@
  * latest writers of an author, and one timestamp for all its earlier ones.
  */
 import { bytesKey, encodeUtf8 } from "../../../core/codec.ts";
+import { createYielder } from "../../../core/concurrency.ts";
 import { authorBytes } from "../../../core/ids.ts";
 import { docKeyRef } from "../../../crdt/text.ts";
 import { subjectOf } from "../../../history/marks.ts";
 import { decodeEntry } from "../../../state/format/entry.ts";
-import { encodeMarks, type Marks, withOrigin } from "../../../state/format/extensions.ts";
+import {
+  decodeMarks,
+  encodeMarks,
+  type Marks,
+  originOf,
+  withOrigin,
+} from "../../../state/format/extensions.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
 import { type DeferredWrite, entryOverheadBytesMax, epochOf } from "../../../state/write.ts";
+import type { OpenNamespace } from "../../framework/namespace-resolver.ts";
 
 export type Covered = Marks;
 
@@ -20,7 +28,8 @@ const subjectsMax = 80;
 
 export const lastStampOf = ({ range, stamp }: ReadEntry): bigint => range?.to ?? stamp;
 
-const epochTextOf = ({ encoded }: ReadEntry): string => String(decodeEntry(encoded).epoch ?? 0n);
+export const epochTextOf = ({ encoded }: ReadEntry): string =>
+  String(decodeEntry(encoded).epoch ?? 0n);
 
 export class Coverage {
   /** The last entry of each writer. */
@@ -75,9 +84,13 @@ export function shareOf(covered: Covered, row: ReadEntry): "all" | "part" | "non
 
 /** Returns entries without a body that name what is back. The lasting writer signs them, so no checkpoint replaces them. */
 export function coverageWrites(key: string, { covered }: Coverage): DeferredWrite[] {
-  const subjects = [...covered];
+  return noteOrigins([...covered]).map((origin) => noteWrite(key, origin));
+}
+
+/** Returns the origins of as many entries as the subjects need. */
+export function noteOrigins(subjects: readonly (readonly [number, bigint])[]): Uint8Array[] {
   return Array.from({ length: Math.ceil(subjects.length / subjectsMax) }, (_, at) =>
-    noteWrite(key, encodeMarks(subjects.slice(at * subjectsMax, (at + 1) * subjectsMax))),
+    encodeMarks(subjects.slice(at * subjectsMax, (at + 1) * subjectsMax)),
   );
 }
 
@@ -93,4 +106,47 @@ function noteWrite(key: string, origin: Uint8Array): DeferredWrite {
   };
   const bytes = origin.length + encodeUtf8(key).length + entryOverheadBytesMax;
   return { class: entryClass, type, key, bytes, make };
+}
+
+/** True for the text of a fresh copy (fresh-copy.ts), which alone has the timestamp of its epoch. */
+export function isCopiedText({ encoded, stamp }: ReadEntry): boolean {
+  const { body, epoch } = decodeEntry(encoded);
+  return body !== undefined && epoch === stamp;
+}
+
+/** `seen` is what the last deletion has taken, unless 0.9.0 wrote it or it has not arrived. `back` is what was restored since the last replacement. */
+export type Notes = {
+  readonly seen: Covered | undefined;
+  readonly back: Covered;
+  readonly isReplaced: boolean;
+  /** True if the epoch began with a fresh copy. All that this has taken is back. */
+  readonly isCopy: boolean;
+};
+
+export async function readNotes(
+  { state, clock, namespace }: Pick<OpenNamespace, "state" | "clock" | "namespace">,
+  key: string,
+): Promise<Notes> {
+  const breathe = createYielder(clock);
+  const all: { stamp: bigint; covered: Covered; isOpening: boolean }[] = [];
+  let isCopy = false;
+  for (const { encoded, stamp } of state.live(docKeyRef(namespace, key))) {
+    await breathe();
+    const entry = decodeEntry(encoded);
+    const origin = originOf(entry);
+    const isOpening = entry.epoch === stamp;
+    isCopy ||= isOpening && entry.body !== undefined;
+    if (origin === undefined || (entry.body !== undefined && origin.length === 0)) continue;
+    all.push({ stamp, covered: decodeMarks(origin), isOpening });
+  }
+  const deletion = isCopy ? undefined : all.find(({ isOpening }) => isOpening);
+  const sorted = all
+    .filter((note) => note !== deletion)
+    .toSorted((a, b) => Number(a.stamp - b.stamp));
+  const replacedAt = sorted.findLastIndex(({ covered }) => covered.size === 0);
+  const ends = sorted.slice(replacedAt + 1).flatMap(({ covered }) => [...covered]);
+  // The subjects stay in the order of their notes, so that a fresh copy can drop the oldest.
+  const back = new Map<number, bigint>();
+  for (const [subject, to] of ends) if (to >= (back.get(subject) ?? 0n)) back.set(subject, to);
+  return { seen: deletion?.covered, back, isReplaced: replacedAt >= 0, isCopy };
 }

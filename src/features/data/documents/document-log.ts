@@ -171,10 +171,10 @@ function firstStampOf({ range, stamp }: Pick<OwnDocEntry, "range" | "stamp">): b
 
 /** Copies the row's bytes, since a view would keep its whole batch or slab in memory. */
 function readEntry(row: LiveEntry): { epoch: bigint; entry: LogEntry } {
-  const { keyRef, stamp, index, range } = row;
+  const { stamp, index, range } = row;
   const writer = new Uint8Array(row.writer);
   const copies = { writer, hash: new Uint8Array(row.hash), encoded: new Uint8Array(row.encoded) };
-  const { epoch, found } = readUpdateRow({ keyRef, stamp, index, range, ...copies });
+  const { epoch, found } = readUpdateRow({ stamp, index, range, ...copies });
   const [pieces, isRefused] = [found ?? [], found === undefined];
   const [bytes, memoryBytes] = [row.encoded.length, memoryBytesOf(pieces)];
   return { epoch, entry: { writer, stamp, range, pieces, bytes, memoryBytes, isRefused } };

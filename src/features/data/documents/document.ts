@@ -19,6 +19,7 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import { Coverage } from "./coverage.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf } from "./document-load.ts";
 import { DocumentLog } from "./document-log.ts";
+import { freshCopyWrites } from "./fresh-copy.ts";
 import { documentLimits } from "./limits.ts";
 import { type DocUpdates, planCheckpoints } from "./updates.ts";
 import type { DocChanges } from "./yjs-text.ts";
@@ -170,6 +171,38 @@ export class OpenDocument {
       const place = { ...this.#deps, namespace: this.#namespace };
       return deleteInSlices(place, { ...deletion, make }, undefined, (row) => coverage.add(row));
     });
+  }
+
+  /** Replaces the document by a fresh copy. Resolves with its timestamp, or with undefined if there is no deleted text. */
+  refresh(signal?: AbortSignal): Promise<bigint | undefined> {
+    // A refusal leaves the queue as a value, since a thrown `TOO_LARGE` would also pause the reads.
+    const copied = this.#enqueue(async () => {
+      const log = await this.#synced();
+      return Promise.allSettled([this.#writeCopy(log, signal)]);
+    });
+    return copied.then(([result]) =>
+      result.status === "fulfilled" ? result.value : Promise.reject(result.reason),
+    );
+  }
+
+  async #writeCopy(log: DocUpdates, signal: AbortSignal | undefined): Promise<bigint | undefined> {
+    if (!log.exists) throw new CoterieError("NOT_FOUND", "there is no such document");
+    const text = await this.workerDocument.text();
+    const original = { namespace: this.#namespace, key: this.#key, epoch: log.epoch, text };
+    const writes = await freshCopyWrites(this.#deps, original);
+    if (writes.length === 0) return undefined;
+    // The copy would name edits that its text lacks.
+    const now = await this.#readLog();
+    if (
+      this.workerDocument.problems.partly > 0 ||
+      now.bytes !== log.bytes ||
+      now.stamp !== log.stamp
+    ) {
+      throw new CoterieError("CONFLICT", "edits of this document are still arriving", {
+        hint: "run coterie sync, and try again",
+      });
+    }
+    return this.#deps.node.write(this.#namespace, writes, signal, { atomic: true });
   }
 
   /** Runs the compaction that waits for a pause, if there is one. Never rejects. */

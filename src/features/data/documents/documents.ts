@@ -162,6 +162,16 @@ export class Documents {
     return stamp;
   }
 
+  /**
+   * @internal Replaces a document by a fresh copy (fresh-copy.ts). Resolves with its timestamp, or with undefined if there is no deleted
+   * text. Throws `NOT_FOUND`, `TOO_LARGE`, or `CONFLICT` while edits arrive.
+   */
+  async refresh(namespace: string, key: string, signal?: AbortSignal): Promise<bigint | undefined> {
+    const stamp = await this.#document(namespace, key).refresh(signal);
+    if (stamp !== undefined) this.#filling.delete(this.#shownName(namespace, key));
+    return stamp;
+  }
+
   /** Warns of the documents that are filling up, among those that this node has used lately. */
   problems(): Problem[] {
     const sinceMs = this.#deps.clock.wallMs() - documentLimits.docWarningMs;

@@ -39,4 +39,9 @@ export const documentLimits = {
   docRestMs: 60_000,
   docEditsWaitingMax: 1_000,
   docSplicesMax: 10_000,
+  /** One page of the search for deleted text. */
+  docScanPageKeysMax: 1_000,
+  docScanPageMsMax: 250,
+  /** A fresh copy carries the notes of earlier ones on, and drops the oldest beyond this many. */
+  docCopySubjectsMax: 960,
 } as const;

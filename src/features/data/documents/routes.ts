@@ -6,6 +6,7 @@ import { PageEnd, Timestamp, WriteResult, WrittenAt } from "../../../api/schema.
 import { CoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
+import { findDeletedText } from "./deleted-text.ts";
 import type { DocumentState, EditResult } from "./document.ts";
 import type { Documents } from "./documents.ts";
 import { documentLimits } from "./limits.ts";
@@ -120,6 +121,20 @@ export const DocMerged = Type.Object(
   { title: "DocMerged" },
 );
 
+const DeletedTextPage = Type.Object(
+  { keys: Type.Array(Type.String()), next: PageEnd },
+  { title: "DeletedTextPage" },
+);
+
+const DocRefreshed = Type.Object(
+  {
+    stamp: Type.Union([Timestamp, Type.Null()], {
+      description: "stamp of the copy; null if the document had no deleted text",
+    }),
+  },
+  { title: "DocRefreshed" },
+);
+
 export function documentRoutes(documents: Documents, context: ResolverContext) {
   return [...readRoutes(documents, context), ...writeRoutes(documents, context)];
 }
@@ -138,6 +153,15 @@ function readRoutes(all: Documents, context: ResolverContext) {
         const { namespace, documents } = source(params);
         const { items, next } = await documents.list(namespace, listOptions(query), signal);
         return jsonReply({ items: items.map(withTimestampText), next: next ?? null });
+      },
+    }),
+    defineRoute("GET /v1/erasures/{ns}/documents", {
+      summary: "List the documents that still carry deleted text; a page can be empty",
+      query: Type.Object({ after: Type.Optional(Type.String()) }, { additionalProperties: false }),
+      response: { as: "json", schema: DeletedTextPage },
+      handle: async ({ params, query, signal }) => {
+        const { items, next } = await findDeletedText(source(params), query.after, signal);
+        return jsonReply({ keys: items, next: next ?? null });
       },
     }),
     defineRoute("GET /v1/doc/{ns}/{key}", {
@@ -215,6 +239,15 @@ function writeRoutes(documents: Documents, context: ResolverContext) {
       response: { as: "json", schema: DocWritten },
       handle: async ({ params, body, signal }) => {
         return jsonReply(written(await edit(params, { update: body.bytes }, signal)));
+      },
+    }),
+    defineRoute("POST /v1/doc/{ns}/{key}/refresh", {
+      summary: "Replace a document by a fresh copy, which has the same text and no deleted text",
+      response: { as: "json", schema: DocRefreshed },
+      handle: async ({ params, signal }) => {
+        const open = openNamespace(context, params, "write");
+        const stamp = await documents.of(open).refresh(open.namespace, keyParam(params), signal);
+        return jsonReply({ stamp: stamp === undefined ? null : timestampText(stamp) });
       },
     }),
     defineRoute("DELETE /v1/doc/{ns}/{key}", {

@@ -11,7 +11,6 @@ const nobody = { client: 16, writer: new Uint8Array(0) };
 
 export class ScratchDocument implements AsyncDisposable {
   readonly #copy: WorkerDocument;
-  readonly #keyRef: KeyRef;
   #pieces: DocPiece[] | undefined;
 
   constructor({ thread, metrics, random }: DocumentDeps, keyRef: KeyRef) {
@@ -21,14 +20,11 @@ export class ScratchDocument implements AsyncDisposable {
       `erased ${random.bytes(8).toHex()}`,
       keyRef.key,
     );
-    this.#keyRef = keyRef;
   }
 
   /** Resolves with the text of all entries so far. */
   async add(entries: readonly ReadEntry[]): Promise<string> {
-    const added = entries.flatMap(
-      (row) => readUpdateRow({ ...row, keyRef: this.#keyRef }).found ?? [],
-    );
+    const added = entries.flatMap((row) => readUpdateRow(row).found ?? []);
     this.#pieces = [...(this.#pieces ?? []), ...added].toSorted(comparePieces);
     await this.#copy.sync({ pieces: this.#pieces, skipped: 0 });
     return this.#copy.text();

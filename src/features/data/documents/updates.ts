@@ -14,11 +14,13 @@ import type { Clock } from "../../../core/ports.ts";
 import { decodeEntry, type TimestampRange } from "../../../state/format/entry.ts";
 import { authorOfWriter } from "../../../state/format/fork-proof.ts";
 import type { State } from "../../../state/state.ts";
+import type { ReadEntry } from "../../../state/storage/live-entries.ts";
 import {
   clientOfUpdate,
+  decodeDocUpdate,
   docKeyRef,
-  type DocEntry,
   type DocPiece,
+  type DocUpdate,
   piecesOf,
 } from "../../../crdt/text.ts";
 import type { DocLoad } from "./document-load.ts";
@@ -67,7 +69,7 @@ export async function readDocSize(
 }
 
 /** `found` is undefined for an invalid checkpoint. */
-export function readUpdateRow(row: DocEntry): {
+export function readUpdateRow(row: ReadEntry): {
   epoch: bigint;
   found: DocPiece[] | undefined;
 } {
@@ -78,6 +80,19 @@ export function readUpdateRow(row: DocEntry): {
     if (error instanceof CoterieError) return { epoch, found: undefined };
     throw error;
   }
+}
+
+/** Returns the well-formed updates of an entry with their contents, whoever has written them. */
+export function decodedUpdates(row: ReadEntry): (DocPiece & DocUpdate & { client: number })[] {
+  return (readUpdateRow(row).found ?? []).flatMap((piece) => {
+    try {
+      const client = clientOfUpdate(piece.update) ?? 0;
+      return { ...piece, ...decodeDocUpdate(piece.update, client), client };
+    } catch (error) {
+      if (error instanceof CoterieError) return [];
+      throw error;
+    }
+  });
 }
 
 /** A live entry of this node's writer, with its updates. */

@@ -14,6 +14,13 @@ import {
 import { CoterieError, exitCodes } from "../../../core/errors.ts";
 import { parseByteSize } from "../../../core/units.ts";
 import { scopeLimits } from "../../../private-namespaces/limits.ts";
+import {
+  freshDocsOption,
+  type FreshDocsOptions,
+  skipDocsOption,
+  offerFreshCopies,
+} from "../../safety/deleted-text/offer.ts";
+import { openedByRules } from "../../safety/deleted-text/opened-namespaces.ts";
 import { findLosses, revoke, warnOrAsk, yesHelp } from "../../safety/losses/farewell.ts";
 import { withLosses } from "../../safety/losses/losses.ts";
 import { drain } from "./drain-command.ts";
@@ -77,10 +84,14 @@ export function namespaceCommands(namespace: Command): void {
     .examples("coterie namespace show @pay")
     .run(show);
   about("allow", "let members read or write")
-    .description("For the creator and the admins. A rule for a member overrides those for tags.")
+    .description(
+      "For the creator and the admins. A rule for a member overrides those for tags. If documents carry deleted text, which a new reader would receive, it names them and offers fresh copies (see doc refresh).",
+    )
     .argument("<who...>", whoHelp)
     .option("--read", "read-only access")
     .option("--write", "read and write access")
+    .addOption(freshDocsOption())
+    .addOption(skipDocsOption())
     .option("-y, --yes", yesHelp)
     .examples("coterie namespace allow @pay carl --read")
     .run(allow);
@@ -220,13 +231,17 @@ async function allow(
   {
     read = false,
     write = false,
-    yes,
-  }: YesOption & { readonly read?: boolean; readonly write?: boolean },
+    ...options
+  }: FreshDocsOptions & { readonly read?: boolean; readonly write?: boolean },
 ): Promise<void> {
   if (!read && !write) throw new CoterieError("USAGE", "give --read or --write");
   const rules = who.flatMap(splitList);
-  if (write) return change(call, name, { write: rules });
-  await restrict(call, name, { read: rules }, yes);
+  const ns = withAt(name);
+  const offered = await offerFreshCopies(call, () => openedByRules(call, ns, rules), options);
+  const changed = write
+    ? await call.client.request("PATCH /v1/namespaces/{ns}", { ns, json: { write: rules } })
+    : await restrict(call, name, { read: rules }, options.yes);
+  await print(call, { ...changed, ...offered });
 }
 
 async function restrict(
@@ -237,7 +252,7 @@ async function restrict(
 ): Promise<PrivateNamespace> {
   const { client } = call;
   const input = { ns: withAt(name), json };
-  const changed = await revoke(call, {
+  return revoke(call, {
     doing: "this change of access",
     question: "Change it anyway?",
     yes,
@@ -245,8 +260,6 @@ async function restrict(
       client.request("POST /v1/namespaces/{ns}/losses", { ...input, timeoutMs }),
     apply: () => client.request("PATCH /v1/namespaces/{ns}", input),
   });
-  await print(call, changed);
-  return changed;
 }
 
 /** The most generous rule counts, so denying a tag can leave its members their access. That must not pass for success. */
@@ -257,7 +270,9 @@ async function deny(
   { yes }: YesOption,
 ): Promise<number> {
   const none = who.flatMap(splitList);
-  const { writers, readers } = await restrict(call, name, { none }, yes);
+  const changed = await restrict(call, name, { none }, yes);
+  await print(call, changed);
+  const { writers, readers } = changed;
   const tags = none.flatMap((each) => /^tag:(.+)/s.exec(each)?.[1] ?? []);
   const tagged = await Promise.all(
     tags.map((tag) => call.client.request("GET /v1/members", { query: { tag: [tag] } })),

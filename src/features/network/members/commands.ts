@@ -18,6 +18,17 @@ import { formatTags, type Tags } from "../../../core/tags.ts";
 import { withoutUntrustedTag } from "../../../trust/untrusted.ts";
 import { statusText } from "../../../core/status-text.ts";
 import { askRootKey } from "./root-key-prompt.ts";
+import {
+  freshDocsOption,
+  type FreshDocsOptions,
+  skipDocsOption,
+  offerFreshCopies,
+} from "../../safety/deleted-text/offer.ts";
+import {
+  openedByReadmission,
+  openedByTags,
+  tagsOf,
+} from "../../safety/deleted-text/opened-namespaces.ts";
 import { revoke, yesHelp } from "../../safety/losses/farewell.ts";
 import { findMember, findProviders, showRoutingTable } from "./dht-commands.ts";
 import { showMesh } from "./gossip-command.ts";
@@ -60,6 +71,8 @@ export function membersCommand(command: Command): void {
     )
     .option("--void", "with remove: also void the grants of an admin whose key may be stolen")
     .option("--wait", "after a change: wait until all members have received it")
+    .addOption(freshDocsOption())
+    .addOption(skipDocsOption())
     .option("-y, --yes", yesHelp)
     .examples(
       "coterie members",
@@ -217,7 +230,7 @@ function memberLine(member: Member, { tty, paint }: Output): string {
   return `${clockTime(Date.now())}  ${shown}  ${who}  ${shortPeerId(peerId)}`;
 }
 
-type MembersOptions = {
+type MembersOptions = FreshDocsOptions & {
   readonly watch?: boolean;
   readonly status?: Member["status"];
   readonly tag?: readonly string[];
@@ -226,7 +239,6 @@ type MembersOptions = {
   readonly rootKey?: boolean;
   readonly void?: boolean;
   readonly wait?: boolean;
-  readonly yes?: boolean;
 };
 
 async function members(
@@ -237,12 +249,20 @@ async function members(
   options: MembersOptions,
 ): Promise<void> {
   if (action === "ls") return listMembers(call, member, options);
-  const { wait, yes, rootKey, void: isVoid = false } = options;
+  const { wait, yes, freshDocs, skipDocs, rootKey, void: isVoid = false } = options;
   if (rootKey && action !== "remove" && action !== "readmit") {
     throw new CoterieError("USAGE", `the root key cannot be used with: members ${action}`);
   }
   const signer = rootKey ? { rootKey: await askRootKey(call) } : {};
-  await changeMember(call, action, { member, tags: given, isVoid, signer, yes });
+  await changeMember(call, action, {
+    member,
+    tags: given,
+    isVoid,
+    signer,
+    yes,
+    freshDocs,
+    skipDocs,
+  });
   if (wait) await membersOnline(call);
 }
 
@@ -287,7 +307,7 @@ async function membersOnline({ client }: CommandContext): Promise<void> {
   }
 }
 
-type MemberChange = {
+type MemberChange = FreshDocsOptions & {
   readonly member: string;
   readonly tags: readonly string[];
   readonly isVoid: boolean;
@@ -357,18 +377,24 @@ const actions = {
     ];
     return { json, text: lines.join("\n") };
   },
-  readmit: async ({ client }: CommandContext, { member, signer }: MemberChange) => {
-    const json = await client.request("POST /v1/members/readmit", { json: { member, ...signer } });
+  readmit: async (call: CommandContext, { member, signer, ...options }: MemberChange) => {
+    const offered = await offerFreshCopies(call, () => openedByReadmission(call), options);
+    const json = await call.client.request("POST /v1/members/readmit", {
+      json: { member, ...signer },
+    });
     const standing = json.untrusted ? "and stays untrusted" : `with rank ${json.rank}`;
-    return { json, text: `${nameOf(json)} is back, ${standing}` };
+    return { json: { ...json, ...offered }, text: `${nameOf(json)} is back, ${standing}` };
   },
   promote: async ({ client }: CommandContext, { member }: MemberChange) => {
     const json = await client.request("POST /v1/members/promote", { json: { member } });
     const rank = json.rank === "owner" ? "stays an owner" : "is an admin now";
     return { json, text: `${nameOf(json)} ${rank}` };
   },
-  tag: async (call: CommandContext, { member, tags, yes }: MemberChange) => {
+  tag: async (call: CommandContext, change: MemberChange) => {
     const { client } = call;
+    const { member, tags, yes } = change;
+    const opened = (): Promise<string[]> => openedByTags(call, member, tagsOf(tags));
+    const offered = await offerFreshCopies(call, opened, change);
     const input = { json: { member, tags: [...tags] } };
     const json = await revoke(call, {
       doing: `changing the tags of ${member}`,
@@ -377,7 +403,10 @@ const actions = {
       preview: (timeoutMs) => client.request("POST /v1/members/losses", { ...input, timeoutMs }),
       apply: () => client.request("POST /v1/members/tag", input),
     });
-    return { json, text: `tags of ${nameOf(json)}: ${formatTags(json.tags).join(" ") || "none"}` };
+    return {
+      json: { ...json, ...offered },
+      text: `tags of ${nameOf(json)}: ${formatTags(json.tags).join(" ") || "none"}`,
+    };
   },
 };
 

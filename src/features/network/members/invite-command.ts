@@ -9,6 +9,13 @@ import { fitLine } from "../../../cli/wrap.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { formatTags } from "../../../core/tags.ts";
 import { withoutUntrustedTag } from "../../../trust/untrusted.ts";
+import {
+  freshDocsOption,
+  type FreshDocsOptions,
+  skipDocsOption,
+  offerFreshCopies,
+} from "../../safety/deleted-text/offer.ts";
+import { openedByAdmission, tagsOf } from "../../safety/deleted-text/opened-namespaces.ts";
 import type { InvitationInfo, Invite } from "./invitations.ts";
 
 export function inviteCommand(command: Command): void {
@@ -28,6 +35,8 @@ export function inviteCommand(command: Command): void {
     )
     .option("--untrusted", "those who join relay and keep, but see no data; this is permanent")
     .option("--recovery", "print a ticket that admits only the holder of the root key, as an owner")
+    .addOption(freshDocsOption())
+    .addOption(skipDocsOption())
     .option("--qr", "print the QR code even if the terminal is too small for it")
     .examples(
       "coterie invite",
@@ -39,7 +48,7 @@ export function inviteCommand(command: Command): void {
     .run(invite);
 }
 
-type InviteOptions = {
+type InviteOptions = FreshDocsOptions & {
   readonly uses?: number;
   readonly expires?: number;
   readonly qr?: boolean;
@@ -59,8 +68,11 @@ async function invite(
   if (action === "ls") return listInvitations(call);
   if (action === "revoke") return revokeInvitation(call, invitation);
   if (options.recovery) return inviteRecovery(call, options);
+  const opened = async (): Promise<string[]> =>
+    options.untrusted ? [] : openedByAdmission(call, { tags: tagsOf(options.tag ?? []) });
+  const offered = await offerFreshCopies(call, opened, options);
   const answer = await createInvitation(call, options);
-  if (out.json) return out.printJson(answer);
+  if (out.json) return out.printJson({ ...answer, ...offered });
   const { ticket, network, invitation: terms } = answer;
   const machines = terms.uses === 1 ? "One machine" : `${terms.uses} machines`;
   const left = humanDuration(terms.expiresAt - Date.now());

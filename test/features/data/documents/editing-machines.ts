@@ -140,6 +140,10 @@ export class Machine {
     await this.#documents.delete(ns, key);
   }
 
+  async refresh(): Promise<void> {
+    await this.#documents.refresh(ns, key);
+  }
+
   changes(
     client: number | undefined,
     known: Uint8Array | undefined,

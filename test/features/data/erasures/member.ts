@@ -32,11 +32,17 @@ export class Member extends Node {
   readonly progress: number[][] = [];
   readonly #node = {
     onChange: () => () => {},
-    write: async (_: string, writes: readonly Write[]) => {
+    write: async (
+      _: string,
+      writes: readonly Write[],
+      _signal?: AbortSignal,
+      { atomic = false } = {},
+    ) => {
       const { beforeWrite } = this;
       this.beforeWrite = undefined;
       beforeWrite?.();
-      this.write(...writes);
+      if (atomic) this.writeBatch(...writes);
+      else this.write(...writes);
       return this.state.clock.last;
     },
   };

@@ -6,28 +6,36 @@
  *
  *     Ann deletes "a", restores it, and adds "c"     her undo writes "a", and names her edit
  *     Bob, who was away, had added "b"               his undo finds "a" back, and inserts "b" after it
+ *
+ * A fresh copy (documents/fresh-copy.ts) has its first layer back from the start.
  */
+import { equals } from "uint8arrays/equals";
 import { plural } from "../../../../cli/format.ts";
-import { createYielder } from "../../../../core/concurrency.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
+import { authorBytes } from "../../../../core/ids.ts";
 import { docKeyRef } from "../../../../crdt/text.ts";
 import { isRestored } from "../../../../history/erased-work.ts";
 import type { ErasedEntry } from "../../../../history/erasure-rows.ts";
 import { decodeEntry } from "../../../../state/format/entry.ts";
-import { decodeMarks, originOf } from "../../../../state/format/extensions.ts";
 import { epochOf } from "../../../../state/write.ts";
 import {
   Coverage,
   coverageWrites,
+  isCopiedText,
   lastStampOf,
   type Covered,
+  type Notes,
+  readNotes,
   shareOf,
 } from "../../documents/coverage.ts";
+import { deletesText } from "../../documents/deleted-text.ts";
+import { partThatIsBack } from "../../documents/seen-units.ts";
 import { isReplacedBy, replaceText } from "../../documents/replace-text.ts";
 import { entriesOf, erasuresOf, type KeyErasure } from "../erased-keys.ts";
 import { type Outcome, type Restorer, type Selection, startOf, type Undo } from "./restorer.ts";
 
 const newText = "the document has a new text";
+const cannotTell = "this node cannot tell which of its edits are back";
 
 const hasRestoredText = (erasure: KeyErasure): boolean => erasure.entries().some(isRestored);
 
@@ -39,11 +47,8 @@ const wantedErasure = ({ erasures }: Selection): KeyErasure =>
 const isReplacement = (erasure: KeyErasure): boolean =>
   erasure.entries().some(({ encoded }) => decodeEntry(encoded).body === undefined);
 
-function erasedEdits(selection: Selection): ErasedEntry[] {
-  return entriesOf(wantedErasure(selection)).filter(
-    ({ encoded }) => decodeEntry(encoded).body !== undefined,
-  );
-}
+const editsOf = (erasure: KeyErasure): ErasedEntry[] =>
+  entriesOf(erasure).filter(({ encoded }) => decodeEntry(encoded).body !== undefined);
 
 const textOf = (
   { documents, place, key }: Selection,
@@ -52,13 +57,13 @@ const textOf = (
 
 export const documentRestorer: Restorer = {
   async describe(selection) {
-    const text = await textOf(selection, erasedEdits(selection));
+    const text = await textOf(selection, editsOf(wantedErasure(selection)));
     return { content: `${plural(text.length, "character")}: ${startOf(text)}` };
   },
   async restore(undo) {
     const { place, key, erasures, replace } = undo;
-    const edits = erasedEdits(undo);
     const erasure = wantedErasure(undo);
+    const edits = editsOf(erasure);
     const { epoch = 0n } = decodeEntry(edits[0]!.encoded);
     // 0.9.0 has not marked the texts that it replaced.
     const isDeletion =
@@ -83,7 +88,9 @@ async function putBack(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outco
 }
 
 async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome> {
-  const { seen, back, isReplaced } = await readNotes(undo);
+  const notes = await readNotes(undo.place, undo.key);
+  const { seen, back, isReplaced, isCopy } = notes;
+  if (isCopy && !isReplaced) return mergeIntoCopy(undo, edits, notes);
   const isAbout = (covered: Covered): boolean =>
     edits.some((row) => shareOf(covered, row) !== "none");
   const isBegun = isAbout(back);
@@ -91,7 +98,7 @@ async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome
   const isBack = (row: ErasedEntry): boolean => shareOf(back, row) === "all";
   if (edits.every(isBack)) return { isWritten: false };
   if (edits.some((row) => shareOf(back, row) === "part"))
-    return { isWritten: false, left: "this node cannot tell which of its edits are back" };
+    return { isWritten: false, left: cannotTell };
   const erased = edits.filter((row) => seen && shareOf(seen, row) === "all");
   const hasAllSeen = seen !== undefined && new Coverage(erased).includes(seen);
   if (seen && !hasAllSeen && !isBegun) {
@@ -105,29 +112,78 @@ async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome
   }
   if (undo.dryRun) return { isWritten: true };
   const isCommon = hasAllSeen && (!isBegun || erased.every(isBack));
-  return writeLayers(
-    undo,
-    edits,
-    isCommon ? erased : isBegun ? edits.filter(isBack) : edits,
-    isBack,
-  );
+  const first = isCommon ? erased : isBegun ? edits.filter(isBack) : edits;
+  return writeLayers(undo, [first, ...layersAfter(first, edits)], isBack);
+}
+
+function layersAfter(
+  first: readonly ErasedEntry[],
+  edits: readonly ErasedEntry[],
+): ErasedEntry[][] {
+  const isFirst = new Set(first);
+  return edits
+    .filter((row) => !isFirst.has(row))
+    .toSorted((a, b) => Number(lastStampOf(a) - lastStampOf(b)))
+    .map((row) => [row]);
+}
+
+/** Merges the edits that a fresh copy lacks. They may build on a rival copy, which was made apart and has lost. */
+async function mergeIntoCopy(
+  undo: Undo,
+  edits: readonly ErasedEntry[],
+  notes: Notes,
+  isHeld = true,
+): Promise<Outcome> {
+  const rival = edits.filter((row) => isCopiedText(row) && shareOf(notes.back, row) === "none");
+  const before =
+    rival.length > 0 ? await mergeRival(undo, rival, notes, isHeld) : { isWritten: false };
+  if (before.left !== undefined) return before;
+  const { back } = before.isWritten ? await readNotes(undo.place, undo.key) : notes;
+  const isBack = (row: ErasedEntry): boolean => isCopiedText(row) || shareOf(back, row) === "all";
+  if (edits.every(isBack)) return before;
+  const first = edits.filter(isBack);
+  for (const row of edits.filter((each) => shareOf(back, each) === "part")) {
+    const part = partThatIsBack(back, row, edits);
+    if (part === undefined) return { ...before, left: cannotTell };
+    first.push(part);
+  }
+  if (first.length === 0) return { ...before, left: newText };
+  if (undo.dryRun) return { isWritten: true };
+  const rest = layersAfter(first, edits);
+  // One by one, the edits would write text again that a later one has deleted.
+  const layers = [first, ...(rest.flat().some(deletesText) ? [rest.flat()] : rest)];
+  const outcome = await writeLayers(undo, layers, isBack);
+  return { ...outcome, isWritten: before.isWritten || outcome.isWritten };
+}
+
+/** Merges what a rival copy was made of. That is left to the copy's author if it holds the same epoch. */
+async function mergeRival(
+  undo: Undo,
+  copy: readonly ErasedEntry[],
+  notes: Notes,
+  isHeld: boolean,
+): Promise<Outcome> {
+  const { place, key } = undo;
+  const { stamp, writer } = copy[0]!;
+  const isOwn = equals(writer.subarray(0, authorBytes), place.state.erasures.author);
+  if (isHeld && !isOwn) return { isWritten: false };
+  const erasure = erasuresOf(place, key).find((each) => each.stamp === stamp);
+  const original = erasure ? editsOf(erasure) : [];
+  if (erasure && (isOwn || (await textOf(undo, original)) === (await textOf(undo, copy))))
+    return mergeIntoCopy(undo, original, notes, false);
+  return { isWritten: false, left: cannotTell };
 }
 
 /**
- * Writes the `first` edits as one text, and then each other one. A rehearsal without later edits gives the same updates on every member.
+ * Writes the first layer as one text, and then each other one as an edit. A rehearsal without later edits gives the same updates on every member.
  * Where the document lacks the text that they refer to, as after `--replace`, the edit is merged as text instead.
  */
 async function writeLayers(
   undo: Undo,
-  edits: readonly ErasedEntry[],
-  first: readonly ErasedEntry[],
+  layers: readonly (readonly ErasedEntry[])[],
   isBack: (row: ErasedEntry) => boolean,
 ): Promise<Outcome> {
   const { place, documents, key, signal } = undo;
-  const isFirst = new Set(first);
-  const rest = edits
-    .filter((row) => !isFirst.has(row))
-    .toSorted((a, b) => Number(lastStampOf(a) - lastStampOf(b)));
   await using erased = documents.scratch(place.namespace, key);
   await using rehearsal = documents.scratch(place.namespace, key);
   const restored = new Coverage();
@@ -135,9 +191,11 @@ async function writeLayers(
   let [isWritten, hasNewLayer] = [false, false];
   let left: string | undefined;
   const done: ErasedEntry[][] = [];
-  for (const layer of [[...first], ...rest.map((row) => [row])]) {
+  for (const layer of layers) {
     const text = await erased.add(layer);
-    for (const row of layer) restored.add(row);
+    // The text of a rival copy is never named, so that its author still merges what it was made of.
+    const named = layer.filter((row) => !isCopiedText(row) || !isBack(row));
+    for (const row of named) restored.add(row);
     const restores = restored.origin ?? new Uint8Array(0);
     const edit = base === undefined ? { first: text, restores } : { base, text, restores };
     const replayed = await rehearsal.rehearse(edit);
@@ -151,7 +209,7 @@ async function writeLayers(
       left = base === undefined ? newText : "later edits conflict with the erased ones";
       break;
     }
-    done.push(layer);
+    done.push(named);
     base = text;
   }
   if (hasNewLayer) await noteBack(undo, done.flat());
@@ -166,35 +224,6 @@ function mayBeInLastDeletion(undo: Undo): boolean {
     .toArray();
   // A node that was away has dated its erasure by a deletion whose text it never had.
   return later.length === 0 || later.some(hasRestoredText);
-}
-
-/** `seen` is what the last deletion has taken, unless 0.9.0 wrote it or it has not arrived. `back` is what was restored since the last replacement. */
-type Notes = {
-  readonly seen: Covered | undefined;
-  readonly back: Covered;
-  readonly isReplaced: boolean;
-};
-
-async function readNotes({ place, key }: Undo): Promise<Notes> {
-  const breathe = createYielder(place.clock);
-  const notes: { stamp: bigint; covered: Covered }[] = [];
-  let seen: Covered | undefined;
-  for (const { encoded, stamp } of place.state.live(docKeyRef(place.namespace, key))) {
-    await breathe();
-    const entry = decodeEntry(encoded);
-    const origin = originOf(entry);
-    if (origin === undefined || (entry.body !== undefined && origin.length === 0)) continue;
-    if (entry.epoch === stamp) seen = decodeMarks(origin);
-    else notes.push({ stamp, covered: decodeMarks(origin) });
-  }
-  const sorted = notes.toSorted((a, b) => Number(a.stamp - b.stamp));
-  const replacedAt = sorted.findLastIndex(({ covered }) => covered.size === 0);
-  const ends = sorted.slice(replacedAt + 1).flatMap(({ covered }) => [...covered]);
-  return {
-    seen,
-    back: new Map(ends.toSorted(([, a], [, b]) => Number(a - b))),
-    isReplaced: replacedAt >= 0,
-  };
 }
 
 async function noteBack(

@@ -1,0 +1,301 @@
+/** Fresh copies of documents, and why deleted text cannot be removed in place. */
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import {
+  clientOfUpdate,
+  decodeDocUpdate,
+  docCheckpoint,
+  docKeyRef,
+  encodeDocUpdate,
+  piecesOf,
+  sharedClientId,
+} from "../../../../src/crdt/text.ts";
+import { findDeletedText } from "../../../../src/features/data/documents/deleted-text.ts";
+import { joinDocUpdates } from "../../../../src/features/data/documents/worker.ts";
+import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
+import { timestampText } from "../../../../src/state/hybrid-clock.ts";
+import { epochOf } from "../../../../src/state/write.ts";
+import { meet, ns } from "../../../crdt/writing-node.ts";
+import { type Member, members } from "../erasures/member.ts";
+import { Editor, Machine, worldsOfFile } from "./editing-machines.ts";
+
+const keyRef = docKeyRef(ns, "k");
+const secret = "password hunter2\n";
+const newWorld = worldsOfFile();
+
+const appending = (line: string) => (text: string) => `${text}${line}\n`;
+const removing = (part: string) => (text: string) => text.replace(part, "");
+const refresh = (member: Member) => member.documents.refresh(ns, "k");
+/** What a newcomer would receive. */
+const carries = (member: Member, word = "hunter2"): boolean =>
+  member.state.live(keyRef).some(({ encoded }) => Buffer.from(encoded).includes(word));
+const flagged = async (member: Member): Promise<readonly string[]> =>
+  (await findDeletedText(member.place("doc"), undefined, new AbortController().signal)).items;
+
+/** All three have the password, which only Ann has removed. */
+async function afterRemoval(rest = "last\n"): Promise<[Member, Member, Member]> {
+  const all = members();
+  await all[0].edit(() => `first\n${secret}${rest}`);
+  meet(...all);
+  await all[0].edit(removing(secret));
+  return all;
+}
+
+/** Joins the member's updates, as a compaction does. */
+function compact(member: Member): void {
+  const writer = member.state.author.runWriter.bytes;
+  const pieces = [...member.state.live(keyRef, { rows: "items", writer })].flatMap(piecesOf);
+  const range = { from: pieces[0]!.stamp, to: pieces.at(-1)!.stamp };
+  const joined = { ...pieces[0]!, update: joinDocUpdates(pieces.map(({ update }) => update)) };
+  const epoch = epochOf(member.state.live(keyRef));
+  member.write(docCheckpoint("k", { epoch, writer }, range, [joined]));
+}
+
+test.each([
+  ["its id", false, ["refused", "partly", "partly"], ""],
+  ["a new id", true, ["applied", "partly", "partly"], "user ann\n*******\n"],
+])(
+  "a first text that is blanked in place under %s loses an absent member's edit",
+  (_, hasNewId, outcomes, text) => {
+    const original = new YjsText();
+    const [first] = original.create("user ann\nhunter2\n");
+    const [removal] = original.edit(16, [{ at: 9, remove: 8, insert: "" }]);
+    const [absent] = original.edit(32, [{ at: 0, remove: 0, insert: "bob's line\n" }]);
+    const struct = { ...decodeDocUpdate(first!, 16).structs[0]!, text: "user ann\n*******\n" };
+    const id = hasNewId ? sharedClientId(struct) : clientOfUpdate(first!)!;
+    const reader = new YjsText();
+    expect(
+      reader.apply([
+        { client: 16, update: encodeDocUpdate({ structs: [struct], deletes: new Map() }, id) },
+        { client: 16, update: removal! },
+        { client: 32, update: absent! },
+      ]),
+    ).toEqual(outcomes);
+    expect(reader.toString()).toBe(text);
+  },
+);
+
+test.each([
+  ["a short text", "last\n"],
+  ["several parts", "中文😀\n".repeat(20_000)],
+])("a copy of %s is one batch with the same text, and nobody gets a notice", async (_, rest) => {
+  const [ann, bob] = await afterRemoval(rest);
+  await bob.documents.edit(ns, "k", { splices: [{ at: 0, remove: 0, insert: "bob\r\n" }] });
+  meet(ann, bob);
+  expect([carries(bob), await flagged(bob)]).toEqual([true, ["k"]]);
+  const written = ann.bundles.length;
+  await refresh(ann);
+  meet(ann, bob);
+  expect([await bob.text(), carries(bob), await flagged(bob), ann.holds + bob.holds]).toEqual([
+    `bob\r\nfirst\n${rest}`,
+    false,
+    [],
+    0,
+  ]);
+  expect([await refresh(ann), await ann.undo("doc")]).toMatchObject([
+    undefined,
+    { action: "none" },
+  ]);
+  expect(ann.bundles).toHaveLength(written + 1);
+});
+
+test("an emptied document still exists, and one of many entries is swept", async () => {
+  const [ann, bob] = await afterRemoval();
+  for (let at = 0; at < 600; at++) {
+    ann.state.author.runWriter.onReceived(ann.state.author.runWriter.bytes);
+    await ann.documents.edit(ns, "k", { splices: [{ at: 0, remove: 0, insert: "x" }] });
+  }
+  await ann.edit(() => "");
+  await refresh(ann);
+  bob.take(ann);
+  for (const each of [ann, bob]) each.state.commits.sweeper.finish();
+  expect([await ann.text(), await bob.text(), carries(bob), await flagged(bob)]).toEqual([
+    "",
+    "",
+    false,
+    [],
+  ]);
+});
+
+test("a copy that cannot be exact is refused, and the document stays readable", async () => {
+  const [ann, bob, cat] = await afterRemoval();
+  await expect(ann.documents.refresh(ns, "other")).rejects.toMatchObject({ code: "NOT_FOUND" });
+  await bob.edit(appending("one"));
+  await bob.edit(appending("two"));
+  bob.bundles.shift();
+  cat.take(ann);
+  cat.take(bob);
+  await expect(refresh(cat)).rejects.toThrow("still arriving");
+  await bob.deleteDocument();
+  ann.beforeWrite = () => ann.take(bob);
+  await expect(refresh(ann)).rejects.toThrow("just deleted");
+  expect(await ann.text()).toBeUndefined();
+  for (const length of [523_000, 600_000]) {
+    await ann.documents.edit(ns, "k", {
+      splices: [
+        { at: 0, remove: (await ann.text())?.length ?? 0, insert: "x".repeat(length + 1) },
+        { at: 0, remove: 1, insert: "" },
+      ],
+    });
+    await expect(refresh(ann)).rejects.toMatchObject({ code: "TOO_LARGE" });
+    expect(await ann.text()).toHaveLength(length);
+  }
+});
+
+test("an absent member's edits merge after several copies, without any deleted text", async () => {
+  const [ann, bob] = await afterRemoval();
+  await bob.edit((text) => text.replace(secret, `${secret}bob\n`));
+  await bob.edit(appending("pin 4711"));
+  await bob.edit(removing("pin 4711\n"));
+  await refresh(ann);
+  await ann.edit((text) => `ann\n${text}draft\n`);
+  await ann.edit(removing("draft\n"));
+  await refresh(ann);
+  meet(ann, bob);
+  const to = (await bob.stamps("doc")).at(-1)!;
+  expect([bob.holds, await bob.undo("doc", { to, dryRun: true }), await bob.text()]).toMatchObject([
+    1,
+    { action: "restore" },
+    "ann\nfirst\nlast\n",
+  ]);
+  expect(await bob.undo("doc", { to })).toMatchObject({ action: "restore" });
+  expect(await bob.undo("doc", { to })).toMatchObject({ action: "none" });
+  ann.take(bob);
+  expect([await ann.text(), bob.holds, carries(ann), carries(ann, "4711")]).toEqual([
+    "ann\nfirst\nbob\nlast\n",
+    0,
+    false,
+    false,
+  ]);
+});
+
+test("a checkpoint that has joined seen and unseen typing is cut where the copy ends", async () => {
+  const [ann, bob] = await afterRemoval();
+  await bob.edit(appending("pin 4711"));
+  await bob.edit(appending("seen"));
+  ann.take(bob);
+  await ann.edit(removing("pin 4711\n"));
+  await bob.edit(appending("unseen"));
+  compact(bob);
+  await refresh(ann);
+  bob.take(ann);
+  expect(await bob.undo("doc")).not.toHaveProperty("left");
+  expect([await bob.text(), bob.holds, carries(bob), carries(bob, "4711")]).toEqual([
+    "first\nlast\nseen\nunseen\n",
+    0,
+    false,
+    false,
+  ]);
+});
+
+test("of two copies made apart one stays, and what only the other had comes back", async () => {
+  const [ann, bob, cat] = await afterRemoval();
+  meet(ann, bob, cat);
+  await cat.edit((text) => `cat\n${text}`);
+  ann.take(cat);
+  await refresh(ann);
+  cat.take(ann);
+  await cat.edit(appending("later"));
+  bob.nowMs += 5_000;
+  await refresh(bob);
+  meet(ann, bob, cat);
+  expect([await ann.text(), ann.holds, cat.holds]).toEqual(["first\nlast\n", 1, 1]);
+  await cat.undo("doc");
+  ann.take(cat);
+  await ann.undo("doc");
+  meet(ann, bob, cat);
+  expect([await bob.text(), ann.holds + cat.holds, carries(bob)]).toEqual([
+    "cat\nfirst\nlast\nlater\n",
+    0,
+    false,
+  ]);
+});
+
+test("edits of a deleted document are not merged into the copy of its successor", async () => {
+  const [ann, bob] = await afterRemoval();
+  await bob.edit(appending("bob"));
+  await ann.deleteDocument();
+  await ann.edit(() => "new\ndraft\n");
+  await ann.edit(removing("draft\n"));
+  await refresh(ann);
+  bob.take(ann);
+  const to = (await bob.stamps("doc")).at(-1)!;
+  expect([await bob.undo("doc", { to }), await bob.text(), bob.holds]).toMatchObject([
+    { left: "the document has a new text" },
+    "new\n",
+    1,
+  ]);
+});
+
+test("whoever edits, copies and meets, every line comes back once or stays held, and no removed one", async () => {
+  const step = fc.tuple(fc.nat(2), fc.constantFrom("add", "add", "copy", "meet"), fc.nat(2));
+  const property = fc.asyncProperty(fc.array(step, { maxLength: 14 }), async (steps) => {
+    const all = await afterRemoval();
+    meet(...all);
+    const lines = ["first", "last"];
+    const copies = steps.filter(([, action]) => action === "copy").length;
+    const stillHeld: string[] = [];
+    const undoHolds = async (member: Member): Promise<void> => {
+      for (const { stamp } of [...member.state.history.unseen.list()].toReversed()) {
+        const { left, content } = await member.undo("doc", { to: timestampText(stamp) });
+        if (left !== undefined) stillHeld.push(content.replace(/^.*?: /, ""));
+      }
+    };
+    for (const [at, [who, action, other]] of steps.entries()) {
+      const member = all[who]!;
+      for (const each of all) each.nowMs += 5_000;
+      if (action === "meet") {
+        // Each passes on what it has received, as reconciliation does.
+        const pair = [member, all[other]!];
+        const bundles = new Set(pair.flatMap((each) => each.bundles));
+        meet(...pair);
+        for (const each of pair) each.bundles.push(...bundles.difference(new Set(each.bundles)));
+      } else if (action === "add") {
+        lines.push(`line${at}`);
+        await member.edit(appending(`line${at}`));
+      } else {
+        await member.edit(appending(secret.trim()));
+        await member.edit(removing(secret));
+        await refresh(member);
+      }
+    }
+    for (const member of all) {
+      meet(...all);
+      await undoHolds(member);
+    }
+    meet(...all);
+    const shown = (await all[0].text())!.trim().split("\n");
+    const onlyHeld = new Set(stillHeld.join("").trim().split("\n")).difference(
+      new Set([...shown, ""]),
+    );
+    expect([...shown, ...onlyHeld].toSorted()).toEqual(lines.toSorted());
+    expect(all.reduce((sum, { holds }) => sum + holds, 0)).toBe(stillHeld.length);
+    // Only a rival of a copy of another member's copy may be refused.
+    if (copies < 3) expect(stillHeld).toEqual([]);
+    if (copies > 0) expect(carries(all[0])).toBe(false);
+  });
+  await fc.assert(property, { numRuns: 20 });
+});
+
+test("an open editor carries on with its unsent edits, and never gets deleted text", async () => {
+  const ann = new Machine("ann", newWorld());
+  await ann.edit({ base: "", text: `first\n${secret}last\n` });
+  await ann.splice(6, secret.length, "");
+  expect(Buffer.from((await ann.changes(undefined, undefined)).update).includes("hunter2")).toBe(
+    false,
+  );
+  const editor = new Editor(ann);
+  await editor.receive();
+  editor.text.insert(6, "typed\n");
+  const late = editor.request()!;
+  await ann.refresh();
+  await late.arrive();
+  late.answer();
+  for (let round = 0; round < 2; round++) await editor.receive();
+  const again = editor.request()!;
+  await again.arrive();
+  expect([await ann.text(), editor.shown]).toEqual([
+    "first\ntyped\nlast\n",
+    "first\ntyped\nlast\n",
+  ]);
+});
