@@ -3,6 +3,7 @@ import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, humanCount } from "../../../cli/format.ts";
 import { ProgressLine } from "../../../cli/output.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { systemClock } from "../../../host/system.ts";
 
 export type DocumentName = { readonly namespace: string; readonly key: string };
 
@@ -12,16 +13,19 @@ const copiesAtOnce = 16;
 export const documentText = ({ namespace, key }: DocumentName): string =>
   `${JSON.stringify(key)} in ${namespace}`;
 
-/** Yields the documents that carry deleted text. */
+/** Yields the documents that carry deleted text. Throws `TIMEOUT` at `untilMs` of the monotonic clock. */
 export async function* withDeletedText(
   { client }: CommandContext,
   namespace: string,
-  signal?: AbortSignal,
+  untilMs?: number,
 ): AsyncGenerator<DocumentName> {
   for (let after: string | null | undefined; after !== null;) {
+    const limit =
+      untilMs === undefined ? undefined : { timeoutMs: untilMs - systemClock.monotonicMs() };
+    if (limit && limit.timeoutMs < 1) throw new CoterieError("TIMEOUT", "the search took too long");
     const page: { keys: string[]; next: string | null } = await client.request(
       "GET /v1/erasures/{ns}/documents",
-      { ns: namespace, query: after === undefined ? {} : { after }, ...(signal && { signal }) },
+      { ns: namespace, query: after === undefined ? {} : { after }, ...limit },
     );
     yield* page.keys.map((key) => ({ namespace, key }));
     after = page.next;

@@ -8,6 +8,7 @@ import { humanCount, plural } from "../../../cli/format.ts";
 import { readSecret } from "../../../cli/input.ts";
 import { quote } from "../../../cli/next-steps.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
+import { systemClock } from "../../../host/system.ts";
 import { wouldAsk } from "../losses/farewell.ts";
 import { type DocumentName, documentText, refreshDocuments, withDeletedText } from "./documents.ts";
 
@@ -53,7 +54,7 @@ export async function offerFreshCopies(
   // A script that captures the output can still have a terminal.
   const asks = out.tty && wouldAsk(call, yes);
   if (freshDocs) return copyAll(call, namespaces);
-  const { found, unchecked } = await search(call, namespaces, AbortSignal.timeout(searchMs));
+  const { found, unchecked } = await search(call, namespaces, systemClock.monotonicMs() + searchMs);
   if (found.length + unchecked.length === 0) return {};
   if (found.length > 0) {
     out.noteUnlessJson(
@@ -88,15 +89,16 @@ const isLate = ({ reason }: Unchecked): boolean => reason === lateReason;
 async function search(
   call: CommandContext,
   namespaces: readonly string[],
-  signal?: AbortSignal,
+  untilMs?: number,
 ): Promise<{ found: DocumentName[]; unchecked: Unchecked[] }> {
   const found: DocumentName[] = [];
   const unchecked: Unchecked[] = [];
   for (const namespace of namespaces) {
     try {
-      for await (const document of withDeletedText(call, namespace, signal)) found.push(document);
+      for await (const document of withDeletedText(call, namespace, untilMs)) found.push(document);
     } catch (error) {
-      const reason = signal?.aborted ? lateReason : toCoterieError(error).message;
+      const { code, message } = toCoterieError(error);
+      const reason = code === "TIMEOUT" && untilMs !== undefined ? lateReason : message;
       unchecked.push({ namespace, reason });
     }
   }

@@ -34,13 +34,16 @@ async function privateWhere(
   isOpened: (rules: readonly Rule[]) => boolean,
 ): Promise<string[]> {
   const { namespaces } = await client.request("GET /v1/namespaces");
+  const { folders, others } = await client.request("GET /v1/folders");
+  const folderNames = new Set([...folders, ...others].map(({ name }) => `@${name}`));
   const opened: string[] = [];
   for (const { name, id, readyCopies } of namespaces) {
+    const hasNamesake = namespaces.some((other) => other.name === name && other.id !== id);
+    // A folder has no documents.
+    if (readyCopies === 0 || (folderNames.has(name) && !hasNamesake)) continue;
     const ns = `${name.split(".")[0]}.${id}`;
-    const found =
-      readyCopies > 0 && (await ifFound(client.request("GET /v1/namespaces/{ns}", { ns })));
-    if (found && isOpened(found.rules))
-      opened.push(namespaces.some((other) => other.name === name && other.id !== id) ? ns : name);
+    const found = await ifFound(client.request("GET /v1/namespaces/{ns}", { ns }));
+    if (found && isOpened(found.rules)) opened.push(hasNamesake ? ns : name);
   }
   return opened;
 }

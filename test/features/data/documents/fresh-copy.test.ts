@@ -99,13 +99,11 @@ test.each([
   expect(ann.bundles).toHaveLength(written + 1);
 });
 
-test("an emptied document still exists, and one of many entries is swept", async () => {
+test("an emptied document still exists, and its large past is swept", async () => {
   const [ann, bob] = await afterRemoval();
-  for (let at = 0; at < 600; at++) {
-    ann.state.author.runWriter.onReceived(ann.state.author.runWriter.bytes);
-    await ann.documents.edit(ns, "k", { splices: [{ at: 0, remove: 0, insert: "x" }] });
-  }
-  await ann.edit(() => "");
+  const splice = (remove: number, insert: string) =>
+    ann.documents.edit(ns, "k", { splices: [{ at: 0, remove, insert }] });
+  await splice((await splice(0, "x".repeat(1_200_000))).length, "");
   await refresh(ann);
   bob.take(ann);
   for (const each of [ann, bob]) each.state.commits.sweeper.finish();
