@@ -3,7 +3,12 @@
  * copy therefore notes how many units each writer had inserted, and an undo cuts the checkpoint there.
  */
 import { bytesKey } from "../../../core/codec.ts";
-import { encodeDocCheckpoint, encodeDocUpdate, type DocStruct } from "../../../crdt/text.ts";
+import {
+  encodeDocCheckpoint,
+  encodeDocUpdate,
+  type DocStruct,
+  type DocUpdate,
+} from "../../../crdt/text.ts";
 import { subjectOf } from "../../../history/marks.ts";
 import { decodeEntry, encodeEntry } from "../../../state/format/entry.ts";
 import type { ReadEntry } from "../../../state/storage/live-entries.ts";
@@ -45,14 +50,14 @@ export class SeenUnits {
 }
 
 /**
- * Returns the part of a checkpoint among `edits` that is back, as an entry; undefined if no copy has noted that. The deletions of the
- * update that it cuts are left out, since repeating one does no harm.
+ * Returns the part of a checkpoint among `edits` that is back, as an entry; undefined if no copy has noted that. Nothing tells which
+ * deletions of the update that it cuts are back, so only `withDeletions` has them. Repeating a deletion does no harm.
  */
 export function partThatIsBack(
   back: Covered,
   checkpoint: ReadEntry,
   edits: readonly ReadEntry[],
-): ReadEntry | undefined {
+): { readonly seen: ReadEntry; readonly withDeletions: ReadEntry } | undefined {
   const note = noteOf(back, { writer: checkpoint.writer, epoch: epochTextOf(checkpoint) });
   const units = note && back.get(note.subject);
   if (note === undefined || units === undefined) return undefined;
@@ -61,16 +66,21 @@ export function partThatIsBack(
   for (const row of edits)
     if (bytesKey(row.writer) === writer && shareOf(back, row) === "all") left -= unitsOf(row);
   const begun = decodedUpdates(checkpoint).filter(({ stamp }) => stamp <= note.to);
-  const pieces = begun.flatMap((piece) => {
-    const structs = firstUnits(piece.structs, left);
-    left -= unitsIn(structs);
-    if (piece !== begun.at(-1)) return [piece];
-    const update = encodeDocUpdate({ structs, deletes: new Map() }, piece.client);
-    return structs.length > 0 ? [{ ...piece, update }] : [];
-  });
+  const last = begun.pop();
+  if (last === undefined) return undefined;
+  const structs = firstUnits(last.structs, left - unitsIn(begun.flatMap((each) => each.structs)));
   const range = { from: checkpoint.range!.from, to: note.to };
-  const entry = { ...decodeEntry(checkpoint.encoded), range, body: encodeDocCheckpoint(pieces) };
-  return { ...checkpoint, range, encoded: encodeEntry(entry) };
+  const entryWith = (deletes: DocUpdate["deletes"]): ReadEntry => {
+    // A reader ignores an update of nothing.
+    const update = encodeDocUpdate({ structs, deletes }, last.client);
+    const body = encodeDocCheckpoint([...begun, { ...last, update }]);
+    return {
+      ...checkpoint,
+      range,
+      encoded: encodeEntry({ ...decodeEntry(checkpoint.encoded), range, body }),
+    };
+  };
+  return { seen: entryWith(new Map()), withDeletions: entryWith(last.deletes) };
 }
 
 function firstUnits(structs: readonly DocStruct[], units: number): DocStruct[] {

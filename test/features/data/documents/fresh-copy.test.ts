@@ -41,14 +41,19 @@ async function afterRemoval(rest = "last\n"): Promise<[Member, Member, Member]> 
   return all;
 }
 
-/** Joins the member's updates, as a compaction does. */
-function compact(member: Member): void {
+/** Joins the member's updates after the first `kept` in runs of a length, as a compaction does. */
+function compact(member: Member, kept = 0, length = 99): void {
   const writer = member.state.author.runWriter.bytes;
-  const pieces = [...member.state.live(keyRef, { rows: "items", writer })].flatMap(piecesOf);
+  const pieces = [...member.state.live(keyRef, { rows: "items", writer })]
+    .flatMap(piecesOf)
+    .slice(kept);
   const range = { from: pieces[0]!.stamp, to: pieces.at(-1)!.stamp };
-  const joined = { ...pieces[0]!, update: joinDocUpdates(pieces.map(({ update }) => update)) };
+  const runs = Map.groupBy(pieces, (_, at) => Math.floor(at / length)).values();
+  const joined = Array.from(runs, (run) => {
+    return { ...run[0]!, update: joinDocUpdates(run.map(({ update }) => update)) };
+  });
   const epoch = epochOf(member.state.live(keyRef));
-  member.write(docCheckpoint("k", { epoch, writer }, range, [joined]));
+  member.write(docCheckpoint("k", { epoch, writer }, range, joined));
 }
 
 test.each([
@@ -135,7 +140,10 @@ test("a copy that cannot be exact is refused, and the document stays readable", 
         { at: 0, remove: 1, insert: "" },
       ],
     });
-    await expect(refresh(ann)).rejects.toMatchObject({ code: "TOO_LARGE" });
+    await expect(refresh(ann)).rejects.toMatchObject({
+      code: "TOO_LARGE",
+      hint: expect.stringMatching(/doc undo -n default k$/),
+    });
     expect(await ann.text()).toHaveLength(length);
   }
 });
@@ -183,6 +191,45 @@ test("a checkpoint that has joined seen and unseen typing is cut where the copy 
     0,
     false,
     false,
+  ]);
+});
+
+test("wherever a checkpoint begins and a copy ends, the undo gives the typist's text", async () => {
+  const steps = fc.array(fc.constantFrom("top", "end", "remove"), { minLength: 3, maxLength: 8 });
+  const numbers = fc.tuple(fc.nat(7), fc.nat(2), fc.integer({ min: 1, max: 4 }));
+  const property = fc.asyncProperty(steps, numbers, async (actions, [seen, kept, length]) => {
+    const [ann, bob] = await afterRemoval();
+    const typed: string[] = [];
+    for (const [at, action] of actions.entries()) {
+      if (at <= seen) ann.take(bob);
+      const gone = action === "remove" ? typed.shift() : undefined;
+      const line = `${"abcdefgh"[at]!.repeat(5)}\n`;
+      await bob.edit((text) =>
+        gone ? text.replace(gone, "") : action === "top" ? line + text : text + line,
+      );
+      if (gone === undefined) typed.push(line);
+    }
+    const wanted = removing(secret)((await bob.text())!);
+    compact(bob, kept, length);
+    await refresh(ann);
+    bob.take(ann);
+    expect(await bob.undo("doc")).not.toHaveProperty("left");
+    expect([await bob.text(), carries(bob)]).toEqual([wanted, false]);
+  });
+  await fc.assert(property, { numRuns: 25, seed: 151 });
+});
+
+test("the search continues where a slow page has ended", async () => {
+  const [ann] = await afterRemoval();
+  await ann.documents.edit(ns, "a", { base: "", text: "no past" });
+  let nowMs = 0;
+  const place = ann.place("doc");
+  const slow = { ...place, clock: { ...place.clock, monotonicMs: () => (nowMs += 1_000) } };
+  const page = (from: typeof place, after?: string) =>
+    findDeletedText(from, after, new AbortController().signal);
+  expect([await page(slow), await page(place, "a")]).toEqual([
+    { items: [], next: "a" },
+    { items: ["k"], next: undefined },
   ]);
 });
 

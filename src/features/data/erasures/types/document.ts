@@ -142,17 +142,19 @@ async function mergeIntoCopy(
   const isBack = (row: ErasedEntry): boolean => isCopiedText(row) || shareOf(back, row) === "all";
   if (edits.every(isBack)) return before;
   const first = edits.filter(isBack);
+  const deletions: ErasedEntry[] = [];
   for (const row of edits.filter((each) => shareOf(back, each) === "part")) {
     const part = partThatIsBack(back, row, edits);
     if (part === undefined) return { ...before, left: cannotTell };
-    first.push(part);
+    first.push(part.seen);
+    deletions.push(part.withDeletions);
   }
   if (first.length === 0) return { ...before, left: newText };
   if (undo.dryRun) return { isWritten: true };
   const rest = layersAfter(first, edits);
   // One by one, the edits would write text again that a later one has deleted.
-  const layers = [first, ...(rest.flat().some(deletesText) ? [rest.flat()] : rest)];
-  const outcome = await writeLayers(undo, layers, isBack);
+  const layers = [first, deletions, ...(rest.flat().some(deletesText) ? [rest.flat()] : rest)];
+  const outcome = await writeLayers(undo, layers, (row) => isBack(row) && !deletions.includes(row));
   return { ...outcome, isWritten: before.isWritten || outcome.isWritten };
 }
 
