@@ -10,7 +10,7 @@ export interface ContentStore {
   resolve(nameOrCid: string): Content;
   /** Members that report a copy because it is shared. */
   holders(cid: string): readonly PeerId[];
-  /** Adds a file or folder of this host and keeps it, without special files, links that point outside, and what a synchronized folder ignores. */
+  /** Adds a file or folder of this host and keeps it, without special files, links that point outside, and what git or a synchronized folder ignores. */
   add(path: string, signal: AbortSignal, options?: AddOptions): Promise<Content>;
   /** Fetches what is missing, from these members first, and keeps it. Rejects with `CORRUPT` if it is larger than `bytes`. */
   keep(content: Content, holders: readonly PeerId[], signal: AbortSignal): Promise<void>;
@@ -35,9 +35,9 @@ export type AddOptions = {
   readonly isWorkplace?: boolean;
   /** Called for each data directory and each folder's `.coterie` below the path, which are left out. Without it, they are refused. */
   readonly onLeftOut?: (path: string) => void;
-  /** Also adds what a synchronized folder ignores. */
+  /** Also adds what git or a synchronized folder ignores. */
   readonly includeIgnored?: boolean | undefined;
-  /** @internal Called for each path that is left out because a synchronized folder ignores it. */
+  /** @internal Called for each path that is left out because git or a synchronized folder ignores it. */
   readonly onIgnored?: (path: string) => void;
   /** @internal Overrules `followsLinks`. */
   readonly links?: "refuse" | "skip" | "follow";

@@ -2,7 +2,7 @@
  * Decides what may be taken from a tree that a user names, for everything that sends one to other members:
  *
  * 1. Never a node's data directory, which has keys, or a folder's `.coterie`, which has its deleted files.
- * 2. What a synchronized folder ignores only on request, or if the user has named that very path.
+ * 2. What git or a synchronized folder ignores only on request, or if the user has named that very path.
  * 3. What is behind a link out of the tree only on request.
  */
 import { join, resolve, sep } from "node:path";
@@ -31,7 +31,6 @@ export class UserTree {
   readonly #links: LinkAction;
   readonly #guard = new DataDirGuard();
   readonly #rules: RulesOnDisk | undefined;
-  readonly #isTopIgnored: boolean;
 
   /** Throws `BAD_FILE` if nothing may be taken from the path. */
   constructor(path: string, { links = "refuse", includeIgnored, isWorkplace }: TreeOptions) {
@@ -39,8 +38,7 @@ export class UserTree {
     else if (this.#guard.excludes(path)) throw dataDirError("add", path);
     this.top = resolve(resolveLinks(path));
     this.#links = links;
-    this.#rules = includeIgnored || isWorkplace ? undefined : new RulesOnDisk();
-    this.#isTopIgnored = this.#rules?.ignores(this.top, true) === true;
+    this.#rules = includeIgnored || isWorkplace ? undefined : new RulesOnDisk(this.top);
   }
 
   contains(path: string): boolean {
@@ -55,7 +53,6 @@ export class UserTree {
   }
 
   ignores(path: string, isDirectory: boolean): boolean {
-    if (this.#isTopIgnored && this.contains(path)) return false;
     return this.#rules?.ignores(path, isDirectory) === true;
   }
 

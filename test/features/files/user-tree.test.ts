@@ -82,26 +82,22 @@ test("ignored files are sent on request or by name, and history never", async ()
   }
 });
 
-test("ignore files mean nothing outside a folder, and .git can be ignored by name", async () => {
+test(".coterieignore means nothing outside a folder, and .git can be ignored by name", async () => {
   const { share, top } = await home();
   write(top, { "plain/.coterieignore": "*", "plain/a": "", "notes/.coterieignore": ".git" });
   expect((await share("plain")).sent).toEqual([".coterieignore", "a"]);
   expect((await share("notes")).sent).not.toContain(".git/logs/HEAD");
 });
 
-test(".gitignore applies unless the folder's node says that it does not", async () => {
+test(".gitignore applies even in a folder that does not follow git", async () => {
   const { share, top } = await home();
-  write(top, { "notes/.gitignore": "b.*" });
-  const isSent = async () => (await share("notes")).sent.includes("b.tmp");
-  expect(await isSent()).toBe(false);
-  for (const gitignore of [true, undefined]) {
-    const folders = [{ name: "notes", path: join(top, "notes"), gitignore }];
-    write(top, {
-      "notes/.coterie/node": `${join(top, "node")}\n`,
-      "node/folders.json": JSON.stringify({ folders }),
-    });
-    expect(await isSent()).toBe(gitignore === undefined);
-  }
+  const folders = [{ name: "notes", path: join(top, "notes") }];
+  write(top, {
+    "notes/.gitignore": "b.*",
+    "notes/.coterie/node": `${join(top, "node")}\n`,
+    "node/folders.json": JSON.stringify({ folders }),
+  });
+  expect((await share("notes")).sent).not.toContain("b.tmp");
 });
 
 test("rules that cannot be read stop the share, since they may name anything", async () => {

@@ -3,6 +3,7 @@ import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
+import { Rules } from "./engine/rules.ts";
 import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
 import { bytesId, type Content, hasSameBytes, isSameContent } from "./model/content.ts";
@@ -44,6 +45,7 @@ export async function explain(
   path: string,
 ): Promise<Explanation> {
   if (path === "") return { path, versions: [], here: "this is the folder itself" };
+  await folder.readOuterRules();
   const { state } = folder.open();
   const winner = await findWinner(state, path, createYielder(context.clock));
   const live = liveVersions(state, path);
@@ -66,7 +68,7 @@ export async function explain(
       : whyItLoses(version, winner, live);
     return { ...view, wins, why };
   });
-  return { path, versions, here: stateHere(folder, path, winner, live.length > 0) };
+  return { path, versions, here: await stateHere(folder, path, winner, live.length > 0) };
 }
 
 function whyItWins(
@@ -108,12 +110,31 @@ function whyItLoses(version: Version, winner: Content, live: readonly Version[])
   return "it was concurrent; a member that has it will merge it or keep it as a conflict copy";
 }
 
-function stateHere(folder: Folder, path: string, winner: Content, isKnown: boolean): string {
+async function whyIgnored(folder: Folder, path: string): Promise<string | undefined> {
+  const { disk, index, path: root } = folder.open();
+  const [found] = (await disk.inspect([path])).found;
+  const isDirectory =
+    found?.kind === "absent"
+      ? index.base(path)?.content.kind !== "file"
+      : found?.kind === "directory";
+  const { followsGit, settings } = folder;
+  const { chunkBytes } = folderLimits;
+  const rules = new Rules({ disk, index, root, followsGit, only: settings.only ?? [], chunkBytes });
+  return rules.whyIgnored(path, isDirectory);
+}
+
+async function stateHere(
+  folder: Folder,
+  path: string,
+  winner: Content,
+  isKnown: boolean,
+): Promise<string> {
   const { engine } = folder;
   const base = folder.open().index.base(path);
   if (engine === undefined || engine.failure !== undefined)
     return "the folder is not being synchronized";
-  if (engine.isIgnored(path)) return "it is ignored";
+  const why = await whyIgnored(folder, path);
+  if (why !== undefined) return `it is ignored ${why}`;
   const problem = engine.problemOf(path);
   if (problem !== undefined) return problem.reason;
   if (engine.missing.has(path))

@@ -18,6 +18,7 @@ import { claim, claimOn, leaveCommand, refuseClaimed } from "./claims.ts";
 import { missingDirectory } from "./directories.ts";
 import type { DiskThread } from "./disk/disk-thread.ts";
 import type { Disk } from "./disk/folder-disk.ts";
+import { OuterRules } from "./disk/outer-rules.ts";
 import { nodeWatcher } from "./disk/watcher.ts";
 import { WriteBack } from "./disk/write-back.ts";
 import { Engine } from "./engine/engine.ts";
@@ -58,6 +59,7 @@ type Running = {
   readonly mayWrite: boolean;
   readonly path: string;
   readonly ended: AbortSignal;
+  readonly outerRules: OuterRules | undefined;
   readonly stopServing: () => void;
 };
 
@@ -263,7 +265,16 @@ export class Folder {
       if (missing !== undefined) throw missing;
       await refuseClaimed(this.settings.path, this.#context.paths.root);
     }
+    await this.readOuterRules();
     await this.requireEngine().confirm(answers);
+  }
+
+  /** @internal Resolves once the engine has read git's rules outside the folder's files again. */
+  async readOuterRules(): Promise<void> {
+    const { engine, outerRules } = this.#running ?? {};
+    if (outerRules === undefined || engine!.failure !== undefined) return;
+    outerRules.distrust();
+    await engine!.afterPass();
   }
 
   /** @internal Tells other nodes that the directory is taken. Never rejects, since a folder on a full disk must still open. */
@@ -307,6 +318,7 @@ export class Folder {
         this.#running = undefined;
         running.stopServing();
         await running.engine.stop();
+        running.outerRules?.close();
       }
       try {
         if (this.#running === undefined && shouldRun()) this.#running = this.#start(this.held!);
@@ -365,8 +377,13 @@ export class Folder {
     const { index, state, disk, writeBack, data } = this.open();
     const parts = { index, state, disk };
     const merge = this.policy?.inForce.get(folderSetting)?.fields["merge"];
+    const read = (directories: string[]) => context.disks.excludesOf(path, directories);
+    const outerRules = this.followsGit
+      ? new OuterRules(read, () => void this.readOuterRules())
+      : undefined;
     const deps = {
       ...parts,
+      outerRules,
       writeBack,
       clock: context.clock,
       random: context.random,
@@ -401,6 +418,7 @@ export class Folder {
       copy: held.current,
       mayWrite,
       ended,
+      outerRules,
       stopServing: serveBlocks(context, held, parts, () => this.#opened?.data.onServed()),
     };
   }

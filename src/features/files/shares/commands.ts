@@ -52,7 +52,7 @@ export function shareCommands(share: Command): void {
     .option("--name <name>", "name of the share (the file's own name)")
     .option("--copies <n|min..max>", "how many members keep a copy in all (as before, or 2..3)")
     .addOption(linksOption("follow"))
-    .option("--include-ignored", "also add what a synchronized folder ignores")
+    .option("--include-ignored", "also add what git or a synchronized folder ignores")
     .option("--replace", "replace the share with this name, if you have its latest version")
     .option("--force", "replace it even if others have changed it since you got it")
     .examples(

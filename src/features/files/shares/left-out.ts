@@ -27,6 +27,6 @@ export function leftOutNotes({ leftOut = [], ignored }: LeftOutPaths): string[] 
   const names = paths.map(quotePath).join(", ") + (count > paths.length ? ", …" : "");
   return [
     ...notes,
-    `left out ${plural(count, "path")} that a synchronized folder ignores: ${names}; to send them, add --include-ignored`,
+    `left out ${plural(count, "path")} that git or a synchronized folder ignores: ${names}; to send them, add --include-ignored`,
   ];
 }

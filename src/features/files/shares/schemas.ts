@@ -27,7 +27,7 @@ export const Share = Type.Object(
 export type Share = Static<typeof Share>;
 
 export const includeIgnored = Type.Optional(
-  Type.Boolean({ description: "also send what a synchronized folder ignores" }),
+  Type.Boolean({ description: "also send what git or a synchronized folder ignores" }),
 );
 
 export const leftOutProperties = {
@@ -39,7 +39,7 @@ export const leftOutProperties = {
   ignored: Type.Optional(
     Type.Object(
       { count: Count, paths: Type.Array(Type.String(), { description: "the first few" }) },
-      { description: "paths that were left out because a synchronized folder ignores them" },
+      { description: "paths that were left out because git or a synchronized folder ignores them" },
     ),
   ),
 };

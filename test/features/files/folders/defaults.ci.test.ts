@@ -20,10 +20,10 @@ test("add leaves out what .gitignore names, and its hints list and include that"
   write(a, repository);
   write(b, { "app/.env": "of bob", "app/.gitignore": repository["app/.gitignore"] });
   expect(await output("ann", "folder add", a)).toMatch(
-    /\.gitignore names is left out[^]*status code --all[^]*!build\/ to \.coterieignore[^]*confirm code --unignored/,
+    /git ignores is left out: .*app.\.env[^]*status code --all[^]*!build\/ to \.coterieignore[^]*confirm code --unignored/,
   );
   await untilPrints("bob", "folder ls", "code");
-  expect(await output("bob", "folder join code --yes", b)).toContain("names is left out");
+  expect(await output("bob", "folder join code --yes", b)).toContain("is left out");
   expect(await output("ann", "sync --folder code")).toContain("app/.env, app/build/ (ignored)");
   await run("bob", "sync --folder code");
   expect(treeOf(b)).toEqual({ ...tracked, "app/.env": "of bob" });

@@ -131,8 +131,11 @@ describe.each([".gitignore", "d/.gitignore"])("what %s names", (file) => {
   });
 
   test("is not sent while it cannot be read", async () => {
-    const { ann, bob, settle } = await repository({ ...start, [file]: ".\0e\0n\0v\0" });
-    expect(problemsOf(ann)["d/a"]).toContain(`${file} is not text`);
+    const { ann, bob, settle } = await repository({
+      ...start,
+      [file]: `.env${"\xcc\x81".repeat(31)}`,
+    });
+    expect(problemsOf(ann)["d/a"]).toContain(`${file} has over 30 combining marks`);
     save(ann, file, ".env");
     await settle();
     expect([having(bob, "secret"), having(bob, "a"), heldOn(ann)]).toEqual([[], ["d/a"], []]);

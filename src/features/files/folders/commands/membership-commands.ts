@@ -10,8 +10,8 @@ import { expandHome } from "../../../../host/data-dir/data-dir.ts";
 import { printNotes, warnOrAsk, wouldAsk } from "../../../safety/losses/farewell.ts";
 import type { Loss } from "../../../safety/losses/loss-schema.ts";
 import { unchecked } from "../../../safety/losses/losses.ts";
-import { directoriesWith } from "../find-below.ts";
-import { gitignoreFile, ignoreFile } from "../model/paths.ts";
+import { ignoredByGit } from "../ignored-by-git.ts";
+import { ignoreFile } from "../model/paths.ts";
 import type { FolderDetails } from "../schema.ts";
 import { nextStepText } from "../summary-text.ts";
 import { findFolder } from "./find-folder.ts";
@@ -50,13 +50,17 @@ export async function add(
   await follow(call, folder);
 }
 
+const namedMax = 5;
+
 async function noteGitignore(call: CommandContext, folder: FolderDetails): Promise<void> {
   if (folder.gitignore !== true || call.out.json) return;
-  if ((await directoriesWith(gitignoreFile, folder.path).next()).done === true) return;
+  const paths = await ignoredByGit(folder.path, namedMax + 1);
+  if (paths.length === 0) return;
+  const names = paths.map((path, at) => (at < namedMax ? quotePath(path) : "…")).join(", ");
   const command = (verb: string, flag: string): string =>
     call.commandLine(`folder ${verb} ${quote(folder.name)} ${flag}`);
   call.out.note(
-    `What ${gitignoreFile} names is left out. List it with: ${command("status", "--all")}`,
+    `What git ignores is left out: ${names}. List it with: ${command("status", "--all")}`,
   );
   call.out.note(
     `To include a path, add a line such as !build/ to ${ignoreFile}, and run: ${command("confirm", "--unignored")}`,

@@ -10,6 +10,7 @@ import { entryUrl } from "../../../../host/process/entry-url.ts";
 import { WorkerThread } from "../../../../host/process/worker-thread.ts";
 import { ownDirectory } from "../model/paths.ts";
 import type { DiskRequest } from "./disk-worker.ts";
+import type { Excludes } from "./excludes.ts";
 import { type BlockWrite, type Disk, remoteDisk } from "./folder-disk.ts";
 
 /** A thread takes about 20 MB, so it exists only while files change. */
@@ -63,6 +64,12 @@ export class DiskThread {
         await Promise.all(paths.map((path) => this.#openFiles.run(() => flushOne(path, kind))));
       },
     });
+  }
+
+  /** @internal See `readExcludes`. */
+  excludesOf(root: string, directories: string[]): Promise<Excludes[]> {
+    const request: DiskRequest = { root, dataDirs: [], method: "excludes", words: directories };
+    return this.#thread.ask(request) as Promise<Excludes[]>;
   }
 
   stop(): Promise<void> {

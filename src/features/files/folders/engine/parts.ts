@@ -7,6 +7,7 @@ import type { State } from "../../../../state/state.ts";
 import type { Cause } from "../disk/causes.ts";
 import type { FileStat } from "../disk/file-system.ts";
 import type { Disk } from "../disk/folder-disk.ts";
+import type { OuterRules } from "../disk/outer-rules.ts";
 import type { Watcher, WatchListener } from "../disk/watcher.ts";
 import type { WriteBack } from "../disk/write-back.ts";
 import { folderLimits } from "../limits.ts";
@@ -47,6 +48,8 @@ export type EngineDeps = {
   readonly only: readonly string[];
   /** @internal True if `.gitignore` files apply. */
   readonly followsGit?: boolean;
+  /** @internal Reads the rules of git that no file of the folder has. */
+  readonly outerRules?: Pick<OuterRules, "read"> | undefined;
   /** @internal The folder's directory, to correct patterns that spell it out. */
   readonly root?: string;
   /** The files whose concurrent edits are merged. */

@@ -8,7 +8,7 @@ import { type FileStat, isSameStat } from "../disk/file-system.ts";
 import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { absent } from "../model/content.ts";
-import { withoutComments } from "../model/gitignore.ts";
+import { readableText, withoutComments } from "../model/gitignore.ts";
 import { isGitignore, isIgnoreFile, rulesProblem } from "../model/ignore-rules.ts";
 import {
   childOf,
@@ -45,6 +45,8 @@ export class RuleFiles {
   readonly #obstacles = new Map<string, string>();
   /** Files whose text was refused. They are read again when any file changes, since all share the limits. */
   readonly #judged = new Map<string, FileStat>();
+  /** By directory: why its excludes are not known now. */
+  readonly #outerObstacles = new Map<string, string>();
   #ofSyncthing = new Set<string>();
   /** The length of all known texts. */
   #chars = 0;
@@ -70,11 +72,14 @@ export class RuleFiles {
 
   /** A `.gitignore` applies even if it is ignored, but a scan passes over it then. `children` are those that the scan has found changed. */
   onScanned(directory: string, children: readonly (readonly [string, Found])[]): void {
-    const { backlog, followsGit, index } = this.#deps;
+    const { backlog, followsGit, index, rules } = this.#deps;
     if (followsGit !== true) return;
+    rules.idleExceptions.onScanned(rules.current, directory, children);
     const file = childOf(directory, gitignoreFile);
     const isUnsent = this.#known.has(file) && index.base(file) === undefined;
-    if (isUnsent || children.some(([path]) => path === file)) backlog.add(file);
+    const repository = childOf(directory, ".git");
+    const isListed = children.some(([path]) => path === file || path === repository);
+    if (isUnsent || isListed || rules.hasExcludes(directory)) backlog.add(file);
   }
 
   /** The files to inspect with these paths, the higher ones first. While the rules are refused, a change of any may help. */
@@ -102,6 +107,7 @@ export class RuleFiles {
     const { backlog, clock, index, rules } = this.#deps;
     const before = rules.current.text;
     const breathe = createYielder(clock);
+    await this.#refreshExcludes(files.filter((path) => this.#isOfGit(path)).map(parentOf), gone);
     for (const [at, path] of files.entries()) {
       const directory = parentOf(path);
       const isNested = !this.#ofSyncthing.has(path);
@@ -126,6 +132,11 @@ export class RuleFiles {
     // too many patterns together with the top file: the engine stops, and scans again once that is fixed
     if (rules.current.problem !== undefined) return false;
     for (const file of [...this.#ofSyncthing, ...this.#filesFrom(parentOf(path))]) {
+      const outer = this.#outerObstacles.get(parentOf(file));
+      if (outer !== undefined) {
+        backlog.report(path, "error", `it is not sent, since ${outer}`);
+        return false;
+      }
       const obstacle = this.#obstacles.get(file);
       if (obstacle === undefined || (file === path && step === "resolve" && obstacle !== changing))
         continue;
@@ -134,6 +145,19 @@ export class RuleFiles {
       return false;
     }
     return true;
+  }
+
+  /** Nothing reports a change of these rules in time, so they are read anew for each batch. Those that cannot be read stay as they were. */
+  async #refreshExcludes(directories: readonly string[], gone: ReadonlySet<string>): Promise<void> {
+    const { outerRules, rules } = this.#deps;
+    const present = directories.filter((directory) => !gone.has(directory));
+    for (const [directory, files] of (await outerRules?.read(present, rules.excluding)) ?? []) {
+      if (typeof files === "string") this.#outerObstacles.set(directory, files);
+      else {
+        this.#outerObstacles.delete(directory);
+        rules.setExcludes(directory, files);
+      }
+    }
   }
 
   #obstacleOf(path: string): string | undefined {
@@ -173,7 +197,8 @@ export class RuleFiles {
     );
     if (read?.kind === "unknown") return refused(known, `is unusable (${read.reason})`);
     if (read?.kind !== "hashed") return changing;
-    const text = decodeTextFile(read.bytes!);
+    const decoded = decodeTextFile(read.bytes!);
+    const text = this.#isOwn(path) ? decoded : readableText(decoded);
     const problem = this.#problemOf(path, text);
     if (problem === undefined) return { text, hash: read.hashes[0]!, stat };
     this.#judged.set(path, stat);

@@ -1,15 +1,19 @@
 /** The ignore rules in force. Those of the top ignore file come from its base, so a save in progress never lifts them. */
+import { isDeepStrictEqual } from "node:util";
 import { decodeTextFile } from "../../../../core/text-file.ts";
 import { folderLimits } from "../limits.ts";
 import { absent, bytesId, type Content, hasSameBytes, type HeldBlock } from "../model/content.ts";
 import { Gitignore } from "../model/gitignore.ts";
 import { IgnoreRules, isGitignore } from "../model/ignore-rules.ts";
 import { ignoreFile, parentOf } from "../model/paths.ts";
+import { type PatternFile, PatternFiles } from "../model/pattern-files.ts";
 import { type Mistake, mistakesIn } from "../model/pattern-mistakes.ts";
 import { needsFirstScan } from "../model/phase.ts";
 import { correctedText, noRuleText, ruleTextOf } from "../model/rule-text.ts";
+import { whyIgnored } from "../model/why-ignored.ts";
 import type { BaseChange } from "../store/folder-index.ts";
 import { FormerRules } from "./former-rules.ts";
+import { IdleExceptions } from "./idle-exceptions.ts";
 import type { EngineDeps, Seen, Task } from "./parts.ts";
 
 /** Stands for an ignore file whose bytes are not kept. It is refused, whereas an empty text would let everything be sent. */
@@ -19,12 +23,15 @@ type RulesDeps = Pick<EngineDeps, "disk" | "index" | "only" | "chunkBytes" | "fo
 
 export class Rules {
   current = new IgnoreRules("");
+  readonly idleExceptions = new IdleExceptions();
   readonly #deps: RulesDeps;
   #former: FormerRules;
   #top = "";
   #others = noRuleText;
   /** By directory. Undefined unless the folder follows git. It is replaced, and never changed. */
   #gitignores: ReadonlyMap<string, readonly [Gitignore]> | undefined;
+  /** The same for the rules of git that no file of the folder has. */
+  #excludes: ReadonlyMap<string, readonly [PatternFiles]> = new Map();
   #foldsCase: boolean;
   #mistakes: readonly Mistake[] | undefined;
   #loaded: string | undefined;
@@ -82,23 +89,60 @@ export class Rules {
     if (next.text === "") gitignores.delete(directory);
     else gitignores.set(directory, [next]);
     this.#gitignores = gitignores;
-    this.current = this.current.withGit(gitignores);
-    this.#changed.add(directory);
+    this.#onGitChanged(directory);
+  }
+
+  /** The directories where excludes begin to apply. */
+  get excluding(): Iterable<string> {
+    return this.#excludes.keys();
+  }
+
+  hasExcludes(directory: string): boolean {
+    return this.#excludes.has(directory);
+  }
+
+  /** Puts a directory's excludes in force, and holds what the earlier ones ignored. */
+  setExcludes(directory: string, files: readonly PatternFile[]): void {
+    const { index } = this.#deps;
+    const known = this.#excludes.get(directory)?.[0];
+    if (isDeepStrictEqual(files, known?.files ?? [])) return;
+    index.store.transaction(() => {
+      if (known !== undefined) this.#former.addExcludes(directory, known);
+      index.setExcludes(directory, files);
+    });
+    const excludes = new Map(this.#excludes);
+    if (files.length === 0) excludes.delete(directory);
+    else excludes.set(directory, [new PatternFiles(files, this.#foldsCase)]);
+    this.#excludes = excludes;
+    this.#onGitChanged(directory);
+  }
+
+  /** Names the file and line that ignore a path, if it is ignored. */
+  whyIgnored(path: string, isDirectory: boolean): string | undefined {
+    const { disk, root = "" } = this.#deps;
+    if (!this.current.ignores(path, isDirectory)) return undefined;
+    const texts = this.#allTexts();
+    const place = { root, isWindows: disk.isWindows, foldsCase: this.#foldsCase };
+    return whyIgnored({ rules: this.#withoutOnly(), texts, ...place }, path, isDirectory);
   }
 
   /** The first patterns that cannot match what was meant. `root` is the folder's directory. */
   mistakes(root: string): readonly Mistake[] {
     if (this.current.problem !== undefined) return [];
-    if (this.#mistakes !== undefined) return this.#mistakes;
+    const idle = this.idleExceptions.mistakes(() => this.#allTexts(), this.#foldsCase);
+    this.#mistakes ??= this.#findMistakes(root);
+    return [...this.#mistakes, ...idle.take(folderLimits.patternMistakesMax)];
+  }
+
+  #findMistakes(root: string): Mistake[] {
     let withoutOnly: IgnoreRules | undefined;
     const ignoresDirectory = (path: string): boolean => {
-      withoutOnly ??= new IgnoreRules(this.current.text, [], this.#foldsCase);
+      withoutOnly ??= this.#withoutOnly();
       return withoutOnly.ignores(path, true);
     };
-    const texts = new Map([[ignoreFile, this.#top], ...this.#otherTexts()]);
+    const texts = this.#allTexts();
     const all = mistakesIn(texts, { root, isWindows: this.#deps.disk.isWindows, ignoresDirectory });
-    this.#mistakes = [...all.take(folderLimits.patternMistakesMax)];
-    return this.#mistakes;
+    return [...all.take(folderLimits.patternMistakesMax)];
   }
 
   /** No change of the top ignore file lifts a rule unasked, since `git checkout` looks like an edit. */
@@ -121,7 +165,7 @@ export class Rules {
   /** True if earlier rules ignored the path, and the user has not agreed to send it yet. */
   wasIgnored(path: string, isDirectory: boolean): boolean {
     if (path === ignoreFile) return false;
-    return this.#former.ignores(path, isDirectory, this.current, this.#gitignores);
+    return this.#former.ignores(path, isDirectory, this.current, this.#gitignores, this.#excludes);
   }
 
   /** Call it before the ignore file is changed for another member. */
@@ -151,7 +195,7 @@ export class Rules {
 
   /** Holds what the last run ignored, since a move of the folder or another release can change the rules too. */
   resume(): void {
-    this.#former.resume(this.current);
+    this.#former.resume(this.current, this.#deps.followsGit === true);
   }
 
   #loadGitignores(): void {
@@ -163,6 +207,25 @@ export class Rules {
       if (rules?.text) gitignores.set(parentOf(path), [rules]);
     }
     this.#gitignores = gitignores;
+    this.#excludes = new Map(
+      index.excludes().map(([at, files]) => [at, [new PatternFiles(files, this.#foldsCase)]]),
+    );
+  }
+
+  #onGitChanged(directory: string): void {
+    this.#mistakes = undefined;
+    this.idleExceptions.forgetBelow(directory);
+    this.current = this.current.withGit(this.#gitignores, this.#excludes);
+    this.#changed.add(directory);
+  }
+
+  #withoutOnly(): IgnoreRules {
+    const git = { gitignores: this.#gitignores, excludes: this.#excludes };
+    return new IgnoreRules(this.current, [], this.#foldsCase, git);
+  }
+
+  #allTexts(): Map<string, string> {
+    return new Map([[ignoreFile, this.#top], ...this.#otherTexts()]);
   }
 
   #otherTexts(): Map<string, string> {
@@ -170,12 +233,11 @@ export class Rules {
   }
 
   #combine(): void {
-    this.#mistakes = undefined;
     const { before, after } = this.#others;
     const { only, root = "" } = this.#deps;
     const text = before + correctedText(this.#top, root) + after;
-    this.current = new IgnoreRules(text, only, this.#foldsCase).withGit(this.#gitignores);
-    this.#changed.add("");
+    this.current = new IgnoreRules(text, only, this.#foldsCase);
+    this.#onGitChanged("");
   }
 
   #whyUnreadable(content: Content): string | undefined {

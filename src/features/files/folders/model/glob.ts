@@ -30,6 +30,9 @@ const namedRanges = new Map(
   }),
 );
 
+/** Only a pattern for every name matches this one. */
+export const anyName = "\u0001\u0002\u0003";
+
 /** A glob that matches this path. */
 export const escapeGlob = (path: string): string =>
   path.replaceAll(/[*?[\\]/g, "\\$&").replaceAll(/[\r\n\ufffd]/g, "?");

@@ -1,9 +1,10 @@
 import QuickLRU from "quick-lru";
 import { folderLimits } from "../limits.ts";
 import { hashOf } from "./content.ts";
+import { type GitPatterns, ignoringLayer, type Layer, pathBelow } from "./git-layers.ts";
 import { GlobMatcher, isPlain } from "./glob-matcher.ts";
-import { parseRule, type Rule } from "./glob.ts";
-import { gitignoreFile, ignoreFile, isReserved, nameOf, parentOf } from "./paths.ts";
+import { anyName, parseRule, type Rule } from "./glob.ts";
+import { childOf, gitignoreFile, ignoreFile, isReserved, nameOf, parentOf } from "./paths.ts";
 
 export const isIgnoreFile = (path: string): boolean => nameOf(path) === ignoreFile;
 export const isGitignore = (path: string): boolean => nameOf(path) === gitignoreFile;
@@ -126,37 +127,41 @@ export class RuleSet {
   }
 }
 
-/** @internal The versions of each directory's `.gitignore`. A path is ignored if some choice among them ignores it. */
-export type Gitignores = ReadonlyMap<
-  string,
-  readonly (Pick<RuleSet, "verdictOf"> & { readonly id: string })[]
->;
+/** @internal The versions of each directory's `.gitignore`, or of the excludes of the working copy that begins there. */
+export type Gitignores = ReadonlyMap<string, readonly GitPatterns[]>;
 
-/** `above` are the directories whose `.gitignore` applies in it, the nearest first. */
-type Directory = { readonly isIgnored: boolean; readonly above: readonly string[] };
+type Git = {
+  readonly gitignores?: Gitignores | undefined;
+  readonly excludes?: Gitignores | undefined;
+  /** True if an exception for a directory lifts none of its blankets, as up to 0.9.0. */
+  readonly keepsBlankets?: boolean;
+};
+
+/** `layers` apply to its entries, the nearest first. */
+type Directory = { readonly isIgnored: boolean; readonly layers: readonly Layer[] };
 
 /**
  * Which paths this node leaves alone. Everything in an ignored directory is ignored. Otherwise the folder's own patterns decide, and
- * where none fits, the nearest `.gitignore` in which one does.
+ * where none fits, git's do. An exception of the folder's that names a directory lifts git's blankets of it.
  */
 export class IgnoreRules {
   /** Of all ignore files, without those of git. */
   readonly text: string;
   readonly #own: RuleSet;
   readonly #only: readonly string[];
-  readonly #gitignores: Gitignores | undefined;
+  readonly #git: Git;
   readonly #directories = new QuickLRU<string, Directory>({ maxSize: 512 });
   #id: string | undefined;
 
   /** Unless `only` is empty, everything outside its paths is ignored. */
   constructor(text: string, only?: readonly string[], foldsCase?: boolean);
   /** @internal */
-  constructor(like: IgnoreRules, only: readonly string[], foldsCase: boolean, git?: Gitignores);
+  constructor(like: IgnoreRules, only: readonly string[], foldsCase: boolean, git: Git);
   constructor(
     own: string | IgnoreRules,
     only: readonly string[] = [],
     foldsCase = false,
-    gitignores?: Gitignores,
+    git: Git = {},
   ) {
     this.#own =
       typeof own === "string"
@@ -164,12 +169,19 @@ export class IgnoreRules {
         : own.#own;
     this.text = this.#own.text;
     this.#only = only;
-    this.#gitignores = gitignores;
+    this.#git = git;
   }
 
   /** @internal The same patterns with these files of git. Undefined is for a folder that does not follow git. */
-  withGit(gitignores: Gitignores | undefined): IgnoreRules {
-    return new IgnoreRules(this, this.#only, this.#own.foldsCase, gitignores);
+  withGit(gitignores: Gitignores | undefined, excludes?: Gitignores): IgnoreRules {
+    const git = { ...this.#git, gitignores, excludes };
+    return new IgnoreRules(this, this.#only, this.#own.foldsCase, git);
+  }
+
+  /** @internal The same rules as releases up to 0.9.0 read them. */
+  keepingBlankets(): IgnoreRules {
+    const git = { ...this.#git, keepsBlankets: true };
+    return new IgnoreRules(this, this.#only, this.#own.foldsCase, git);
   }
 
   /** @internal Rules with the same id ignore the same children of the directory. */
@@ -177,9 +189,9 @@ export class IgnoreRules {
     this.#id ??= hashOf(
       JSON.stringify([defaultPatterns, this.text, this.#only, this.#own.foldsCase]),
     ).slice(0, 16);
-    const ofGit = this.#enter(directory).above.map((at) => [
-      at,
-      this.#gitignores?.get(at)?.map(({ id }) => id),
+    const ofGit = this.layersIn(directory).map((layer) => [
+      layer.directory,
+      layer.versions.map(({ id }) => id),
     ]);
     return ofGit.length === 0 ? this.#id : hashOf(JSON.stringify([this.#id, ofGit])).slice(0, 16);
   }
@@ -192,36 +204,61 @@ export class IgnoreRules {
   ignores(path: string, isDirectory: boolean): boolean {
     if (path === "") return false;
     if (isIgnoreFile(path)) return this.ignores(parentOf(path), true);
-    const needed = this.#gitignores !== undefined && isGitignore(path) ? parentOf(path) : path;
+    const needed = this.#git.gitignores !== undefined && isGitignore(path) ? parentOf(path) : path;
     const isWanted = (wanted: string): boolean =>
       `${needed}/`.startsWith(`${wanted}/`) || wanted.startsWith(`${needed}/`);
     if (this.#only.length > 0 && needed !== "" && !this.#only.some(isWanted)) return true;
     return isReserved(path) || this.#matches(path, isDirectory);
   }
 
+  /** @internal The files of git that apply to the entries of a directory. */
+  layersIn(directory: string): readonly Layer[] {
+    return this.#enter(directory).layers;
+  }
+
+  /** @internal What the folder's own patterns say of the path itself. See `RuleSet.verdictOf`. */
+  ownVerdictOf(path: string, isDirectory: boolean): boolean | undefined {
+    return this.#own.verdictOf(path, isDirectory);
+  }
+
+  /** @internal True if an exception names the directory. One that fits all its siblings too asks for nothing in particular. */
+  asksFor(directory: string): boolean {
+    return (
+      this.#own.verdictOf(directory, true) === false &&
+      this.#own.verdictOf(childOf(parentOf(directory), anyName), true) !== false
+    );
+  }
+
   #matches(path: string, isDirectory: boolean): boolean {
-    const { isIgnored, above } = this.#enter(parentOf(path));
+    const { isIgnored, layers } = this.#enter(parentOf(path));
     const own = isIgnored || this.#own.verdictOf(path, isDirectory);
-    if (own !== undefined) return own;
-    for (const directory of above) {
-      const below = directory === "" ? path : path.slice(directory.length + 1);
-      const versions = this.#gitignores?.get(directory) ?? [];
-      const verdicts = versions.map((each) => each.verdictOf(below, isDirectory));
-      if (verdicts.includes(true)) return true;
-      if (!verdicts.includes(undefined)) return false;
-    }
-    return false;
+    return own ?? ignoringLayer(layers, path, isDirectory) !== undefined;
   }
 
   #enter(path: string): Directory {
     const known = this.#directories.get(path);
     if (known !== undefined) return known;
-    const above = path === "" ? [] : this.#enter(parentOf(path)).above;
     const directory = {
       isIgnored: path !== "" && this.#matches(path, true),
-      above: this.#gitignores?.has(path) ? [path, ...above] : above,
+      layers: this.#layersOf(path),
     };
     this.#directories.set(path, directory);
     return directory;
+  }
+
+  #layersOf(directory: string): readonly Layer[] {
+    const { gitignores, excludes, keepsBlankets } = this.#git;
+    const [ofFile, ofCopy] = [gitignores?.get(directory), excludes?.get(directory)];
+    const layers: Layer[] = [
+      ...(ofFile ? [{ directory, versions: ofFile }] : []),
+      ...(ofCopy ? [{ directory, versions: ofCopy, isExcludes: true }] : []),
+      ...(directory === "" ? [] : this.layersIn(parentOf(directory))),
+    ];
+    if (layers.length === 0 || directory === "" || keepsBlankets || !this.asksFor(directory))
+      return layers;
+    return layers.map((layer) => ({
+      ...layer,
+      versions: layer.versions.map((each) => each.sparing(pathBelow(layer, directory))),
+    }));
   }
 }

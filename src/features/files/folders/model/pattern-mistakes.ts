@@ -4,7 +4,7 @@
  */
 import { posix } from "node:path";
 import { folderLimits } from "../limits.ts";
-import { escapeGlob, parseRule, tokensOf } from "./glob.ts";
+import { anyName, escapeGlob, parseRule, tokensOf } from "./glob.ts";
 import { isIgnoreFile, patternsIn } from "./ignore-rules.ts";
 import { childOf, parentOf } from "./paths.ts";
 import { flagsOf, inAnyCase, readStignore, type StignoreLine } from "./stignore.ts";
@@ -183,15 +183,17 @@ function gitFix(file: string, pattern: string, context: Context): string | undef
   if (isRemark(pattern) || pattern.length > folderLimits.stignoreLineCharsMax) return undefined;
   const { isNegated, glob } = parseRule(pattern);
   const fix = syntaxFix(pattern.slice(isNegated ? 1 : 0), gitChecks, context);
-  const parent = parentOf(glob);
-  if (fix !== undefined || !isNegated || !/^[^*?[\\]+$/.test(parent)) return fix;
-  return context.ignoresDirectory(childOf(parentOf(file), parent))
-    ? "no exception applies inside an ignored directory; ignore DIRECTORY/* instead"
-    : undefined;
+  if (fix !== undefined || !isNegated) return fix;
+  const names = glob.split("/").slice(0, -1);
+  const firstWild = names.findIndex((name) => /^$|[*?[\\]/.test(name));
+  const hiding = names
+    .slice(0, firstWild < 0 ? undefined : firstWild)
+    .map((_, at) => names.slice(0, at + 1).join("/"))
+    .find((directory) => context.ignoresDirectory(childOf(parentOf(file), directory)));
+  return hiding === undefined
+    ? undefined
+    : `no exception applies inside an ignored directory; put the lines !/${hiding}/ and /${hiding}/* before it`;
 }
-
-/** Only a pattern for every name matches this one. */
-const anyName = "\u0001\u0002\u0003";
 
 function syncthingFix({ written, meant }: StignoreLine, context: Context): string | undefined {
   if (isRemark(written)) return undefined;

@@ -6,6 +6,7 @@ import type { ChangeId } from "../disk/completion-links.ts";
 import { folderLimits } from "../limits.ts";
 import { type Content, hasSameBytes, type HeldBlock } from "../model/content.ts";
 import { childOf, ignoreFile, nameOf, parentOf } from "../model/paths.ts";
+import type { PatternFile } from "../model/pattern-files.ts";
 import type { Version } from "../model/planner.ts";
 import type { Absence } from "../model/recall.ts";
 import { BlockRows } from "./block-rows.ts";
@@ -101,6 +102,8 @@ export type BaseChange = Placement & {
 
 const ruleFilePrefix = "ruleFile\0";
 const formerGitignorePrefix = "formerGitignore\0";
+const excludesPrefix = "excludes\0";
+const formerExcludesPrefix = "formerExcludes\0";
 const baseKey = (path: string): string => `${parentOf(path)}\0${nameOf(path)}`;
 const historyKey = (path: string, id: number): string => `${path}\0${`${id}`.padStart(15, "0")}`;
 const textBytesOf = (blocks: readonly HeldBlock[]): number =>
@@ -192,6 +195,31 @@ export class FolderIndex {
   /** @internal */
   setFormerGitignores(directory: string, texts: readonly string[] | undefined): void {
     this.#meta.set(formerGitignorePrefix + directory, texts);
+  }
+
+  /** @internal Git's rules from outside the folder's files, as last read, by the directory where they begin to apply. */
+  *excludes(): Generator<[directory: string, files: PatternFile[]]> {
+    for (const [key, files] of this.#meta.entries(excludesPrefix))
+      yield [key.slice(excludesPrefix.length), files as PatternFile[]];
+  }
+
+  /** @internal */
+  setExcludes(directory: string, files: readonly PatternFile[]): void {
+    this.#meta.set(excludesPrefix + directory, files.length === 0 ? undefined : files);
+  }
+
+  /** @internal Their earlier versions. */
+  *formerExcludes(): Generator<[directory: string, versions: PatternFile[][]]> {
+    for (const [key, versions] of this.#meta.entries(formerExcludesPrefix))
+      yield [key.slice(formerExcludesPrefix.length), versions as PatternFile[][]];
+  }
+
+  /** @internal */
+  setFormerExcludes(
+    directory: string,
+    versions: readonly (readonly PatternFile[])[] | undefined,
+  ): void {
+    this.#meta.set(formerExcludesPrefix + directory, versions);
   }
 
   *ruleFiles(): Generator<[path: string, file: RuleFile]> {

@@ -51,7 +51,7 @@ export function runCommand(command: Command): void {
         "follow",
       ]),
     )
-    .option("--include-ignored", "also send what a synchronized folder ignores")
+    .option("--include-ignored", "also send what git or a synchronized folder ignores")
     .option("--out <dir>", "where to put the files that it writes")
     .option("--replace", "replace files of the same names in that directory")
     .option("--each <dir>", "run the command once for each file of this directory")

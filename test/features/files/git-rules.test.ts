@@ -1,0 +1,129 @@
+/** What a share or a job's input takes from a tree that git has rules for. */
+import fs from "node:fs";
+import { join, relative } from "node:path";
+import * as fc from "fast-check";
+import { afterEach, expect, test, vi } from "vitest";
+import { write } from "../../../harness/folder-of-test.ts";
+import { scaled } from "../../../harness/suite.ts";
+import { readExcludes } from "../../../src/features/files/folders/disk/excludes.ts";
+import { UserTree } from "../../../src/features/files/user-tree.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
+import { gitIn, makeWorkingCopy, workingCopies } from "./working-copies.ts";
+
+afterEach(() => void vi.unstubAllEnvs());
+
+function newHome(files: Parameters<typeof write>[1] = {}): string {
+  const home = fs.realpathSync(temporaryFolder());
+  vi.stubEnv("HOME", home).stubEnv("GIT_CONFIG_NOSYSTEM", "1");
+  vi.stubEnv("XDG_CONFIG_HOME", undefined).stubEnv("GIT_CONFIG_GLOBAL", undefined);
+  write(home, files);
+  return home;
+}
+
+function taken(...path: string[]): string[] {
+  const tree = new UserTree(join(...path), {});
+  const below = (directory: string): string[] =>
+    fs.readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+      const inner = join(directory, entry.name);
+      if (entry.name === ".git" || tree.withholds(inner, entry.isFile() ? "file" : "folder"))
+        return [];
+      return entry.isFile() ? relative(tree.top, inner).replaceAll("\\", "/") : below(inner);
+    });
+  return below(tree.top).toSorted();
+}
+
+const empty = (...paths: string[]) => Object.fromEntries(paths.map((path) => [path, ""]));
+
+test("a tree has exactly what git status does not list as ignored", () => {
+  const property = fc.property(workingCopies, (copy) => {
+    const { tree, expected } = makeWorkingCopy(newHome(), copy);
+    expect(taken(tree)).toEqual(expected);
+  });
+  fc.assert(property, { numRuns: scaled(20), endOnFailure: true });
+});
+
+test.each(["*", "*\n!*/\n!.bashrc", "notes/", "/notes/*\n!/notes/.keep", "notes/**", "/*", "*.*"])(
+  "a named directory is sent although %j is above it, and other rules still apply",
+  (text) => {
+    const home = newHome({
+      ...empty(".git/HEAD", "notes/a.md", "notes/app/.env", "notes/app/b.c", "notes/app/id.key"),
+      ...empty("notes/.envrc"),
+      ".gitignore": `*.key\n${text}`,
+      ".config/git/ignore": ".envrc",
+      "notes/app/.gitignore": ".env",
+    });
+    expect(taken(home, "notes")).toEqual(["a.md", "app/.gitignore", "app/b.c"]);
+  },
+);
+
+test.each(["!*.c", "!**/*.c", "!/src/a.c"])(
+  "naming a directory keeps a list such as %s",
+  (line) => {
+    const home = newHome({
+      ...empty(".git/HEAD", "src/a.c", "src/.env"),
+      ".gitignore": `*\n!*/\n${line}`,
+    });
+    expect(taken(home, "src")).toEqual(["a.c"]);
+  },
+);
+
+test("outside a working copy, only a .gitignore in the tree counts", () => {
+  const home = newHome({
+    ...empty("site/a", "site/b", "site/.env", "site/.DS_Store", "site/.git/empty"),
+    ".gitignore": "a",
+    ".config/git/ignore": "b",
+    "site/.gitignore": ".env",
+  });
+  expect(taken(home, "site")).toEqual([".DS_Store", ".gitignore", "a", "b"]);
+});
+
+test("a folder's own patterns hold back a tracked file, and lift only git's blankets", () => {
+  const home = newHome({
+    ...empty(".coterie/id-1", "own", "a.log", "b.log", "data/d/x", "data/.env"),
+    ".coterieignore": "own\n!data/",
+    ".gitignore": "*.log\n.env\ndata/**",
+  });
+  gitIn(home, home, "init");
+  gitIn(home, home, "add", "-f", "own", "a.log");
+  expect(taken(home)).toEqual([".coterieignore", ".gitignore", "a.log", "data/d/x"]);
+});
+
+test.each([
+  ["a byte of Windows-1252", Buffer.from("caf\xe9\n*.log\n", "latin1")],
+  ["a line in UTF-16", Buffer.from("*.log\r\n!.env\r\n", "utf16le")],
+  ["a line in UTF-16 with its mark", Buffer.from("\ufeff*.log\r\n", "utf16le")],
+])("a .gitignore with %s ignores what it names, and nothing else", (_what, added) => {
+  const home = newHome({
+    ...empty(".env", "a.log", "cafe"),
+    ".gitignore": Buffer.concat([Buffer.from(".env\r\n"), added]),
+  });
+  expect(taken(home)).toEqual([".gitignore", "cafe"]);
+});
+
+test("an include for another directory has no effect, and one for a branch adds its excludes", () => {
+  const home = newHome({
+    ...empty("repo/.git/HEAD", "repo/a", "repo/b", "repo/c"),
+    ".gitconfig":
+      '[includeIf "gitdir:other/"]\npath=other\n[includeIf "onbranch:main"]\npath=branch\n',
+    other: "[core]\nexcludesfile=~/a",
+    branch: "[core]\nexcludesfile=~/b",
+    a: "a",
+    b: "b",
+    ".config/git/ignore": "c",
+  });
+  expect(taken(home, "repo")).toEqual(["a"]);
+});
+
+test.each(["DIRC", "not an index", "DIRC\0\0\0\x02\0\0\0\x09"])(
+  "the damaged index %j stops the tree, since it may track any path",
+  (index) => {
+    const home = newHome({ ...empty(".git/HEAD", "a"), ".gitignore": "a", ".git/index": index });
+    expect(() => taken(home)).toThrow(/what git tracks: it is damaged/);
+  },
+);
+
+test("a folder finds a nested working copy whose name is in another Unicode form", () => {
+  const name = "é".normalize("NFD");
+  const home = newHome({ [`${name}/.git/HEAD`]: "", [`${name}/.git/info/exclude`]: "a" });
+  expect(readExcludes(home, ["", "é"])).toMatchObject([[], [{ text: "a" }]]);
+});
