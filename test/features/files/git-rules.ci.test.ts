@@ -5,15 +5,12 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { runPiped } from "../../../harness/cli-terminal.ts";
 import { settled, soon, write } from "../../../harness/folder-of-test.ts";
-import { buildRelease, lastRelease } from "../../../harness/releases/build.ts";
-import { root } from "../../../harness/daemon-process.ts";
 import { scaled } from "../../../harness/suite.ts";
 import { lendingRefusal } from "../../../src/host/platform/refusals.ts";
-import { namedDaemons } from "../../support/named-daemons.ts";
 import { skipAllFor } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { pairOfFile } from "./folders/pair-of-file.ts";
-import { filesIn, gitIn, makeWorkingCopy, workingCopies } from "./working-copies.ts";
+import { filesIn, makeWorkingCopy, repository, workingCopies } from "./working-copies.ts";
 
 skipAllFor(lendingRefusal);
 const pair = pairOfFile();
@@ -45,14 +42,6 @@ async function folderOf(tree: string) {
   return { name, copy, said, arrived, explain, status };
 }
 
-function repository(files: Record<string, string>): string {
-  const home = fs.realpathSync(temporaryFolder());
-  gitIn(home, home, "init");
-  gitIn(home, home, "config", "core.excludesFile", join(home, "global"));
-  write(home, files);
-  return home;
-}
-
 test("a folder, a share and a job each take what git status does not list as ignored", async () => {
   await cli("other", "lend", "--to", "one", "--unsandboxed", "one", "--when", "always");
   const property = fc.asyncProperty(workingCopies, async (copy) => {
@@ -60,7 +49,7 @@ test("a folder, a share and a job each take what git status does not list as ign
     const { tree, expected } = makeWorkingCopy(home, copy, true);
     const name = `share-${++names}`;
     const shared = await cli("one", "share", "add", "--name", name, tree);
-    await cli("one", "share", "get", name, join(home, "got"));
+    await cli("one", "share", "get", name, "-o", join(home, "got"));
     const job = await cli(
       "one",
       "run",
@@ -127,34 +116,4 @@ test("rules that cannot be used stop what they govern until they are corrected",
   expect(filesIn(copy)).toEqual(["a"]);
   write(home, { global: "" });
   expect(await arrived()).toEqual(["a", "b"]);
-});
-
-test("an upgrade holds what an exception newly includes, and deletes nothing that outer rules name", async () => {
-  const builds = { ann: buildRelease(lastRelease) };
-  const { folder, output, run, start, stop, untilPrints } = await namedDaemons(
-    ["ann", "bob"],
-    builds,
-  );
-  const home = repository({
-    ".gitignore": ".envrc",
-    "app/.gitignore": "/storage/*",
-    "app/.coterieignore": "!storage/",
-    "app/.envrc": "",
-    "app/storage/invoice": "",
-  });
-  const copy = join(folder, "copy");
-  await run("ann", "folder add", join(home, "app"));
-  await untilPrints("bob", "folder ls", "app");
-  await run("bob", "folder join app", copy);
-  const before = [".coterieignore", ".envrc", ".gitignore"];
-  await expect.poll(() => filesIn(copy), soon).toEqual(before);
-  await stop("ann");
-  builds.ann = root;
-  await start("ann");
-  await untilPrints("ann", "folder status app", "--unignored");
-  expect(filesIn(copy)).toEqual(before);
-  expect(await output("ann", "folder explain", join(home, "app/.envrc"))).toContain("is ignored");
-  await run("ann", "folder confirm app --unignored");
-  await expect.poll(() => filesIn(copy), soon).toEqual([...before, "storage/invoice"]);
-  expect(filesIn(join(home, "app"))).toContain(".envrc");
 });

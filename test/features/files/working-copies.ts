@@ -4,12 +4,22 @@ import fs from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import * as fc from "fast-check";
 import { write } from "../../../harness/folder-of-test.ts";
+import { temporaryFolder } from "../../support/temporary-folder.ts";
 
 export function gitIn(home: string, cwd: string, ...words: string[]): string {
   const env = { PATH: process.env["PATH"], HOME: home, GIT_CONFIG_NOSYSTEM: "1" };
   const user = ["-c", "user.name=ann", "-c", "user.email=ann@example.com"];
   fs.mkdirSync(cwd, { recursive: true });
   return execFileSync("git", [...user, ...words], { cwd, env, encoding: "utf8", stdio: "pipe" });
+}
+
+/** A new working copy whose global excludes are its file `global`. */
+export function repository(files: Record<string, string>): string {
+  const home = fs.realpathSync(temporaryFolder());
+  gitIn(home, home, "init");
+  gitIn(home, home, "config", "core.excludesFile", join(home, "global"));
+  write(home, files);
+  return home;
 }
 
 /** The files of a tree, apart from those of `.git` and `.coterie`. */

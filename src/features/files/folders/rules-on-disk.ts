@@ -155,7 +155,7 @@ export class RulesOnDisk {
 
 function ignorerIn(governing: Governing, path: string, isDirectory: boolean): Ignorer | undefined {
   const { folder, ignorer, layers } = governing;
-  if (ignorer === "folder") return ignorer;
+  if (ignorer === "folder" || (folder === undefined && layers.length === 0)) return ignorer;
   const key = keyOf(path);
   // Folders leave `.git` alone since merging would damage it. That does not make it secret, and a part of it is of no use.
   const isRepository = nameOf(key) === ".git";

@@ -34,19 +34,32 @@ test("an exception for all directories lifts nothing of git's", async () => {
   expect(having(bob)).toEqual(["storage/2026/b.pdf"]);
 });
 
-test("a new file below an exception is not held after a restart", async () => {
-  const files = {
-    ".gitignore": "/storage/*",
-    ".coterieignore": "!storage/",
-    ...named("storage/a"),
-  };
-  const { world, ann, bob, settle } = await group(files, git, git);
-  await Promise.all([ann.stop(), settle()]);
-  save(ann, "storage/b", "x");
-  world.start(ann);
-  await settle();
-  expect([having(bob), problemsOf(ann)]).toEqual([["storage/a", "storage/b"], {}]);
-});
+test.each([
+  ["this release", (text: string) => text, ["storage/a", "storage/b"], []],
+  [
+    "0.9.0",
+    (text: string) => text.replace("# exceptions lift blankets", ""),
+    ["storage/a"],
+    ["storage/b"],
+  ],
+])(
+  "an unsent file below an exception is held only after an upgrade: rules stored by %s",
+  async (_by, asStored, sent, held) => {
+    const files = {
+      ".gitignore": "/storage/*",
+      ".coterieignore": "!storage/",
+      ...named("storage/a"),
+    };
+    const { world, ann, bob, settle } = await group(files, git, git);
+    const { index } = ann.running!;
+    index.formerRules = index.formerRules.map(asStored);
+    await Promise.all([ann.stop(), settle()]);
+    save(ann, "storage/b", "x");
+    world.start(ann);
+    await settle();
+    expect([having(bob), Object.keys(problemsOf(ann))]).toEqual([sent, held]);
+  },
+);
 
 test.each([
   [{ ".gitignore": "conf/local/" }, "!conf/local/app.yml"],

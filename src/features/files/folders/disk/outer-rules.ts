@@ -31,7 +31,8 @@ export class OuterRules {
     for (const { file } of found.flatMap((files) => (typeof files === "string" ? [] : files))) {
       if (this.#watched.has(file)) continue;
       this.#watched.add(file);
-      watchFile(file, { interval: pollMs, persistent: false }, this.#onChange);
+      // All folders share one watcher of the global excludes.
+      watchFile(file, { interval: pollMs, persistent: false }, this.#onChange).setMaxListeners(0);
     }
     return new Map(all.map((directory, at) => [directory, found[at]!]));
   }
