@@ -59,8 +59,8 @@ export async function coteriePair(
   return {
     pids: () => [one.pid, other.pid],
     async share(from, to) {
-      // Syncthing sends what `.gitignore` names, which in Debian's `linux-source` is everything.
-      const json = { path: from, gitignore: false };
+      // Syncthing sends what `.gitignore` names, which in Debian's `linux-source` is everything. So only a working copy follows git.
+      const json = { path: from, gitignore: fs.existsSync(join(from, ".git")) };
       await one.client.request("POST /v1/folders/{name}", { name, json });
       await until(
         "it is known",

@@ -5,7 +5,7 @@ import { dirname, join, relative } from "node:path";
 import { promisify } from "node:util";
 import { crc32 } from "node:zlib";
 
-const ownDirectories = [".coterie", ".stfolder"];
+const ownDirectories = [".coterie", ".stfolder", ".git"];
 
 /** Returns the paths of its regular files, without those of Coterie and Syncthing. */
 export function filesOf(tree: string): string[] {

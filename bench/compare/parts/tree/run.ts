@@ -1,7 +1,8 @@
 /**
- * `npm run bench -- compare many-files --tree DIR [--tenth] [--steps A,B] [--systems current,COMMIT,syncthing] [--rounds N]`: a day with a copy of a
+ * `npm run bench -- compare many-files --tree DIR [--tenth] [--git] [--steps A,B] [--systems current,COMMIT,syncthing] [--rounds N]`: a day with a copy of a
  * real tree, such as Debian's `linux-source`. A system is this build, a release, a built checkout, or the name or path of a Syncthing program. The two
  * directories are compared after each step. With several rounds, the systems take turns at each step, and the table has medians.
+ * `--git` makes the copy a working copy with excludes, and the folder follow git. The tree must then have no file that git ignores.
  */
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
@@ -20,6 +21,7 @@ import { type Day, firstSync, laterSteps } from "./steps.ts";
 export const treeOptions = {
   tree: { type: "string" },
   tenth: { type: "boolean", default: false },
+  git: { type: "boolean", default: false },
   steps: { type: "string", default: laterSteps.map(({ name }) => name).join() },
   systems: { type: "string", default: `current,${lastRelease},syncthing` },
   rounds: { type: "string", default: "1" },
@@ -29,6 +31,7 @@ export const treeOptions = {
 
 type Options = Record<"tree" | "steps" | "systems" | "rounds" | "renamed" | "deleted", string> & {
   readonly tenth: boolean;
+  readonly git: boolean;
 };
 
 const columns = {
@@ -89,6 +92,10 @@ async function* runDays(
     const home = fs.mkdtempSync(join(folder, "day-"));
     const [from, to] = [join(home, "from"), join(home, "to")];
     const paths = copyTree(options.tree, from, options.tenth ? 10 : 1);
+    if (options.git) {
+      execFileSync("git", ["init", "--quiet", from]);
+      fs.writeFileSync(join(from, ".git/info/exclude"), ".envrc\n*.orig\n/.idea/\n");
+    }
     fs.mkdirSync(to);
     const pair = await startPair(system, home, stack);
     if (wanted.includes("restart"))

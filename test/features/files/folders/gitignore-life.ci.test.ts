@@ -130,12 +130,20 @@ describe.each([".gitignore", "d/.gitignore"])("what %s names", (file) => {
     expect(treeOf(ann)).toEqual({ ...start, d: "/" });
   });
 
+  test.each([".env\n\xe9", "a.x\n.\0e\0n\0v\0\n\0"])(
+    "stays, and stops nothing else, with %j",
+    async (text) => {
+      const { ann, bob } = await repository({ ...start, [file]: text });
+      expect([having(bob, "secret"), having(bob, "a"), heldOn(ann)]).toEqual([[], ["d/a"], []]);
+    },
+  );
+
   test("is not sent while it cannot be read", async () => {
     const { ann, bob, settle } = await repository({
       ...start,
-      [file]: `.env${"\xcc\x81".repeat(31)}`,
+      [file]: ".env\n".repeat(100),
     });
-    expect(problemsOf(ann)["d/a"]).toContain(`${file} has over 30 combining marks`);
+    expect(problemsOf(ann)["d/a"]).toContain(`${file} is larger than`);
     save(ann, file, ".env");
     await settle();
     expect([having(bob, "secret"), having(bob, "a"), heldOn(ann)]).toEqual([[], ["d/a"], []]);
