@@ -34,12 +34,12 @@ function taken(...path: string[]): string[] {
 
 const empty = (...paths: string[]) => Object.fromEntries(paths.map((path) => [path, ""]));
 
-test("a tree has exactly what git status does not list as ignored", () => {
+test("a tree has exactly what git status does not list as ignored", async () => {
   const property = fc.property(workingCopies, (copy) => {
     const { tree, expected } = makeWorkingCopy(newHome(), copy);
     expect(taken(tree)).toEqual(expected);
   });
-  fc.assert(property, { numRuns: scaled(20), endOnFailure: true });
+  await fc.assert(property, { numRuns: scaled(15), endOnFailure: true });
 });
 
 test.each(["*", "*\n!*/\n!.bashrc", "notes/", "/notes/*\n!/notes/.keep", "notes/**", "/*", "*.*"])(

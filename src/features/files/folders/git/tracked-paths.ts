@@ -48,7 +48,9 @@ function parseIndex(bytes: Buffer, hashBytes: number): Index {
     throw new RangeError("unknown format");
   const paths: string[] = [];
   let at = headerBytes;
-  let name: Buffer = Buffer.alloc(0);
+  // Slices of one string, with a character for each byte, cost a fraction of a buffer for each path.
+  const text = bytes.toString("latin1");
+  let name = "";
   for (let left = bytes.readUInt32BE(8); left > 0; left--) {
     const start = at;
     at += statBytes + hashBytes;
@@ -58,20 +60,15 @@ function parseIndex(bytes: Buffer, hashBytes: number): Index {
     if (version === 4)
       while (bytes.readUInt8(at++) & 0x80)
         dropped = (dropped + 1) * 0x80 + (bytes.readUInt8(at) & 0x7f);
-    const end = bytes.indexOf(0, at);
+    const end = text.indexOf("\0", at);
     if (end < 0 || dropped > name.length) throw new RangeError("bad path");
-    const rest = bytes.subarray(at, end);
-    name =
-      dropped === name.length
-        ? rest
-        : Buffer.concat([name.subarray(0, name.length - dropped), rest]);
-    paths.push(name.toString().replace(/\/$/, ""));
+    name = name.slice(0, name.length - dropped) + text.slice(at, end);
+    paths.push(/[^\0-\x7f]/.test(name) ? Buffer.from(name, "latin1").toString() : name);
     at = version === 4 ? end + 1 : start + ((end - start + 8) & ~7);
   }
   for (let end = at; at + 8 + hashBytes <= bytes.length; at = end) {
     end = at + 8 + bytes.readUInt32BE(at + 4);
-    if (bytes.toString("latin1", at, at + 4) === "link")
-      return { paths, link: bytes.subarray(at + 8, end) };
+    if (text.startsWith("link", at)) return { paths, link: bytes.subarray(at + 8, end) };
   }
   return { paths, link: undefined };
 }
