@@ -127,3 +127,65 @@ test("a folder finds a nested working copy whose name is in another Unicode form
   const home = newHome({ [`${name}/.git/HEAD`]: "", [`${name}/.git/info/exclude`]: "a" });
   expect(readExcludes(home, ["", "é"])).toMatchObject([[], [{ text: "a" }]]);
 });
+
+test.each(["--index-version=3", "--index-version=4", "--split-index"])(
+  "an index made with %s tells what is tracked, and what no longer is",
+  (format) => {
+    const all = Array.from(
+      { length: 300 },
+      (_, at) => `${100 + at}${at % 50 ? "" : "x".repeat(200)}`,
+    );
+    const home = newHome({ ...empty(...all, "intended", "档"), ".git/info/exclude": "*" });
+    const git = (...words: string[]) =>
+      gitIn(home, home, "-c", "splitIndex.maxPercentChange=100", ...words);
+    git("init");
+    git("add", "-f", ...all, "档");
+    git("update-index", format);
+    git("update-index", "--force-remove", ...all.slice(70, 200), all.at(-1)!);
+    git("add", "-f", "--intent-to-add", "intended");
+    expect(taken(home)).toEqual([...all.slice(0, 70), ...all.slice(200, -1), "intended", "档"]);
+  },
+);
+
+test("no pattern of git applies to .git or in it", () => {
+  const home = newHome({ ...empty(".git/HEAD", ".git/logs/a"), ".gitignore": "*" });
+  const tree = new UserTree(home, {});
+  const paths = [".git", ".git/logs", ".git/logs/a", "a"];
+  expect(paths.filter((path) => tree.ignores(join(home, path), true))).toEqual(["a"]);
+});
+
+test.each([
+  { ".coterieignore": "*.key\n*" },
+  { ".coterieignore": "*.key", "d/.coterieignore": "/out\n/out/*" },
+  { ".git/HEAD": "", ".gitignore": "*\n!*.c", "d/.gitignore": "*.key" },
+])("naming a directory that %j ignores keeps the rules inside it", (files) => {
+  const home = newHome({
+    ...empty(".coterie/id-1", "d/out/a", "d/out/b", "d/out/id.key"),
+    ...files,
+    "d/out/.coterieignore": "b",
+  });
+  expect(taken(home, "d/out")).toEqual([".coterieignore", "a"]);
+});
+
+test("in a folder, outer patterns reach into a nested repository, whatever its excludes say", () => {
+  const home = newHome({
+    ...empty(".coterie/id-1", "lib/.git/HEAD", "lib/.env", "lib/a"),
+    ".gitignore": ".env",
+    "lib/.git/info/exclude": "!.env",
+  });
+  expect(taken(home)).toEqual([".gitignore", "lib/a"]);
+});
+
+test("core.excludesFile replaces the default file, even if it names none", () => {
+  const home = newHome({
+    ...empty("repo/.git/HEAD", "repo/a"),
+    ".gitconfig": "[core]\nexcludesfile =",
+    ".config/git/ignore": "a",
+  });
+  expect(taken(home, "repo")).toEqual(["a"]);
+});
+
+test("a .gitignore beyond the limits stops the tree, since it may name any path", () => {
+  const home = newHome({ ".gitignore": "a\n".repeat(50_001) });
+  expect(() => taken(home)).toThrow("has over 50000 patterns");
+});
