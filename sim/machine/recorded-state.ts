@@ -11,7 +11,7 @@ import {
   type Entry,
 } from "../../src/state/format/entry.ts";
 import { originOf } from "../../src/state/format/extensions.ts";
-import { writerOf } from "../../src/state/format/header.ts";
+import { isRedaction, writerOf } from "../../src/state/format/header.ts";
 import { timestampAt } from "../../src/state/hybrid-clock.ts";
 import type { StateDeps } from "../../src/state/state-deps.ts";
 import { State } from "../../src/state/state.ts";
@@ -177,7 +177,8 @@ export class RecordedState extends StateWithHistory {
     const last = new Map<string, Written>();
     for (const batch of written) {
       const all = batch.entries === 0 ? [] : entriesOf(batch.bundle);
-      const entries = all.map((entry) => ({ ...entry, atMs }));
+      const isDatedBack = all.length > 0 && isRedaction(decodeBundle(batch.bundle).header);
+      const entries = all.map((entry) => ({ ...entry, atMs: isDatedBack ? undefined : atMs }));
       this.#recorder.wrote(this.#node, batch, entries);
       for (const one of entries) this.#history.written.add(one);
       for (const one of entries) {

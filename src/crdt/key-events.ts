@@ -14,6 +14,8 @@ import { readElement, setKeyParts, setType } from "./set.ts";
 export type WatchContext = FeedSource & {
   /** The name of the namespace in events, if the state has it under another. */
   readonly shownAs?: string;
+  /** When the reader's access began, in Unix ms. */
+  readonly accessSinceMs?: () => number;
 };
 
 /** `data` is JSON text on one line. `id` is the cursor after the event, if it has one. */

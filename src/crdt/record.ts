@@ -154,8 +154,8 @@ function recordEntry(key: string): Pick<Entry, "class" | "type" | "key"> {
 
 /**
  * Returns the next fields of a writer, or undefined if nothing changes. It keeps what others have overwritten for the grace period
- * if there is room: this entry may arrive before theirs, and the field would be missing until then. Removed fields are kept as
- * long, and then while they hide values of others.
+ * if there is room: this entry may arrive before theirs, and the field would be missing until then. A redaction empties those fields
+ * once the other write has had time to spread (history/redactor.ts). Removed fields are kept as long, and then while they hide others.
  */
 function changedFields(
   live: KeyEntries,

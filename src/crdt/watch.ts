@@ -3,12 +3,14 @@ import QuickLRU from "quick-lru";
 import { equals } from "uint8arrays/equals";
 import { CoterieError } from "../core/errors.ts";
 import { fromHex } from "../core/hex.ts";
+import { encodeUtf8 } from "../core/codec.ts";
+import { sha256 } from "../core/identity.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import { type Change, followChanges } from "../state/change-feed.ts";
 import { lifetimeOf } from "../state/format/extensions.ts";
 import { collectedRevision } from "../state/storage/deletions.ts";
-import { decodeEntry, mergeClasses } from "../state/format/entry.ts";
-import { timestampText } from "../state/hybrid-clock.ts";
+import { decodeEntry, mergeClasses, recordType } from "../state/format/entry.ts";
+import { timestampMs, timestampText } from "../state/hybrid-clock.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
 import {
@@ -27,18 +29,30 @@ import { registerType } from "./register.ts";
 export type WatchedKey = Required<KeyEvent> & {
   /** Names the value whose expiry the event reports. */
   readonly expiry?: string;
+  /** Of a record: its key, and a digest of its content. */
+  readonly record?: { readonly key: string; readonly digest: string };
 };
 
-/** Both sides of a partition may expire a value, of which a reader should hear once. */
-export class ReportedExpiries {
-  readonly #recent = new QuickLRU<string, true>({ maxSize: 50_000 });
+/** A reader should hear of a change once, although both sides of a partition may expire a value, and a redaction repeats a record. */
+export class ReportedEvents {
+  readonly #expiries = new QuickLRU<string, true>({ maxSize: 50_000 });
+  readonly #records = new QuickLRU<string, string>({ maxSize: 50_000 });
 
-  has(expiry: string): boolean {
-    return this.#recent.has(expiry);
+  has({ expiry, record }: WatchedKey): boolean {
+    if (record !== undefined) return this.#records.get(record.key) === record.digest;
+    return expiry !== undefined && this.#expiries.has(expiry);
   }
 
   add(events: readonly WatchedKey[]): void {
-    for (const { expiry } of events) if (expiry !== undefined) this.#recent.set(expiry, true);
+    for (const { expiry, record } of events) {
+      if (expiry !== undefined) this.#expiries.set(expiry, true);
+      if (record !== undefined) this.#records.set(record.key, record.digest);
+    }
+  }
+
+  /** A reader that starts over needs every record again. */
+  forgetRecords(): void {
+    this.#records.clear();
   }
 }
 
@@ -48,7 +62,7 @@ export type WatchOptions = KeySelection & {
   /** Called with the cursor of each page of the feed whose events were all taken, also if it had none. */
   readonly onPageRead?: (cursor: string) => void;
   /** A reader that watches again for each page keeps this in between. */
-  readonly reported?: ReportedExpiries;
+  readonly reported?: ReportedEvents;
   /** The most events of a page. */
   readonly limit?: number;
 };
@@ -65,8 +79,20 @@ export async function* watchKeys(
   signal: AbortSignal,
 ): AsyncGenerator<readonly WatchedKey[], void> {
   const { state } = context;
-  const { cursor, limit, reported = new ReportedExpiries() } = options;
-  const start = parseCursor(state, namespace, cursor ?? currentCursor(state));
+  const { cursor, limit, reported = new ReportedEvents() } = options;
+  const sinceMs = context.accessSinceMs?.() ?? 0;
+  const start = parseCursor(state, namespace, cursor ?? currentCursor(state), sinceMs > 0);
+  if (cursor === "0") reported.forgetRecords();
+  const eventFor: EventFor = (newest, content) => {
+    // The reader never saw the value, and the name of a deleted key or element may be a secret itself.
+    const isPast = newest.revision <= start.replayedTo && timestampMs(newest.stamp) < sinceMs;
+    if (content === undefined && isPast) return undefined;
+    const event = {
+      ...eventOf(context, cursorAt, newest, content),
+      ...identityOf(newest, content),
+    };
+    return reported.has(event) ? undefined : event;
+  };
   const { storeId } = state;
   const storeText = storeId.toHex();
   const cursorAt = (revision: bigint): string =>
@@ -81,8 +107,8 @@ export async function* watchKeys(
     });
     const pages = eventPages(lastChangePerKey(page.changes), (change) =>
       isRegister(change.keyRef)
-        ? registerEvent(context, cursorAt, change, reported)
-        : changeEvent(context, cursorAt, change),
+        ? eventFor(change, registerText(state, change)) // It is the key's only live entry.
+        : changeEvent(context, change, eventFor),
     );
     for await (const events of pages) {
       await state.commits.flushSuperseded(after);
@@ -108,32 +134,32 @@ export function lastChangePerKey(page: readonly Change[]): Iterable<Change> {
   return last.values();
 }
 
-/** The change of a register is its only live entry, so nothing else has to be read. */
-function registerEvent(
-  context: WatchContext,
-  cursorAt: CursorAt,
+/** Takes the newest entry of a key and the key's content. Returns undefined if the reader gets no event. */
+type EventFor = (newest: Change, content: string | undefined) => WatchedKey | undefined;
+
+/** Returns what `ReportedEvents` needs to recognize the event. */
+function identityOf(
   change: Change,
-  reported: ReportedExpiries,
-): WatchedKey | undefined {
-  const content = registerText(context.state, change);
-  const event = eventOf(context, cursorAt, change, content);
-  if (content !== undefined) return event;
+  content: string | undefined,
+): Pick<WatchedKey, "expiry" | "record"> {
+  const { type, key } = change.keyRef;
+  if (type === recordType)
+    return { record: { key, digest: sha256(encodeUtf8(content ?? "")).toBase64() } };
+  if (content !== undefined || !isRegister(change.keyRef)) return {};
   const entry = decodeEntry(change.encoded);
-  if (lifetimeOf(entry) === undefined) return event;
-  const expiry = `${entry.epoch ?? change.stamp} ${entry.key}`;
-  return reported.has(expiry) ? undefined : { ...event, expiry };
+  return lifetimeOf(entry) === undefined ? {} : { expiry: `${entry.epoch ?? change.stamp} ${key}` };
 }
 
 /** A `WatchEvent`, unless the key has changed again since. */
 function changeEvent(
   context: WatchContext,
-  cursorAt: CursorAt,
   change: Change,
+  eventFor: EventFor,
 ): Promise<WatchedKey | undefined> {
   return readKey(context, change.keyRef).then((held) => {
     const { newest = change, content } = held ?? {};
     const isLatest = held !== undefined && newest.revision === change.revision;
-    return isLatest ? eventOf(context, cursorAt, newest, content) : undefined;
+    return isLatest ? eventFor(newest, content) : undefined;
   });
 }
 
@@ -170,15 +196,23 @@ const joinCursor = (storeText: string, revisions: readonly bigint[]): string =>
 
 /**
  * A reader that began with cursor 0 needs no deletion that had been collected by then, up to `replayedTo`, since it never saw the deleted
- * value. Its cursors say so until it has passed that revision.
+ * value. For a latecomer, that is the revision at which it began. Its cursors say so until it has passed that revision.
  */
 type Position = { readonly after: bigint; readonly replayedTo: bigint };
 
 const cursorPattern = /^([0-9a-f]{16})-([0-9a-f]{1,16})(?:-([0-9a-f]{1,16}))?$/;
 
 /** Throws `BAD_CURSOR`. */
-function parseCursor(state: State, namespace: string, cursor: string): Position {
-  if (cursor === "0") return { after: 0n, replayedTo: collectedRevision(state.signed, namespace) };
+function parseCursor(
+  state: State,
+  namespace: string,
+  cursor: string,
+  isLatecomer: boolean,
+): Position {
+  if (cursor === "0") {
+    const replayedTo = isLatecomer ? state.revision() : collectedRevision(state.signed, namespace);
+    return { after: 0n, replayedTo };
+  }
   const [, storeId, revision, replayedTo = "0"] = cursorPattern.exec(cursor) ?? [];
   if (storeId !== undefined && equals(fromHex(storeId), state.storeId)) {
     const position = { after: BigInt(`0x${revision}`), replayedTo: BigInt(`0x${replayedTo}`) };

@@ -12,6 +12,7 @@ import type { Clock, Metrics, PeerId, Store, ValidationResult } from "../core/po
 import { peekBundle, type VerifiedBundle } from "../state/format/bundle.ts";
 import { readHorizon } from "../state/storage/deletions.ts";
 import type { AsyncVerifier } from "../state/format/header.ts";
+import { isRedaction } from "../state/format/header.ts";
 import { timestampMs } from "../state/hybrid-clock.ts";
 import type { ApplyResult } from "../state/storage/live-entries-writer.ts";
 import type { RecentBatches } from "../state/recent-batches.ts";
@@ -206,7 +207,8 @@ export class GossipReceiver {
     }
     const wallMs = clock.wallMs();
     for (const [index, { accepted, from, receivedMs }] of bundles.entries()) {
-      metrics.observe("write.seen", wallMs - timestampMs(accepted.header.stamp));
+      if (!isRedaction(accepted.header))
+        metrics.observe("write.seen", wallMs - timestampMs(accepted.header.stamp));
       if (results[index]!.applied === 0) continue;
       recentBatches.add(accepted.bytes, { via: "gossip", from, receivedMs });
     }

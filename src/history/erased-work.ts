@@ -61,11 +61,20 @@ const placeOf = ({ writer, stamp, index, hash }: LiveEntry): Omit<ErasedEntry, "
   hash,
 });
 
+/** What the history adds to the live entries of a record. */
+export type FieldHistory = {
+  /** Returns the value of a field that a redaction has emptied too early (redacted-fields.ts). */
+  recall(field: WrittenField): Uint8Array | undefined;
+  /** False if the history must not keep a field that another one replaces. */
+  keeps(old: WrittenField, by: WrittenField): boolean;
+};
+
 /** `superseded` are the entries that the new one replaces, and `live` all of the key before it. */
 export function erasedBy(
   next: NewEntry,
   superseded: readonly LiveEntry[],
   live: () => Iterable<LiveEntry>,
+  history?: FieldHistory,
 ): Erased | undefined {
   const { entry, stamp } = next;
   const { epoch = 0n } = entry;
@@ -82,7 +91,7 @@ export function erasedBy(
       return { kind: "epoch", stamp: epoch, author, work, entries: rows };
     }
   }
-  if (entry.type === recordType) return erasedFields(next, live());
+  if (entry.type === recordType) return erasedFields(next, live(), history);
   if (entry.class > mergeClasses.multiValue) return undefined;
   const differs = (row: LiveEntry): boolean =>
     entry.body === undefined || !equals(entry.body, decodeEntry(row.encoded).body!);
@@ -116,7 +125,8 @@ export function workIn(entries: readonly LiveEntry[]): Work[] {
 
 type ShownField = WrittenField & { readonly row: LiveEntry };
 
-function shownFields(live: Iterable<LiveEntry>): Map<string, ShownField> {
+/** Returns the latest write of each field, also of removed ones. */
+export function latestWrites(live: Iterable<LiveEntry>): Map<string, ShownField> {
   const shown = new Map<string, ShownField>();
   for (const row of live) {
     for (const field of fieldsOf(row)) {
@@ -125,7 +135,17 @@ function shownFields(live: Iterable<LiveEntry>): Map<string, ShownField> {
         shown.set(field.name, { ...field, row });
     }
   }
-  for (const { name, value } of shown.values()) if (value.length === 0) shown.delete(name);
+  return shown;
+}
+
+function shownFields(live: Iterable<LiveEntry>, history?: FieldHistory): Map<string, ShownField> {
+  const shown = latestWrites(live);
+  for (const field of shown.values()) {
+    if (field.value.length > 0) continue;
+    const value = history?.recall(field);
+    if (value === undefined) shown.delete(field.name);
+    else shown.set(field.name, { ...field, value });
+  }
   return shown;
 }
 
@@ -135,12 +155,17 @@ function workOn({ name, row, stamp }: ShownField): Work {
 }
 
 /** An entry keeps the fields that others have overwritten, so only a comparison with all entries tells what disappears. */
-function erasedFields(next: NewEntry, live: Iterable<LiveEntry>): Erased | undefined {
-  const shown = shownFields(live);
+function erasedFields(
+  next: NewEntry,
+  live: Iterable<LiveEntry>,
+  history?: FieldHistory,
+): Erased | undefined {
+  const shown = shownFields(live, history);
   if (shown.size === 0) return undefined;
   const erased = fieldsOf({ ...next, encoded: encodeEntry(next.entry) }).flatMap((field) => {
     const old = shown.get(field.name);
     if (old === undefined || !isLaterField(field, old)) return [];
+    if (history?.keeps(old, field) === false) return [];
     const isByUndo = !isWork(field);
     return { ...old, isByUndo, isRepeated: equals(old.value, field.value) };
   });

@@ -29,15 +29,21 @@ import {
   predecessorOf,
   withMarks,
 } from "../state/format/extensions.ts";
-import { fieldsOf } from "../state/format/record-fields.ts";
-import { timestampMs } from "../state/hybrid-clock.ts";
+import { fieldsOf, type WrittenField } from "../state/format/record-fields.ts";
+import { timestampAt, timestampMs } from "../state/hybrid-clock.ts";
 import { stateLimits } from "../state/limits.ts";
 import { liveEntries, type LiveEntry } from "../state/storage/live-entries.ts";
 import type { Arrival } from "../state/storage/live-entries-writer.ts";
 import { type KeyRef, keyRefOf } from "../state/storage/tables.ts";
 import type { WriterStamp } from "../state/write.ts";
 import { newLosses } from "./declared-losses.ts";
-import { type Erased, erasedBy, type NewEntry, type Work } from "./erased-work.ts";
+import {
+  type Erased,
+  erasedBy,
+  type FieldHistory,
+  type NewEntry,
+  type Work,
+} from "./erased-work.ts";
 import {
   bodyBytesOf,
   decodeErasedEntries,
@@ -55,11 +61,14 @@ import type { History } from "./history.ts";
 import { type PastEntry, type RegisterName, versionOf } from "./history-rows.ts";
 import { subjectOf } from "./marks.ts";
 import { firstStampIn, type Rewrite, rewriteOf } from "./overruled-writes.ts";
+import { isSameField, redactedEarly } from "./redacted-fields.ts";
 import { slicesOf } from "../state/storage/slices.ts";
 import { EpochSurvey } from "./epoch-survey.ts";
 
 const isCovered = ({ namespace, type }: KeyRef): boolean =>
   erasableClasses.has(type) && !systemNamespaces.includes(namespace);
+
+const redactedKey = (key: TypedKey): TypedKey => ({ ...key, type: "redacted" });
 
 const requestId = ({ type, key }: TypedKey, stamp: bigint): string => `${stamp} ${type} ${key}`;
 
@@ -199,7 +208,8 @@ export class Erasures {
     const author = arrival.writer.subarray(0, authorBytes);
     for (const loss of keyRef.type === "counter" ? newLosses(arrival) : [])
       this.#keep(tx, keyRef, { stamp: loss.stamp, author }, [loss]);
-    const erased = erasedBy(arrival, superseded, live);
+    if (keyRef.type === recordType) this.#keepRedacted(tx, arrival);
+    const erased = erasedBy(arrival, superseded, live, this.#fieldHistory(keyRef));
     if (erased === undefined) return;
     if (erased.kind !== "epoch" && isBookkeeping(keyRef.namespace)) return;
     const { stamp, entries } = erased;
@@ -207,6 +217,34 @@ export class Erasures {
     const unseenBytes = erasedBytes([...new Set(unseen.flatMap(({ rows }) => rows))]);
     const versions = encodeErasure(erased, entries);
     this.add(tx, keyRef, { stamp, erasedAt: stamp, versions, unseen, unseenBytes });
+  }
+
+  /** Keeps values under a name that no command lists, until the write that replaced them makes them an erasure. */
+  #keepRedacted(tx: StoreWriter, arrival: Arrival): void {
+    const early = redactedEarly(arrival);
+    if (early === undefined) return;
+    const { stamp } = early;
+    const versions = encodeErasure({ stamp, author: undefined }, [early]);
+    // A redaction is dated back, so its timestamp does not tell when the values were erased.
+    const erasedAt = timestampAt(Math.max(timestampMs(arrival.stamp), this.history.accessSinceMs));
+    this.add(tx, redactedKey(arrival.keyRef), { stamp, erasedAt, versions, unseen: [] });
+  }
+
+  #fieldHistory(keyRef: KeyRef): FieldHistory {
+    let redacted: WrittenField[] | undefined;
+    return {
+      recall: (field) => {
+        redacted ??= [...this.of(redactedKey(keyRef)).flatMap((each) => each.entries())].flatMap(
+          fieldsOf,
+        );
+        return redacted.find((each) => isSameField(each, field))?.value;
+      },
+      // An entry also brings its writer's earlier changes. Only an undo dates a field back.
+      keeps: (old, by) =>
+        this.#isOwn(old.writer) ||
+        by.isRestored === true ||
+        !this.history.isBeforeAccess(timestampMs(by.stamp)),
+    };
   }
 
   #recordRegister(tx: StoreWriter, arrival: Arrival): void {

@@ -77,7 +77,11 @@ export class History {
   #startedMs = 0;
   readonly #room: HistoryRoom;
 
-  constructor(deps: HistoryDeps, author: Uint8Array) {
+  readonly #grantedMs: () => number;
+
+  /** `grantedMs` returns when this node's access began. */
+  constructor(deps: HistoryDeps, author: Uint8Array, grantedMs: () => number = () => 0) {
+    this.#grantedMs = grantedMs;
     this.#author = author;
     this.#store = deps.store;
     this.unseen = new UnseenWork(deps.store);
@@ -91,6 +95,19 @@ export class History {
   /** Every version that was replaced here at or after this time is kept. Unix ms. */
   get completeSinceMs(): number {
     return this.#room.completeSinceMs;
+  }
+
+  /**
+   * @internal This node keeps and shows nothing of others that was erased before this time, in Unix ms. Another member's clock has dated
+   * the access, so what is erased while this node runs always counts as later.
+   */
+  get accessSinceMs(): number {
+    return Math.min(this.#startedMs, this.#grantedMs());
+  }
+
+  /** @internal */
+  isBeforeAccess(erasedMs: number): boolean {
+    return erasedMs < this.#startedMs && erasedMs < this.accessSinceMs;
   }
 
   /** Call it before the first write. `nowMs` must be later than every timestamp in the store. Throws errors of the store. */
@@ -241,10 +258,11 @@ export class History {
     return [...live, ...past].some(({ stamp }) => after < stamp && stamp < before);
   }
 
-  /** The versions from a position in the queues. */
+  /** The versions from a position in the queues, without those that were erased before `sinceMs`. */
   page(
     from: number,
     size: { readonly versionsMax: number; readonly bytesMax: number },
+    sinceMs = 0,
   ): HistoryPage {
     const versions: ReplacedVersion[] = [];
     let [next, bytes, rows] = [from, 0, 0];
@@ -256,11 +274,27 @@ export class History {
       if (value === undefined) continue; // see `move`
       const { name, version } = decodeRow({ key, value });
       if (keyProblem(name.key) !== undefined) continue; // The name of an erasure can be too long to send.
+      // A hold is queued when it is released, long after its erasure.
+      const erasedMs = isErasureName(name)
+        ? timestampMs(version.stamp)
+        : this.#nextMs(name, version, replacedMs);
+      if (erasedMs < sinceMs) continue;
       const predecessor = this.precededAt(name.namespace, version);
       versions.push({ name, version: { ...version, predecessor }, replacedMs });
     }
-    const completeSinceMs = Math.min(this.completeSinceMs, timestampMs(timestampMax));
+    const completeSinceMs = Math.min(
+      Math.max(this.completeSinceMs, sinceMs),
+      timestampMs(timestampMax),
+    );
     return { versions, completeSinceMs, next, hasMore: isFull() };
+  }
+
+  /** Returns when the version after this one was written, unless `replacedMs` is earlier. */
+  #nextMs(name: RegisterName, { stamp }: PastEntry, replacedMs: number): number {
+    const from = stampPrefix(name, stamp + 1n).finish();
+    const to = prefixEnd(versionsPrefix(name).finish());
+    const [row] = this.#store.range({ from, to, limit: 1 });
+    return row ? Math.min(replacedMs, timestampMs(decodeRow(row).version.stamp)) : replacedMs;
   }
 
   /** @internal False if the disk lacks the room to copy an erasure. The originals are freed as the copy proceeds. */
@@ -333,8 +367,8 @@ export class History {
   absorb({ versions, completeSinceMs }: HistoryPage, isFirst: boolean, nowMs: number): void {
     this.#store.transaction((tx) => {
       // only once, since the limits may move it forward again
-      if (isFirst && completeSinceMs < this.completeSinceMs)
-        this.#room.setCompleteSince(tx, completeSinceMs);
+      const sinceMs = Math.max(completeSinceMs, this.accessSinceMs);
+      if (isFirst && sinceMs < this.completeSinceMs) this.#room.setCompleteSince(tx, sinceMs);
       for (const each of versions) {
         this.#addIfMissing(tx, {
           ...each,
@@ -368,6 +402,7 @@ export class History {
   /** @internal `erasureBytes` is the size of the whole erasure that the version is a part of. */
   add(tx: StoreWriter, { name, version, replacedMs }: ReplacedVersion, erasureBytes = 0): void {
     if (isExpiry(version)) return; // The lifetime of its value tells the same.
+    if (this.isBeforeAccess(replacedMs) && !equals(version.author, this.#author)) return;
     const { key, value } = encodeRow(name, version);
     tx.put(key, value);
     if (version.lifetimeMs !== undefined)

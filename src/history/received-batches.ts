@@ -8,6 +8,7 @@ import { BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { nonceBytes } from "../core/ids.ts";
 import type { StoreReader, StoreWriter } from "../core/ports.ts";
 import type { VerifiedBundle } from "../state/format/bundle.ts";
+import { isRedaction } from "../state/format/header.ts";
 import { metaKey } from "../state/storage/tables.ts";
 
 const receivedKey = (namespace: string, author: Uint8Array): Uint8Array =>
@@ -33,6 +34,7 @@ export function noteReceived(
   { header, entries }: VerifiedBundle,
   isLate: boolean,
 ): void {
+  if (isRedaction(header)) return;
   const { namespace, author, nonce, seq, stamp, count } = header;
   const last = readReceived(tx, namespace, author) ?? { nonce, seq: 0n, since: 0n };
   const isSameWriter = equals(last.nonce, nonce);

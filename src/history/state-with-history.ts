@@ -9,6 +9,7 @@ import { timestampMs } from "../state/hybrid-clock.ts";
 import type { StateDeps } from "../state/state-deps.ts";
 import { State } from "../state/state.ts";
 import { unlessReadOnly } from "../state/storage/metadata.ts";
+import { admittedAtMs } from "../trust/admission-time.ts";
 import { Erasures } from "./erasures.ts";
 import { History, type HistoryLimits } from "./history.ts";
 import { keepAtOnce, keepSwept } from "./sliced-erasure.ts";
@@ -17,10 +18,11 @@ export class StateWithHistory extends State {
   readonly history: History;
   readonly erasures: Erasures;
 
-  /** Throws as `State`. */
-  constructor(deps: StateDeps) {
-    const { store, identity } = deps;
-    const history = new History(deps, identity.publicKey);
+  /** `grantedMs` returns when this node's access began; by default, that is its admission. Throws as `State`. */
+  constructor(deps: StateDeps & { readonly grantedMs?: () => number }) {
+    const { store, identity, roster } = deps;
+    const admittedMs = (): number => (roster ? admittedAtMs(roster, identity.peer) : 0);
+    const history = new History(deps, identity.publicKey, deps.grantedMs ?? admittedMs);
     const erasures = new Erasures(store, history, identity.publicKey);
     super(deps, {
       annotate: (tx, namespace, entry, at, live) => erasures.link(tx, namespace, entry, at, live),

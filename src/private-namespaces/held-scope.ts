@@ -5,6 +5,7 @@
  */
 import { CoterieError } from "../core/errors.ts";
 import { rewritingWith } from "../history/overruled-writes.ts";
+import { Redactor } from "../history/redactor.ts";
 import { invariant } from "../core/invariant.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { StateWithHistory } from "../history/state-with-history.ts";
@@ -45,6 +46,7 @@ export class HeldScope {
   /** In ascending order; opened on demand. */
   readonly #copies = new Map<number, ScopeCopy | undefined>();
   #sync: ScopeSync;
+  #redactor: Redactor;
   #writing = 0;
   #writesBegun = 0;
   #nextHandoffMs = Number.NEGATIVE_INFINITY;
@@ -55,6 +57,7 @@ export class HeldScope {
     this.#deps = deps;
     for (const each of generations.toSorted((a, b) => a - b)) this.#copies.set(each, undefined);
     this.#sync = new ScopeSync(deps, this.#open(Math.max(...generations)));
+    this.#redactor = this.#startRedactor();
   }
 
   get sync(): ScopeSync {
@@ -127,6 +130,7 @@ export class HeldScope {
 
   async close(reason: CoterieError): Promise<void> {
     this.#endStreams(reason);
+    this.#redactor.stop();
     this.#sync.stop();
     await Promise.all([...this.#copies.values()].map(async (copy) => copy?.store.close()));
   }
@@ -215,14 +219,21 @@ export class HeldScope {
     return copy;
   }
 
+  #startRedactor(): Redactor {
+    const { state, node: replication } = this.serve(this.#sync.copy.generation);
+    return new Redactor({ ...this.#deps, state, replication });
+  }
+
   #refill(): void {
     if (this.setAside.length >= scopeLimits.setAsideMax) return;
     const next = this.#open(this.#sync.copy.generation + 1);
     this.#deps.log.info("refilling a private namespace: its writers refuse entries of this copy", {
       id: this.id,
     });
+    this.#redactor.stop();
     this.#sync.stop();
     this.#sync = new ScopeSync(this.#deps, next);
+    this.#redactor = this.#startRedactor();
     this.#sync.updateNeighbours();
   }
 

@@ -1,6 +1,7 @@
 /**
  * Carries the history of a sharded scope along with its copies. A holder fetches it before its new copy is ready, and before it lets
  * another one go. Versions are not signed, so only writers take part: they could write the same values themselves.
+ * A holder gets only what was erased since its access began.
  */
 import { toCoterieError } from "../core/errors.ts";
 import type { Clock, Log, PeerId, Random } from "../core/ports.ts";
@@ -15,6 +16,7 @@ type HistoryTransferDeps = {
   readonly copy: ScopeCopy;
   /** False unless the scope is sharded, and both nodes may write. */
   readonly mayShare: (peer: PeerId) => boolean;
+  readonly accessSinceMs: (peer: PeerId) => number;
   readonly ask: (peer: PeerId, from: HistoryCursor) => Promise<HistoryAnswer | undefined>;
 };
 
@@ -32,9 +34,13 @@ export class HistoryTransfer {
   }
 
   answer(peer: PeerId, { run, offset }: HistoryCursor): HistoryAnswer | undefined {
-    const { copy, mayShare } = this.#deps;
+    const { accessSinceMs, copy, mayShare } = this.#deps;
     if (!mayShare(peer)) return undefined;
-    const page = copy.state.history.page(run === this.#run ? offset : 0, scopeLimits.historyPage);
+    const page = copy.state.history.page(
+      run === this.#run ? offset : 0,
+      scopeLimits.historyPage,
+      accessSinceMs(peer),
+    );
     return { run: this.#run, page };
   }
 

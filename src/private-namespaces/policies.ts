@@ -126,11 +126,23 @@ export class Policies {
       });
     }
     const entries = writes.map((write) => {
-      const bytes = encodeUtf8(JSON.stringify(write.fields));
+      const bytes = encodeUtf8(
+        JSON.stringify({ ...this.#continuedAccess(write), ...write.fields }),
+      );
       return registerEntry(keyOf(write), { kind: "json", bytes });
     });
     const atomic = entries.length <= limits.batchEntriesMax;
     await replication.write("sys", entries, undefined, { atomic });
+  }
+
+  /** A rule that only changes or repeats an access says since when that has lasted. */
+  #continuedAccess({ scope, name, fields }: PolicyWrite): { sinceMs?: number | undefined } {
+    const policy = this.get(scope);
+    if (policy === undefined || !name.startsWith(rulePrefix) || fields["access"] === "none")
+      return {};
+    const who = name.slice(rulePrefix.length);
+    const hasAccess = policy.accessOf(who) !== "none";
+    return { sinceMs: hasAccess ? policy.accessSinceMs(who) : policy.ruleSinceMs(who) };
   }
 
   /**

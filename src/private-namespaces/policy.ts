@@ -11,10 +11,11 @@ import { encodeUtf8 } from "../core/codec.ts";
 import { sha256 } from "../core/identity.ts";
 import { peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
-import { type AllowRule, matchesRule, parseAllowRule } from "../membership/access.ts";
-import { timestampText } from "../state/hybrid-clock.ts";
+import { type AllowRule, matchesRule, matchesTags, parseAllowRule } from "../membership/access.ts";
+import { timestampMs, timestampText } from "../state/hybrid-clock.ts";
+import { admittedAtMs } from "../trust/admission-time.ts";
 import type { Roster } from "../trust/roster.ts";
-import { ranks } from "../trust/statement.ts";
+import { type Grant, ranks } from "../trust/statement.ts";
 import type { Genesis, ScopeId } from "./genesis.ts";
 import { scopeLimits } from "./limits.ts";
 import { byRendezvous } from "./placement.ts";
@@ -99,6 +100,7 @@ export class Policy {
   readonly #collecting = new Set<PeerId>();
   readonly #ofFormerCreator = new Map<string, PolicyRegister>();
   readonly #everAdmins: ReadonlySet<PeerId>;
+  readonly #accessSinceMs = new Map<PeerId, number>();
   #writersHash: string | undefined;
   #keepers: PeerId[] | undefined;
   #rankedWriters: readonly PeerId[] | undefined;
@@ -177,6 +179,33 @@ export class Policy {
       .filter(({ rule }) => matchesRule(rule, peer, { admission: { roster } }))
       .map(({ access }) => accessLevels.indexOf(access));
     return accessLevels[Math.max(0, ...levels)]!;
+  }
+
+  /** @internal When the member's present access began, in Unix ms by the clocks of those who granted it; 0 if it has none. */
+  accessSinceMs(peer: PeerId): number {
+    return this.#accessSinceMs.getOrInsertComputed(peer, () => {
+      if (peer === this.genesis.creator || this.accessOf(peer) === "none") return 0;
+      const roster = this.#roster;
+      const granting = [...this.rules].filter(([who, { rule, access }]) =>
+        this.rules.has(peer)
+          ? who === peer
+          : access !== "none" && matchesRule(rule, peer, { admission: { roster } }),
+      );
+      const times = granting.map(([who, { rule }]) => {
+        const counts = ({ tags }: Grant): boolean => rule.kind !== "tag" || matchesTags(rule, tags);
+        return Math.max(this.ruleSinceMs(who) ?? 0, admittedAtMs(roster, peer, counts));
+      });
+      return Math.min(...times);
+    });
+  }
+
+  /** @internal Since when a rule has given access without a break, in Unix ms; undefined if it gives none. */
+  ruleSinceMs(who: string): number | undefined {
+    const register = this.inForce.get(rulePrefix + who);
+    if (register === undefined || parseAccess(register.fields["access"]) === "none")
+      return undefined;
+    const { sinceMs } = register.fields;
+    return Math.min(timestampMs(register.position), isMs(sinceMs) ? sinceMs : Infinity);
   }
 
   /** @internal The manager whose rule decides the member's access, if a rule does. */

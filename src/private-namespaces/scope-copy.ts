@@ -63,6 +63,7 @@ export class ScopeCopy {
         network: fromHex(id),
         quotaBytes: () => policy()?.quotaBytes ?? Number.POSITIVE_INFINITY,
         isQuotaShared: true,
+        grantedMs: () => policy()?.accessSinceMs(identity.peer) ?? 0,
         keepsProofs: () => !mayWrite(identity.peer),
         // a sender that may write could write the same itself
         accepts: ({ namespace, author }, from) =>

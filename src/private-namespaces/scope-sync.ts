@@ -164,6 +164,7 @@ export class ScopeSync implements StreamEndpoint, PushSource {
         ...deps,
         copy,
         mayShare: (peer) => this.#sharesHistory(peer),
+        accessSinceMs: (peer) => deps.policy()!.accessSinceMs(peer),
         ask: (peer, from) =>
           streams.askHistory(peer, { kind: "historyRequest", scope: deps.id, ...from }),
       });

@@ -22,6 +22,14 @@ export function timestampMs(stamp: bigint): number {
   return Number(stamp >> counterBits);
 }
 
+/** @internal The ticks in half a millisecond. */
+export const halfMs = 1n << (counterBits - 1n);
+
+/** @internal Returns the first millisecond whose second half follows a timestamp. See author/redactions.ts. */
+export function redactionMs(stamp: bigint): number {
+  return timestampMs(stamp + halfMs);
+}
+
 /** Returns 16 hexadecimal digits. */
 export function timestampText(stamp: bigint): string {
   return stamp.toString(16).padStart(16, "0");

@@ -18,6 +18,7 @@ import {
 import { hasNewItems } from "./format/extensions.ts";
 import { type EntryFilter, liveEntries, type LiveEntry } from "./storage/live-entries.ts";
 import type { Budget } from "./quota.ts";
+import { redactionMs } from "./hybrid-clock.ts";
 import { readRestarts } from "./author/restarts.ts";
 import { type KeyRef, keyRefOf } from "./storage/tables.ts";
 
@@ -40,6 +41,8 @@ export type DeferredWrite = Omit<KeyRef, "namespace"> & {
   readonly usesRunWriter?: true;
   /** @internal The spare writer with this number signs it (run-writer.ts). */
   readonly spareWriter?: number;
+  /** @internal It is a redaction of the entry with this writer and timestamp (redactions.ts). */
+  readonly redacts?: WriterStamp;
   /** @internal No batch gets the timestamp right before its own, which every checkpoint needs: see `hasNewItems`. */
   readonly reservesStamp?: true;
   /** It only removes content, so it is allowed at the quota. */
@@ -65,11 +68,18 @@ export function reservesStamp(write: Write): boolean {
   return isDeferred(write) && write.reservesStamp === true;
 }
 
+/** @internal */
+export function redactedBy(write: Write | undefined): WriterStamp | undefined {
+  return write !== undefined && isDeferred(write) ? write.redacts : undefined;
+}
+
 /** @internal Writes share a batch only with their like, since they may get another writer: run-writer.ts and start-writer.ts. */
-export type WriterKind = "lasting" | "run" | "start" | number;
+export type WriterKind = "lasting" | "run" | "start" | number | `redaction ${string}`;
 
 /** @internal */
 export function writerKindOf(write: Write): WriterKind {
+  const redacted = redactedBy(write);
+  if (redacted) return `redaction ${redacted.writer.toHex()} ${redactionMs(redacted.stamp)}`;
   if (isDeferred(write) && write.usesRunWriter === true) return "run";
   if (isDeferred(write) && write.spareWriter !== undefined) return write.spareWriter;
   return write.class === mergeClasses.perWriter ? "start" : "lasting";

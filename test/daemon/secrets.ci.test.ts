@@ -10,12 +10,12 @@ import type { Command } from "../../src/cli/command.ts";
 import { createProgram } from "../../src/cli/main.ts";
 import { processIo } from "../../src/cli/output.ts";
 import { commands } from "../../src/commands.ts";
-import { ifPresent } from "../../src/host/files.ts";
 import { lendingRefusal } from "../../src/host/platform/refusals.ts";
 import { joinFolder, settled, treeOf, write } from "../../harness/folder-of-test.ts";
 import { runRedirected } from "../../harness/cli-terminal.ts";
 import { program } from "../../harness/daemon-process.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
+import { filesWith, readAll } from "../support/search-files.ts";
 import { skipFor } from "../support/skipping.ts";
 
 const history = "./vault/.coterie/history";
@@ -177,28 +177,6 @@ async function expectEveryCommandCovered(): Promise<void> {
   const listed = [inSetup, ...Object.values(notRun)].flatMap((text) => text.trim().split(/,\s+/));
   const others = all.filter((path) => !lines.some((line) => `${line} `.startsWith(`${path} `)));
   expect(listed.toSorted()).toEqual(others.toSorted());
-}
-
-/** The files that contain the bytes, also as hexadecimal or base64 text. */
-function filesWith(secret: string | Buffer, files: ReadonlyMap<string, Buffer>): string[] {
-  const bytes = Buffer.from(secret);
-  const shifted = [0, 1, 2].map((skip) => bytes.subarray(skip).toString("base64").slice(0, -4));
-  const forms = [bytes, bytes.toString("hex"), ...shifted.filter(({ length }) => length >= 8)];
-  return [...files].flatMap(([path, content]) =>
-    forms.some((form) => content.includes(form)) ? path : [],
-  );
-}
-
-function readAll(...directories: string[]): Map<string, Buffer> {
-  const entries = directories.flatMap((path) =>
-    fs.readdirSync(path, { recursive: true, withFileTypes: true }),
-  );
-  const paths = entries
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath, entry.name));
-  return new Map(
-    paths.map((path) => [path, ifPresent(() => fs.readFileSync(path), Buffer.alloc(0))]),
-  );
 }
 
 test("no command hands a secret to a member without access", { timeout: 300_000 }, async () => {

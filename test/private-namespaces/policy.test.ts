@@ -5,8 +5,10 @@ import { decodeScopeFrame, encodeScopeFrame } from "../../src/private-namespaces
 import { genesisOf, scopeIdOf } from "../../src/private-namespaces/genesis.ts";
 import { type Access, Policy, type PolicyRegister } from "../../src/private-namespaces/policy.ts";
 import { overrulingWrites } from "../../src/private-namespaces/removal.ts";
+import { timestampAt } from "../../src/state/hybrid-clock.ts";
+import { admittedAtMs } from "../../src/trust/admission-time.ts";
 import { Roster } from "../../src/trust/roster.ts";
-import { ranks, signGrant } from "../../src/trust/statement.ts";
+import { ranks, signGrant, signRemoval } from "../../src/trust/statement.ts";
 import { nowMs, root } from "../../harness/trust.ts";
 
 const [owner, , admin, creator, bob, carl, former] = Array.from(
@@ -238,4 +240,35 @@ test("a setting of a later version is no rule, although it looks like one", () =
   const register = { author: creator!, scope: id, name: "later/all", position: 1n, fields };
   const policy = new Policy(id, genesis, [register], { roster, everAdmins: new Set() });
   expect(policy.accessOf(bob!)).toBe("none");
+});
+
+test("a member's access begins with the later of its admission and the first rule that still matches", () => {
+  const at = (afterMs: number): number => Number(timestampAt(nowMs + afterMs));
+  const since = (peer: string | undefined, ...rules: Rule[]): number =>
+    policyOf(rules).accessSinceMs(peer!) - nowMs;
+  expect(since(carl, [admin, "all", "read", at(-50)])).toBe(0);
+  expect(since(carl, [admin, "all", "read", at(50)], [admin, "tag:team", "write", at(20)])).toBe(
+    20,
+  );
+  expect(since(carl, [admin, "all", "read", at(50)], [admin, "tag:team", "none", at(20)])).toBe(50);
+  expect(since(carl, [admin, "all", "read", at(50)], [admin, "tag:site", "read", at(20)])).toBe(50);
+  expect(since(carl, [admin, "all", "read", at(50)], [admin, carl, "read", at(70)])).toBe(70);
+  expect(since(creator, [admin, creator, "write", at(70)])).toBe(-nowMs);
+});
+
+test("a promotion does not move an admission, but a new tag or a return does", () => {
+  const { peer, publicKey: subject } = nodeIdentity(7);
+  const known = new Roster(network);
+  const grant = (signedAtMs: number, more = {}) =>
+    known.add([signGrant(root, { subject, rank: ranks.member, signedAtMs, ...more })]);
+  grant(10);
+  grant(20, { rank: ranks.admin, tags: { team: "hr" } });
+  expect(admittedAtMs(known, peer)).toBe(10);
+  expect(admittedAtMs(known, peer, ({ tags }) => "team" in tags)).toBe(20);
+  const removal = signRemoval(root, { subject, signedAtMs: 30, keeps: [] });
+  known.add([removal]);
+  grant(40, { overrides: [removal.hash] });
+  expect(admittedAtMs(known, peer)).toBe(40);
+  grant(50, { rank: ranks.owner, overrides: [removal.hash] });
+  expect(admittedAtMs(known, peer)).toBe(0);
 });

@@ -2,7 +2,7 @@
 import { namespaceParam } from "../../api/router.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { parsePrivateName, type PrivateName } from "../../core/ids.ts";
-import type { Clock } from "../../core/ports.ts";
+import type { Clock, PeerId } from "../../core/ports.ts";
 import type { StateWithHistory } from "../../history/state-with-history.ts";
 import { quote } from "../../host/platform/shell.ts";
 import { nameWithId, scopeNamespace } from "../../private-namespaces/genesis.ts";
@@ -32,9 +32,16 @@ export type OpenNamespace = {
   readonly state: StateWithHistory;
   readonly node: Replication;
   readonly clock: Clock;
+  /** @internal When the caller's access began, in Unix ms. The names of keys that were deleted before are not shown. */
+  readonly accessSinceMs?: () => number;
+  /** @internal For a forwarded request, the same time. This node's history may reach further back than the caller may see. */
+  readonly historySinceMs?: number | undefined;
   /** For streams: a signal that also aborts when this copy no longer answers for the namespace. */
   until(signal: AbortSignal): AbortSignal;
 };
+
+/** The parameters of a route. A holder adds `forwardedBy` to the request of another member. */
+type NamespaceParams = { readonly ns: string; readonly forwardedBy?: PeerId };
 
 /** `export` also reads what a node keeps after it has lost access. `restore` writes values to the namespace that they came from. */
 type Purpose = "read" | "write" | "restore" | "export";
@@ -42,12 +49,12 @@ type Purpose = "read" | "write" | "restore" | "export";
 /** Throws `BAD_NAMESPACE`, `REFUSED`, `UNREACHABLE` for a copy that is not complete yet, and as `checkWritable`. */
 export function openNamespace(
   context: ResolverContext,
-  params: { readonly ns: string },
+  params: NamespaceParams,
   purpose: Purpose = "read",
 ): OpenNamespace {
   const { node, state, clock } = context;
   if (params.ns.startsWith("@"))
-    return openPrivate(context, privateName(params.ns), purpose === "restore" ? "write" : purpose);
+    return openPrivate(context, params, purpose === "restore" ? "write" : purpose);
   const namespace = namespaceParam(params);
   if (purpose === "write") checkMeantPublic(context, namespace);
   if (purpose === "write" || purpose === "restore") checkWritable(namespace, state);
@@ -59,7 +66,16 @@ export function openNamespace(
     state.valueCount(namespace) === 0
   )
     throw untrustedError(`read namespace ${namespace}`);
-  return { shownAs: namespace, namespace, state, node, clock, until: (signal) => signal };
+  const accessSinceMs = (): number => state.history.accessSinceMs;
+  return {
+    shownAs: namespace,
+    namespace,
+    state,
+    node,
+    clock,
+    accessSinceMs,
+    until: (signal) => signal,
+  };
 }
 
 /** Refuses to start a public namespace under the name of a private one that this node uses, since the `@` was probably forgotten. */
@@ -80,7 +96,7 @@ function checkMeantPublic({ node: { scopes }, state }: ResolverContext, namespac
 /** @internal As `openNamespace`. Throws `REFUSED` if this node keeps no history. */
 export function openHistory(
   context: ResolverContext,
-  params: { readonly ns: string },
+  params: NamespaceParams,
   purpose: Purpose,
 ): OpenNamespace {
   const place = openNamespace(context, params, purpose);
@@ -90,7 +106,12 @@ export function openHistory(
   });
 }
 
-function openPrivate(context: ResolverContext, name: PrivateName, purpose: Purpose): OpenNamespace {
+function openPrivate(
+  context: ResolverContext,
+  params: NamespaceParams,
+  purpose: Purpose,
+): OpenNamespace {
+  const name = privateName(params.ns);
   const { held, policy } = findHeld(context, name);
   const shownAs = `@${name.name}`;
   const { access } = held;
@@ -109,7 +130,19 @@ function openPrivate(context: ResolverContext, name: PrivateName, purpose: Purpo
   const until = (signal: AbortSignal): AbortSignal =>
     name.setAside === undefined ? AbortSignal.any([signal, ended]) : signal;
   const { clock } = context;
-  return { shownAs, namespace: scopeNamespace, state, node: { ...node, write }, clock, until };
+  const { forwardedBy } = params;
+  const historySinceMs = forwardedBy === undefined ? undefined : policy.accessSinceMs(forwardedBy);
+  const accessSinceMs = (): number => historySinceMs ?? state.history.accessSinceMs;
+  return {
+    shownAs,
+    namespace: scopeNamespace,
+    state,
+    node: { ...node, write },
+    clock,
+    accessSinceMs,
+    historySinceMs,
+    until,
+  };
 }
 
 /** Throws `BAD_NAMESPACE`. */

@@ -46,6 +46,7 @@ import { OpenBatch } from "./open-batch.ts";
 import { OwnSpans } from "./own-spans.ts";
 import { Quota } from "../quota.ts";
 import { noteRunning, renewWriterAfterPause } from "./pauses.ts";
+import { redactionStamp, signRedaction } from "./redactions.ts";
 import { Reservation } from "./reservation.ts";
 import { noteRestart } from "./restarts.ts";
 import { RunWriter } from "./run-writer.ts";
@@ -53,6 +54,7 @@ import { StartWriter } from "./start-writer.ts";
 import { lastSettledStamp, UnsharedWrites } from "./unshared-writes.ts";
 import {
   onlyRemovals,
+  redactedBy,
   reservesStamp,
   resolveWrites,
   type WriteBatch,
@@ -165,6 +167,13 @@ export class Author {
     const { written, signed, outcomes } = this.#commits.commit((tx, live) => {
       let stamp = this.#clock.last;
       const parts = batches.map((batch) => {
+        const redacted = redactedBy(batch.entries[0]);
+        if (redacted !== undefined) {
+          const at = { ...redacted, stamp: redactionStamp(redacted.stamp, wallMs), budget };
+          const part = this.#writeBatch(tx, live, batch, at);
+          if (part.batch.stamp > stamp) stamp = part.batch.stamp;
+          return part;
+        }
         stamp = nextTimestamp(stamp, wallMs);
         if (batch.entries.some(reservesStamp)) stamp = nextTimestamp(stamp, wallMs);
         const writer = this.#writerOf(batch, wallMs, rollbackPeers);
@@ -365,13 +374,15 @@ export class Author {
     const { entries, refused, read } = resolveWrites(tx, batchToWrite, at);
     const batch = { namespace, bundle: emptyBundle, stamp, entries: entries.length, refused };
     if (entries.length === 0) return { batch };
-    const annotated = entries.map((entry) =>
-      this.#deps.history.annotate(tx, namespace, entry, at, read.get(entry)),
-    );
+    const annotate = (entry: Entry): Entry =>
+      this.#deps.history.annotate(tx, namespace, entry, at, read.get(entry));
     const signer = { ...this.#signer(), nonce: at.writer.subarray(authorBytes) };
-    const made = signAndApply(tx, live, signer, { namespace, entries: annotated, stamp });
+    const made = redactedBy(batchToWrite.entries[0])
+      ? signRedaction(tx, live, signer, { namespace, entries, stamp })
+      : signAndApply(tx, live, signer, { namespace, entries: entries.map(annotate), stamp });
+    const { bytes: bundle, header } = made.signed;
     return {
-      batch: { ...batch, bundle: made.signed.bytes, moveCount: this.unshared.moveCount },
+      batch: { ...batch, bundle, stamp: header.stamp, moveCount: this.unshared.moveCount },
       made,
     };
   }

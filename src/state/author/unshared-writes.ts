@@ -19,13 +19,15 @@ import type { Store, StoreReader, StoreWriter } from "../../core/ports.ts";
 import { predecessorOf, withPredecessor } from "../format/extensions.ts";
 import type { HistoryPort } from "../history-port.ts";
 import { readBatchRecord } from "../storage/batch-log.ts";
-import type { VerifiedBundle } from "../format/bundle.ts";
+import { decodeBundle, type VerifiedBundle } from "../format/bundle.ts";
 import { decodeEntry, type Entry, recordType } from "../format/entry.ts";
+import { isRedaction } from "../format/header.ts";
 import { type HybridClock, timestampAt, timestampMax, timestampMs } from "../hybrid-clock.ts";
 import { extendLifetime } from "../lifetimes.ts";
 import type { LiveEntriesWriter } from "../storage/live-entries-writer.ts";
 import { metaKeys, putLastStamp, readNumber } from "../storage/metadata.ts";
 import type { OwnSpans } from "./own-spans.ts";
+import { signRedaction } from "./redactions.ts";
 import { itemsWithin } from "../storage/range-index.ts";
 import { shardsOf } from "../storage/shards.ts";
 import {
@@ -94,8 +96,9 @@ export class UnsharedWrites {
     written: readonly { readonly signed: VerifiedBundle }[],
     unsharedFrom?: bigint,
   ): void {
-    const last = written.at(-1)?.signed.header.stamp;
-    if (last === undefined) return;
+    if (written.length === 0) return;
+    // A redaction is dated back.
+    const last = written.map(({ signed }) => signed.header.stamp).reduce((a, b) => (a > b ? a : b));
     if (last > readNumber(tx, metaKeys.stamp)) putLastStamp(tx, last); // A later one may be reserved.
     if (unsharedFrom !== undefined) this.begin(tx, unsharedFrom);
     for (const { signed } of written) this.#deps.spans.record(tx, signed, !this.#exist);
@@ -165,14 +168,17 @@ export class UnsharedWrites {
     removal.finish();
     const live = openLiveEntries(tx);
     const keys: KeyRef[] = [];
-    for (const { namespace, nonce, stamp, encoded } of batches) {
+    // Redactions come last, since only they can take another timestamp if theirs is in use.
+    const ordered = batches.toSorted((a, b) => Number(a.redacts) - Number(b.redacts));
+    for (const { namespace, nonce, stamp, encoded, redacts } of ordered) {
       // A move is an estimate that errs on the early side, and must not shorten a lifetime.
       const doubtMs = Math.min(timestampMs(stamp), nowMs) - timestampMs(move(stamp));
       const entries = encoded.map((entry) =>
         extendLifetime(moveEntry(decodeEntry(entry), author, move), doubtMs),
       );
       for (const entry of entries) keys.push(keyRefOf(namespace, entry));
-      signAndApply(tx, live, { ...signer(), nonce }, { namespace, entries, stamp: move(stamp) });
+      const sign = redacts ? signRedaction : signAndApply;
+      sign(tx, live, { ...signer(), nonce }, { namespace, entries, stamp: move(stamp) });
     }
     live.finish();
     // A key can have many entries, but its history must move only once.
@@ -187,6 +193,7 @@ type WithdrawnBatch = {
   readonly nonce: Uint8Array;
   readonly stamp: bigint;
   readonly encoded: readonly Uint8Array[];
+  readonly redacts: boolean;
 };
 
 /** Removes the entries of an author in a shard with later timestamps than `known`. Returns their batches, the oldest first. */
@@ -214,7 +221,8 @@ function withdrawAll(
         live.withdraw(metadata, batchNumber, entry.body === undefined);
         return bytes;
       });
-    return [{ namespace, nonce: writer.slice(authorBytes), stamp, encoded }];
+    const redacts = isRedaction(decodeBundle(record.bundle).header);
+    return [{ namespace, nonce: writer.slice(authorBytes), stamp, encoded, redacts }];
   });
 }
 

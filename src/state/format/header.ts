@@ -42,6 +42,11 @@ const headerTag = domainTag("coterie/header");
 const leafTag = domainTag("coterie/leaf");
 export const zeroHash = new Uint8Array(hashBytes);
 
+/** The sequence numbers of redactions, which are in no chain, begin here. See author/redactions.ts. */
+export const redactionSeqMin = 2n ** 62n;
+
+export const isRedaction = ({ seq }: Pick<Header, "seq">): boolean => seq >= redactionSeqMin;
+
 export function encodeHeader(header: Header): Uint8Array {
   return new BinaryWriter()
     .u8(formatVersion)

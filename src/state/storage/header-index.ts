@@ -43,6 +43,16 @@ export function headersAtSeq(
   return decodeHeaderRefs(store.get(writerIndexKey(tables.headersBySeq, namespace, writer, seq)));
 }
 
+/** Returns true if a batch of the writer with this timestamp has live entries. */
+export function hasHeaderAt(
+  store: StoreReader,
+  namespace: string,
+  writer: Uint8Array,
+  stamp: bigint,
+): boolean {
+  return store.get(writerIndexKey(tables.headersByStamp, namespace, writer, stamp)) !== undefined;
+}
+
 /** Returns true if entries of the batch with this header are live. */
 export function hasLiveEntries(store: StoreReader, encodedHeader: Uint8Array): boolean {
   const header = decodeHeader(encodedHeader);

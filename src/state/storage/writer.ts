@@ -16,6 +16,7 @@ import {
   encodeHeader,
   type Header,
   headerHash,
+  isRedaction,
   leafHasher,
   signHeader,
   writerOf,
@@ -97,14 +98,14 @@ export class LocalWriter {
 
   /** True for the last headers of the current writer, see header-index.ts. */
   keeps(store: StoreReader, { namespace, seq }: Header, writer: Uint8Array): boolean {
-    if (!this.isCurrent(writer)) return false;
+    if (!this.isCurrent(writer) || isRedaction({ seq })) return false;
     return seq + BigInt(stateLimits.ownHeadersKept) > this.lastSeq(store, namespace);
   }
 
   /** Returns true if a header of this store's writer is unknown here, so that another copy of the store must have signed it. */
   isSignedElsewhere(store: StoreReader, signed: SignedHeader): boolean {
     const { header, hash, writer } = signed;
-    if (!this.isOwnWriter(writer)) return false;
+    if (!this.isOwnWriter(writer) || isRedaction(header)) return false;
     if (!this.isCurrent(writer)) return isSignedDuringPause(store, this.#writer, signed);
     const { namespace, seq } = header;
     if (seq > this.lastSeq(store, namespace)) return true;

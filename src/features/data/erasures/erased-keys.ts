@@ -11,6 +11,7 @@ import {
   typedKeyOf,
 } from "../../../history/erasure-rows.ts";
 import type { Hold } from "../../../history/unseen-work.ts";
+import { timestampMs } from "../../../state/hybrid-clock.ts";
 import { hidingEpoch } from "../../../state/storage/sweep-rows.ts";
 import type { KeyRef } from "../../../state/storage/tables.ts";
 import type { OpenNamespace } from "../../framework/namespace-resolver.ts";
@@ -28,6 +29,10 @@ export const keyRefIn = ({ namespace, type }: TypePlace, key: string): KeyRef =>
   key,
 });
 
+/** False for an erasure that precedes the access of a member that has forwarded its request. */
+export const isShown = (place: TypePlace, { stamp }: Pick<Erasure, "stamp">): boolean =>
+  timestampMs(stamp) >= (place.historySinceMs ?? 0);
+
 /** The keys after another that have the prefix, and something in the history. */
 export function* erasedKeys(place: TypePlace, prefix: string, after?: string): Generator<string> {
   // A space sorts after all elements of a set, and before the next set.
@@ -37,7 +42,9 @@ export function* erasedKeys(place: TypePlace, prefix: string, after?: string): G
     const [found] = place.state.history.namesFrom(nameOf(prefix), nameOf(from).key);
     if (found === undefined) return;
     const stored = typedKeyOf(found).key;
-    const name = place.type === "set" ? setKeyParts(stored)?.name : stored;
+    const [last] = place.historySinceMs ? place.state.history.versionsOf(found) : [];
+    const typed = place.type === "set" ? setKeyParts(stored)?.name : stored;
+    const name = last === undefined || isShown(place, last) ? typed : undefined;
     if (name !== undefined) yield name;
     from = name === undefined ? `${stored}\u0001` : end(name);
   }
@@ -49,6 +56,7 @@ export function erasuresOf(place: TypePlace, key: string): IteratorObject<KeyEra
   const name = historyName({ ...place, key });
   return erasures
     .of({ ...place, key })
+    .filter((erasure) => isShown(place, erasure))
     .map((erasure) => ({ ...erasure, hold: history.unseen.get(name, erasure.stamp) }));
 }
 

@@ -24,7 +24,9 @@ import type { KeyRef } from "../../../state/storage/tables.ts";
 import { counterType, decodeCounterSums } from "../../../crdt/counter.ts";
 import { keyOfEveryType } from "../../../crdt/key-types.ts";
 import { itemsOf, logType } from "../../../crdt/log.ts";
-import { fieldsOf } from "../../../state/format/record-fields.ts";
+import { readKey } from "../../../crdt/key-events.ts";
+import { latestFields } from "../../../crdt/record.ts";
+import { fieldsOf, isLaterField, type WrittenField } from "../../../state/format/record-fields.ts";
 import { listElements, setKey } from "../../../crdt/set.ts";
 import { docEntryProblem, docType, piecesOf } from "../../../crdt/text.ts";
 import { versionsOf } from "./history/history.ts";
@@ -191,25 +193,31 @@ function explainLost(context: OpenNamespace, key: string, wallMs: number): LostW
   }));
 }
 
-/** Counts all live entries and returns the newest. Undefined if there are none. */
+/** Counts all live entries and returns the newest. Undefined if there are none, or if the key was deleted before the caller had access. */
 async function explainType(
-  { state, clock }: OpenNamespace,
+  context: OpenNamespace,
   keyRef: KeyRef,
   signal: AbortSignal,
 ): Promise<ExplainedType | undefined> {
+  const { state, clock } = context;
   const breathe = createYielder(clock);
   const wallMs = clock.wallMs();
+  const sinceMs = context.accessSinceMs?.() ?? 0;
+  const latest = keyRef.type === recordType ? latestFields(state.live(keyRef)) : undefined;
+  const describeFields = (row: LiveEntry): string => describeRecordEntry(row, latest!, sinceMs);
   let entries: ExplainedEntry[] = [];
   let count = 0;
   for (const row of state.live(keyRef)) {
     count++;
-    entries.push(explainEntry(keyRef, row, wallMs));
+    entries.push(explainEntry(keyRef, row, wallMs, describeFields));
     if (entries.length >= 2 * kvLimits.explainEntriesMax) entries = newestEntries(entries);
     await breathe();
     signal.throwIfAborted();
   }
   if (count === 0) return undefined;
   entries = newestEntries(entries);
+  const isOld = entries[0]!.writtenAt < sinceMs;
+  if (isOld && (await readKey(context, keyRef))?.content === undefined) return undefined;
   const { type, class: entryClass } = keyRef;
   const why = explainResult(keyRef, entries, count);
   return { type, class: classNames[entryClass], why, count, entries };
@@ -221,7 +229,14 @@ function newestEntries(entries: readonly ExplainedEntry[]): ExplainedEntry[] {
   return sorted.slice(0, kvLimits.explainEntriesMax);
 }
 
-function explainEntry({ type }: KeyRef, row: LiveEntry, wallMs: number): ExplainedEntry {
+type DescribeFields = (row: LiveEntry) => string;
+
+function explainEntry(
+  { type }: KeyRef,
+  row: LiveEntry,
+  wallMs: number,
+  describeFields: DescribeFields,
+): ExplainedEntry {
   const { writer, stamp, range, hash } = row;
   const entry = decodeEntry(row.encoded);
   return {
@@ -231,7 +246,7 @@ function explainEntry({ type }: KeyRef, row: LiveEntry, wallMs: number): Explain
     ...timestampFields(stamp, wallMs),
     bytes: row.encoded.length,
     deletes: entry.body === undefined,
-    says: describeEntry(type, row, entry),
+    says: describeEntry(type, row, entry, describeFields),
     epoch: entry.epoch === undefined ? null : timestampText(entry.epoch),
     contextWriters: entry.context?.length ?? null,
     range:
@@ -253,7 +268,12 @@ function timestampFields(
 }
 
 /** Describes what an entry contributes to the value. */
-function describeEntry(type: string, row: LiveEntry, { class: entryClass, body }: Entry): string {
+function describeEntry(
+  type: string,
+  row: LiveEntry,
+  { class: entryClass, body }: Entry,
+  describeFields: DescribeFields,
+): string {
   if (body === undefined) return "deletes";
   if (entryClass === mergeClasses.perWriter && type === counterType) {
     const sums = decodeCounterSums(body);
@@ -261,7 +281,7 @@ function describeEntry(type: string, row: LiveEntry, { class: entryClass, body }
       ? "nothing: the body is not a counter's"
       : `+${sums.added} -${sums.taken}`;
   }
-  if (entryClass === mergeClasses.perWriter && type === recordType) return describeRecordEntry(row);
+  if (entryClass === mergeClasses.perWriter && type === recordType) return describeFields(row);
   if (entryClass === mergeClasses.appendOnly && type === docType) return describeDocEntry(row);
   if (entryClass === mergeClasses.appendOnly && row.range !== undefined) {
     if (type !== logType) return "checkpoint";
@@ -282,15 +302,23 @@ function describeValue(value: Uint8Array): string {
   return kind === "bytes" ? `${bytes.length} bytes` : Buffer.from(bytes).toString();
 }
 
-/** The fields that the writer set, with their values, and the names of those that it removed. */
-function describeRecordEntry(row: LiveEntry): string {
-  const fields = fieldsOf(row).map(({ name, value }) => {
-    if (value.length === 0) return `${name} removed`;
-    return `${name}=${describeValue(value)}`;
+/** The fields of a writer, with the values that still count. It does not name those that were removed before `sinceMs`. */
+function describeRecordEntry(
+  row: LiveEntry,
+  latest: ReadonlyMap<string, WrittenField>,
+  sinceMs: number,
+): string {
+  const fields = fieldsOf(row);
+  if (fields.length === 0) return "nothing: the body has no valid fields";
+  const texts = fields.flatMap((field) => {
+    const { name, value } = field;
+    const last = latest.get(name);
+    if (last === undefined || (last.value.length === 0 && timestampMs(last.stamp) < sinceMs))
+      return [];
+    if (isLaterField(last, field)) return `${name} replaced`;
+    return value.length === 0 ? `${name} removed` : `${name}=${describeValue(value)}`;
   });
-  const text = fields.join(", ");
-  if (text === "") return "nothing: the body has no valid fields";
-  return shortened(text);
+  return shortened(texts.join(", ")) || "nothing that still counts";
 }
 
 function describeDocEntry(row: LiveEntry): string {

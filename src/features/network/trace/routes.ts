@@ -8,7 +8,7 @@ import { authorBytes, peerIdOf } from "../../../core/ids.ts";
 import { readBatchRecord } from "../../../state/storage/batch-log.ts";
 import { encodedHeaderOf } from "../../../state/format/bundle.ts";
 import { headerHash } from "../../../state/format/header.ts";
-import { timestampText } from "../../../state/hybrid-clock.ts";
+import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
 import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import { checkKey } from "../../../state/writes/local-writes.ts";
 import { keyOfEveryType } from "../../../crdt/key-types.ts";
@@ -75,7 +75,7 @@ async function traceKey(
   };
 }
 
-/** The live entry of any type with the latest timestamp; a deletion is one too. */
+/** The live entry of any type with the latest timestamp; a deletion is one too, unless it precedes this node's access. */
 async function latestEntry(
   { clock, state }: FeatureContext,
   namespace: string,
@@ -91,5 +91,7 @@ async function latestEntry(
       signal.throwIfAborted();
     }
   }
-  return latest;
+  return latest?.isDeletion && state.history.isBeforeAccess(timestampMs(latest.stamp))
+    ? undefined
+    : latest;
 }

@@ -1,11 +1,6 @@
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { defaultNamespace } from "../../../core/ids.ts";
-import {
-  currentCursor,
-  ReportedExpiries,
-  type WatchedKey,
-  watchKeys,
-} from "../../../crdt/watch.ts";
+import { currentCursor, ReportedEvents, type WatchedKey, watchKeys } from "../../../crdt/watch.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { openNamespace, type OpenNamespace } from "../../framework/namespace-resolver.ts";
 import type { EventReader, ReaderOptions } from "./event-reader.ts";
@@ -21,7 +16,7 @@ export class ChangeReader implements EventReader {
   loss: { readonly missedDeletions?: true };
   readonly #context: FeatureContext;
   readonly #options: ReaderOptions;
-  readonly #reported = new ReportedExpiries();
+  readonly #reported = new ReportedEvents();
   #cursor: string;
   #read: readonly WatchedKey[] = [];
 

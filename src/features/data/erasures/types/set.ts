@@ -4,7 +4,7 @@ import { limits } from "../../../../core/limits.ts";
 import { getElement, setAdd, setKey, setKeyParts } from "../../../../crdt/set.ts";
 import { eraserOf, historyName, typedKeyOf } from "../../../../history/erasure-rows.ts";
 import { timestampMs } from "../../../../state/hybrid-clock.ts";
-import type { KeyErasure, TypePlace } from "../erased-keys.ts";
+import { isShown, type KeyErasure, type TypePlace } from "../erased-keys.ts";
 import { listed, type Restorer, shownPartsMax } from "./restorer.ts";
 
 /** It has the elements with the timestamps `from` its first batch to its last, and names the `first` of them. */
@@ -28,6 +28,7 @@ async function* removedElements(
   for (const row of place.state.history.versionsUnder(
     historyName({ ...place, key: setKey(name, "") }),
   )) {
+    if (!isShown(place, row.version)) continue;
     const element = setKeyParts(typedKeyOf(row.name).key)?.element;
     if (element === undefined || (last?.element === element && last.stamp === row.version.stamp))
       continue;

@@ -21,7 +21,7 @@ import type { DeferredWrite } from "../../../../state/write.ts";
 import type { OpenNamespace } from "../../../framework/namespace-resolver.ts";
 import { entryLifetime, type LifetimePlace } from "../../put-lifetime.ts";
 
-type Place = Pick<OpenNamespace, "state" | "namespace">;
+type Place = Pick<OpenNamespace, "state" | "namespace" | "accessSinceMs" | "historySinceMs">;
 
 /** Which version to bring back: the one with this timestamp, the one that held at a time, or else the previous one. */
 export type Target = {
@@ -69,11 +69,25 @@ function lastWrite(
   return new BinaryReader(archived.hash).u32() === last.rank ? last : undefined;
 }
 
+/** Returns when the lifetime of a version ends, in Unix ms. */
+const deadlineOf = ({ stamp, lifetimeMs }: PastEntry): number =>
+  lifetimeMs === undefined ? Infinity : deadlineAfter(stamp, lifetimeMs);
+
+/** True if a key ended before the caller's access began. A node that still has a value of it in its own history may undo that. */
+function endedBeforeAccess(place: Place, key: string, current: PastEntry): boolean {
+  if (current.body !== undefined) return false;
+  const endedMs = isExpiry(current) ? deadlineOf(current) : timestampMs(current.stamp);
+  if (endedMs >= (place.accessSinceMs?.() ?? 0)) return false;
+  const [past] = place.state.history.versionsOf({ namespace: place.namespace, key });
+  return past === undefined || place.historySinceMs !== undefined;
+}
+
 /** Yields the last write, after its expiry if that is due but not written yet. */
 function* liveVersions(place: Place, key: string): Generator<PastEntry> {
   const last = lastWrite(place, key);
   if (last === undefined) return;
   const current = asOf(last, place.state.nowMs());
+  if (endedBeforeAccess(place, key, current)) return;
   if (current !== last) yield current;
   yield last;
 }
@@ -84,9 +98,28 @@ export function* versionsOf(place: Place, key: string): Generator<PastEntry> {
   yield* live;
   const stamp = live[0]?.stamp;
   // The history also has the last deletion if that was ever collected.
-  yield* place.state.history
+  const past = place.state.history
     .versionsOf({ namespace: place.namespace, key }, stamp)
     .filter((each) => each.body !== undefined || each.stamp !== stamp);
+  const { historySinceMs = 0 } = place;
+  let next = live.at(-1);
+  for (const version of past) {
+    if (erasedMs(version, next) < historySinceMs) return;
+    yield version;
+    next = version;
+  }
+}
+
+/** Returns when a version ended, as far as the one after it tells. Without that one, it is the earliest possible time. */
+function erasedMs(version: PastEntry, next: PastEntry | undefined): number {
+  if (next === undefined) return timestampMs(version.stamp);
+  if (isExpiry(next) && next.stamp === version.stamp) return deadlineOf(version);
+  return Math.min(deadlineOf(version), timestampMs(erasingStamp(version, next)));
+}
+
+/** A member that was away may have missed the eraser's write, which the predecessor of a later one names. */
+function erasingStamp(version: PastEntry, next: PastEntry): bigint {
+  return (next.predecessor ?? 0n) > version.stamp ? next.predecessor! : next.stamp;
 }
 
 /**
@@ -188,9 +221,7 @@ function isLaterWork(
   if (current?.body === undefined || next === undefined) return false;
   const yielding = [state.erasures.author, ...(since === undefined ? [] : [next.author])];
   if (yielding.some((author) => equals(author, current.author))) return false;
-  // A member that was away may have missed the eraser's write, which the predecessor of a later one names.
-  const erasedAt = (next.predecessor ?? 0n) > version.stamp ? next.predecessor! : next.stamp;
-  return (restoredStamp ?? current.stamp) > erasedAt;
+  return (restoredStamp ?? current.stamp) > erasingStamp(version, next);
 }
 
 export function leftAlone({ key, current }: Pick<Undo, "key" | "current">, witness?: PeerId): Undo {
@@ -199,7 +230,7 @@ export function leftAlone({ key, current }: Pick<Undo, "key" | "current">, witne
 
 /** True if nothing is missing between two versions. Without `earlier`, if `later` created the key. */
 function follows(
-  { state, namespace }: Place,
+  { state, namespace, historySinceMs = 0 }: Place,
   earlier: PastEntry | undefined,
   later: PastEntry,
   since = Infinity,
@@ -210,7 +241,7 @@ function follows(
   const horizon = readHorizon(signed);
   if (earlier !== undefined) return later.predecessor !== 0n || earlier.stamp >= horizon;
   if (since < timestampMs(horizon) && collectedRevision(signed, namespace) > 0n) return false;
-  return timestampMs(later.stamp) >= history.completeSinceMs;
+  return timestampMs(later.stamp) >= Math.max(history.completeSinceMs, historySinceMs);
 }
 
 /** The registers after a key that have the prefix, deleted ones too, in order. */
@@ -230,7 +261,7 @@ export function registersAfter(
     past.map(({ key }) => encodeUtf8(key)),
   )
     .map((key) => decodeUtf8(key))
-    .filter((key) => lastWrite(place, key) !== undefined);
+    .filter((key) => liveVersions(place, key).next().done !== true);
 }
 
 /** Writes nothing if the key has changed since the plan. A lifetime starts anew. */

@@ -64,7 +64,8 @@ export class HolderServer implements BulkHandler {
         check();
         const handle: Route["handle"] = async (request) => {
           check(); // the body may have taken a while
-          return whileAllowed(await found.route.handle(request), check);
+          const params = { ...request.params, forwardedBy: peer };
+          return whileAllowed(await found.route.handle({ ...request, params }), check);
         };
         return { ...found, route: { ...found.route, handle } };
       },
