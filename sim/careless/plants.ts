@@ -70,7 +70,7 @@ export const carelessPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/data/kv/history/history.ts",
     from: "restoredStamp !== undefined &&",
     to: "false &&",
-    found: found(1, /^undo re(verted|peated)/),
+    found: found(7, /^undo re(verted|peated)/),
   },
   /** An undo of a plain key wins over a value that was written after the erasure, while the members were apart. */
   "undo-overrules": {

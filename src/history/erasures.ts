@@ -234,9 +234,10 @@ export class Erasures {
     let redacted: WrittenField[] | undefined;
     return {
       recall: (field) => {
-        redacted ??= [...this.of(redactedKey(keyRef)).flatMap((each) => each.entries())].flatMap(
-          fieldsOf,
-        );
+        redacted ??= this.of(redactedKey(keyRef))
+          .flatMap((each) => each.entries())
+          .flatMap(fieldsOf)
+          .toArray();
         return redacted.find((each) => isSameField(each, field))?.value;
       },
       // An entry also brings its writer's earlier changes. Only an undo dates a field back.

@@ -80,13 +80,11 @@ function copyOf(store: ReturnType<typeof memoryStore>) {
 }
 
 describe("a redaction", () => {
-  test("leaves only the values that count, and the same record as without it", () => {
+  test("leaves only the values that count, and the same record as without it", async () => {
     const step = fc.record({
       node: fc.nat({ max: 2 }),
       field: fc.constantFrom("a", "b"),
-      what: fc.constantFrom(
-        ...["set", "set", "set", "take", "take", "redact", "redact", "unset", "renew", "delete"],
-      ),
+      what: fc.constantFrom(..."set set set take take redact redact unset renew delete".split(" ")),
     });
     const property = fc.property(fc.array(step, { maxLength: 30, size: "max" }), (steps) => {
       const [plain, redacting] = [false, true].map((redacts) => {
@@ -116,7 +114,7 @@ describe("a redaction", () => {
         expect(node.state.author.writer).toEqual(twin.author.writer);
       }
     });
-    fc.assert(property, { numRuns: 10 });
+    await fc.assert(property, { numRuns: 10 });
   });
 
   test.each(["after", "before"])("that arrives %s the replacing write keeps its undo", (when) => {

@@ -5,7 +5,7 @@ import { connected } from "../../../../harness/daemon-pair.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
 import { fromSource } from "../../../../harness/daemon-process.ts";
 
-test("only writers get the history of a namespace, and only readers learn of its versions", async () => {
+test("only writers get the history of a namespace since their access, and only readers learn of its versions", async () => {
   const { daemons, start, stop, run, untilPrints } = await namedDaemons(["ann", "eve"], {
     eve: fromSource,
   });
@@ -26,6 +26,8 @@ test("only writers get the history of a namespace, and only readers learn of its
   await run("ann", "namespace allow @pay eve --read");
   expect(await answers()).toEqual({ ...nothing, versions: ["k"] });
   await run("ann", "namespace allow @pay eve --write");
+  expect(await answers()).toEqual({ answer: "history", hasSecret: false, versions: ["k"] });
+  for (const value of ["secret", "latest"]) await run("ann", `kv put -n @pay k ${value}`);
   expect(await answers()).toEqual({ answer: "history", hasSecret: true, versions: ["k"] });
   await run("ann", "namespace deny @pay eve");
   expect(await answers()).toEqual(nothing);
