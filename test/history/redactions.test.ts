@@ -123,6 +123,7 @@ describe("a redaction", () => {
     for (const other of [bob, cat]) other.receive(first);
     const unset = bob.set({ salary: undefined }, 20);
     ann.receive(unset);
+    expect(bob.redact(30)).toEqual([]);
     const redaction = ann.redact(30);
     cat.receive(when === "after" ? [...unset, ...redaction] : [...redaction, ...unset]);
     const author = bob.state.erasures.author;
@@ -131,6 +132,16 @@ describe("a redaction", () => {
       expect(node.state.history.unseen.totals().holds).toBe(0);
       expect(stored(node)).toEqual(["clerk"]);
     }
+  });
+
+  test("sets no value aside for an ordinary write, or if its replacement is there", () => {
+    const [ann, bob] = [member("ann"), member("bob")];
+    bob.receive(ann.set({ salary: "90000", title: "clerk", room: "7" }, 10));
+    ann.receive(bob.set({ salary: "1" }, 20));
+    bob.receive([...ann.redact(30), ...ann.set({ title: undefined }, 40)]);
+    bob.receive(ann.set({ phone: "12" }, 50));
+    expect([...bob.state.erasures.of({ ...keyRef, type: "redacted" })]).toEqual([]);
+    expect(bob.erased().map(({ values }) => values)).toEqual([["clerk"], ["90000"]]);
   });
 
   test("keeps the hold of a value that was replaced unseen, and the marks of its entry", () => {
