@@ -153,6 +153,16 @@ export const problemRegistry = {
       "A deleted file has left this machine's history before its 30 days were over, because the disk was nearly full.",
     fix: "If you need it, free some space and run `coterie folder restore PATH` while another member has it. `coterie dismiss NAME` clears the notice.",
   },
+  FOLDER_IGNORED_RECEIVED: {
+    severity: "warning",
+    meaning: "A file came from another member, but is ignored now, and so no longer updated here.",
+    fix: "Include it again with a `!` line in `.coterieignore`. `coterie dismiss NAME` clears the notice.",
+  },
+  FOLDER_IGNORED_SENT: {
+    severity: "warning",
+    meaning: "A file is ignored now, but was sent before, so other members may have it.",
+    fix: "`coterie folder withdraw PATH` removes their copies. `coterie dismiss NAME` clears the notice and leaves them.",
+  },
   FOLDER_LEFT_BEHIND: {
     severity: "warning",
     meaning:

@@ -12,7 +12,7 @@ import type { HeldScope } from "../../../private-namespaces/held-scope.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
 import type { ScopeCopy } from "../../../private-namespaces/scope-copy.ts";
 import type { State } from "../../../state/state.ts";
-import { accessCause, notReady, refusal } from "../../framework/namespace-errors.ts";
+import { accessCause, memberName, notReady, refusal } from "../../framework/namespace-errors.ts";
 import { FolderData, folderDataId, orphanedData } from "./audit/folder-data.ts";
 import { claim, claimOn, leaveCommand, refuseClaimed } from "./claims.ts";
 import { missingDirectory } from "./directories.ts";
@@ -27,7 +27,7 @@ import { UnknownDirectory } from "./engine/marker.ts";
 import { folderLimits } from "./limits.ts";
 import { Patterns } from "./model/ignore-rules.ts";
 import { ownDirectory } from "./model/paths.ts";
-import { otherMembersOf } from "./participants.ts";
+import { otherMembersOf, possibleHolders } from "./participants.ts";
 import type { ConfirmQuery, FolderSettings, OtherMembers } from "./schema.ts";
 import {
   type FolderContents,
@@ -105,6 +105,12 @@ export class Folder {
   /** @internal */
   get otherMembers(): OtherMembers | undefined {
     return this.policy && otherMembersOf(this.policy, this.#context.identity.peer);
+  }
+
+  /** @internal The names of the other members that may have any of its files. */
+  get possibleHolders(): string[] {
+    const peers = this.policy ? possibleHolders(this.policy, this.#context.identity.peer) : [];
+    return peers.map((peer) => memberName(this.#context, peer)).toSorted();
   }
 
   /** @internal */

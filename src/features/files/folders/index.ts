@@ -18,6 +18,7 @@ import { folderRoutes } from "./routes.ts";
 import type { FolderList } from "./schema.ts";
 import type { FolderContents, SealedSource, SealedViews } from "./sealed-copies.ts";
 import { joinableNames, listOf, summaryOf } from "./views.ts";
+import { serveWithdrawalChecks } from "./withdrawal-check.ts";
 
 export type FoldersApi = {
   list(): FolderSummary[];
@@ -52,6 +53,7 @@ export const feature: Feature<FoldersApi> = {
       apiOf(context, notices),
     );
     await folders.start();
+    const stopServing = serveWithdrawalChecks(context, () => folders.list());
     const list = (): FolderSummary[] => folders.list().map(summaryOf);
     return {
       api: {
@@ -83,6 +85,7 @@ export const feature: Feature<FoldersApi> = {
       gauges: () => gauges(list()),
       backupFiles: ["folders.json"],
       stop: async () => {
+        stopServing();
         await folders.stop();
         await disks.stop();
       },

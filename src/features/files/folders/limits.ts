@@ -32,6 +32,9 @@ export const folderLimits = {
   /** A file is read once it has not changed for this long, or has kept changing for `restMsMax`. */
   restMs: 200,
   restMsMax: 10_000,
+  /** A new directory is published once nothing in it has changed for this long, or after `quietMsMax`. */
+  quietMs: 3_000,
+  quietMsMax: 60_000,
   /** A file that was edited here is not replaced for this long, since another save may follow. */
   editedRestMs: 2_000,
   /** Deletions wait until none has followed for this long, since editors remove files while they save. */
@@ -98,6 +101,10 @@ export const folderLimits = {
   /** While an audit waits for them, files and deletions get only this long to rest. */
   awaitedRestMsMax: 500,
   awaitedDeletionRestMsMax: 5_000,
+  awaitedQuietMs: 500,
+  awaitedQuietMsMax: 5_000,
+  /** A withdrawal waits this long for a member to confirm it. */
+  withdrawalWaitMs: 10_000,
   /** A scan for an audit gives up on a path after this long without progress, or once it has changed while being read, or moved, so often. */
   awaitedMsMax: 15_000,
   tornReadsMax: 8,

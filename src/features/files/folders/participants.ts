@@ -8,6 +8,12 @@ export function otherParticipants(policy: Policy, self: PeerId): PeerId[] {
   return policy.holders().filter((peer) => peer !== self && !policy.listOnly.has(peer));
 }
 
+/** The other members that may have any of the folder's files, including those that have left it. */
+export function possibleHolders(policy: Policy, self: PeerId): PeerId[] {
+  const all = new Set([...policy.everHolders, ...policy.keepers()]);
+  return [...all].filter((peer) => peer !== self).toSorted();
+}
+
 export function otherMembersOf(policy: Policy, self: PeerId): OtherMembers {
   if (otherParticipants(policy, self).length > 0) return "joined";
   const others = policy

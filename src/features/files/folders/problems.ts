@@ -10,6 +10,7 @@ import { UnknownDirectory } from "./engine/marker.ts";
 import type { Folder } from "./folder.ts";
 import { noticeProblems } from "./notice-texts.ts";
 import { pathProblems } from "./path-problems.ts";
+import { sentProblems } from "./sent-problems.ts";
 import { filePrivacyAdvice } from "../../../host/platform/files/privacy-advice.ts";
 
 export const count = (items: Iterable<unknown>): number =>
@@ -36,6 +37,7 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
   const command = (verb: string): string => `coterie folder ${verb} ${quote(name)}`;
   yield* damageOf(folder, command);
   yield* noticeProblems({ name, directory: settings.path }, folder.notices());
+  yield* sentProblems(folder).map(({ problem }) => problem);
   if (settings.paused)
     return yield warning("FOLDER_PAUSED", "it is paused", `run: ${command("resume")}`);
   const cause = engine === undefined ? folder.obstacle : engine.failure;

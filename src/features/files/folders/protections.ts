@@ -3,6 +3,8 @@ import { accessCause, memberName } from "../../framework/namespace-errors.ts";
 import type { Protection, ProtectionSource, ReportedNotice } from "../../safety/notices/notices.ts";
 import type { Folder, FolderContext } from "./folder.ts";
 import { noticeProblems } from "./notice-texts.ts";
+import { sentProblems } from "./sent-problems.ts";
+import { sentRowsOf } from "./store/sent-rows.ts";
 
 const protectionOf = ({ name, settings: { id, path } }: Folder): Protection => ({
   key: path,
@@ -46,13 +48,26 @@ export function writableFolders(context: FolderContext, list: () => Folder[]): P
 /** The notices about a folder's paths, which its own problems report. */
 export function dismissible(folder: Folder): ReportedNotice[] {
   const { name, settings } = folder;
-  return Array.from(Map.groupBy(folder.notices(), ({ kind }) => kind).values(), (group) => ({
+  const sent = sentProblems(folder).map(({ problem, role }) => ({
     name,
-    message: `folder ${name}: ${noticeProblems({ name, directory: settings.path }, group)[0]!.message}`,
+    message: `folder ${name}: ${problem.message}`,
     dismiss: () => {
-      const { index } = folder.open();
-      index.notices.dismiss(group);
-      return index.store.flushed();
+      const { store } = folder.open().index;
+      sentRowsOf(store).dismiss(role);
+      return store.flushed();
     },
   }));
+  const others = Array.from(
+    Map.groupBy(folder.notices(), ({ kind }) => kind).values(),
+    (group) => ({
+      name,
+      message: `folder ${name}: ${noticeProblems({ name, directory: settings.path }, group)[0]!.message}`,
+      dismiss: () => {
+        const { index } = folder.open();
+        index.notices.dismiss(group);
+        return index.store.flushed();
+      },
+    }),
+  );
+  return [...others, ...sent];
 }

@@ -187,7 +187,9 @@ async function* carryOut(
       await clock.sleep(progressMs, signal);
       const failure = folder.requireEngine().failure;
       if (failure !== undefined) throw failure;
-      const open = paths.filter((path) => engine.restores.has(path));
+      const isHeld = (path: string): boolean => engine.problemOf(path)?.kind === "unconfirmed";
+      const isWritten = (path: string): boolean => isHeld(path) && engine.restores.isWritten(path);
+      const open = paths.filter((path) => engine.restores.has(path) && !isWritten(path));
       const progress = { restored: total - open.filter(isFile).length, total, ...(id && { id }) };
       const problemOf = (path: string): string | undefined =>
         engine.isIgnored(path) ? "it is ignored" : engine.problemOf(path)?.reason;
@@ -195,11 +197,15 @@ async function* carryOut(
       const isStuck = waitedMs > problemMs && open.every(problemOf);
       if (open.length === 0 || isStuck || engine.progress.phase === "idle") {
         const failed = open.map((path) => {
-          return { path, reason: problemOf(path) ?? "a directory with files is in its way" };
+          const reason = problemOf(path) ?? "a directory with files is in its way";
+          if (engine.isIgnored(path)) return { path, reason, cause: "ignored" as const };
+          return isHeld(path) ? { path, reason, cause: "unignored" as const } : { path, reason };
         });
+        const unsent = paths.filter((path) => isFile(path) && isWritten(path)).length;
         return yield {
           ...progress,
           failed,
+          ...(unsent > 0 && { unsent }),
           ...leftOutView(leftOut),
           ...(unlisted && { unlisted }),
         };

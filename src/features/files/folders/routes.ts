@@ -24,6 +24,7 @@ import * as schema from "./schema.ts";
 import { keepersPast } from "./sealed-past.ts";
 import { verifyFolder } from "./verify.ts";
 import { detailsOf, listOf, pathsOf } from "./views.ts";
+import { withdraw, Withdrawn, WithdrawRequest } from "./withdraw.ts";
 
 const exactly = { additionalProperties: false };
 const PathQuery = Type.Object({ path: schema.PathInFolder }, exactly);
@@ -209,6 +210,15 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
           keepersPast(folder, request.path, createYielder(context.clock)),
         );
         return eventStream(events, (event) => ({ data: JSON.stringify(event) }));
+      },
+    }),
+    defineRoute("POST /v1/folders/{name}/withdraw", {
+      summary: "Remove files that were sent before they were ignored from the other members",
+      body: { as: "json", schema: WithdrawRequest },
+      response: { as: "json", schema: Withdrawn },
+      handle: async ({ params, body: { value }, signal }) => {
+        const request = { ...value, path: checkPath(value.path) };
+        return jsonReply(await withdraw(context, folders.get(params.name), request, signal));
       },
     }),
     defineRoute("POST /v1/folders/{name}/keep", {

@@ -354,9 +354,19 @@ export const RestoreProgress = Type.Object(
     total: Count,
     id: Type.Optional(Type.String({ description: "of the version, if the path is a file" })),
     failed: Type.Optional(
-      Type.Array(Type.Object({ path: Type.String(), reason: Type.String() }), {
-        description: "only in the last event",
-      }),
+      Type.Array(
+        Type.Object({
+          path: Type.String(),
+          reason: Type.String(),
+          cause: Type.Optional(
+            Type.Enum(["ignored", "unignored"], { description: "if an ignore rule is the reason" }),
+          ),
+        }),
+        { description: "only in the last event" },
+      ),
+    ),
+    unsent: Type.Optional(
+      Type.Integer({ description: "restored files that were ignored, and wait for confirmation" }),
     ),
     leftOut: Type.Optional(
       Type.Array(Type.Object({ path: Type.String(), reason: Type.String() }), {

@@ -3,6 +3,7 @@ import { quote } from "../../../host/platform/shell.ts";
 import type { Folder } from "./folder.ts";
 import { isAtOrBelow, pathProblem } from "./model/paths.ts";
 import { contendersOf } from "./model/planner.ts";
+import { withdrawalsOf } from "./model/withdrawal.ts";
 import type { SealedPast } from "./sealed-copies.ts";
 import type { PastVersion } from "./store/folder-index.ts";
 import { liveVersions } from "./store/versions.ts";
@@ -41,7 +42,10 @@ export async function keepersPast(
     if (!isAtOrBelow(path, top) || pathProblem(path, false) || content.kind === "unsupported")
       continue;
     if (folder.engine?.isIgnored(path)) continue;
-    const isGone = contendersOf(liveVersions(folder.open().state, path)).length === 0;
+    const live = liveVersions(folder.open().state, path);
+    const withdrawals = withdrawalsOf({ ...version, id: atMs }, live);
+    if (withdrawals.some(({ author }) => author === version.author)) continue;
+    const isGone = contendersOf(live).length === 0;
     versions.push({ ...version, id: atMs, isGone });
   }
   versions.sort((a, b) => a.untilMs - b.untilMs);

@@ -19,8 +19,11 @@ export const Lack = Type.Object(
 export type Lack = Static<typeof Lack>;
 
 export const UncoveredPaths = Type.Array(
-  Type.Object({ path: Type.String(), kind: Type.Enum(["repository", "ignored"]) }),
-  { description: "all .git directories and ignored paths of a folder, which are never copied" },
+  Type.Object({ path: Type.String(), kind: Type.Enum(["repository", "ignored", "sent"]) }),
+  {
+    description:
+      "all .git directories and ignored paths of a folder, which are not copied; sent: the folder has a version nevertheless",
+  },
 );
 
 export const WithheldPaths = Type.Array(

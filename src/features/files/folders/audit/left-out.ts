@@ -9,30 +9,34 @@ export class LeftOut {
   readonly #litter = new Patterns("", defaultPatterns);
   readonly #repositories: string[] = [];
   readonly #ignored: string[] = [];
+  readonly #sent: string[] = [];
 
-  /** Takes an ignored path. A `.git` that is a file belongs to a worktree or a submodule. */
-  add(path: string, isDirectory: boolean): void {
+  /** Takes an ignored path. A `.git` that is a file belongs to a worktree or a submodule. With `isSent`, the folder has a live file at or below it. */
+  add(path: string, isDirectory: boolean, isSent = false): void {
     if (nameOf(path).toLowerCase() === ".git") this.#repositories.push(path);
     else if (!isReserved(path) && !this.#litter.matches(path, isDirectory))
-      this.#ignored.push(isDirectory ? `${path}/` : path);
+      (isSent ? this.#sent : this.#ignored).push(isDirectory ? `${path}/` : path);
   }
 
   get paths(): UncoveredPath[] {
     return [
       ...this.#repositories.toSorted().map((path) => ({ path, kind: "repository" as const })),
+      ...this.#sent.toSorted().map((path) => ({ path, kind: "sent" as const })),
       ...this.#ignored.toSorted().map((path) => ({ path, kind: "ignored" as const })),
     ];
   }
 
   /** True if `text` does not name all of them. */
   get isCut(): boolean {
-    return Math.max(this.#repositories.length, this.#ignored.length) > durabilityLimits.examplesMax;
+    const lists = [this.#repositories, this.#sent, this.#ignored];
+    return lists.some(({ length }) => length > durabilityLimits.examplesMax);
   }
 
   /** Such as `.git, lib/.git (push your commits); .env, build/ (ignored)`. */
   get text(): string | undefined {
     const parts = [
       ...listOf(this.#repositories, "push your commits"),
+      ...listOf(this.#sent, "no longer synchronized, but a version was sent"),
       ...listOf(this.#ignored, "ignored"),
     ];
     return parts.join("; ") || undefined;

@@ -8,7 +8,8 @@ import { directoriesPerRequest, scanDirectories } from "../engine/scan-directori
 import { equalsBase, twinReason } from "../engine/scanner.ts";
 import { databaseOf, databaseReasons, hasSideName } from "../model/databases.ts";
 import type { IgnoreRules } from "../model/ignore-rules.ts";
-import { childOf, pathProblem } from "../model/paths.ts";
+import { childOf, isAtOrBelow, pathProblem } from "../model/paths.ts";
+import { liveFiles, versionsFrom } from "../store/versions.ts";
 import type { LeftOut } from "./left-out.ts";
 import { reasonOf } from "./obstacles.ts";
 import type { AuditDeps } from "./parts.ts";
@@ -59,7 +60,7 @@ export async function survey(
         if (isEqual && base !== undefined && !isDirectory) unchanged.push({ ...base, path, found });
         if (isEqual && !isDirectory) continue;
         if (rules.ignores(path, isDirectory)) {
-          uncovered?.add(path, isDirectory);
+          uncovered?.add(path, isDirectory, await isSent(deps, path, breathe));
           continue;
         }
         if (found.kind === "directory")
@@ -85,6 +86,19 @@ export async function survey(
       differences.set(path, { bytes: stat?.size ?? 0, ino: stat?.ino });
   if (sideFiles.size > 0) await replaceSideFiles(deps, rules, sideFiles, differences);
   return differences;
+}
+
+/** True if the folder has a live file at or below an ignored path. Outside `--only`, that is what the user has chosen. */
+async function isSent(
+  { only, state }: AuditDeps,
+  path: string,
+  breathe: () => Promise<void>,
+): Promise<boolean> {
+  if (only.length > 0 && !only.some((top) => isAtOrBelow(path, top) || isAtOrBelow(top, path)))
+    return false;
+  for await (const [, live] of versionsFrom(state, path, breathe))
+    if (liveFiles(live).length > 0) return true;
+  return false;
 }
 
 /** Side files are never sent, so their database is the difference. It may have been closed, and thereby changed, since it was listed. */

@@ -10,6 +10,7 @@ import { yesHelp } from "../../../safety/losses/farewell.ts";
 import { add, compact, join, leave, setPaused } from "./membership-commands.ts";
 import { ls, status } from "./status-commands.ts";
 import { verify } from "./verify-command.ts";
+import { withdraw } from "./withdraw-command.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all; separated by commas";
 
@@ -126,6 +127,13 @@ export function folderCommands(folder: Command): void {
     .description("For a version that no member can supply any more.")
     .examples("coterie folder keep ~/notes/plan.md")
     .run(keep);
+  ofPath("withdraw", "remove a file that was sent before it was ignored from the other members")
+    .description(
+      "The file stays here. The others remove the versions that this machine wrote from their directories and histories, for good. A member that has changed the file, or had it before, keeps it.\n\nFor a directory that is not ignored, it takes the files in it that `coterie status` warns about. The exit code is 5 while a copy may remain; run it again to check.",
+    )
+    .option("-y, --yes", "do not ask")
+    .examples("coterie folder withdraw ~/code/shop/.env")
+    .run(withdraw);
   ofFolder("confirm", "approve what a folder is waiting for, such as a mass deletion")
     .description(
       "Without options, it approves everything. On a terminal, it first lists the paths and asks.",

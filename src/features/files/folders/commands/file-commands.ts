@@ -3,6 +3,7 @@ import { lstatSync } from "node:fs";
 import type { CommandContext } from "../../../../cli/context.ts";
 import { escapeText, humanBytes, isoTime, plural } from "../../../../cli/format.ts";
 import { listNames, type NameOf } from "../../../../cli/member-names.ts";
+import { quote } from "../../../../cli/next-steps.ts";
 import { requestNames } from "../../../../cli/request-names.ts";
 import { ProgressLine } from "../../../../cli/output.ts";
 import { type Column, timeColumn } from "../../../../cli/table.ts";
@@ -112,11 +113,7 @@ export async function restore(
     if (unlisted > 0) out.noteUnlessJson(`not restored: ${plural(unlisted, "more file")}`);
     printLeftOut(call, event);
     if (event.unlisted !== undefined) out.noteUnlessJson(`note: ${call.runnable(event.unlisted)}`);
-    if (failed.length > 0) {
-      out.noteUnlessJson(
-        "Run this again when the other members are online, or choose a version that is stored here.",
-      );
-    }
+    printAdvice(call, name, event);
     return failed.length === 0
       ? exitCodes.ok
       : restored === 0
@@ -124,6 +121,28 @@ export async function restore(
         : exitCodes.partial;
   }
   throw new CoterieError("UNREACHABLE", "the daemon stopped before the end");
+}
+
+function printAdvice(
+  call: CommandContext,
+  name: string,
+  { failed = [], unsent = 0 }: RestoreProgress,
+): void {
+  const { out } = call;
+  const confirm = call.commandLine(`folder confirm ${quote(name)} --unignored`);
+  const advice = {
+    ignored:
+      "Remove the rule that ignores it, or add a line that starts with ! to .coterieignore. Then run this again.",
+    unignored: `Run this again after: ${confirm}`,
+    other:
+      "Run this again when the other members are online, or choose a version that is stored here.",
+  };
+  for (const cause of new Set(failed.map((each) => each.cause)))
+    out.noteUnlessJson(advice[cause ?? "other"]);
+  if (unsent > 0) {
+    const files = plural(unsent, "restored file was", "restored files were");
+    out.noteUnlessJson(`${files} ignored earlier; to send what was ignored, run: ${confirm}`);
+  }
 }
 
 function printLeftOut(

@@ -175,5 +175,8 @@ export async function printFolder(call: CommandContext, folder: MeasuredFolder):
     if (!listed.has(each.path)) await row("not sent", `${each.path}: ${each.reason}`);
   for (const each of folder.noticeList ?? [])
     await row("notice", `${each.path}: ${call.runnable(each.fix)}`);
-  for (const each of folder.uncoveredPaths ?? []) await row(each.kind, each.path);
+  for (const each of folder.uncoveredPaths ?? []) {
+    const note = each.kind === "sent" ? ": no longer synchronized, but a version was sent" : "";
+    await row(each.kind, each.path + note);
+  }
 }

@@ -26,7 +26,7 @@ type ApplierDeps = OperationDeps & {
   readonly history: History;
   readonly liveCache: LiveCache;
   readonly marker: Marker;
-  readonly restores: Pick<Restores, "has">;
+  readonly restores: Pick<Restores, "has" | "onWritten">;
   readonly scanner: Scanner;
   /** Called in the transaction before the ignore file is changed for another member. */
   beforeNewRules(task: Task): void;
@@ -205,6 +205,7 @@ export class Applier {
     };
     const isFlushed = change.kind === "put" || change.kind === "mkdir";
     this.#commit(path, intent, placed, { isFlushed, damagedBlocks: task.damage?.found.blocks });
+    if (task.isRestore && placed !== undefined) restores.onWritten(path);
     const isSettled =
       !isRacy && !task.isRestore && !task.damage && isSameContent(intent.result, task.winner);
     if (!isSettled || intent.base?.isMerge || restores.has(path)) backlog.add(path);

@@ -11,6 +11,7 @@ import { History } from "./history.ts";
 import { Journal } from "./folder-journal.ts";
 import { LiveCache } from "./live-cache.ts";
 import { Marker } from "./marker.ts";
+import { NewDirectories } from "./new-directories.ts";
 import { Observer } from "./observer.ts";
 import type { EngineDeps } from "./parts.ts";
 import { Publisher } from "./publisher.ts";
@@ -18,9 +19,11 @@ import { Restores } from "./restores.ts";
 import { RuleFiles } from "./rule-files.ts";
 import { Rules } from "./rules.ts";
 import { Scanner } from "./scanner.ts";
+import { SentFiles } from "./sent-files.ts";
 import { Shelf } from "./shelf.ts";
 import { Verifier } from "./verifier.ts";
 import { Uncovered } from "./uncovered.ts";
+import { Withdrawals } from "./withdrawals.ts";
 
 export type Parts = EngineDeps & {
   readonly applier: Applier;
@@ -34,11 +37,13 @@ export type Parts = EngineDeps & {
   readonly journal: Journal;
   readonly liveCache: LiveCache;
   readonly marker: Marker;
+  readonly newDirectories: NewDirectories;
   readonly observer: Observer;
   readonly restores: Restores;
   readonly ruleFiles: RuleFiles;
   readonly rules: Rules;
   readonly scanner: Scanner;
+  readonly sentFiles: SentFiles;
   readonly shelf: Shelf;
   readonly verifier: Verifier;
   readonly uncovered: Uncovered;
@@ -58,6 +63,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
   const isInDoubt = (path: string): boolean =>
     deletions.paths.has(path) || backlog.problems.has(path) || delaysDatabase(backlog, path);
   const ruleFiles = new RuleFiles({ ...deps, backlog, observer, rules });
+  const newDirectories = new NewDirectories({ ...deps, awaited, backlog, deletions, uncovered });
   const shared = {
     ...deps,
     awaited,
@@ -65,6 +71,8 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
     observer,
     uncovered,
     ruleFiles,
+    newDirectories,
+    sentFiles: new SentFiles({ ...deps, backlog, rules }),
     marker: new Marker(deps),
     liveCache: new LiveCache(deps.state),
     journal: new Journal(deps),
@@ -80,6 +88,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
       isInDoubt,
       isMissing: (path) => deletions.isMissing(path),
       doubts: () => [...deletions.paths, ...backlog.problems.keys()],
+      onNotified: (path) => newDirectories.onChanged(path),
       onListed: (path): void => shelf.onListed(path),
       onScanned: (directory, changed) => ruleFiles.onScanned(directory, changed),
       wake,
@@ -93,6 +102,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
     rules,
     shelf,
     publisher: new Publisher(shared),
+    withdrawals: new Withdrawals({ ...shared, rules }),
   });
   const feed = new Feed(shared, backlog);
   const verifier = new Verifier({ ...shared, rules }, stopped);

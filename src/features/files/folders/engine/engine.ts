@@ -15,6 +15,7 @@ import type { EngineDeps } from "./parts.ts";
 import { postponeChecks } from "./postponed-checks.ts";
 import { confirm, keep, keepIgnored, rescan } from "./requests.ts";
 import type { Restores } from "./restores.ts";
+import type { WithdrawalPlan } from "./sent-files.ts";
 import { EngineStatus } from "./status.ts";
 
 const tickMs = 60_000;
@@ -110,6 +111,19 @@ export class Engine extends EngineStatus {
     );
   }
 
+  /** @internal See `SentFiles.plan`. */
+  planWithdrawal(path: string): Promise<WithdrawalPlan> {
+    return this.#parts.sentFiles.plan(path);
+  }
+
+  /** @internal Rejects while the folder has stopped, since its rules may be outdated then. */
+  withdraw(paths: readonly string[]): Promise<void> {
+    return this.#request(async () => {
+      if (this.failure !== undefined) throw this.failure;
+      await this.#parts.sentFiles.withdraw(paths);
+    });
+  }
+
   /** @internal See `History.rescue`. Rejects while the folder has stopped, since intents may be open then. */
   rescue(files: readonly string[]): Promise<void> {
     return this.#request(async () => {
@@ -131,11 +145,11 @@ export class Engine extends EngineStatus {
   }
 
   async stop(): Promise<void> {
-    const { backlog, deletions, downloads, history, scanner } = this.#parts;
+    const { backlog, deletions, downloads, history, newDirectories, scanner } = this.#parts;
     this.#closed ??= this.#close();
     this.#cancelTick?.();
     await Promise.all([this.#closed, downloads.stop()]);
-    for (const part of [backlog, deletions, history, scanner]) part.stop();
+    for (const part of [backlog, deletions, history, newDirectories, scanner]) part.stop();
   }
 
   /** Runs the work just before the next pass. Rejects if the engine stops first. */

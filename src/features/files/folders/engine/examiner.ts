@@ -8,15 +8,16 @@ import { expectsOldCopies } from "../model/phase.ts";
 import { contendersOf, plan, winnerOf } from "../model/planner.ts";
 import { covers, joinVectors } from "../model/vector.ts";
 import type { Base } from "../store/folder-index.ts";
-import { liveVersions, withCollectedDeletion } from "../store/versions.ts";
+import { liveFiles, liveVersions, withCollectedDeletion } from "../store/versions.ts";
 import type { Applier } from "./applier.ts";
 import type { Awaited } from "./awaited.ts";
 import { heldByDatabases } from "./databases.ts";
 import { isDeletion } from "./deletions.ts";
 import type { LiveCache } from "./live-cache.ts";
 import type { Marker } from "./marker.ts";
+import type { NewDirectories } from "./new-directories.ts";
 import type { Sighting } from "./observer.ts";
-import { baseFor, type OperationDeps } from "./operations.ts";
+import { baseFor, type OperationDeps, ownsSeen } from "./operations.ts";
 import type { Seen, Task } from "./parts.ts";
 import type { Publisher } from "./publisher.ts";
 import type { Restores } from "./restores.ts";
@@ -24,25 +25,31 @@ import { asIntact, judgeRot, withRepair } from "./rot.ts";
 import type { RuleFiles } from "./rule-files.ts";
 import type { Rules } from "./rules.ts";
 import { type Scanner, twinReason } from "./scanner.ts";
+import type { SentFiles } from "./sent-files.ts";
 import type { Shelf } from "./shelf.ts";
 import { type Uncovered, upFrom } from "./uncovered.ts";
+import type { Withdrawals } from "./withdrawals.ts";
 
 type ExaminerDeps = OperationDeps & {
   readonly applier: Applier;
   readonly awaited: Awaited;
   readonly liveCache: LiveCache;
   readonly marker: Marker;
+  readonly newDirectories: NewDirectories;
   readonly publisher: Publisher;
   readonly restores: Restores;
   readonly ruleFiles: RuleFiles;
   readonly rules: Rules;
   readonly scanner: Scanner;
+  readonly sentFiles: SentFiles;
   readonly shelf: Shelf;
   readonly uncovered: Uncovered;
+  readonly withdrawals: Withdrawals;
 };
 
 const readersEdit = "it was changed here, and this node only receives";
 const noLongerIgnored = "it was ignored until an ignore file changed";
+const directoryInWay = "an ignored directory has its name here; rename that directory, or the file";
 const entryMissing =
   "an unreachable writer may have deleted it; `coterie folder confirm --rejoin` sends it anyway";
 
@@ -57,15 +64,18 @@ export class Examiner {
   async examine(paths: readonly string[]): Promise<Task[]> {
     const { applier, awaited, backlog, deletions, downloads, observer, publisher } = this.#deps;
     const onExamined = awaited.begin(paths);
-    const tasks = await this.#decide(paths.toSorted());
+    const decided = await this.#decide(paths.toSorted());
+    publisher.noteVanished(decided);
+    const isRenamed = (task: Task): boolean => publisher.formerPath(task) !== undefined;
+    const tasks = this.#deps.newDirectories.pass(decided, isRenamed);
     const withStep = (...steps: Task["step"][]): Task[] =>
       tasks.filter(({ step }) => steps.includes(step));
-    publisher.noteVanished(tasks);
     const edits = await this.#withRenames(withStep("publish"), tasks);
     for (const { path } of withStep("withhold")) backlog.report(path, "local", readersEdit);
     await this.#adopt(withStep("adopt"));
     await publisher.publish(edits);
     await applier.apply(await this.#withRenameSources(withStep("apply", "resolve"), paths));
+    await this.#deps.withdrawals.apply();
     backlog.finish((path) => observer.isReading(path));
     onExamined(tasks);
     for (const { path } of edits.filter(
@@ -143,7 +153,8 @@ export class Examiner {
       if (sighting.found.kind === "absent" && sighting.found.wasListed) shelf.onListed(path);
       const isIgnored = await this.#isIgnored(sighting, breathe);
       if (this.#isWanted(sighting, isIgnored)) wanted.push(sighting);
-      else observer.forget(path);
+      else this.#leaveOut(sighting, isIgnored);
+      if (!isIgnored) this.#deps.sentFiles.onIncluded(path);
       await breathe();
     }
     const held = await heldByDatabases(this.#deps, wanted);
@@ -168,7 +179,23 @@ export class Examiner {
       else tasks.push(await this.#taskOf(path, seen, base, isJoining, breathe));
       await breathe();
     }
-    return tasks.filter((task) => ruleFiles.permits(task));
+    const { withdrawals } = this.#deps;
+    return tasks.filter(
+      (task) => !withdrawals.takes(task.path, task.live) && ruleFiles.permits(task),
+    );
+  }
+
+  /** For a path that is ignored, or waits for confirmation. */
+  #leaveOut({ path, found }: Sighting, isIgnored: boolean): void {
+    const { backlog, newDirectories, observer, rules, sentFiles, state, withdrawals } = this.#deps;
+    observer.forget(path);
+    newDirectories.forget(path);
+    const live = liveVersions(state, path);
+    if (withdrawals.takes(path, live) || !isIgnored) return;
+    if (rules.current.ignores(path, false)) return sentFiles.onIgnored(path, found, live);
+    sentFiles.onIncluded(path);
+    if (found.kind === "directory" && liveFiles(live).length > 0)
+      backlog.reportIncoming(path, "impossible", directoryInWay);
   }
 
   /** A synchronized path that a new spelling of its name hides is unknown, or it would look replaced, and return later. */
@@ -314,7 +341,8 @@ export class Examiner {
       const isSame = base !== undefined && isSameContent(base.content, seen.content);
       if (isSame && covers(base.vector, version.vector)) return [];
       const vector = joinVectors([base?.vector ?? {}, version.vector]);
-      return { task, next: { ...version, vector, stat: seen.stat, isRacy: seen.isRacy } };
+      const isOwn = ownsSeen(this.#deps, task);
+      return { task, next: { ...version, vector, isOwn, stat: seen.stat, isRacy: seen.isRacy } };
     });
     const isNews = ({ base, seen }: Task): boolean =>
       !base || !hasSameBytes(base.content, seen.content);

@@ -9,6 +9,7 @@ import { isConflictCopy, parentOf } from "../model/paths.ts";
 import { contendersOf, type Version } from "../model/planner.ts";
 import { covers } from "../model/vector.ts";
 import type { ConflictKind, FolderIndex } from "../store/folder-index.ts";
+import { sentRowsOf } from "../store/sent-rows.ts";
 import { isPathKey, liveVersions, pathsBelow, withCollectedDeletion } from "../store/versions.ts";
 import { type Backlog, savesMax } from "./backlog.ts";
 import type { LiveCache } from "./live-cache.ts";
@@ -35,11 +36,13 @@ export class Feed {
     this.#backlog = backlog;
   }
 
-  /** Continues from the saved revision. */
+  /** Continues from the saved revision. If an earlier release has saved that, it has passed over withdrawals and ignored files. */
   open(): void {
     const { index, state } = this.#deps;
     const saved = BigInt(index.meta?.revision ?? 0);
-    this.#revision = state.hasRevision(saved) ? saved : 0n;
+    const hasPast = (): boolean => index.allHistory().some(() => true);
+    const isRead = sentRowsOf(index.store).revision === String(saved) || !hasPast();
+    this.#revision = state.hasRevision(saved) && isRead ? saved : 0n;
     this.#ownAfter = state.revision();
   }
 
@@ -70,7 +73,12 @@ export class Feed {
   save(): void {
     const { index } = this.#deps;
     const revision = String(this.#revision);
-    if (index.meta?.revision !== revision) index.update({ revision });
+    const sentRows = sentRowsOf(index.store);
+    if (index.meta?.revision === revision && sentRows.revision === revision) return;
+    index.store.transaction(() => {
+      index.update({ revision });
+      sentRows.revision = revision;
+    });
   }
 
   /**

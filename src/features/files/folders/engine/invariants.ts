@@ -5,10 +5,11 @@
 import { CoterieError } from "../../../../core/errors.ts";
 import { invariant } from "../../../../core/invariant.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, hasSameBytes } from "../model/content.ts";
+import { absent, type Content, hasSameBytes } from "../model/content.ts";
 import type { FolderIndex, PastVersion } from "../store/folder-index.ts";
+import { liveVersions } from "../store/versions.ts";
 import type { Backlog } from "./backlog.ts";
-import type { Task } from "./parts.ts";
+import type { EngineDeps, Task } from "./parts.ts";
 
 /** Returns false if `check` finds a violation. The path then has a problem, since an error would stop the whole folder. */
 export function passesCheck(backlog: Backlog, path: string, check: () => void): boolean {
@@ -37,6 +38,22 @@ export function checkDeletion(index: FolderIndex, { path, seen }: Task): void {
   invariant(
     seen.content.kind !== "deleted" || index.base(path) !== undefined,
     "a folder publishes the deletion only of a path that it has had",
+  );
+}
+
+/** For a file that is about to be destroyed. */
+export function checkWithdrawal(
+  { index, self, state }: Pick<EngineDeps, "index" | "self" | "state">,
+  path: string,
+  content: Content,
+): void {
+  const base = index.base(path) ?? index.shelf.get(path)?.base;
+  invariant(
+    base !== undefined &&
+      base.author !== self &&
+      hasSameBytes(base.content, content) &&
+      liveVersions(state, path).some((each) => each.isWithdrawal && each.author === base.author),
+    "a withdrawal destroys only an unchanged file that its author has sent",
   );
 }
 

@@ -17,6 +17,7 @@ import { mergeIdOf } from "../model/merge-id.ts";
 import { conflictCopyOf, linkProblem } from "../model/paths.ts";
 import { vectorOf, type Version } from "../model/planner.ts";
 import { joinVectors } from "../model/vector.ts";
+import { isOwn } from "../model/withdrawal.ts";
 import type { Intent } from "../store/folder-index.ts";
 import type { Backlog } from "./backlog.ts";
 import type { Build } from "./build-files.ts";
@@ -55,6 +56,11 @@ export function baseFor(
   const version = live.find((each) => isSameContent(each.content, content));
   const origin = version ?? { author: self, atMs: nowMs, mtimeMs: nowMs, isMerge: false };
   return { ...origin, content, vector: vectorOf(content, live) };
+}
+
+/** True unless what is on the disk was downloaded. */
+export function ownsSeen({ self }: Pick<EngineDeps, "self">, { base, seen }: Task): boolean {
+  return base === undefined || !hasSameBytes(base.content, seen.content) || isOwn(base, self);
 }
 
 export class Operations {
@@ -119,7 +125,12 @@ export class Operations {
       return backlog.reportIncoming(path, "impossible", "this disk does not allow its name");
     if (winner.kind === "file" && hasSameBytes(seen.content, winner) && !task.damage) {
       const change = { path, stat: seen.stat!, isExecutable: winner.isExecutable };
-      return { ...this.#reaching(task, { kind: "chmod", ...change }), blocks: seen.blocks ?? [] };
+      const operation = this.#reaching(
+        task,
+        { kind: "chmod", ...change },
+        ownsSeen(this.#deps, task),
+      );
+      return { ...operation, blocks: seen.blocks ?? [] };
     }
     const download = winner.kind === "file" ? downloads.want(path, winner) : undefined;
     if (winner.kind === "file" && download === undefined) return undefined;
@@ -173,10 +184,12 @@ export class Operations {
   }
 
   /** An operation after which the disk has the winner. */
-  #reaching(task: Task, change: Change): Operation {
+  #reaching(task: Task, change: Change, ownsBytes = false): Operation {
     const { winner, live, isRestore, damage } = task;
     const base =
-      isRestore || damage?.cure === "repair" ? task.base : baseFor(this.#deps, winner, live);
+      isRestore || damage?.cure === "repair"
+        ? task.base
+        : { ...baseFor(this.#deps, winner, live), isOwn: ownsBytes };
     const history = change.kind === "put" ? change.replaces?.to : undefined;
     return { task, change, intent: { result: winner, base, history } };
   }
@@ -220,13 +233,15 @@ export class Operations {
     };
   }
 
-  #rename({ path: from, seen, base }: Task, task: Task): Operation {
+  #rename(source: Task, task: Task): Operation {
+    const { path: from, seen, base } = source;
     const blocks = this.#deps.index.blocks.of({ path: from, id: base!.id }, seen.content);
     const change = { kind: "move", path: task.path, from, stat: seen.stat! } as const;
     const protection = this.#deps.observer.hasModes && {
       route: this.#predecessors.route(from, task.path),
     };
-    return { ...this.#reaching(task, { ...change, ...protection }), blocks };
+    const ownsBytes = ownsSeen(this.#deps, source);
+    return { ...this.#reaching(task, { ...change, ...protection }, ownsBytes), blocks };
   }
 
   async #merge(task: Task, download: Build | undefined): Promise<Operation | undefined> {

@@ -97,10 +97,15 @@ export class Pass {
 }
 
 /** Returns true if no path is queued, resting or being downloaded. */
-export function isQuiet({ backlog, deletions, downloads, scanner }: Parts): boolean {
-  return (
-    backlog.size === 0 && !deletions.isWaiting && !downloads.isBusy && !scanner.hasRestingPaths
-  );
+export function isQuiet({
+  backlog,
+  deletions,
+  downloads,
+  newDirectories,
+  scanner,
+}: Parts): boolean {
+  const isResting = deletions.isWaiting || newDirectories.isWaiting || scanner.hasRestingPaths;
+  return backlog.size === 0 && !downloads.isBusy && !isResting;
 }
 
 export function retryUnconfirmed({ backlog }: Parts): void {

@@ -9,12 +9,23 @@ export class Restores {
   readonly #backlog: Backlog;
   readonly #wanted = new Map<string, Content>();
 
+  readonly #written = new Set<string>();
+
   constructor(backlog: Backlog) {
     this.#backlog = backlog;
   }
 
   has(path: string): boolean {
     return this.#wanted.has(path);
+  }
+
+  /** True once the engine has put the version on the disk, even if the path then waits for confirmation. */
+  isWritten(path: string): boolean {
+    return this.#written.has(path);
+  }
+
+  onWritten(path: string): void {
+    if (this.has(path)) this.#written.add(path);
   }
 
   /** Also brings back the directories above. Returns a function that gives up what is not restored yet. */
@@ -26,6 +37,7 @@ export class Restores {
       this.#backlog.add(path);
     }
     return () => {
+      for (const path of all.keys()) this.#written.delete(path);
       for (const path of all.keys()) if (this.#wanted.delete(path)) this.#backlog.add(path);
     };
   }

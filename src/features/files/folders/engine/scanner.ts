@@ -23,6 +23,7 @@ type ScannerDeps = EngineDeps & {
   /** True for a path whose deletion waits already. */
   isMissing(path: string): boolean;
   doubts(): Iterable<string>;
+  onNotified(path: string): void;
   /** Called for a path without a base that a scan finds and no rule ignores. */
   onListed(path: string): void;
   onScanned(directory: string, changed: Comparison["children"]): void;
@@ -314,6 +315,7 @@ export class Scanner {
       this.#hasOverflowed = true;
       return this.#scanWhenCalm();
     }
+    this.#deps.onNotified(path);
     const parent = parentOf(path);
     const isImpossible = pathProblem(path, disk.isWindows) !== undefined;
     if (isImpossible || this.#problems.has(parent)) this.add(parent, parent);

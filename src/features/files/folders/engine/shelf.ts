@@ -10,6 +10,7 @@ import { childOf, parentOf } from "../model/paths.ts";
 import { expectsOldCopies, lastJoinCause } from "../model/phase.ts";
 import type { Version } from "../model/planner.ts";
 import { countsAsDeleted, hasEntry, type Recall, recall } from "../model/recall.ts";
+import { isOwn, withdrawalsOf } from "../model/withdrawal.ts";
 import type { Base, NewBase, Shelved } from "../store/folder-index.ts";
 import { liveVersions, withCollectedDeletion } from "../store/versions.ts";
 import type { Journal } from "./folder-journal.ts";
@@ -71,13 +72,20 @@ export class Shelf {
   #shelveOldCopy(path: string, found: Found): void {
     const { index } = this.#deps;
     if (!expectsOldCopies(index.meta) || found.kind === "directory") return;
-    const shelved = index
-      .history(path)
+    const shelved = this.#historyOf(path)
       .map((base): Shelved => ({ base, cause: "joined" }))
       .findLast((each) => isStillThere(each, found));
     if (shelved === undefined || index.base(path) !== undefined) return;
     this.#isEmpty = false;
     index.shelf.set(path, { ...shelved, wasSeen: true });
+  }
+
+  /** A file that this node has kept through a withdrawal must not get its base back. */
+  #historyOf(path: string): Base[] {
+    const { index, self, state } = this.#deps;
+    const history = index.history(path);
+    const live = history.length === 0 ? [] : liveVersions(state, path);
+    return history.filter((past) => withdrawalsOf(past, live).length === 0 || !isOwn(past, self));
   }
 
   /** Records that the shelved file is on the disk, so that later changes count as the user's. */
@@ -174,7 +182,7 @@ export class Shelf {
   #decide(path: string, disk: Seen): Recall<Base> {
     const { hasHeardAll, index, mayWrite, state } = this.#deps;
     const shelved = this.get(path);
-    const history = index.history(path);
+    const history = this.#historyOf(path);
     // A first sync has nothing to recall, and is spared the queries below.
     if (shelved === undefined && history.length === 0) return { kind: "forget" };
     const earlier = lastJoinCause(index.meta) === "joined" ? history : [];

@@ -126,9 +126,10 @@ export abstract class EngineStatus {
     yield* backlog.problems.entries().filter(([, { isIncoming }]) => !isIncoming);
   }
 
-  /** See `Observer.unread`. */
-  unread(): Iterable<[path: string, bytes: number]> {
-    return this.#parts.observer.unread();
+  /** See `Observer.unread`. Includes the files of new directories that are not quiet yet. */
+  *unread(): Iterable<[path: string, bytes: number]> {
+    yield* this.#parts.observer.unread();
+    yield* this.#parts.newDirectories.files();
   }
 
   /** @internal */

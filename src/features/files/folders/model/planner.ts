@@ -39,6 +39,10 @@ export type Version = {
   readonly formerPaths?: readonly string[] | undefined;
   /** True if the file got these bytes without a change of its size or time, as by rot. */
   readonly isSuspect?: true | undefined;
+  /** True for a deletion that also applies to ignored paths and to history. */
+  readonly isWithdrawal?: true | undefined;
+  /** Only in a base by another author: true if this disk had the bytes without downloading them. */
+  readonly isOwn?: boolean | undefined;
 };
 
 export type Ancestor = Pick<Version, "content" | "vector" | "branch" | "mergeId" | "formerPaths">;

@@ -45,7 +45,7 @@ export const isPathKey = (key: KeyRef): boolean =>
 
 export type Edit = Pick<
   Version,
-  "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths" | "isSuspect"
+  "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths" | "isSuspect" | "isWithdrawal"
 >;
 
 export function hasOnlyPaths(state: State): boolean {
@@ -68,8 +68,27 @@ export function revisionsOf(state: State, path: string): bigint[] {
 /** Includes deleted paths. */
 export function pathsBelow(state: State, directory: string, after?: string): Generator<string> {
   const store = state.reader(space.namespace, space.type);
-  return liveKeys(store, space, { prefix: `${directory}/`, after });
+  return liveKeys(store, space, { prefix: directory && `${directory}/`, after });
 }
+
+/** Yields the live versions of a path and of all below it, deleted ones included. */
+export async function* versionsFrom(
+  state: State,
+  top: string,
+  breathe: () => Promise<void>,
+): AsyncGenerator<[path: string, live: Version[]]> {
+  if (top !== "") yield [top, liveVersions(state, top)];
+  for (let after: string | undefined; ; await breathe()) {
+    const paths = [...pathsBelow(state, top, after).take(folderLimits.batchPaths)];
+    for (const path of paths) yield [path, liveVersions(state, path)];
+    if (paths.length < folderLimits.batchPaths) return;
+    after = paths.at(-1);
+  }
+}
+
+/** The contenders that are not directories. */
+export const liveFiles = (live: readonly Version[]): Version[] =>
+  contendersOf(live).filter(({ content }) => content.kind !== "directory");
 
 /** Reads all deletions below a deleted directory at once, unlike `LiveChildren`. */
 export function liveOf(state: State, path: string): Pick<Situation, "live" | "hasLiveChild"> {
@@ -101,7 +120,7 @@ export function withCollectedDeletion(
   return [...live, { content: absent, vector, author, atMs, mtimeMs, isMerge: false }];
 }
 
-/** Returns a write that replaces the deletions of a path by one without a body. Undefined if there is no need, or the path has content. */
+/** Returns a write that replaces the deletions of a path by one without a body. Undefined if there is no need, or the path has content or a withdrawal. */
 export function plainDeletion(
   state: State,
   path: string,
@@ -110,7 +129,7 @@ export function plainDeletion(
   const isDue = (rows: readonly LiveEntry[]): boolean =>
     anyBody(rows) &&
     epochOf(rows) === 0n &&
-    rows.every((row) => versionOf(row).content.kind === "deleted");
+    rows.map(versionOf).every((each) => each.content.kind === "deleted" && !each.isWithdrawal);
   const before = [...state.live({ ...space, key: path })];
   if (!isDue(before)) return undefined;
   return {
@@ -157,6 +176,7 @@ export function versionOf({
     ...(typeof branch === "string" && branch.length === branchChars && { branch }),
     ...(Array.isArray(formerPaths) && { formerPaths: validPaths(formerPaths) }),
     ...(isSuspect === true && { isSuspect }),
+    ...(fields["isWithdrawal"] === true && fields["kind"] === "deleted" && { isWithdrawal: true }),
   };
 }
 
@@ -222,7 +242,7 @@ export function fitsContext(base: Ancestor | undefined, live: readonly Version[]
 /** Writes an edit of the base. `onWritten` runs in the transaction of the write. */
 export function pathWrite(
   path: string,
-  { content, mtimeMs, isMerge, editor, formerPaths: renamedFrom, isSuspect }: Edit,
+  { content, mtimeMs, isMerge, editor, formerPaths: renamedFrom, isSuspect, isWithdrawal }: Edit,
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
@@ -241,6 +261,7 @@ export function pathWrite(
         editor,
         formerPaths,
         isSuspect,
+        isWithdrawal,
       }),
     );
   const key = { class: space.class, type: pathType, key: path };
@@ -261,7 +282,10 @@ export function pathWrite(
       // A deletion of a merge's result beats the merge, even if it arrived first.
       const beatsThis = ({ content: other }: Version): boolean =>
         isMerge && other.kind === "deleted" && other.removed === bytesId(content);
-      const covered = before.filter((other) => !beatsThis(other));
+      // An absent member must still hear of each withdrawal.
+      const covered = before.filter(
+        (other) => !beatsThis(other) && !(isWithdrawal && other.isWithdrawal),
+      );
       // this node's offline writes may have got earlier timestamps since, see unshared-writes.ts
       const context = stampsOf(contextOf(base, covered))
         .map(({ writer, stamp }) => ({ writer, stamp: stamp < at.stamp ? stamp : at.stamp - 1n }))
