@@ -88,6 +88,7 @@ export function assemble(deps: EngineDeps, wake: () => void, stopped: AbortSigna
       isInDoubt,
       isMissing: (path) => deletions.isMissing(path),
       doubts: () => [...deletions.paths, ...backlog.problems.keys()],
+      isHeld: (path, found) => newDirectories.skips(path, found),
       onNotified: (path) => newDirectories.onChanged(path),
       onListed: (path): void => shelf.onListed(path),
       onScanned: (directory, changed) => ruleFiles.onScanned(directory, changed),

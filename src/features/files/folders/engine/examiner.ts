@@ -3,6 +3,7 @@ import { createYielder } from "../../../../core/concurrency.ts";
 import { isSameStat } from "../disk/file-system.ts";
 import type { Found } from "../disk/listings.ts";
 import { absent, hasSameBytes, isSameContent } from "../model/content.ts";
+import { isGitignore, isIgnoreFile } from "../model/ignore-rules.ts";
 import { ignoreFile, isReserved, parentOf, pathProblem } from "../model/paths.ts";
 import { expectsOldCopies } from "../model/phase.ts";
 import { contendersOf, plan, winnerOf } from "../model/planner.ts";
@@ -94,7 +95,7 @@ export class Examiner {
     const { deletions, publisher } = this.#deps;
     const renames = edits.flatMap((task) => {
       const from = publisher.formerPath(task);
-      return from === undefined ? [] : [{ task, from }];
+      return from === undefined || this.#hasExceptions(from) ? [] : [{ task, from }];
     });
     const known = new Map(all.map((task) => [task.path, task]));
     const others = new Set(renames.map(({ from }) => from).filter((from) => !known.has(from)));
@@ -111,6 +112,13 @@ export class Examiner {
       return [task, deletion];
     });
     return [...new Set([...pairs, ...edits])];
+  }
+
+  /** Such an ignore file must outlast the files that it includes, or other members would ignore their renames. */
+  #hasExceptions(path: string): boolean {
+    if (!isGitignore(path) && !isIgnoreFile(path)) return false;
+    const row = this.#deps.index.ruleFiles().find(([each]) => each === path);
+    return row?.[1].text.includes("!") === true;
   }
 
   /** Adds the old paths of received renames that the end of the batch has cut off. Those files would be copied, and go to history. */

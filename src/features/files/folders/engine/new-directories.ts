@@ -3,6 +3,7 @@
  * when an archive is unpacked. Files that were moved or copied there from elsewhere in the folder do not wait, or their old paths would
  * look deleted.
  */
+import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { needsFirstScan } from "../model/phase.ts";
 import type { Awaited } from "./awaited.ts";
@@ -55,6 +56,13 @@ export class NewDirectories {
   onChanged(path: string): void {
     const top = this.#heldAbove(path);
     if (top !== undefined) this.#holds.get(top)!.changedMs = this.#deps.clock.monotonicMs();
+  }
+
+  /** True if the path need not be read now, since it waits already and no audit has asked for it. */
+  skips(path: string, found: Found): boolean {
+    if (!this.isWaiting || found.kind === "absent") return false;
+    const isHeld = this.#holds.get(this.#heldAbove(path) ?? "")?.paths.has(path) === true;
+    return isHeld && !this.#deps.awaited.paths.has(path);
   }
 
   /** For a path that is ignored. */
@@ -127,7 +135,6 @@ export class NewDirectories {
     if (leftMs >= 1) return this.#reviews.add(top, leftMs);
     this.#holds.delete(top);
     for (const path of hold.paths.keys()) this.#resume(path);
-    this.#deps.backlog.add(top);
   }
 
   /** Ends the wait of a path, and of the directories that it needs. */

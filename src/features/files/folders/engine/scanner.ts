@@ -23,6 +23,8 @@ type ScannerDeps = EngineDeps & {
   /** True for a path whose deletion waits already. */
   isMissing(path: string): boolean;
   doubts(): Iterable<string>;
+  /** True for a path in a new directory that returns to the backlog by itself. */
+  isHeld(path: string, found: Found): boolean;
   onNotified(path: string): void;
   /** Called for a path without a base that a scan finds and no rule ignores. */
   onListed(path: string): void;
@@ -261,6 +263,7 @@ export class Scanner {
 
   #check(path: string, found: Found, base: Base | undefined): void {
     const { backlog, index, isInDoubt } = this.#deps;
+    if (this.#deps.isHeld(path, found)) return;
     if (isInDoubt(path) || !equalsBase(found, base)) return backlog.add(path);
     // a path that comes back gets the access that it last had
     if ("stat" in found && !isSameAccess(found.stat.access, base!.stat!.access))
