@@ -111,8 +111,10 @@ export class SentFiles {
     const { index, self } = this.#deps;
     const files = liveFiles(live);
     if (files.length === 0 || this.#isOutside(path) || this.#isLitter(path)) return undefined;
+    if (files.some(({ author }) => author === self)) return "sent";
+    if (index.shelf.get(path) === undefined) return undefined;
     if (isUnwithdrawn(files, self) && isUnwithdrawn(live, self)) return "sent";
-    return found.kind !== "absent" && index.shelf.get(path) !== undefined ? "received" : undefined;
+    return found.kind === "absent" ? undefined : "received";
   }
 
   /** A file counts as kept for as long as its withdrawal is live. */
