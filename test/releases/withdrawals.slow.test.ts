@@ -23,11 +23,13 @@ test("a withdrawal names the copies that stay, and a member carries it out once 
   };
   await start("nas", ["--name", "nas", "--join", ticket]);
   await untilPrints("ann", "--json members", '"name":"nas"');
+  await run("nas", "config set keeper.quota 1GiB");
+  await run("nas", "config reload");
   await run("ann", "keeper add code nas");
   await expect.poll(() => treeOf(b)[".env"], soon).toBe("secret 1");
   write(a, { ".env": "secret 2" });
   await expect.poll(() => treeOf(b), soon).toEqual({ ".env": "secret 2", "bob.key": "of bob" });
-  await run("bob", "sync --folder code --member ann");
+  await run("bob", "sync --folder code");
   write(a, { ".gitignore": ".env\n*.key\n" });
   await untilPrints("ann", "status", ".env: ignored now, but sent before; bob and nas may have");
 
@@ -37,7 +39,9 @@ test("a withdrawal names the copies that stay, and a member carries it out once 
   expect(err).toContain("bob: not removed yet: that member runs a version before 0.10.0");
   expect(err).toContain("nas: not removed: a keeper's sealed history");
   write(a, { later: "later" });
-  await run("ann", "sync --folder code --member bob --member nas");
+  expect(await run("ann", "sync --folder code --copies 2")).toContain(
+    ".env (ignored, and withdrawn after it was sent)",
+  );
   expect(treeOf(b)).toMatchObject({ ".env": "secret 2", later: "later" });
 
   await stop("bob");

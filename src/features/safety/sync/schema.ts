@@ -19,10 +19,13 @@ export const Lack = Type.Object(
 export type Lack = Static<typeof Lack>;
 
 export const UncoveredPaths = Type.Array(
-  Type.Object({ path: Type.String(), kind: Type.Enum(["repository", "ignored", "sent"]) }),
+  Type.Object({
+    path: Type.String(),
+    kind: Type.Enum(["repository", "ignored", "sent", "withdrawn"]),
+  }),
   {
     description:
-      "all .git directories and ignored paths of a folder, which are not copied; sent: the folder has a version nevertheless",
+      "all .git directories and ignored paths of a folder, which are not copied; sent: the folder has a version nevertheless; withdrawn: it had one",
   },
 );
 

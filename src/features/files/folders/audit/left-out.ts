@@ -4,41 +4,42 @@ import { durabilityLimits } from "../../../../durability/limits.ts";
 import { defaultPatterns, Patterns } from "../model/ignore-rules.ts";
 import { isReserved, nameOf } from "../model/paths.ts";
 
+type Kind = UncoveredPath["kind"];
+
+/** In the order in which they are listed. */
+const notes: Record<Kind, string> = {
+  repository: "push your commits",
+  sent: "no longer synchronized, but a version was sent",
+  withdrawn: "ignored, and withdrawn after it was sent",
+  ignored: "ignored",
+};
+
 export class LeftOut {
   /** Nobody misses what systems and editors leave behind. */
   readonly #litter = new Patterns("", defaultPatterns);
-  readonly #repositories: string[] = [];
-  readonly #ignored: string[] = [];
-  readonly #sent: string[] = [];
+  readonly #lists = new Map<Kind, string[]>(Object.keys(notes).map((kind) => [kind as Kind, []]));
 
-  /** Takes an ignored path. A `.git` that is a file belongs to a worktree or a submodule. With `isSent`, the folder has a live file at or below it. */
-  add(path: string, isDirectory: boolean, isSent = false): void {
-    if (nameOf(path).toLowerCase() === ".git") this.#repositories.push(path);
+  /** Takes an ignored path. A `.git` that is a file belongs to a worktree or a submodule. */
+  add(path: string, isDirectory: boolean, kind: Kind = "ignored"): void {
+    if (nameOf(path).toLowerCase() === ".git") this.#lists.get("repository")!.push(path);
     else if (!isReserved(path) && !this.#litter.matches(path, isDirectory))
-      (isSent ? this.#sent : this.#ignored).push(isDirectory ? `${path}/` : path);
+      this.#lists.get(kind)!.push(isDirectory ? `${path}/` : path);
   }
 
   get paths(): UncoveredPath[] {
-    return [
-      ...this.#repositories.toSorted().map((path) => ({ path, kind: "repository" as const })),
-      ...this.#sent.toSorted().map((path) => ({ path, kind: "sent" as const })),
-      ...this.#ignored.toSorted().map((path) => ({ path, kind: "ignored" as const })),
-    ];
+    return [...this.#lists].flatMap(([kind, paths]) =>
+      paths.toSorted().map((path) => ({ path, kind })),
+    );
   }
 
   /** True if `text` does not name all of them. */
   get isCut(): boolean {
-    const lists = [this.#repositories, this.#sent, this.#ignored];
-    return lists.some(({ length }) => length > durabilityLimits.examplesMax);
+    return this.#lists.values().some(({ length }) => length > durabilityLimits.examplesMax);
   }
 
   /** Such as `.git, lib/.git (push your commits); .env, build/ (ignored)`. */
   get text(): string | undefined {
-    const parts = [
-      ...listOf(this.#repositories, "push your commits"),
-      ...listOf(this.#sent, "no longer synchronized, but a version was sent"),
-      ...listOf(this.#ignored, "ignored"),
-    ];
+    const parts = [...this.#lists].flatMap(([kind, paths]) => listOf(paths, notes[kind]));
     return parts.join("; ") || undefined;
   }
 }

@@ -1,5 +1,6 @@
 /** Compares the directory with the index. Unlike the engine's scans it has an end, and works in a paused folder. */
 import { createYielder } from "../../../../core/concurrency.ts";
+import type { UncoveredPath } from "../../../../durability/data-set.ts";
 import type { ReasonCode } from "../../../../durability/reasons.ts";
 import { isSameStat } from "../disk/file-system.ts";
 import type { ScanRequest } from "../disk/folder-disk.ts";
@@ -60,7 +61,7 @@ export async function survey(
         if (isEqual && base !== undefined && !isDirectory) unchanged.push({ ...base, path, found });
         if (isEqual && !isDirectory) continue;
         if (rules.ignores(path, isDirectory)) {
-          uncovered?.add(path, isDirectory, await isSent(deps, path, breathe));
+          uncovered?.add(path, isDirectory, await kindOf(deps, path, breathe));
           continue;
         }
         if (found.kind === "directory")
@@ -88,17 +89,20 @@ export async function survey(
   return differences;
 }
 
-/** True if the folder has a live file at or below an ignored path. Outside `--only`, that is what the user has chosen. */
-async function isSent(
+/** Says whether a file at or below an ignored path has travelled. Outside `--only`, that is what the user has chosen. */
+async function kindOf(
   { only, state }: AuditDeps,
   path: string,
   breathe: () => Promise<void>,
-): Promise<boolean> {
+): Promise<UncoveredPath["kind"]> {
   if (only.length > 0 && !only.some((top) => isAtOrBelow(path, top) || isAtOrBelow(top, path)))
-    return false;
-  for await (const [, live] of versionsFrom(state, path, breathe))
-    if (liveFiles(live).length > 0) return true;
-  return false;
+    return "ignored";
+  let isWithdrawn = false;
+  for await (const [, live] of versionsFrom(state, path, breathe)) {
+    if (liveFiles(live).length > 0) return "sent";
+    isWithdrawn ||= live.some(({ isWithdrawal }) => isWithdrawal);
+  }
+  return isWithdrawn ? "withdrawn" : "ignored";
 }
 
 /** Side files are never sent, so their database is the difference. It may have been closed, and thereby changed, since it was listed. */
