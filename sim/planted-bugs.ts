@@ -220,7 +220,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     file: "src/features/files/folders/model/planner.ts",
     from: "hasLost && mayWrite ?",
     to: "false ?",
-    found: { mode: ["--folders"], seed: 9, seedsMax: 20, violation: lostContent },
+    found: { mode: ["--folders"], seed: 10, seedsMax: 20, violation: lostContent },
   },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {
@@ -236,7 +236,7 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "index.intents.set(path, undefined);",
     found: {
       mode: ["--folders"],
-      seed: 1,
+      seed: 2,
       seedsMax: 20,
       violation: /^3: .* was replaced or deleted/,
     },

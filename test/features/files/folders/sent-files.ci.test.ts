@@ -304,7 +304,7 @@ test.each(Array.from({ length: scaled(100) }, (_, at) => at + 1))(
     const ofCarl = { followsGit: prng.chance(0.7), mayWrite: prng.chance(0.5) };
     const { world, ann, bob, carl, settle } = await groupIn(new World(seed), {}, git, git, ofCarl);
     const secrets = Object.keys(topOf);
-    const steps = [
+    const steps: (() => void | Promise<void>)[] = [
       ...plain.map((path) => () => save(ann, path, "plain")),
       ...[1, 2].flatMap((n) => secrets.map((path) => () => save(ann, path, `secret ${n} ${path}`))),
       ...rules.map(([file, line]) => () => {

@@ -132,7 +132,7 @@ export class Withdrawals {
   /** A file that stays has no base any more, so no deletion applies to it. It is sent again only if its user confirms that. */
   #forgetBases(ended: ReadonlyMap<string, "gone" | "kept">): void {
     const { backlog, index, journal, rules } = this.#deps;
-    const kept = [...ended.keys().filter((path) => ended.get(path) === "kept")];
+    const kept = [...ended.keys()].filter((path) => ended.get(path) === "kept");
     const included = kept.filter((path) => !rules.current.ignores(path, false));
     index.store.transaction(() => {
       if (included.length > 0) rules.remember([included.map(patternOf).join("\n")]);
