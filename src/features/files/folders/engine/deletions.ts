@@ -114,8 +114,11 @@ export class Deletions {
     this.#releaseAll();
   }
 
-  /** Releases or holds what has waited long enough. Call it when all that is known to be missing was offered. */
-  async review(): Promise<void> {
+  /**
+   * Releases or holds what has waited long enough. Call it when all that is known to be missing was offered. With
+   * `awaitsFiles`, a new directory is about to be published, which may be where the missing files have gone.
+   */
+  async review(awaitsFiles = false): Promise<void> {
     const { clock, index } = this.#deps;
     this.#wasHeld = false;
     if (this.#pending.size === 0 && index.meta?.waitsSinceMs !== undefined)
@@ -141,6 +144,7 @@ export class Deletions {
     // once held, they stay so even when the earlier deletions are no longer recent
     const holdAt = Math.min(limit, index.meta?.holdAt ?? limit);
     if (files >= Math.max(1, holdAt)) {
+      if (awaitsFiles && index.meta?.holdAt === undefined) return this.#reviewSoon();
       this.#heldFiles = files;
       index.update({ holdAt });
     } else {

@@ -51,7 +51,7 @@ export class Pass {
     downloads.start();
     await history.maintain();
     if (backlog.readyCount > 0 || scanner.isScanning || feed.isBehind) return wake();
-    await deletions.review();
+    await deletions.review(this.#parts.newDirectories.isWaiting);
     await journal.save(wake);
     if (observer.bytesLeft === 0) await this.#onCaughtUp();
   }
