@@ -64,8 +64,8 @@ export const folderPlants: Readonly<Record<string, Plant>> = {
   /** Only examples of what is not covered can be listed. */
   "uncovered-list-cut": {
     file: "src/features/files/folders/audit/left-out.ts",
-    from: "this.#ignored.toSorted()",
-    to: "this.#ignored.slice(0, 3)",
+    from: "paths.toSorted()",
+    to: "paths.slice(0, 3)",
     found: found(40, /^trusted: the list of what is not covered is cut/),
   },
 };
