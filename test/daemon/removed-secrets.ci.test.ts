@@ -112,10 +112,16 @@ async function answersOfRoutes({ client }: DaemonProcess): Promise<Map<string, s
         [...erasableClasses.keys()].map((type) => ({ ...input, query: { type } })),
       );
     if (/folders.*(?:history|explain|compare)$/.test(path))
-      inputs = ["replaced", "GONE-file"].map((file) => ({ name: "files", query: { path: file } }));
+      inputs = ["replaced", "DELETED-file"].map((file) => ({
+        name: "files",
+        query: { path: file },
+      }));
     for (const input of inputs) {
       const text = await request(`GET ${path}`, input).then(JSON.stringify, String);
-      const asked = [input["key"], input["element"]].filter((each) => typeof each === "string");
+      const { path: file } = (input["query"] ?? {}) as { path?: string };
+      const asked = [input["key"], input["element"], file].filter(
+        (each) => typeof each === "string",
+      );
       answers.set(
         `${path} ${JSON.stringify(input)}`,
         asked.reduce((rest, name) => rest.replaceAll(name, ""), text),
@@ -149,7 +155,7 @@ test("a latecomer gets nothing that was removed before", { timeout: 400_000 }, a
   write(folder, {
     text: "SECRET-document",
     "files/replaced": "SECRET-replaced-file",
-    "files/GONE-file": "SECRET-deleted-file",
+    "files/DELETED-file": "SECRET-deleted-file",
   });
   await run("owner", "namespace create @private --write friend");
   await run("owner", "namespace create @asked --write friend --copies 2");
@@ -163,7 +169,7 @@ test("a latecomer gets nothing that was removed before", { timeout: 400_000 }, a
   await run("owner", "export -n source", at("source.jsonl"));
 
   for (const ns of namespaces) await runAll("owner", ns, [...planted, "kv put planted yes"]);
-  await expect.poll(() => treeOf(at("friends-files")), soon).toHaveProperty("GONE-file");
+  await expect.poll(() => treeOf(at("friends-files")), soon).toHaveProperty("DELETED-file");
   // The entries of an earlier run belong to another writer id.
   await run("owner", "sync --with friend");
   await stop("owner");
@@ -175,7 +181,7 @@ test("a latecomer gets nothing that was removed before", { timeout: 400_000 }, a
     await run("owner", `import -n source --into ${ns}`, at("source.jsonl"));
   }
   write(folder, { "files/replaced": "PUBLIC-file" });
-  fs.rmSync(at("files/GONE-file"));
+  fs.rmSync(at("files/DELETED-file"));
   await expect.poll(() => treeOf(at("friends-files")), soon).toEqual({ replaced: "PUBLIC-file" });
   // A backup has the replicated state without the history.
   for (const name of ["owner", "friend"]) {
@@ -224,8 +230,13 @@ test("a latecomer gets nothing that was removed before", { timeout: 400_000 }, a
       .toBe(await guess("NEVER-element"));
   }
   for (const line of ["folder history", "folder restore"])
-    for (const file of ["replaced", "GONE-file"])
-      answers.set(`${line} ${file}`, await output("late", line, at(`lates/files/${file}`)));
+    answers.set(line, await output("late", line, at("lates/files/replaced")));
+  for (const line of ["folder history", "folder restore", "folder explain"]) {
+    const guess = (file: string) => output("late", line, at(`lates/files/${file}`));
+    expect
+      .soft((await guess("DELETED-file")).replaceAll("DELETED", "NEVER"))
+      .toBe(await guess("NEVER-file"));
+  }
   for (const line of ["status --all --verbose", "doctor", "logs", "usage", "folder status files"])
     answers.set(line, await output("late", line));
   const leaks = [...answers].filter(([, text]) =>

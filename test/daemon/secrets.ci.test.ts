@@ -155,7 +155,7 @@ const notRun = {
   "writes only to the data directory, or to the members of one namespace": `
     passphrase set, passphrase remove, repair, downgrade, join, leave, network recover, namespace join, namespace deny, namespace drain,
     namespace recover, namespace purge, namespace rm, namespace undo, folder keep, folder compact, folder leave, keeper recover,
-    network erase-leftovers`,
+    network erase-leftovers, folder withdraw, doc refresh`,
   "is the user's explicit grant":
     "namespace allow, folder confirm, service expose, service accept, service gateway",
   "works on a network of its own": `

@@ -644,13 +644,13 @@ export const problemRegistry = {
     severity: "warning",
     meaning:
       "An untrusted member also has a grant without that mark, for example because an admin on a release before 0.8.0 replaced its tags. Members accept its writes to public namespaces.",
-    fix: "Remove the member, run `coterie leave` on it, and let it join again with a ticket from `coterie invite --untrusted`.",
+    fix: "Remove the member, run `coterie leave` on it, delete what that has kept, and let it join again with a ticket from `coterie invite --untrusted`.",
   },
   UNTRUSTED_HAS_DATA: {
     severity: "warning",
     meaning:
-      "An untrusted member still has user data from 0.8.0. It erases its public keys once a trusted member has taken them.",
-    fix: "Start a trusted member. `coterie network erase-leftovers` on the untrusted one gives the keys up at once, and `coterie namespace purge` a private copy.",
+      "An untrusted member still has user data from 0.8.0. It erases its public keys once a trusted member has taken them. Or its `left/` has the key or data of a trusted member.",
+    fix: "Start a trusted member. `coterie network erase-leftovers` on the untrusted one gives the keys up at once, and `coterie namespace purge` a private copy. Remove a former member with `coterie members remove`, and delete its directory.",
   },
   UNTRUSTED_RULE: {
     severity: "warning",
@@ -674,7 +674,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning:
       "A member was rolled back or cloned, and wrote without knowing its own earlier writes. For 30 days, the warning names the keys and files that may have lost a change.",
-    fix: "Check those keys and files, and make sure that only one copy of the member runs.",
+    fix: "Check those keys and files, and make sure that only one copy of the member runs. `coterie dismiss MEMBER` then ends the warning on this node.",
   },
 } as const satisfies Record<string, ProblemDescription>;
 

@@ -107,6 +107,20 @@ test("a new outer rule stops the next file, and a lifted one waits for confirmat
   expect(await arrived()).toEqual(filesIn(app));
 });
 
+test.each([".gitignore", ".git/info/exclude", "global"])(
+  "a file that has left before its rule in %s is named, and can be withdrawn",
+  async (file) => {
+    const home = repository({ "app/main": "", "app/.env": "secret" });
+    const { copy, arrived, status } = await folderOf(join(home, "app"));
+    expect(await arrived()).toEqual([".env", "main"]);
+    write(home, { [file]: ".env\n" });
+    await arrived();
+    await expect.poll(status, soon).toMatch(/folder withdraw \S*\.env/);
+    await cli("one", "folder", "withdraw", "--yes", join(home, "app/.env"));
+    expect([filesIn(copy), filesIn(join(home, "app"))]).toEqual([["main"], [".env", "main"]]);
+  },
+);
+
 test("rules that cannot be used stop what they govern until they are corrected", async () => {
   const home = repository({ "app/a": "" });
   const { copy, arrived, status } = await folderOf(join(home, "app"));

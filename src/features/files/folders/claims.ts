@@ -33,7 +33,7 @@ export async function claim(directory: string, dataDir: string): Promise<void> {
 }
 
 /** The folder at a real path, as the node that the directory names lists it. Undefined if that list is unreadable or lacks it. */
-export function listedFolder(path: string): (Claim & { readonly gitignore?: boolean }) | undefined {
+function listedFolder(path: string): Claim | undefined {
   try {
     // Releases up to 0.8.0 name no node, and most nodes are in the default place.
     const dataDir = claimantOf(path) ?? resolveDataDir(undefined, process.env);

@@ -9,6 +9,7 @@ import { folderLimits } from "./limits.ts";
 import { bytesId, type Content, hasSameBytes, isSameContent } from "./model/content.ts";
 import { conflictCopyOf, isConflictCopy, pathProblem } from "./model/paths.ts";
 import { contendersOf, type Version } from "./model/planner.ts";
+import { isPastDeletion } from "./recent-changes.ts";
 import type { Conflicts, Explanation } from "./schema.ts";
 import { findWinner } from "./store/live-children.ts";
 import { liveVersions } from "./store/versions.ts";
@@ -48,7 +49,8 @@ export async function explain(
   await folder.readOuterRules();
   const { state } = folder.open();
   const winner = await findWinner(state, path, createYielder(context.clock));
-  const live = liveVersions(state, path);
+  const all = liveVersions(state, path);
+  const live = all.every((version) => isPastDeletion(state, version)) ? [] : all;
   // a loser that was moved aside leaves a deletion here, and its copy beside
   const copyOf = ({ content }: Version): string | undefined => {
     if (content.kind !== "deleted" || content.removed === undefined) return undefined;

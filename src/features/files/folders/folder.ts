@@ -11,7 +11,7 @@ import { quote } from "../../../host/platform/shell.ts";
 import type { HeldScope } from "../../../private-namespaces/held-scope.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
 import type { ScopeCopy } from "../../../private-namespaces/scope-copy.ts";
-import type { State } from "../../../state/state.ts";
+import type { StateWithHistory } from "../../../history/state-with-history.ts";
 import { accessCause, memberName, notReady, refusal } from "../../framework/namespace-errors.ts";
 import { FolderData, folderDataId, orphanedData } from "./audit/folder-data.ts";
 import { claim, claimOn, leaveCommand, refuseClaimed } from "./claims.ts";
@@ -65,7 +65,7 @@ type Running = {
 
 type Opened = {
   readonly index: FolderIndex;
-  readonly state: State;
+  readonly state: StateWithHistory;
   readonly path: string;
   readonly disk: Disk;
   readonly writeBack: WriteBack;

@@ -3,17 +3,25 @@
  * not depend on the folder's size. A replaced version is no longer live, so each path occurs once.
  */
 import type { PeerId } from "../../../core/ports.ts";
+import type { StateWithHistory } from "../../../history/state-with-history.ts";
 import { scopeNamespace } from "../../../private-namespaces/genesis.ts";
-import type { State } from "../../../state/state.ts";
 import { latestEntries, type WrittenEntry } from "../../../state/storage/recent-writes.ts";
 import { folderLimits } from "./limits.ts";
 import { bytesId } from "./model/content.ts";
 import { parentOf } from "./model/paths.ts";
-import { contendersOf } from "./model/planner.ts";
+import { contendersOf, type Version } from "./model/planner.ts";
 import type { FileChange } from "./schema.ts";
 import { isPathKey, liveVersions, versionOf } from "./store/versions.ts";
 
-export function recentChanges(state: State, nameOf: (peer: PeerId) => string): FileChange[] {
+/** True for a deletion from before this node's access, whose path may be a secret itself. */
+export function isPastDeletion({ history }: StateWithHistory, { content, atMs }: Version): boolean {
+  return content.kind === "deleted" && history.isBeforeAccess(atMs);
+}
+
+export function recentChanges(
+  state: StateWithHistory,
+  nameOf: (peer: PeerId) => string,
+): FileChange[] {
   const changes = new Map<string, FileChange>();
   const entries = latestEntries(state.reader(scopeNamespace), scopeNamespace);
   for (const written of entries.take(folderLimits.recentEntriesMax)) {
@@ -29,21 +37,25 @@ export function recentChanges(state: State, nameOf: (peer: PeerId) => string): F
 
 export type DeletedDirectory = { readonly path: string; readonly at: number };
 
-const lastFound = new WeakMap<State, { revision: bigint; found: DeletedDirectory | undefined }>();
+const lastFound = new WeakMap<
+  StateWithHistory,
+  { revision: bigint; found: DeletedDirectory | undefined }
+>();
 
 /** Returns the directory with files that was deleted last, if that is among the latest changes. `status` asks often, so it is cached. */
-export function lastDeletedDirectory(state: State): DeletedDirectory | undefined {
+export function lastDeletedDirectory(state: StateWithHistory): DeletedDirectory | undefined {
   const revision = state.revision();
   if (lastFound.get(state)?.revision !== revision)
     lastFound.set(state, { revision, found: findDeletedDirectory(state) });
   return lastFound.get(state)!.found;
 }
 
-function findDeletedDirectory(state: State): DeletedDirectory | undefined {
+function findDeletedDirectory(state: StateWithHistory): DeletedDirectory | undefined {
   const latest = latestEntries(state.reader(scopeNamespace), scopeNamespace)
     .take(folderLimits.recentEntriesMax)
     .filter(({ keyRef }) => isPathKey(keyRef))
     .map((written) => ({ ...versionOf(written), path: written.keyRef.key }))
+    .filter((version) => !isPastDeletion(state, version))
     .toArray();
   // A file whose bytes have a recent path was probably renamed.
   const present = new Set(latest.map(({ content }) => bytesId(content)));
@@ -63,8 +75,13 @@ function findDeletedDirectory(state: State): DeletedDirectory | undefined {
 }
 
 /** Undefined for a directory, for a deletion that lost to an edit, and for one that `folder compact` has signed again. */
-function actionOf(state: State, written: WrittenEntry): FileChange["action"] | undefined {
-  const { content } = versionOf(written);
+function actionOf(
+  state: StateWithHistory,
+  written: WrittenEntry,
+): FileChange["action"] | undefined {
+  const version = versionOf(written);
+  if (isPastDeletion(state, version)) return undefined;
+  const { content } = version;
   if (content.kind === "file" || content.kind === "link")
     return written.entry.context === undefined ? "added" : "changed";
   if (content.kind !== "deleted" || content.removed === undefined) return undefined;

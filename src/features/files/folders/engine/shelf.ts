@@ -6,6 +6,7 @@ import { createYielder } from "../../../../core/concurrency.ts";
 import type { Found } from "../disk/listings.ts";
 import { folderLimits } from "../limits.ts";
 import { absent } from "../model/content.ts";
+import { anyName } from "../model/glob.ts";
 import { childOf, parentOf } from "../model/paths.ts";
 import { expectsOldCopies, lastJoinCause } from "../model/phase.ts";
 import type { Version } from "../model/planner.ts";
@@ -23,9 +24,6 @@ type ShelfDeps = EngineDeps & {
   readonly marker: Marker;
   readonly rules: Rules;
 };
-
-/** Only a pattern for all that is in a directory matches it. */
-const anyName = "\u0001\u0002\u0003";
 
 const pollMs = 100;
 
