@@ -54,6 +54,7 @@ export type Surroundings = {
 export type ProcessDeps = EngineDeps & { readonly clock: ProcessClock };
 
 export type Running = ProcessDeps & {
+  readonly state: StateWithHistory;
   readonly engine: Engine;
   readonly deletions: ScopeDeletions;
 };
@@ -177,7 +178,12 @@ export class Machine {
     const deletions = this.#deletions(deps, state);
     before(state, deletions);
     this.onStart(deps);
-    this.running = { ...deps, deletions, engine: new Engine(deps, deps.index.meta === undefined) };
+    this.running = {
+      ...deps,
+      state,
+      deletions,
+      engine: new Engine(deps, deps.index.meta === undefined),
+    };
     if (this.#audits) this.durability = this.#startAudits(this.running);
   }
 

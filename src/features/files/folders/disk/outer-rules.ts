@@ -2,15 +2,17 @@
 import { unwatchFile, watchFile } from "node:fs";
 import type { Excludes } from "./excludes.ts";
 
-/** Sending never waits for this, since each batch reads the rules. It only bounds how late a quiet folder shows a lifted one. */
+/** Sending never waits for this, since each batch reads the rules. It only bounds how late a quiet folder shows a change. */
 const pollMs = 2_000;
 
 type Read = (directories: string[]) => Promise<Excludes[]>;
 
+const withPatterns = (files: Excludes): Excludes =>
+  typeof files === "string" ? files : files.filter(({ text }) => text !== "");
+
 export class OuterRules {
   readonly #read: Read;
   readonly #onChange: () => void;
-  /** The files that have had patterns. */
   readonly #watched = new Set<string>();
   #isDistrusted = true;
 
@@ -34,7 +36,7 @@ export class OuterRules {
       // All folders share one watcher of the global excludes.
       watchFile(file, { interval: pollMs, persistent: false }, this.#onChange).setMaxListeners(0);
     }
-    return new Map(all.map((directory, at) => [directory, found[at]!]));
+    return new Map(all.map((directory, at) => [directory, withPatterns(found[at]!)]));
   }
 
   close(): void {

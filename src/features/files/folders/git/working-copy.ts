@@ -29,14 +29,19 @@ export function workingCopyAt(top: string): WorkingCopy | undefined {
   return { top, gitDir, commonDir, settings: readSettings(gitDir, commonDir) };
 }
 
-/** `info/exclude`, and then the global excludes. If the settings leave open which those are, it has all candidates. Throws `BAD_FILE`. */
-export function excludesOf({ top, commonDir, settings }: WorkingCopy): PatternFile[] {
+/** `info/exclude`, and then the global excludes. If the settings leave open which those are, it has all candidates. */
+export function excludeFiles({ top, commonDir, settings }: WorkingCopy): string[] {
   let globals = [inConfigHome("ignore")];
   for (const { key, value, isDoubtful } of settings) {
     if (key === "core.excludesfile")
       globals = [resolve(top, expandTilde(value)), ...(isDoubtful ? globals : [])];
   }
-  return [join(commonDir, "info", "exclude"), ...globals].flatMap(readPatternFile);
+  return [join(commonDir, "info", "exclude"), ...globals];
+}
+
+/** Throws `BAD_FILE`. */
+export function excludesOf(copy: WorkingCopy): PatternFile[] {
+  return excludeFiles(copy).flatMap(readPatternFile);
 }
 
 /** Empty if it has no pattern. Throws `BAD_FILE`. */
