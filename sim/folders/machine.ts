@@ -14,7 +14,6 @@ import { createMetrics } from "../../src/host/observability/metrics.ts";
 import type { Access } from "../../src/private-namespaces/policy.ts";
 import { ScopeDeletions } from "../../src/private-namespaces/scope-deletions.ts";
 import { LocalWrites } from "../../src/state/writes/local-writes.ts";
-import { State } from "../../src/state/state.ts";
 import type { KeyRef } from "../../src/state/storage/tables.ts";
 import { silentLog } from "../../harness/silent-log.ts";
 import type { Prng } from "../engine/prng.ts";
@@ -114,7 +113,7 @@ export class Machine {
   }
 
   /** `before` gets the state before the engine starts. */
-  start(before: (state: State, deletions: ScopeDeletions) => void): void {
+  start(before: (state: StateWithHistory, deletions: ScopeDeletions) => void): void {
     const { time, prng: random, share, sourceOf } = this.#world;
     const clock = new ProcessClock(time, () => this.wallMs());
     const store = this.store.open(clock);
