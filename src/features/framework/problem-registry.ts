@@ -176,7 +176,8 @@ export const problemRegistry = {
   },
   FOLDER_PATHS_UNCONFIRMED: {
     severity: "warning",
-    meaning: "Files that used to be ignored no longer are, and wait for your consent to be sent.",
+    meaning:
+      "Files that used to be ignored no longer are, or another member has withdrawn them. They wait for your consent to be sent.",
     fix: "Ignore them again, or run `coterie folder confirm NAME --unignored`.",
   },
   FOLDER_PATTERN_MISTAKEN: {

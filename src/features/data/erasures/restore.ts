@@ -74,7 +74,7 @@ export async function restoreKey(
   const erasures = chosen.erasures.filter((each) => includesUndone || !isByUndo(each));
   if (erasures.length === 0) return { key, action: "none", content: "", isUndone: true };
   const selection = { ...chosen, erasures, includesUndone };
-  const { content, count = 0 } = await restorer.describe(selection);
+  const { content: erased, count = 0 } = await restorer.describe(selection);
   // What a third member has written since is no part of the mistake.
   const authors = new Set(
     [place.state.erasures.author, erasures.at(-1)!.author].map((each) => each?.toHex()),
@@ -89,7 +89,8 @@ export async function restoreKey(
     dryRun,
     onProgress: (done: number) => onProgress(done, count),
   };
-  const { isWritten, left, unfinished = [] } = await restorer.restore(undo);
+  const outcome = { content: erased, ...(await restorer.restore(undo)) };
+  const { content, isWritten, left, unfinished = [] } = outcome;
   for (const erasure of dryRun ? [] : erasures)
     if (erasure.hold && !unfinished.includes(erasure)) place.state.history.release(erasure.hold);
   return { key, action: isWritten ? "restore" : "none", content, ...(left && { left }) };

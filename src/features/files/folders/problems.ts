@@ -10,6 +10,7 @@ import { UnknownDirectory } from "./engine/marker.ts";
 import type { Folder } from "./folder.ts";
 import { noticeProblems } from "./notice-texts.ts";
 import { pathProblems } from "./path-problems.ts";
+import { sparedReason } from "./model/withdrawal.ts";
 import { sentProblems } from "./sent-problems.ts";
 import { filePrivacyAdvice } from "../../../host/platform/files/privacy-advice.ts";
 
@@ -100,7 +101,16 @@ function* problemsWhileRunning(
       `${verb} everywhere with: ${command("confirm")} --deletions; or get them back with: coterie folder restore ${quote(settings.path)}`,
     );
   }
-  const unconfirmed = count(engine.problems().filter(([, { kind }]) => kind === "unconfirmed"));
+  const spared = count(engine.problems().filter(([, { reason }]) => reason === sparedReason));
+  if (spared > 0) {
+    yield warning(
+      "FOLDER_PATHS_UNCONFIRMED",
+      `this machine keeps its own copy of ${plural(spared, "path")} that another member has withdrawn, perhaps as a secret`,
+      `list them with: ${command("status")}; then name them in .coterieignore, or delete them`,
+    );
+  }
+  const unconfirmed =
+    count(engine.problems().filter(([, { kind }]) => kind === "unconfirmed")) - spared;
   if (unconfirmed > 0) {
     yield warning(
       "FOLDER_PATHS_UNCONFIRMED",

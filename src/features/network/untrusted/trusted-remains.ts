@@ -40,8 +40,9 @@ export async function leftRemains(paths: DataDirPaths, network: Uint8Array): Pro
   return (await Promise.all(found)).flat();
 }
 
+/** The quotes keep this node's data directory out of a command for another machine. */
 export const removalOf = ({ peer = "MEMBER" }: Remains): string =>
-  `on an admin, run: coterie members remove ${peer}`;
+  `on an admin's machine, run "coterie members remove ${peer}"`;
 
 /** Throws `CONFLICT` for an untrusted ticket that would not make an untrusted machine. */
 export async function refuseTrustedRemains(paths: DataDirPaths, ticket: Ticket): Promise<void> {
@@ -54,7 +55,7 @@ export async function refuseTrustedRemains(paths: DataDirPaths, ticket: Ticket):
   const deletion = !own
     ? `delete ${where}`
     : existsSync(paths.network)
-      ? "run coterie down and coterie leave here, and delete the directory that it names"
+      ? "here, run: coterie down; coterie leave; delete the directory that the latter names"
       : `delete ${quotePath(paths.identity)}`;
   throw new CoterieError(
     "CONFLICT",

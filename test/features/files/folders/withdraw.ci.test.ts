@@ -72,3 +72,18 @@ test("a restore says when an ignore rule is in its way", async () => {
   expect([code, treeOf(b)["shop/.env"]]).toEqual([0, "secret"]);
   expect(err).toMatch(/^restored 1 file.*\n1 restored file was .*confirm code --unignored\n$/);
 });
+
+test("a member that keeps its own copy is told of the withdrawal, and not to send it", async () => {
+  const { a, b, attempt, run, untilPrints, output } = await shared();
+  write(b, { "shop/.env": "of bob" });
+  await expect.poll(() => treeOf(a)["shop/.env"], soon).toBe("of bob");
+  write(a, { "shop/.env": "of ann" });
+  await expect.poll(() => treeOf(b)["shop/.env"], soon).toBe("of ann");
+  write(a, { ".git/HEAD": "", ".git/info/exclude": ".env\n", later: "" });
+  await untilPrints("ann", "status", "ignored now");
+  await attempt("ann", "folder withdraw --yes", join(a, "shop/.env"));
+  await untilPrints("bob", "folder status code", "that another member has withdrawn");
+  expect(await output("bob", "folder status code")).not.toContain("--unignored");
+  expect(await run("bob", "folder explain", join(b, "shop/.env"))).toContain("has withdrawn it");
+  expect(treeOf(b)["shop/.env"]).toBe("of ann");
+});

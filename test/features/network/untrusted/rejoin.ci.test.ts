@@ -17,7 +17,9 @@ test("an untrusted ticket is refused until nothing of the trusted member is left
   };
   const removal = /members remove \w+/.exec(await refusal())![0];
   await stop("vps");
-  expect(await refusal()).toContain("coterie leave");
+  expect(await refusal()).toMatch(
+    /"coterie members remove \w+".*--data-dir \S.* down; .*--data-dir \S.* leave;/,
+  );
 
   // The key alone would make a trusted member again.
   const key = readdirSync(join(folder, "vps")).find((name) => /^identity\b/.test(name))!;

@@ -90,7 +90,11 @@ async function putBack(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outco
 async function merge(undo: Undo, edits: readonly ErasedEntry[]): Promise<Outcome> {
   const notes = await readNotes(undo.place, undo.key);
   const { seen, back, isReplaced, isCopy } = notes;
-  if (isCopy && !isReplaced) return mergeIntoCopy(undo, edits, notes);
+  if (isCopy && !isReplaced)
+    return {
+      ...(await mergeIntoCopy(undo, edits, notes)),
+      content: "the edits before its fresh copy",
+    };
   const isAbout = (covered: Covered): boolean =>
     edits.some((row) => shareOf(covered, row) !== "none");
   const isBegun = isAbout(back);

@@ -28,6 +28,8 @@ export type Undo<Chosen = KeyErasure> = Selection<Chosen> & {
 
 export type Outcome = {
   readonly isWritten: boolean;
+  /** Replaces the description, if less than the erased content is meant to return. */
+  readonly content?: string;
   /** What it has not restored, and why. */
   readonly left?: string | undefined;
   /** The erasures whose holds must stay. */

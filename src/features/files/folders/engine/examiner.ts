@@ -8,6 +8,7 @@ import { ignoreFile, isReserved, parentOf, pathProblem } from "../model/paths.ts
 import { expectsOldCopies } from "../model/phase.ts";
 import { contendersOf, plan, winnerOf } from "../model/planner.ts";
 import { covers, joinVectors } from "../model/vector.ts";
+import { sparedReason } from "../model/withdrawal.ts";
 import type { Base } from "../store/folder-index.ts";
 import { liveFiles, liveVersions, withCollectedDeletion } from "../store/versions.ts";
 import type { Applier } from "./applier.ts";
@@ -281,7 +282,10 @@ export class Examiner {
     }
     if (!isNew || !rules.wasIgnored(path, found.kind === "directory")) return true;
     shelf.onWaiting(path, found);
-    backlog.report(path, "unconfirmed", noLongerIgnored);
+    const isSpared = liveVersions(this.#deps.state, path).some(
+      ({ author, isWithdrawal }) => isWithdrawal && author !== this.#deps.self,
+    );
+    backlog.report(path, "unconfirmed", isSpared ? sparedReason : noLongerIgnored);
     return false;
   }
 

@@ -16,6 +16,9 @@ type Held = Version & {
   readonly stat?: { readonly mtimeMs: number; readonly ctimeMs: number } | undefined;
 };
 
+/** Why a file that a withdrawal has spared is not sent. */
+export const sparedReason = "another member has withdrawn it, and this copy is this node's own";
+
 /** A download becomes a base within this time of its last change. */
 const placingMs = 10_000;
 
