@@ -50,7 +50,13 @@ export async function offerFreshCopies(
 ): Promise<DeletedText> {
   if (skipDocs) return {};
   const { out } = call;
-  const namespaces = await opened();
+  const namespaces = await opened().catch((error: unknown) => {
+    // A node in its first sync lists nothing, but may still invite.
+    const { code, message } = toCoterieError(error);
+    if (freshDocs || code !== "UNREACHABLE") throw error;
+    out.noteUnlessJson(`warning: no documents were checked for deleted text, since ${message}`);
+    return [];
+  });
   // A script that captures the output can still have a terminal.
   const asks = out.tty && wouldAsk(call, yes);
   if (freshDocs) return copyAll(call, namespaces);
