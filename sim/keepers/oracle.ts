@@ -6,6 +6,7 @@ import { blockRefBytes } from "../../src/features/files/keepers/format/records.t
 import { Batch, type Item } from "../../src/features/files/keepers/holder/items.ts";
 import type { ScopeCopy } from "../../src/private-namespaces/scope-copy.ts";
 import { vouchingOf } from "../../src/state/deletions/version-vector.ts";
+import { halfMs } from "../../src/state/hybrid-clock.ts";
 import { supersedesEntry, type VersionedEntry } from "../../src/state/merge.ts";
 import { decodeEntry } from "../../src/state/format/entry.ts";
 import { readHorizon } from "../../src/state/storage/deletions.ts";
@@ -143,6 +144,8 @@ export class Oracle {
     const vouches = vouchingOf(witness.vectors.flatMap(({ spans }) => spans));
     const before = witness.items.slice(0, vector?.items);
     for (const known of this.#entries.values()) {
+      // A redaction is dated back into spans that were complete. It has no value of its own, and its original is checked here too.
+      if (known.entry.type === "record" && (known.stamp & halfMs) !== 0n) continue;
       if (vouches(known) && !this.#isCovered(before, known))
         this.#report(`3: the log on ${keeper.name} vouches for ${keyOf(known)}, and lacks it`);
     }

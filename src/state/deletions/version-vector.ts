@@ -6,6 +6,8 @@
  * (own-spans.ts). Two stores with equal states have taken in the same values, so each then adds the other's spans. A repaired or restored
  * store cannot know what it lacks, and starts without any. Forgetting a span erases nothing, so old ones make room for new ones.
  *
+ * A redaction (author/redactions.ts) is dated back, so a span says nothing about it. No verdict asks, since records are never collected.
+ *
  * A row is a name of 40 bytes and the span's end. A writer's first span has no beginning, and is named by the writer. Releases up to
  * 0.5.0 know only those, and pass the others on as writers that they never meet.
  */
