@@ -5,42 +5,10 @@ import { Prng } from "../../../../sim/engine/prng.ts";
 import type { Machine } from "../../../../sim/folders/machine.ts";
 import { move, remove, save, type Tree, treeOf } from "../../../../sim/folders/user.ts";
 import { World } from "../../../../sim/folders/world.ts";
-import { compactDeletions } from "../../../../src/features/files/folders/compact.ts";
 import { folderLimits } from "../../../../src/features/files/folders/limits.ts";
-import { sentRowsOf } from "../../../../src/features/files/folders/store/sent-rows.ts";
 import { liveFiles, liveVersions } from "../../../../src/features/files/folders/store/versions.ts";
-import { countWithdrawals } from "../../../../src/features/files/folders/withdrawal-check.ts";
-import { group, groupIn, problemsOf, settleMs } from "./sim-of-test.ts";
-
-const git = { followsGit: true };
-const rowsOf = (machine: Machine) => sentRowsOf(machine.running!.index.store);
-const named = (machine: Machine, role: "sent" | "received") => rowsOf(machine).group(role).tops;
-
-/** Where the text is: in any file of the disk, history included, or in the index. */
-function tracesOf(machine: Machine, text: string): string[] {
-  const files = [...machine.files.walk()].filter(([, { data }]) => data.includes(text));
-  const rows = [
-    ...machine.running!.index.store.range({ from: Uint8Array.of(0), to: Uint8Array.of(255) }),
-  ].filter(({ value }) => Buffer.from(value).includes(text));
-  return [...files.map(([path]) => path), ...rows.map(() => "the index")];
-}
-
-async function during<T>(world: World, work: Promise<T>): Promise<T> {
-  return (await Promise.all([work, world.run(settleMs)]))[0];
-}
-
-async function withdraw(world: World, machine: Machine, path = ""): Promise<number> {
-  const { engine } = machine.running!;
-  const { files, paths } = await during(world, engine.planWithdrawal(path));
-  await during(world, engine.withdraw(paths));
-  return files;
-}
-
-async function restart(world: World, machine: Machine): Promise<void> {
-  await during(world, machine.stop());
-  world.start(machine);
-  await world.run(settleMs);
-}
+import { group, groupIn, problemsOf } from "./sim-of-test.ts";
+import { during, git, leaked, named, restart, rowsOf, tracesOf, withdraw } from "./withdrawing.ts";
 
 describe("a new directory", () => {
   test.each([250, 2_500])("sends no .env if its parts arrive %i ms apart", async (pauseMs) => {
@@ -115,17 +83,6 @@ describe("a new directory", () => {
 });
 
 describe("a file that is ignored after it was sent", () => {
-  async function leaked(before?: (all: Awaited<ReturnType<typeof group>>) => unknown) {
-    const all = await group({ "d/key.md": "secret 1", "d/a": "a" }, git, git, git);
-    save(all.ann, "d/key.md", "secret 2");
-    await all.settle();
-    await before?.(all);
-    await all.settle();
-    save(all.ann, ".gitignore", "key.md\n");
-    await all.settle();
-    return all;
-  }
-
   test("is named on each member until it is dismissed or included again", async () => {
     const { world, ann, bob, settle } = await leaked();
     await restart(world, ann);
@@ -167,98 +124,6 @@ describe("a file that is ignored after it was sent", () => {
     save(ann, ".coterieignore", "# nothing");
     await settle();
     expect([named(ann, "sent"), named(bob, "received")]).toEqual([[], []]);
-  });
-
-  test("leaves an absent member, after a compaction too, and reaches no later one", async () => {
-    const { world, ann, bob, carl, settle } = await leaked();
-    expect(tracesOf(carl, "secret 1")).toHaveLength(2);
-    await during(world, carl.stop());
-    expect(await withdraw(world, ann, "d/key.md")).toBe(1);
-    await during(
-      world,
-      compactDeletions(ann.running!, async () => undefined),
-    );
-    const dora = world.add("dora");
-    for (const machine of [carl, dora]) world.start(machine);
-    await settle();
-    expect([bob, carl, dora].flatMap((each) => tracesOf(each, "secret"))).toEqual([]);
-    expect([named(ann, "sent"), named(carl, "received")]).toEqual([[], []]);
-  });
-
-  test.each(["stays", "joins again"])("is never deleted on a sender that %s", async (how) => {
-    const { world, ann, bob, settle } = await leaked();
-    await withdraw(world, ann);
-    if (how === "joins again") await during(world, world.leave(ann));
-    save(ann, ".gitignore", "");
-    world.start(ann);
-    await settle();
-    await during(world, ann.running!.engine.confirm({ unignored: true }));
-    expect([ann, bob].map((each) => treeOf(each)["d/key.md"])).toEqual(["secret 2", "secret 2"]);
-  });
-
-  test.each([
-    ["that it has sent", true],
-    ["since the rule", false],
-  ])("stays on a member with an edit %s", async (_when, isSent) => {
-    const edit = ({ bob }: { bob: Machine }): void => save(bob, "d/key.md", "of bob");
-    const all = await leaked(isSent ? edit : undefined);
-    const { world, ann, bob, carl, settle } = all;
-    if (!isSent) edit(all);
-    await withdraw(world, ann);
-    expect([bob, carl].flatMap((each) => tracesOf(each, "secret"))).toEqual([]);
-    const counts = await during(world, countWithdrawals(bob.running!, "", ann.peer));
-    expect(counts).toMatchObject({ heard: 1, due: 0, kept: 1 });
-    expect([named(ann, "sent"), named(bob, "sent")]).toEqual([[], isSent ? ["d/key.md"] : []]);
-    save(ann, ".gitignore", "");
-    await settle();
-    expect(treeOf(bob)["d/key.md"]).toBe("of bob");
-  });
-
-  test("stays on a member that wrote an earlier version", async () => {
-    const { world, ann, bob, carl } = await leaked(async (all) => {
-      save(all.bob, "d/key.md", "of bob");
-      await all.settle();
-      save(all.ann, "d/key.md", "of bob, and of ann");
-    });
-    await withdraw(world, ann);
-    const files = [bob, carl].map((each) => treeOf(each)["d/key.md"]);
-    expect(files).toEqual(["of bob, and of ann", undefined]);
-  });
-
-  test.each([
-    ["ignores it", git],
-    ["does not ignore it", {}],
-  ])("stays on a member that had it before, and %s", async (_what, options) => {
-    const { world, ann, bob, settle } = await group({ "d/.env": "secret" }, git, options);
-    const carl = world.add("carl", options);
-    save(carl, "d/.env", "secret");
-    world.start(carl);
-    await settle();
-    move(ann, "d", "e");
-    await settle();
-    save(ann, ".gitignore", ".env");
-    await settle();
-    await withdraw(world, ann);
-    expect([treeOf(carl)["e/.env"], tracesOf(bob, "secret")]).toEqual(["secret", []]);
-  });
-
-  test("leaves nothing under the name that it had before", async () => {
-    const { world, ann, bob, settle } = await group({ "a.md": "secret" }, git, git);
-    move(ann, "a.md", "key.md");
-    await settle();
-    save(ann, ".gitignore", "key.md");
-    await settle();
-    await withdraw(world, ann);
-    expect(tracesOf(bob, "secret")).toEqual([]);
-  });
-
-  test("keeps what a program has written to a version in history", async () => {
-    const { world, ann, bob } = await leaked();
-    const [path] = tracesOf(bob, "secret 1");
-    save(bob, path!, "late");
-    await withdraw(world, ann);
-    expect(Object.values(treeOf(bob))).toContain("late");
-    expect([tracesOf(bob, "secret"), problemsOf(bob)]).toEqual([[], {}]);
   });
 
   test("is withdrawn wherever the power fails", async () => {
