@@ -16,7 +16,7 @@ import type { ErasedEntry } from "./erasure-rows.ts";
 /** Takes the live entries of a record, and returns a write for each entry of the author that has a replaced value. */
 export function redactionsOf(live: readonly LiveEntry[], author: Uint8Array): DeferredWrite[] {
   const own = live.filter(({ writer }) => equals(writer.subarray(0, authorBytes), author));
-  if (own.length === 0 || live.length === 1) return [];
+  if (live.length === 1) return [];
   const latest = latestWrites(live);
   // A value that the latest write repeats is no secret yet.
   const isReplaced = ({ name, value }: WrittenField): boolean =>

@@ -1,8 +1,11 @@
 /** A value that was replaced leaves its author's entry, and nobody notices anything else. */
 import * as fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
+import type { Clock, Log } from "../../src/core/ports.ts";
+import { counterAdd, counterKeyRef } from "../../src/crdt/counter.ts";
 import { getRecord, recordChange, recordDelete, recordKeyRef } from "../../src/crdt/record.ts";
+import { registerKeyRef } from "../../src/crdt/register.ts";
 import { watchKeys } from "../../src/crdt/watch.ts";
 import { redactionsOf } from "../../src/history/redacted-fields.ts";
 import { Redactor } from "../../src/history/redactor.ts";
@@ -10,8 +13,10 @@ import { StateWithHistory } from "../../src/history/state-with-history.ts";
 import { fieldsOf } from "../../src/state/format/record-fields.ts";
 import { timestampMs } from "../../src/state/hybrid-clock.ts";
 import type { State } from "../../src/state/state.ts";
+import type { KeyRef } from "../../src/state/storage/tables.ts";
 import { stateHash } from "../../src/state/storage/fingerprints.ts";
 import type { Write } from "../../src/state/write.ts";
+import type { Replication } from "../../src/state/writes/local-writes.ts";
 import { memoryStore } from "../../harness/memory-store.ts";
 import { seededRandom } from "../../harness/seeded-random.ts";
 import { network, somePeer, testWriter, wallMs } from "../../harness/state.ts";
@@ -144,6 +149,38 @@ describe("a redaction", () => {
     expect(bob.erased().map(({ values }) => values)).toEqual([["clerk"], ["90000"]]);
   });
 
+  test("of two fields that arrives before the replacing write keeps the undo of each", () => {
+    const [ann, bob, cat] = [member("ann"), member("bob"), member("cat")];
+    const first = ann.set({ salary: "90000", bonus: "500", title: "clerk" }, 10);
+    for (const other of [bob, cat]) other.receive(first);
+    const unset = bob.set({ salary: undefined, bonus: undefined }, 20);
+    ann.receive(unset);
+    cat.receive([...ann.redact(30), ...unset]);
+    expect(cat.erased().map(({ values }) => values.toSorted())).toEqual([["500", "90000"]]);
+  });
+
+  test("sets aside no value that another member wrote at the same moment", () => {
+    const [ann, bob] = [member("ann"), member("bob")];
+    const [ofAnn, ofBob] = [ann.set({ salary: "1" }, 10), bob.set({ salary: "2" }, 10)];
+    ann.receive(ofBob);
+    bob.receive(ofAnn);
+    const redactions = [...ann.redact(30), ...bob.redact(30)];
+    for (const node of [ann, bob]) {
+      node.receive(redactions);
+      expect(stored(node)).toEqual(shown(node));
+      expect([...node.state.erasures.of({ ...keyRef, type: "redacted" })]).toEqual([]);
+    }
+  });
+
+  test("is accepted by a member that never had the value", () => {
+    const [ann, bob, cat] = [member("ann"), member("bob"), member("cat")];
+    cat.receive(ann.set({ title: "clerk" }, 5));
+    ann.set({ salary: "90000" }, 10);
+    ann.receive(bob.set({ salary: "1" }, 20));
+    cat.receive([...ann.redact(30), ...ann.set({ room: "7" }, 40)]);
+    expect([stored(cat), cat.erased()]).toEqual([["7", "clerk"], []]);
+  });
+
   test("keeps the hold of a value that was replaced unseen, and the marks of its entry", () => {
     const [ann, bob, cat] = [member("ann"), member("bob"), member("cat")];
     ann.receive(cat.set({ title: "clerk" }, 5));
@@ -252,6 +289,12 @@ describe("a node", () => {
     await set(bob, { salary: undefined }, "calm");
     await until(() => stored(bob, "calm").length === 0, 3_000);
     await until(() => stored(bob).join() === "59", 62_000);
+    // After a quiet time, the pauses start short again.
+    await ann.clock.sleep(130_000);
+    for (const [at, node] of [ann, bob, ann].entries()) {
+      await set(node, { turn: `again ${at}` });
+      await until(() => stored(bob).join() === `again ${at}`, 4_000);
+    }
   });
 
   test("redacts what an earlier run has left, and retries while it may not write", async () => {
@@ -274,5 +317,60 @@ describe("a node", () => {
     const redactor = new Redactor({ clock, log, state: ann.state, replication });
     await until(() => names.every((name) => stored(ann, name).join() === "1"));
     redactor.stop();
+  });
+});
+
+describe("a redactor", () => {
+  function start({ state }: { state: StateWithHistory }) {
+    const { clock, log } = startNode("host");
+    const sleep = vi.fn<Clock["sleep"]>((...words) => clock.sleep(...words));
+    const debug = vi.fn<Log["debug"]>();
+    const write = vi.fn<Replication["write"]>(async () => 0n);
+    let notify!: (keys: readonly KeyRef[]) => void;
+    const redactor = new Redactor({
+      clock: Object.assign(Object.create(clock), { sleep, monotonicMs: () => clock.monotonicMs() }),
+      log: { ...log, debug },
+      state,
+      replication: {
+        write,
+        onChange: (listener) => ((notify = listener), () => undefined),
+      },
+    });
+    onTestFinished(() => redactor.stop());
+    return { clock, sleep, debug, write, notify };
+  }
+
+  test("sets no timer without records, and one for a burst of changes", () => {
+    const ann = member("ann");
+    ann.write([counterAdd("visits", 1n)], 10);
+    const { sleep, notify } = start(ann);
+    notify([counterKeyRef(ns, "visits"), { ...registerKeyRef(ns, key), type: keyRef.type }]);
+    expect(sleep).not.toHaveBeenCalled();
+    for (let change = 0; change < 3; change++) notify([keyRef]);
+    expect(sleep).toHaveBeenCalledOnce();
+  });
+
+  test("writes nothing while no value is replaced, and then without a pause", async () => {
+    const [ann, bob] = [member("ann"), member("bob")];
+    ann.set({ salary: "90000" }, 10);
+    const { clock, write, notify } = start(ann);
+    for (let second = 0; second < 20; second++) {
+      notify([keyRef]);
+      await clock.sleep(1_000);
+    }
+    expect(write).not.toHaveBeenCalled();
+    ann.receive(bob.set({ salary: "1" }, 20));
+    notify([keyRef]);
+    await until(() => write.mock.calls.length > 0, 1_500);
+  });
+
+  test("pauses before it reads a failing store again", () => {
+    const ann = member("ann");
+    const broken = (): never => {
+      throw new Error("the disk has failed");
+    };
+    vi.spyOn(ann.store, "range").mockImplementationOnce(broken).mockImplementationOnce(broken);
+    const { sleep, debug } = start(ann);
+    expect([debug.mock.calls.length, sleep.mock.calls.length]).toEqual([1, 1]);
   });
 });

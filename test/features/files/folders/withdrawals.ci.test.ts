@@ -236,6 +236,7 @@ describe("a withdrawal that fails on a member's disk", () => {
   test.each<[string, (call: string, path: unknown) => boolean]>([
     ["reading the file", (call, path) => call === "read" && path === "key"],
     ["moving the file", (call, path) => call === "rename" && path === "key"],
+    ["removing the file", (call, path) => call === "unlink" && String(path).includes("withdrawn-")],
     ["reading its history", (call, path) => call === "read" && isPast(path)],
     ["removing its history", (call, path) => call === "unlink" && isPast(path)],
   ])("in %s is reported, and finished later", async (_step, isBroken) => {
@@ -248,19 +249,6 @@ describe("a withdrawal that fails on a member's disk", () => {
     await withdraw(world, ann);
     expect(problemsOf(bob)).toEqual({ key: expect.stringContaining("cannot be removed yet") });
     expect(await countsOf(all)).toMatchObject({ heard: 1, due: 1, kept: 0 });
-    bob.beforeCall = () => undefined;
-    await world.run(120_000);
-    expect([tracesOf(bob, "secret"), problemsOf(bob)]).toEqual([[], {}]);
-  });
-
-  test("is not done while the file remains under a temporary name", async () => {
-    const all = await sent({ key: "secret" }, "key");
-    const { world, ann, bob } = all;
-    bob.beforeCall = (call, [path]) =>
-      void (call === "unlink" && String(path).includes("withdrawn-") && fail("EIO"));
-    await withdraw(world, ann);
-    const { due } = await countsOf(all);
-    expect([tracesOf(bob, "secret").length, due]).toEqual([1, 1]);
     bob.beforeCall = () => undefined;
     await world.run(120_000);
     expect([tracesOf(bob, "secret"), problemsOf(bob)]).toEqual([[], {}]);
@@ -317,6 +305,12 @@ describe("the plan of a withdrawal", () => {
     await ignore(all, "d/");
     expect(await pathsOf(all, "")).toEqual(["d", "d/b"]);
     expect(await pathsOf(all, "d")).toEqual(["d", "d/a", "d/b"]);
+  });
+
+  test("has no file that is included again below an ignored directory", async () => {
+    const all = await group({ ".coterieignore": "!/d/kept", "d/kept": "1", "d/key": "2" }, git, git);
+    await ignore(all, "d/");
+    expect(await pathsOf(all, "d")).toEqual(["d/key"]);
   });
 
   test("has nothing outside --only", async () => {

@@ -2,7 +2,7 @@
 import { createYielder } from "../../../../core/concurrency.ts";
 import type { Change } from "../disk/changes.ts";
 import { historyDirectory, tempDirectory } from "../disk/folder-disk.ts";
-import { hasSameBytes } from "../model/content.ts";
+import { hashOf, hasSameBytes } from "../model/content.ts";
 import { parentOf } from "../model/paths.ts";
 import { contendersOf, type Version } from "../model/planner.ts";
 import { hasContributed, isOwn, isWithdrawn, withdrawalsOf } from "../model/withdrawal.ts";
@@ -48,9 +48,14 @@ function endedBase({ index }: Stores, path: string, live: readonly Version[]): B
   return !isLive && withdrawalsOf(base, live).length > 0 ? base : undefined;
 }
 
-/** The withdrawn versions in history. A rename leaves a version's text under its former path. */
+/**
+ * The withdrawn versions in history. A rename leaves a version's text under its former path. Directories do not count: they hold no data,
+ * and one that the planner removes enters history after the last look at its path.
+ */
 function pastOf({ index, self }: Stores, path: string, live: readonly Version[]): Entry[] {
-  const withdrawn = index.history(path).filter((past) => isWithdrawn(past, live, self));
+  const withdrawn = index
+    .history(path)
+    .filter((past) => past.content.kind !== "directory" && isWithdrawn(past, live, self));
   const renamed = withdrawn.flatMap(({ author, content, formerPaths = [] }) =>
     formerPaths.flatMap((former) =>
       index
@@ -95,7 +100,7 @@ export class Withdrawals {
 
   /** Returns the paths that have failed. */
   async #endBases(due: ReadonlyMap<string, readonly Version[]>): Promise<string[]> {
-    const { backlog, disk, index, marker, observer, random, self } = this.#deps;
+    const { backlog, disk, index, marker, observer, self } = this.#deps;
     const failed: string[] = [];
     const ended = new Map<string, "gone" | "kept">();
     const removals: Extract<Change, { kind: "remove" }>[] = [];
@@ -112,17 +117,20 @@ export class Withdrawals {
         hasContributed(base, index.history(path), self)
       )
         ended.set(path, "kept");
-      else if (passesCheck(backlog, path, () => checkWithdrawal(this.#deps, path, seen.content))) {
-        const to = `${tempDirectory}/withdrawn-${random.bytes(6).toHex()}`;
-        removals.push({ kind: "remove", path, displaced: { stat: seen.stat, to } });
-      } else failed.push(path);
+      else if (passesCheck(backlog, path, () => checkWithdrawal(this.#deps, path, seen.content)))
+        removals.push({ kind: "remove", path, displaced: { stat: seen.stat, to: tempOf(path) } });
+      else failed.push(path);
     }
     const { outcomes, touched } = await disk.change(removals);
-    const [stuck] = await disk.discard(removals.map(({ displaced }) => displaced.to));
-    if (stuck !== undefined) throw new Error(`cannot remove ${stuck}`);
     for (const [at, { path }] of removals.entries()) {
       if (outcomes[at]!.kind === "done") ended.set(path, "gone");
       else failed.push(path);
+    }
+    const temps = new Map(ended.keys().map((path) => [tempOf(path), path]));
+    for (const stuck of await disk.discard([...temps.keys()])) {
+      const path = temps.get(stuck)!;
+      ended.delete(path);
+      failed.push(path);
     }
     await marker.raise(touched);
     this.#forgetBases(ended);
@@ -193,6 +201,9 @@ export class Withdrawals {
     await disk.change(all.map((path) => ({ kind: "rmdir", path })));
   }
 }
+
+/** The name depends only on the path, so that a retry finds a file that an earlier attempt could not remove. */
+const tempOf = (path: string): string => `${tempDirectory}/withdrawn-${hashOf(path).slice(0, 32)}`;
 
 /** A pattern for this very path. */
 const patternOf = (path: string): string =>
