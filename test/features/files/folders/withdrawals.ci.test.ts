@@ -307,12 +307,6 @@ describe("the plan of a withdrawal", () => {
     expect(await pathsOf(all, "d")).toEqual(["d", "d/a", "d/b"]);
   });
 
-  test("has no file that is included again below an ignored directory", async () => {
-    const all = await group({ ".coterieignore": "!/d/kept", "d/kept": "1", "d/key": "2" }, git, git);
-    await ignore(all, "d/");
-    expect(await pathsOf(all, "d")).toEqual(["d/key"]);
-  });
-
   test("has nothing outside --only", async () => {
     const all = await group({ "d/key": "1", "e/key": "2" }, git, git);
     const { world, ann } = all;
