@@ -80,6 +80,7 @@ describe("a withdrawn file", () => {
     await withdraw(world, ann);
     const files = [bob, carl].map((each) => treeOf(each)["d/key.md"]);
     expect(files).toEqual(["of bob, and of ann", undefined]);
+    expect(carl.running!.index.history("d/key.md")).toMatchObject([{ author: bob.peer }]);
   });
 
   test.each([
@@ -121,9 +122,12 @@ describe("a withdrawn file", () => {
 
   test("leaves a member that does not ignore it, with its directory", async () => {
     const all = await sent({ "d/e/key": "secret" }, "d/", { followsGit: false });
+    const problems = {};
+    all.bob.onPass = () => void Object.assign(problems, problemsOf(all.bob));
     expect(await withdraw(all.world, all.ann)).toBe(1);
     expect([treeOf(all.bob), tracesOf(all.bob, "secret")]).toEqual([{ ".gitignore": "d/" }, []]);
     expect(await countsOf(all)).toMatchObject({ heard: 3, due: 0, kept: 0 });
+    expect(problems).toEqual({});
   });
 
   test("is not sent back by a member that keeps it, until its user confirms that", async () => {
@@ -155,11 +159,52 @@ describe("a withdrawn file", () => {
     expect(tracesOf(bob, "of carl")).toEqual([]);
   });
 
-  test("stays if the member's copy is a third member's version", async () => {
-    const all = await leaked(({ carl }) => save(carl, "d/key.md", "of carl"));
-    const { world, ann, bob, settle } = all;
+  test.each([
+    ["goes if another member has sent other bytes since", "of carl", undefined],
+    ["stays if another member has sent the same bytes since", "secret", "secret"],
+  ])("%s", async (_what, last, left) => {
+    const all = await group({ key: "secret" }, git, git, {});
+    await ignore(all, "key");
+    for (const text of ["draft", last]) {
+      save(all.carl, "key", text);
+      await all.settle();
+    }
+    await withdraw(all.world, all.ann, "key");
+    expect([treeOf(all.bob)["key"], treeOf(all.carl)["key"]]).toEqual([left, last]);
+  });
+
+  test("still gets the edits of a member who has taken it over", async () => {
+    const all = await group({ key: "secret" }, git, {}, {});
+    const { world, ann, bob, carl, settle } = all;
+    save(carl, "key", "first of carl");
+    await settle();
     await during(world, bob.stop());
+    save(carl, "key", "second of carl");
+    await ignore(all, "key");
+    await withdraw(world, ann, "key");
+    world.start(bob);
+    await settle();
+    expect(treeOf(bob)).toEqual({ ".gitignore": "key", key: "second of carl" });
+  });
+
+  test("is not deleted on a sender that could not examine it under the new rule", async () => {
+    const all = await group({ key: "secret" }, git, git);
+    const { world, ann, bob } = all;
+    ann.beforeCall = (call, [path]) => void (call === "stat" && path === "key" && fail("EIO"));
+    await ignore(all, "key");
+    await withdraw(world, ann, "key");
     await ignore(all, "");
+    ann.beforeCall = () => undefined;
+    await world.run(120_000);
+    expect([treeOf(ann)["key"], tracesOf(bob, "secret")]).toEqual(["secret", []]);
+  });
+
+  test("stays if the member's copy is a third member's version", async () => {
+    const all = await group({ "d/key.md": "secret 1" }, git, git, git);
+    const { world, ann, bob, carl, settle } = all;
+    save(carl, "d/key.md", "of carl");
+    await settle();
+    await during(world, bob.stop());
     save(ann, "d/key.md", "secret 3");
     await settle();
     await ignore(all, "key.md\n");
@@ -274,6 +319,30 @@ describe("a withdrawn directory", () => {
     expect(treeOf(ann)).toMatchObject({ "top/d/empty": "/", "top/d/e/key": "secret" });
   });
 
+  test("stays on its sender when another member withdraws the last file in it", async () => {
+    const all = await group({ "d/a": "1" }, git, git);
+    const { world, ann, bob } = all;
+    save(bob, "d/b", "2");
+    await all.settle();
+    await ignore(all, "d/");
+    await withdraw(world, ann);
+    remove(ann, "d/a");
+    await withdraw(world, bob);
+    expect(Object.keys(treeOf(ann))).toEqual([".gitignore", "d"]);
+  });
+
+  test("stays if another member has created it too", async () => {
+    const all = await group({}, git, git, git);
+    const { world, ann, bob, carl } = all;
+    await all.apart(
+      () => save(ann, "d/key", "secret"),
+      () => makeDirectories(carl, "d"),
+    );
+    await ignore(all, "d/");
+    await withdraw(world, ann);
+    expect(Object.keys(treeOf(bob))).toEqual([".gitignore", "d"]);
+  });
+
   test("does not count as kept while it holds a member's own file", async () => {
     const all = await group({ "d/key": "secret" }, git, {});
     save(all.bob, "d/own", "of bob");
@@ -283,6 +352,15 @@ describe("a withdrawn directory", () => {
     expect(treeOf(all.bob)).toEqual({ ".gitignore": "d/", d: "/", "d/own": "of bob" });
     expect(await countsOf(all)).toMatchObject({ heard: 2, due: 0, kept: 0 });
   });
+});
+
+test("an ignored directory that was only deleted stays when its last file is withdrawn", async () => {
+  const all = await group({ "d/key": "secret" }, git, git, {});
+  await ignore(all, "d/");
+  remove(all.carl, "d");
+  await all.settle();
+  await withdraw(all.world, all.ann, "d/key");
+  expect(Object.keys(treeOf(all.bob))).toEqual([".gitignore", "d"]);
 });
 
 describe("the plan of a withdrawal", () => {
@@ -296,7 +374,11 @@ describe("the plan of a withdrawal", () => {
     await ignore(all, "key\nlib/");
     expect(await pathsOf(all, "d/lib/a")).toEqual(["d/lib/a"]);
     await withdraw(all.world, all.ann, "d/lib/a");
-    expect(await pathsOf(all, "d")).toEqual(["d/key", "d/lib", "d/lib/b"]);
+    expect(await during(all.world, all.ann.running!.engine.planWithdrawal("d"))).toEqual({
+      paths: ["d/key", "d/lib", "d/lib/b"],
+      tops: ["d/key", "d/lib"],
+      files: 2,
+    });
   });
 
   test("has a dismissed file only if its path is named", async () => {
