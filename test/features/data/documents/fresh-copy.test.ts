@@ -10,9 +10,12 @@ import {
   piecesOf,
   sharedClientId,
 } from "../../../../src/crdt/text.ts";
+import { Coverage } from "../../../../src/features/data/documents/coverage.ts";
 import { findDeletedText } from "../../../../src/features/data/documents/deleted-text.ts";
+import { partThatIsBack, SeenUnits } from "../../../../src/features/data/documents/seen-units.ts";
 import { joinDocUpdates } from "../../../../src/features/data/documents/worker.ts";
 import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
+import { decodeEntry, encodeEntry } from "../../../../src/state/format/entry.ts";
 import { timestampText } from "../../../../src/state/hybrid-clock.ts";
 import { epochOf } from "../../../../src/state/write.ts";
 import { meet, ns } from "../../../crdt/writing-node.ts";
@@ -40,6 +43,22 @@ async function afterRemoval(rest = "last\n"): Promise<[Member, Member, Member]> 
   await all[0].edit(removing(secret));
   return all;
 }
+
+/** The member keeps nothing of what the step erases. */
+async function withoutHistory(member: Member, step: () => Promise<unknown>): Promise<void> {
+  member.state.keepHistory({ ageMs: 0, bytes: 0 }, member.nowMs);
+  await step();
+  member.state.keepHistory({ ageMs: 1e9, bytes: 2 ** 26 }, member.nowMs);
+}
+
+/** Leaves deleted text, and the same text as before. */
+async function typeAndRemove(member: Member): Promise<void> {
+  await member.edit(appending("draft"));
+  await member.edit(removing("draft\n"));
+}
+
+const undoLatest = async (member: Member) =>
+  member.undo("doc", { to: (await member.stamps("doc"))[0]! });
 
 /** Joins the member's updates after the first `kept` in runs of a length, as a compaction does. */
 function compact(member: Member, kept = 0, length = 99): void {
@@ -148,6 +167,78 @@ test("a copy that cannot be exact is refused, and the document stays readable", 
   }
 });
 
+test("the hint for a large text suits a name like an option, and a node without history", async () => {
+  const [ann] = members();
+  const splices = [
+    { at: 0, remove: 0, insert: "x".repeat(600_000) },
+    { at: 0, remove: 1, insert: "" },
+  ];
+  await ann.documents.edit(ns, "-k", { splices });
+  const refusal = (hint: string) =>
+    expect(ann.documents.refresh(ns, "-k")).rejects.toMatchObject({
+      hint: expect.stringContaining(hint),
+    });
+  await refusal("doc undo -n default -- -k");
+  await withoutHistory(ann, () => refusal("a member that keeps a history"));
+});
+
+test("an undo of edits that cancel out restores nothing", async () => {
+  const [ann, bob] = await afterRemoval();
+  await typeAndRemove(bob);
+  await refresh(ann);
+  bob.take(ann);
+  expect([await undoLatest(bob), bob.holds]).toMatchObject([{ action: "none" }, 0]);
+});
+
+test("an edit that two members merge into a copy apart comes back once", async () => {
+  const [ann, bob, cat] = await afterRemoval();
+  await bob.edit(appending("bob"));
+  cat.take(bob);
+  await cat.edit(appending("cat"));
+  await refresh(ann);
+  for (const member of [bob, cat]) {
+    member.take(ann);
+    await undoLatest(member);
+  }
+  meet(ann, bob, cat);
+  expect(await ann.text()).toBe("first\nlast\nbob\ncat\n");
+});
+
+test("a checkpoint stays held if another member has merged a part of it", async () => {
+  const [ann, bob, cat] = await afterRemoval();
+  await bob.edit(appending("one"));
+  cat.take(bob);
+  await bob.edit(appending("two"));
+  compact(bob);
+  await refresh(ann);
+  cat.take(ann);
+  await undoLatest(cat);
+  for (const other of [ann, cat]) bob.take(other);
+  expect([await undoLatest(bob), await bob.text(), bob.holds]).toMatchObject([
+    { left: expect.stringContaining("cannot tell") },
+    "first\nlast\none\n",
+    1,
+  ]);
+});
+
+test("a checkpoint is not cut if the copy does not name its writer, or if it is unreadable", async () => {
+  const [ann] = await afterRemoval();
+  compact(ann);
+  const row = ann.state.live(keyRef).find((each) => each.range !== undefined)!;
+  const { writer, stamp, range } = row;
+  const units = new SeenUnits();
+  units.add(row);
+  const { covered } = new Coverage([row]);
+  const back = new Map([...covered, ...units.notesFor(covered)]);
+  const encoded = encodeEntry({ ...decodeEntry(row.encoded), body: Uint8Array.of(0xff) });
+  expect(partThatIsBack(back, row, [])).toBeDefined();
+  expect([
+    units.notesFor(new Map()),
+    partThatIsBack(new Map(), row, []),
+    partThatIsBack(back, { writer, stamp, range, encoded }, []),
+  ]).toEqual([[], undefined, undefined]);
+});
+
 test("an absent member's edits merge after several copies, without any deleted text", async () => {
   const [ann, bob] = await afterRemoval();
   await bob.edit((text) => text.replace(secret, `${secret}bob\n`));
@@ -165,7 +256,8 @@ test("an absent member's edits merge after several copies, without any deleted t
     "ann\nfirst\nlast\n",
   ]);
   expect(await bob.undo("doc", { to })).toMatchObject({ action: "restore" });
-  expect(await bob.undo("doc", { to })).toMatchObject({ action: "none" });
+  for (const dryRun of [true, false])
+    expect(await bob.undo("doc", { to, dryRun })).toMatchObject({ action: "none" });
   ann.take(bob);
   expect([await ann.text(), bob.holds, carries(ann), carries(ann, "4711")]).toEqual([
     "ann\nfirst\nbob\nlast\n",
@@ -246,6 +338,7 @@ test("of two copies made apart one stays, and what only the other had comes back
   meet(ann, bob, cat);
   expect([await ann.text(), ann.holds, cat.holds]).toEqual(["first\nlast\n", 1, 1]);
   await cat.undo("doc");
+  expect(await cat.text()).toBe("first\nlast\nlater\n");
   ann.take(cat);
   await ann.undo("doc");
   meet(ann, bob, cat);
@@ -254,6 +347,59 @@ test("of two copies made apart one stays, and what only the other had comes back
     0,
     false,
   ]);
+});
+
+/** Bob's copy wins, and lacks all that the others have done since the removal. */
+async function outdo(bob: Member, loser: Member): Promise<void> {
+  bob.nowMs += 5_000;
+  await refresh(bob);
+  loser.take(bob);
+}
+
+test("a losing copy counts as restored even if the edits after it cancel out", async () => {
+  const [ann, bob] = await afterRemoval();
+  bob.take(ann);
+  await ann.edit(appending("ann"));
+  await refresh(ann);
+  await typeAndRemove(ann);
+  await outdo(bob, ann);
+  expect([await undoLatest(ann), await ann.text()]).toMatchObject([
+    { action: "restore" },
+    "first\nlast\nann\n",
+  ]);
+});
+
+test.each([
+  ["stay held if the winner lacks that copy", false, "first\nlast\n", 1],
+  ["are merged if the winner contains that copy", true, "later\nfirst\nlast\nann\n", 0],
+])("edits of a copy whose original has left the history %s", async (_, isSeen, text, holds) => {
+  const [ann, bob] = await afterRemoval();
+  bob.take(ann);
+  await ann.edit(appending("ann"));
+  await withoutHistory(ann, () => refresh(ann));
+  if (isSeen) bob.take(ann);
+  await typeAndRemove(bob);
+  await ann.edit((old) => `later\n${old}`);
+  await outdo(bob, ann);
+  await undoLatest(ann);
+  expect([await ann.text(), ann.holds]).toEqual([text, holds]);
+});
+
+test.each([
+  ["is merged if its author had all of that", true, "first\nlast\nann\n", 0],
+  ["stays held if its author lacked a part of that", false, "first\nlast\n", 1],
+])("a losing copy of another member's copy %s", async (_, hadAll, text, holds) => {
+  const [ann, bob, cat] = await afterRemoval();
+  meet(ann, bob, cat);
+  await ann.edit(appending("ann"));
+  if (!hadAll) ann.bundles.pop();
+  await refresh(ann);
+  cat.take(ann);
+  await typeAndRemove(cat);
+  await refresh(cat);
+  await outdo(bob, cat);
+  await undoLatest(cat);
+  expect([await cat.text(), cat.holds]).toEqual([text, holds]);
 });
 
 test("edits of a deleted document are not merged into the copy of its successor", async () => {

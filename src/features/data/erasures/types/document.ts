@@ -142,7 +142,8 @@ async function mergeIntoCopy(
   const before =
     rival.length > 0 ? await mergeRival(undo, rival, notes, isHeld) : { isWritten: false };
   if (before.left !== undefined) return before;
-  const { back } = before.isWritten ? await readNotes(undo.place, undo.key) : notes;
+  // What the rival was made of belongs to an earlier epoch, so its merge leaves the notes on these edits as they are.
+  const { back } = notes;
   const isBack = (row: ErasedEntry): boolean => isCopiedText(row) || shareOf(back, row) === "all";
   if (edits.every(isBack)) return before;
   const first = edits.filter(isBack);
