@@ -187,15 +187,19 @@ describe("a withdrawn file", () => {
     expect(treeOf(bob)).toEqual({ ".gitignore": "key", key: "second of carl" });
   });
 
-  test("is not deleted on a sender that could not examine it under the new rule", async () => {
+  test("is not deleted on a sender that has yet to examine it under the new rule", async () => {
     const all = await group({ key: "secret" }, git, git);
-    const { world, ann, bob } = all;
-    ann.beforeCall = (call, [path]) => void (call === "stat" && path === "key" && fail("EIO"));
+    const { ann, bob } = all;
+    let withdrawn: Promise<boolean> | undefined;
+    ann.beforeCall = (call, [path]) => {
+      if (call !== "read" || path !== ".gitignore") return;
+      const { engine, index } = ann.running!;
+      const hasBase = index.base("key") !== undefined;
+      withdrawn ??= engine.withdraw(["key"]).then(() => hasBase);
+    };
     await ignore(all, "key");
-    await withdraw(world, ann, "key");
+    expect([await withdrawn, rowsOf(ann).get("key")]).toEqual([true, undefined]);
     await ignore(all, "");
-    ann.beforeCall = () => undefined;
-    await world.run(120_000);
     expect([treeOf(ann)["key"], tracesOf(bob, "secret")]).toEqual(["secret", []]);
   });
 
