@@ -346,7 +346,7 @@ describe("a redactor", () => {
     const { sleep, notify } = start(ann);
     notify([counterKeyRef(ns, "visits"), { ...registerKeyRef(ns, key), type: keyRef.type }]);
     expect(sleep).not.toHaveBeenCalled();
-    for (let change = 0; change < 3; change++) notify([keyRef]);
+    for (let count = 0; count < 3; count++) notify([keyRef]);
     expect(sleep).toHaveBeenCalledOnce();
   });
 

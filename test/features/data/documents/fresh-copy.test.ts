@@ -225,7 +225,7 @@ test("a checkpoint is not cut if the copy does not name its writer, or if it is 
   const [ann] = await afterRemoval();
   compact(ann);
   const row = ann.state.live(keyRef).find((each) => each.range !== undefined)!;
-  const { writer, stamp, range } = row;
+  const { writer, stamp, index, hash, range } = row;
   const units = new SeenUnits();
   units.add(row);
   const { covered } = new Coverage([row]);
@@ -235,7 +235,7 @@ test("a checkpoint is not cut if the copy does not name its writer, or if it is 
   expect([
     units.notesFor(new Map()),
     partThatIsBack(new Map(), row, []),
-    partThatIsBack(back, { writer, stamp, range, encoded }, []),
+    partThatIsBack(back, { writer, stamp, index, hash, range, encoded }, []),
   ]).toEqual([[], undefined, undefined]);
 });
 

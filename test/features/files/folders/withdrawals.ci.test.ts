@@ -119,7 +119,6 @@ describe("a withdrawn file", () => {
     expect([tracesOf(bob, "secret"), problemsOf(bob)]).toEqual([[], {}]);
   });
 
-
   test("leaves a member that does not ignore it, with its directory", async () => {
     const all = await sent({ "d/e/key": "secret" }, "d/", { followsGit: false });
     const problems = {};
@@ -256,7 +255,9 @@ describe("a withdrawn file", () => {
     await settle();
     await ignore(all, "key.md");
     await withdraw(world, ann);
-    const left = bob.running!.index.history("a.md").filter(({ content }) => content.kind === "file");
+    const left = bob
+      .running!.index.history("a.md")
+      .filter(({ content }) => content.kind === "file");
     expect(left.map(({ author }) => author)).toEqual([ann.peer, carl.peer, ann.peer]);
   });
 

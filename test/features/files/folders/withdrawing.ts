@@ -7,7 +7,8 @@ import { group, settleMs } from "./sim-of-test.ts";
 
 export const git = { followsGit: true };
 export const rowsOf = (machine: Machine) => sentRowsOf(machine.running!.index.store);
-export const named = (machine: Machine, role: "sent" | "received") => rowsOf(machine).group(role).tops;
+export const named = (machine: Machine, role: "sent" | "received") =>
+  rowsOf(machine).group(role).tops;
 
 /** Where the text is: in any file of the disk, history included, or in the index. */
 export function tracesOf(machine: Machine, text: string): string[] {
@@ -46,4 +47,3 @@ export async function leaked(before?: (all: Awaited<ReturnType<typeof group>>) =
   await all.settle();
   return all;
 }
-
