@@ -189,3 +189,96 @@ test("a .gitignore beyond the limits stops the tree, since it may name any path"
   const home = newHome({ ".gitignore": "a\n".repeat(50_001) });
   expect(() => taken(home)).toThrow("has over 50000 patterns");
 });
+
+const excluding = (name: string): string => `[core]\nexcludesfile=~/${name}\n`;
+const including = (condition: string, path = "other"): string =>
+  `[includeIf "${condition}"]\npath=${path}\n`;
+
+test.each([
+  ["an include", "[include]\npath=other", ["b"]],
+  ["an include of itself", "[include]\npath=.gitconfig\npath=missing", ["a"]],
+  ["another setting that names a file", "[commit]\ntemplate=other", ["a"]],
+  ["a directory in any case", including("gitdir/i:REPO/"), ["b"]],
+  ["a directory in another case", including("gitdir:REPO/"), ["a"]],
+  ["a directory in the home", "[include]\npath=sub/home", ["b"]],
+  ["a directory beside the including file", "[include]\npath=sub/beside", ["a"]],
+  ["an include within one for a branch", including("onbranch:main", "nested"), []],
+  ["over 1 MiB", excluding("a") + "#".repeat(2 ** 20), ["a"]],
+  ["an escaped quote", excluding('a\\"'), ["a", "b"]],
+])("git's settings with %s choose the global excludes", (_what, settings, expected) => {
+  const home = newHome({
+    ...empty("repo/.git/HEAD", "repo/a", "repo/b"),
+    ".gitconfig": settings,
+    ".config/git/ignore": "b",
+    a: "a",
+    other: excluding("a"),
+    nested: "[include]\npath=other",
+    "sub/home": including("gitdir:~/repo/", "../other"),
+    "sub/beside": including("gitdir:./repo/", "../other"),
+  });
+  expect(taken(home, "repo")).toEqual(expected);
+});
+
+test.each([
+  ["0", []],
+  ["1", ["a"]],
+])("with GIT_CONFIG_NOSYSTEM=%s, the system's excludes leave %j", (value, expected) => {
+  const home = newHome({ ...empty("repo/.git/HEAD", "repo/a"), system: excluding("a"), a: "a" });
+  vi.stubEnv("GIT_CONFIG_NOSYSTEM", value).stubEnv("GIT_CONFIG_SYSTEM", join(home, "system"));
+  expect(taken(home, "repo")).toEqual(expected);
+});
+
+const indexOf = (version: number, name: string): Buffer =>
+  Buffer.from(`DIRC\0\0\0${String.fromCharCode(version)}\0\0\0\x01${"\0".repeat(62)}${name}`);
+
+test.each([
+  ["another signature", Buffer.from("CRID\0\0\0\x02\0\0\0\0")],
+  ["an earlier version", indexOf(1, "a\0")],
+  ["a later version", indexOf(5, "a\0")],
+  ["a path without an end", indexOf(2, "a")],
+  ["a path that drops more than the one before it has", indexOf(4, "\x01a\0")],
+])("an index with %s stops the tree", (_what, index) => {
+  const home = newHome({ ...empty(".git/HEAD", "a"), ".gitignore": "a", ".git/index": index });
+  expect(() => taken(home)).toThrow(/what git tracks: it is damaged/);
+});
+
+test("a split index needs its shared part only if it names one", () => {
+  const split = (hash: string): string[] => {
+    const index = `DIRC\0\0\0\x02\0\0\0\0link\0\0\0\x14${hash.repeat(20)}${"\0".repeat(20)}`;
+    const shared = { [`.git/sharedindex.${"32".repeat(20)}`]: indexOf(2, "a\0") };
+    return taken(
+      newHome({ ...empty(".git/HEAD", "a"), ...shared, ".gitignore": "a", ".git/index": index }),
+    );
+  };
+  expect([split("\0"), split("2")]).toEqual([[".gitignore"], [".gitignore", "a"]]);
+  expect(() => split("1")).toThrow(/what git tracks: (?!it is damaged)/);
+});
+
+test("excludes of over 1 MiB stop the tree", () => {
+  const home = newHome({
+    ...empty(".git/HEAD", "a"),
+    ".git/info/exclude": "#".repeat(2 ** 20 + 1),
+  });
+  expect(() => taken(home)).toThrow("is larger than 1 MiB");
+});
+
+test("a setting after the object format does not hide it", () => {
+  const home = newHome({ ...empty("a", "b"), ".git/info/exclude": "*" });
+  gitIn(home, home, "init", "--object-format=sha256");
+  gitIn(home, home, "config", "user.name", "ann");
+  gitIn(home, home, "add", "-f", "a");
+  expect(taken(home)).toEqual(["a"]);
+});
+
+test("naming a directory keeps a pattern for all but some names", () => {
+  const home = newHome({
+    ...empty(".git/HEAD", "notes/a", "notes/.env"),
+    ".gitignore": "notes/\n[!a-z]*",
+  });
+  expect(taken(home, "notes")).toEqual(["a"]);
+});
+
+test("naming a directory lifts a blanket whose exceptions are for another one", () => {
+  const home = newHome({ ...empty(".git/HEAD", "notes/a"), ".gitignore": "*\n!*/\n!/src/a.c" });
+  expect(taken(home, "notes")).toEqual(["a"]);
+});

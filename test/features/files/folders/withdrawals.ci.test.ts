@@ -187,19 +187,22 @@ describe("a withdrawn file", () => {
   });
 
   test("is not deleted on a sender that has yet to examine it under the new rule", async () => {
-    const all = await group({ key: "secret" }, git, git);
+    const all = await group({ "d/e/key": "secret" }, git, git);
     const { ann, bob } = all;
-    let withdrawn: Promise<boolean> | undefined;
-    ann.beforeCall = (call, [path]) => {
-      if (call !== "read" || path !== ".gitignore") return;
-      const { engine, index } = ann.running!;
-      const hasBase = index.base("key") !== undefined;
-      withdrawn ??= engine.withdraw(["key"]).then(() => hasBase);
+    let hasRule = false;
+    let hadBase: Promise<boolean> | undefined;
+    ann.beforeCall = (call, [path]) =>
+      void (hasRule ||= call === "read" && path === "d/.gitignore");
+    ann.onPass = ({ engine, index }) => {
+      const hasBase = index.base("d/e/key") !== undefined;
+      if (hasRule) hadBase ??= engine.withdraw(["d/e/key"]).then(() => hasBase);
     };
-    await ignore(all, "key");
-    expect([await withdrawn, rowsOf(ann).get("key")]).toEqual([true, undefined]);
-    await ignore(all, "");
-    expect([treeOf(ann)["key"], tracesOf(bob, "secret")]).toEqual(["secret", []]);
+    save(ann, "d/.gitignore", "key");
+    await all.settle();
+    expect([await hadBase, ann.running!.index.shelf.get("d/e/key")]).toEqual([true, undefined]);
+    save(ann, "d/.gitignore", "");
+    await all.settle();
+    expect([treeOf(ann)["d/e/key"], tracesOf(bob, "secret")]).toEqual(["secret", []]);
   });
 
   test("stays if the member's copy is a third member's version", async () => {
