@@ -199,7 +199,7 @@ describe("a withdrawn file", () => {
     };
     save(ann, "d/.gitignore", "key");
     await all.settle();
-    expect([await hadBase, ann.running!.index.shelf.get("d/e/key")]).toEqual([true, undefined]);
+    expect([await hadBase, rowsOf(ann).get("d/e/key")]).toEqual([true, undefined]);
     save(ann, "d/.gitignore", "");
     await all.settle();
     expect([treeOf(ann)["d/e/key"], tracesOf(bob, "secret")]).toEqual(["secret", []]);
