@@ -1,5 +1,7 @@
 /** One health check: its settings, and the probe that connects to the program or sends it an HTTP request. */
+import { addAbortListener } from "node:events";
 import { request } from "node:http";
+import type { Socket } from "node:net";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/ports.ts";
 import { connectTarget, isRemote, type ServiceTarget, tcpOptions } from "./endpoint.ts";
@@ -72,12 +74,28 @@ export async function probe(
 ): Promise<Finding> {
   try {
     if (check.path !== undefined) return await probeHttp(program, check, clock, signal);
-    (await connectTarget(program.target, clock, timeoutMsOf(check))).destroy();
+    const socket = await connectTarget(program.target, clock, timeoutMsOf(check));
+    closeGently(socket.resume(), check, clock, signal);
     return "connected";
   } catch (error) {
     const { code, cause } = toCoterieError(error);
     return code === "TIMEOUT" ? "silent" : findingOf(cause);
   }
+}
+
+/**
+ * Sends FIN, and waits for the program to close. Closing before the program has written all would reset the connection, which ends a server
+ * without an error handler. The caller discards the input.
+ */
+function closeGently(socket: Socket, check: HealthCheck, clock: Clock, signal: AbortSignal): void {
+  if (socket.destroyed) return;
+  const destroy = (): void => void socket.destroy();
+  const cancel = clock.after(Math.max(timeoutMsOf(check), serviceLimits.healthCloseMs), destroy);
+  const aborting = addAbortListener(signal, destroy);
+  socket.end().once("close", () => {
+    cancel();
+    aborting[Symbol.dispose]();
+  });
 }
 
 function probeHttp(
@@ -91,15 +109,19 @@ function probeHttp(
   const headers = host === undefined ? {} : { host };
   return new Promise((resolve) => {
     const asked = request({ ...address, path: check.path, agent: false, headers, signal });
+    let isSettled = false;
     const settle = (found: Finding): void => {
+      if (isSettled) return;
+      isSettled = true;
       cancel();
-      asked.destroy();
+      if (asked.socket?.connecting === false) closeGently(asked.socket, check, clock, signal);
+      else asked.destroy();
       resolve(found);
     };
     const cancel = clock.after(timeoutMsOf(check), () => {
       settle(asked.socket?.connecting === false ? "late" : "silent");
     });
-    asked.on("response", ({ statusCode = 500 }) => settle(statusCode));
+    asked.on("response", (response) => settle(response.resume().statusCode ?? 500));
     asked.on("error", (error) => settle(findingOf(error)));
     asked.end();
   });

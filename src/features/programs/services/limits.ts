@@ -37,6 +37,8 @@ export const serviceLimits = {
   drainStopMs: 1_000,
   healthIntervalMs: 1_000,
   healthAnswerMs: 1_000,
+  /** After its verdict, a check waits at least this long for the program to close the connection. */
+  healthCloseMs: 10_000,
   healthAnswerMsMax: 60_000,
   /** How long `expose` waits for the first check. */
   healthFirstMs: 5_000,
