@@ -119,7 +119,7 @@ function editByHand(file: TomlFile, path: TomlPath): CoterieError {
 }
 
 function syntaxTree(text: string): AST.TOMLProgram {
-  return parseTOML(text, { tomlVersion: "1.0.0" });
+  return parseTOML(text, { tomlVersion: "1.1.0" });
 }
 
 type LocatedNode = { readonly path: TomlPath; readonly node: AST.TOMLKeyValue | AST.TOMLTable };
