@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { get } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { expect } from "vitest";
+import { ifPresent } from "../../src/host/files.ts";
 import { filesUnder } from "../features/files/keepers/group.ts";
 
 export const secret = (): string => randomBytes(16).toString("hex");
@@ -29,8 +30,12 @@ export function foundIn(
   );
 }
 
+/** A running daemon may rename a temporary file meanwhile. */
 export const namesAndContents = (directory: string): Buffer[] =>
-  filesUnder(directory).flatMap((path) => [Buffer.from(path), readFileSync(path)]);
+  filesUnder(directory).flatMap((path) => [
+    Buffer.from(path),
+    ifPresent(() => readFileSync(path), Buffer.alloc(0)),
+  ]);
 
 /** Resolves with the body. That of a stream is what has arrived in its first second. */
 function answerTo(socketPath: string, path: string): Promise<Buffer> {
