@@ -1,12 +1,10 @@
 /** The public state as a data set. Every trusted member keeps it. On a blind link, an exchange of the directory stands in for an audit. */
-import { systemNamespaces } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
 import type { MemberList } from "../membership/members.ts";
-import type { State } from "../state/state.ts";
-import { type Lack, nothing } from "./amount.ts";
+import { nothing } from "./amount.ts";
 import type { DataSet, Snapshot } from "./data-set.ts";
-import { durabilityLimits } from "./limits.ts";
 import { publicDataId, stateData, type StateDataDeps } from "./state-data.ts";
+import { userValues } from "./user-values.ts";
 
 type PublicDataDeps = StateDataDeps & {
   readonly members: MemberList;
@@ -45,12 +43,4 @@ export function publicData(deps: PublicDataDeps): DataSet {
     takesDeliveries: isClear,
     hurry,
   };
-}
-
-/** What never crosses a blind link, with namespaces as the examples. Deletions do not count, so moving the values away ends the lack. */
-export function userValues(state: State): Lack {
-  const namespaces = state.namespaces().filter((name) => !systemNamespaces.includes(name));
-  const items = namespaces.reduce((sum, name) => sum + state.valueCount(name), 0);
-  const examples = namespaces.slice(0, durabilityLimits.examplesMax);
-  return items === 0 ? nothing : { items, bytes: 0, declined: items, examples };
 }

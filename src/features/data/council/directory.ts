@@ -17,7 +17,7 @@ import type { State } from "../../../state/state.ts";
 import { listKeys } from "../../../state/storage/list-keys.ts";
 import { ranks } from "../../../trust/statement.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
-import { isFeatureEntry } from "../feature-entries.ts";
+import { isFeatureEntry } from "../../../core/feature-entries.ts";
 import { councilLimits } from "./limits.ts";
 import { VoterSet } from "./voters.ts";
 

@@ -17,7 +17,7 @@ import { type MergeClass, mergeClasses } from "../../../state/format/entry.ts";
 import { listKeys, type Page } from "../../../state/storage/list-keys.ts";
 import type { LiveEntry } from "../../../state/storage/live-entries.ts";
 import type { State } from "../../../state/state.ts";
-import { isFeatureEntry, type Part } from "../feature-entries.ts";
+import { isFeatureEntry, type Part } from "../../../core/feature-entries.ts";
 import { endLine, headerLine, type Item, itemLine, type LeftOut, type Origin } from "./format.ts";
 import { exportLimits } from "./limits.ts";
 import type { ItemType, Selection } from "./selection.ts";

@@ -4,7 +4,7 @@ import { plural } from "../../../cli/format.ts";
 import { quotePath } from "../../../core/errors.ts";
 import { publicKeyOf } from "../../../core/ids.ts";
 import type { PeerId } from "../../../core/ports.ts";
-import { userValues } from "../../../durability/public-data.ts";
+import { userValues } from "../../../durability/user-values.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { leftoversOf } from "../../../reconciliation/directory/leftovers.ts";
 import type { FeatureContext } from "../../framework/feature.ts";

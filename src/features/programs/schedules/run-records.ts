@@ -19,7 +19,7 @@ import {
   recordKeyRef,
 } from "../../../crdt/record.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
-import { isFeatureEntry } from "../../data/feature-entries.ts";
+import { isFeatureEntry } from "../../../core/feature-entries.ts";
 import { scheduleLimits } from "./limits.ts";
 import { Run } from "./routes.ts";
 

@@ -7,7 +7,7 @@ import { quote } from "../../../host/platform/shell.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { firstSyncProblems } from "../../framework/first-sync.ts";
 import { type Problem, published, warning } from "../../framework/problem.ts";
-import { userValues } from "../../../durability/public-data.ts";
+import { userValues } from "../../../durability/user-values.ts";
 
 export function absenceProblems(context: FeatureContext): Problem[] {
   return [

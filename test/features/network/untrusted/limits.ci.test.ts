@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { program } from "../../../../harness/daemon-process.ts";
 import { soon } from "../../../support/named-daemons.ts";
+import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { keeperGroup } from "../../files/keepers/group.ts";
 import { join } from "node:path";
 import { runOnTerminal } from "../../../../harness/cli-terminal.ts";
@@ -38,6 +39,19 @@ test("sync names the public values, and its commands move them to the keeper", a
   expect(await run("ann", "counter get -n @default visits")).toBe("3\n");
   await expect.poll(status, soon).toMatch(/vps.*has its sealed copies/);
   expect(await output("ann", "import - --into @default")).toContain("--namespace NAME");
+});
+
+test("the entries of a scheduled backup are no public values, but a user's keys beside them are", async () => {
+  const { attempt, output, run } = await keeperGroup(["ann"]);
+  await run("ann", "council create main --voters ann");
+  await run("ann", "backup --every 1d --to", temporaryFolder());
+  await run("ann", "schedule run backup");
+  expect(await run("ann", "record ls -n schedules")).toContain("backup");
+  expect(await output("ann", "sync -n schedules")).toContain("Synced.");
+  expect(await output("ann", "status")).not.toContain("Only on this machine");
+  await run("ann", "record set -n schedules monday task=gym");
+  await run("ann", "kv put -n councils --multi town 1");
+  expect((await attempt("ann", "sync")).out).toContain("none of 2 public values");
 });
 
 test("it refuses reads with the reason, and gets neither jobs nor a private namespace", async () => {
