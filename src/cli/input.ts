@@ -9,6 +9,7 @@ import { decodeTextFile } from "../core/text-file.ts";
 import { refuseNodeFile } from "../host/data-dir/guard.ts";
 import { humanBytes } from "./format.ts";
 import type { Io } from "./output.ts";
+import { whyDiskRefuses } from "../host/disk/disk-refusals.ts";
 
 /** `below` is as much of the following text as arrived with the line. */
 export type FirstLine = { readonly line: string; readonly below: string };
@@ -62,6 +63,9 @@ export function inputFileError(
     ENOSPC: "no space left on the disk",
     EROFS: "the file system is read-only",
   };
+  const refusal = doing === "write" ? whyDiskRefuses(error) : undefined;
+  if (refusal !== undefined)
+    return new CoterieError("BAD_FILE", `cannot write ${path}: ${refusal}`, { cause: error });
   const why = known[code ?? ""] ?? (error instanceof Error ? error.message : String(error));
   const kind = code === "ENOENT" ? "NOT_FOUND" : code === "ENOSPC" ? "STORE_FULL" : "INTERNAL";
   return new CoterieError(kind, `cannot ${doing} ${path}: ${why}`, { cause: error });

@@ -10,6 +10,8 @@ import { type Output, ProgressLine } from "./output.ts";
 import { rename } from "../host/platform/files/rename.ts";
 import { hasModes, makePrivate } from "../host/platform/files/private-files.ts";
 import { refuseNodeFile } from "../host/data-dir/guard.ts";
+import { isOnOpenDisk } from "../host/data-dir/secret-paths.ts";
+import { unlessUnsupported } from "../host/disk/disk-refusals.ts";
 
 export type OutputFile = {
   write(chunk: Uint8Array): Promise<void>;
@@ -62,8 +64,9 @@ export async function openOutputFile(
     process.kill(process.pid, "SIGINT"); // once more, and now without us
   };
   if (!inPlace) process.once("SIGINT", interrupted);
-  if (mode !== undefined && !inPlace) await guarded(file.chmod(mode));
-  if (mode === 0o600 && !inPlace && !hasModes) makePrivate(target);
+  if (mode !== undefined && !inPlace) await guarded(file.chmod(mode).catch(unlessUnsupported));
+  // A secret does not get here on a disk without ACLs, so only encrypted and public files skip this step.
+  if (mode === 0o600 && !inPlace && !hasModes && !isOnOpenDisk(target)) makePrivate(target);
   const finish = async () => {
     if (!inPlace) await file.sync();
     await file.close();
@@ -98,8 +101,9 @@ export async function writeChunksToFile(
   call: CommandContext,
   chunks: AsyncIterable<Uint8Array>,
   file: string,
+  mode?: number,
 ): Promise<number> {
-  const sink = await openOutputFile(file);
+  const sink = await openOutputFile(file, mode);
   const progress = new ProgressLine(call.io.stderr);
   let bytes = 0;
   try {

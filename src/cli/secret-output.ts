@@ -1,5 +1,6 @@
-/** Says which commands write keys or private values in clear text, and keeps that output out of synchronized folders. */
-import { folderAround, refuseSecretAt, type Secret } from "../host/data-dir/synced-folder.ts";
+/** Says which commands write keys or private values in clear text, and keeps that output from other members and users. */
+import { refuseOpenDisk, refuseSecretAt, type Secret } from "../host/data-dir/secret-paths.ts";
+import { folderAround } from "../host/data-dir/synced-folder.ts";
 import type { Command } from "./command.ts";
 import type { CommandContext } from "./context.ts";
 import type { Io } from "./output.ts";
@@ -49,22 +50,28 @@ function secretOutputOf({ path, args }: Command, options: Options): SecretOutput
   };
 }
 
+/** The mode of a new file with values of the namespace, if not the usual one. */
+export function outputModeOf(namespace: string): number | undefined {
+  return namespace.startsWith("@") ? 0o600 : undefined;
+}
+
 /** Call it before the command does anything. Rejects with `BAD_FILE`. */
 export async function checkSecretOutput(command: Command, call: CommandContext): Promise<void> {
   const secret = secretOutputOf(command, command.opts());
   if (!secret) return;
   const path = await outputPath(call.io, secret.file as string | undefined);
-  const folder = path && folderAround(path);
-  if (!folder) return;
-  if (secret.namespace !== undefined) {
+  if (path === undefined) return;
+  const folder = folderAround(path);
+  if (folder !== undefined && secret.namespace !== undefined) {
     const { showsNoMore } = await import("./folder-readers.ts");
     // Without an answer, as from a daemon that is down, the folder may have any reader.
-    if (await showsNoMore(call.client, folder, secret.namespace).catch(() => false)) return;
+    if (await showsNoMore(call.client, folder, secret.namespace).catch(() => false))
+      return refuseOpenDisk(path, secret);
   }
   refuseSecretAt(path, secret);
 }
 
-/** Rejects with `BAD_FILE` if the output goes to a synchronized folder. */
+/** Rejects with `BAD_FILE` if other members or users could read the output. */
 export async function refuseSecretOutput(
   io: Io,
   file: string | undefined,

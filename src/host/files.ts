@@ -6,6 +6,7 @@ import fs, { constants } from "node:fs"; // every command loads this file, and `
 import { basename, dirname, join } from "node:path";
 import { CoterieError, type ErrorCode, toCoterieError, quotePath } from "../core/errors.ts";
 import { decodeTextFile } from "../core/text-file.ts";
+import { whyDiskRefuses } from "./disk/disk-refusals.ts";
 import { syncFolder } from "./platform/files/flush.ts";
 import { othersMayRead } from "./platform/files/private-files.ts";
 import { rename } from "./platform/files/rename.ts";
@@ -166,7 +167,8 @@ export function fileProblem(cause: unknown): string {
 export function pathError(verb: string, path: string, cause: unknown, code: ErrorCode) {
   if (cause instanceof CoterieError) return cause;
   const known = knownFileErrors[errnoOf(cause) ?? ""];
-  const message = `cannot ${verb} ${quotePath(path)}: ${fileProblem(cause)}`;
+  const refusal = verb === "write" ? whyDiskRefuses(cause) : undefined;
+  const message = `cannot ${verb} ${quotePath(path)}: ${refusal ?? fileProblem(cause)}`;
   return new CoterieError(known?.code ?? code, message, { cause });
 }
 

@@ -31,7 +31,7 @@ import {
   makePrivate,
   othersMayRead,
 } from "../platform/files/private-files.ts";
-import { refuseSecretAt } from "./synced-folder.ts";
+import { refuseNodeAt } from "./secret-paths.ts";
 import { quote } from "../platform/shell.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -174,11 +174,11 @@ export function dataDirPaths(root: string): DataDirPaths {
 
 /**
  * Creates the folder, or checks that an existing one belongs to the user and is closed to others. An empty one is closed.
- * Throws `BAD_DATA_DIR` with the command that fixes it, or `BAD_FILE` for a new one in a synchronized folder.
+ * Throws `BAD_DATA_DIR` with the command that fixes it, or `BAD_FILE` for a new one where no node may be.
  */
 export function prepareDataDir(root: string): void {
   try {
-    if (isNewDataDir(root)) refuseSecretAt(root, { what: "a node's data directory" });
+    if (isNewDataDir(root)) refuseNodeAt(root);
     mkdirSync(root, { recursive: true, mode: 0o700 });
     const { uid, mode } = statSync(root);
     if (!isOwnedByUser(uid)) {

@@ -4,7 +4,6 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { CoterieError, quotePath } from "../../core/errors.ts";
 import { errnoOf, resolveLinks } from "../files.ts";
 
 const stateName = ".coterie";
@@ -38,23 +37,4 @@ export function folderAround(path: string): string | undefined {
 /** True if a path without symbolic links is, or is inside, a folder's `.coterie`. */
 export function isInFolderState(real: string): boolean {
   return upwardsFrom(real).some((path) => hasFolderStateName(path) && isFolderTop(dirname(path)));
-}
-
-export type Secret = {
-  /** Such as "the root key". */
-  readonly what: string;
-  /** What to do besides choosing another path. */
-  readonly otherWay?: string;
-};
-
-/** The one rule for keys and private values in clear text. Throws `BAD_FILE` if the path is in a synchronized folder. */
-export function refuseSecretAt(path: string, { what, otherWay }: Secret): void {
-  const folder = folderAround(path);
-  if (folder === undefined) return;
-  const ways = [otherWay ?? [], "choose a path outside the folder"].flat().join(", or ");
-  throw new CoterieError(
-    "BAD_FILE",
-    `cannot write ${what} to ${quotePath(path)}: other members would get it from the synchronized folder ${quotePath(folder)}`,
-    { hint: `${ways}; if you have left that folder for good, move its ${stateName} elsewhere` },
-  );
 }

@@ -19,6 +19,7 @@ import { Check } from "typebox/schema";
 import { quote } from "../../../src/cli/next-steps.ts";
 import { CoterieError, toCoterieError } from "../../../src/core/errors.ts";
 import { refuseDataDir } from "../../../src/host/data-dir/guard.ts";
+import { refuseNodeAt } from "../../../src/host/data-dir/secret-paths.ts";
 import {
   firstPartPath,
   historyFileName,
@@ -70,6 +71,7 @@ export function createRecord(
   parts: Pick<TestnetRecord, "netns" | "forwarder" | "program"> = {},
 ): string {
   refuseDataDir("write", folder);
+  refuseNodeAt(folder);
   const dir = freshFolder(folder);
   const nodes = listen.map((address, index) => ({
     index,

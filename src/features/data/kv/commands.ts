@@ -20,6 +20,7 @@ import {
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { followLinks } from "../../../cli/output-file.ts";
+import { outputModeOf } from "../../../cli/secret-output.ts";
 import { refuseNodeFile } from "../../../host/data-dir/guard.ts";
 import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
 import { expiryPrefix } from "./expiry/expiry-text.ts";
@@ -177,7 +178,7 @@ async function printValue(call: CommandContext, key: string, options: GetOptions
   const kind = headers["coterie-value-kind"];
   if (file !== undefined) {
     refuseNodeFile("write", await followLinks(file).catch(() => file)); // writing reports a bad path
-    await writeFile(file, bytes).catch((error: unknown) => {
+    await writeFile(file, bytes, { mode: outputModeOf(ns) }).catch((error: unknown) => {
       throw inputFileError(file, "write", error);
     });
     if (out.json) await out.printJson({ key, kind, bytes: bytes.length, file });

@@ -4,6 +4,7 @@ import type { CommandContext } from "../../../cli/context.ts";
 import { escapeJson, humanBytes, humanCount, humanDuration, plural } from "../../../cli/format.ts";
 import { readChunks } from "../../../cli/input.ts";
 import { writeChunksToFile } from "../../../cli/output-file.ts";
+import { outputModeOf } from "../../../cli/secret-output.ts";
 import {
   choiceOption,
   namespaceOption,
@@ -71,7 +72,7 @@ async function exportLines(
   await noteOtherTypes(call, ns, query);
   const chunks = client.streamBytes("GET /v1/export/{ns}", { ns, query });
   if (file === undefined || file === "-") return exportToStdout(out, chunks);
-  const bytes = await writeChunksToFile(call, chunks, file);
+  const bytes = await writeChunksToFile(call, chunks, file, outputModeOf(ns));
   if (out.json) await out.printJson({ file, bytes });
   else out.noteOnTerminal(`wrote ${humanBytes(bytes)} of JSON lines to ${file}`);
 }

@@ -15,7 +15,7 @@ import { CoterieError, exitCodes, quotePath } from "../../../core/errors.ts";
 import { unlessFailing } from "../../../host/files.ts";
 import type { LinkAction } from "../user-tree.ts";
 import { pinNotes, removalNotes, unpinNotes } from "./confirmations.ts";
-import { isPartialName } from "./download/partial-name.ts";
+import { isPartialName, withPartialHint } from "./download/partial-name.ts";
 import { leftOutNotes } from "./left-out.ts";
 import { pinColumns, pinText } from "./pins/pin-text.ts";
 import type { AddedShare, OutsideLinks, ShareStatus, ShareView } from "./schemas.ts";
@@ -64,12 +64,12 @@ export function shareCommands(share: Command): void {
     .command("get")
     .summary("write a share to a file or directory")
     .description(
-      "The path must not exist yet, unless --replace is given and it has an earlier version of the share without changes. It appears when the share is complete and on disk. Nothing is written outside of it, whatever names the share contains. With --partial, a directory appears without the files that no member has intact; these are listed, and the exit code is 5.",
+      "The path must not exist yet, unless --replace is given and it has an earlier version of the share without changes. It appears when the share is complete and on disk. Nothing is written outside of it, whatever names the share contains. With --partial, a directory appears without the files that no member has intact or that the disk cannot hold; these are listed, and the exit code is 5. --links skip does the same for symbolic links on a disk that has none.",
     )
     .argument("<name|cid>", shareOrCid)
     .option("-o, --output <path>", "where to write (the share's name, in this directory)")
     .option("--replace", "update an earlier version that has no changes of its own")
-    .option("--partial", "leave out the files that are unavailable, instead of failing")
+    .option("--partial", "leave out what is unavailable or the disk cannot hold")
     .addOption(linksOption())
     .examples(
       "coterie share get photos",
@@ -232,23 +232,37 @@ async function get(call: CommandContext, what: string, options: GetOptions): Pro
   const query = { path, links, replace, ...(partial && { partial }) };
   const progress = client.stream("POST /v1/files/{what}/get", { what, query });
   const interrupted = (): void => {
-    notePartial(call, path);
+    for (const each of partialsOf(path))
+      out.noteUnlessJson(`repeat the command to continue; to give up, delete ${quotePath(each)}`);
     process.kill(process.pid, "SIGINT"); // This time, it ends the process.
   };
   process.once("SIGINT", interrupted);
-  const got = await showProgress(call, progress).finally(() => process.off("SIGINT", interrupted));
+  const got = await showProgress(call, progress)
+    .catch((error: unknown) => {
+      throw namingPartial(error, path);
+    })
+    .finally(() => process.off("SIGINT", interrupted));
   await (out.json ? out.printJson(got) : out.printLine(escapeText(got.path)));
-  for (const each of got.missing ?? []) out.noteUnlessJson(`missing: ${each}`);
+  const reasons = new Map(got.unwritable?.map((each) => [each.path, ` (${each.reason})`]));
+  for (const each of got.missing ?? [])
+    out.noteUnlessJson(`missing: ${each}${reasons.get(each) ?? ""}`);
   return got.missing === undefined ? exitCodes.ok : exitCodes.partial;
 }
 
-/** Names the hidden directory that an interrupted download leaves, since it may be large. */
-function notePartial({ out }: CommandContext, target: string): void {
+/** The hidden directories that interrupted downloads have left. They are named, since they may be large. */
+function partialsOf(target: string): string[] {
   const names = unlessFailing(() => readdirSync(dirname(target))) ?? [];
-  for (const name of names.filter((each) => isPartialName(target, each))) {
-    const path = quotePath(join(dirname(target), name));
-    out.noteUnlessJson(`repeat the command to continue; to give up, delete ${path}`);
-  }
+  return names
+    .filter((name) => isPartialName(target, name))
+    .map((name) => join(dirname(target), name));
+}
+
+/** A daemon names the directory in its own errors, but cannot if it is killed. */
+function namingPartial(error: unknown, target: string): unknown {
+  if (!(error instanceof CoterieError) || !["UNREACHABLE", "SHUTTING_DOWN"].includes(error.code))
+    return error;
+  const unnamed = partialsOf(target).filter((path) => !error.hint?.includes(quotePath(path)));
+  return unnamed.reduce(withPartialHint, error);
 }
 
 /** Another member chose the name of the share. */

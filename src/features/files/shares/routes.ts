@@ -52,7 +52,10 @@ const GetQuery = Type.Object(
       Type.Boolean({ description: "replace an earlier version at the path, if it has no changes" }),
     ),
     partial: Type.Optional(
-      Type.Boolean({ description: "write a folder even if some of its files are unavailable" }),
+      Type.Boolean({
+        description:
+          "write a folder even if some of its files are unavailable, or the disk cannot hold them",
+      }),
     ),
   },
   { additionalProperties: false },

@@ -142,7 +142,12 @@ export const GetResult = Type.Object(
     missing: Type.Optional(
       Type.Array(Type.String(), {
         description:
-          "relative paths that `partial` has left out; that of a directory stands for any of its entries",
+          "relative paths that `partial` or `links=skip` has left out; that of a directory stands for any of its entries",
+      }),
+    ),
+    unwritable: Type.Optional(
+      Type.Array(Type.Object({ path: Type.String(), reason: Type.String() }), {
+        description: "the missing paths that the target's disk cannot hold",
       }),
     ),
   },

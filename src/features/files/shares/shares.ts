@@ -4,11 +4,12 @@
  */
 import { CID } from "multiformats/cid";
 import { createYielder, settledWithin } from "../../../core/concurrency.ts";
-import { CoterieError, quotePath } from "../../../core/errors.ts";
+import { CoterieError } from "../../../core/errors.ts";
 import { normalizeName } from "../../../core/names.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import type { Clock, Hasher, Log, Random } from "../../../core/ports.ts";
 import { refuseDataDir } from "../../../host/data-dir/guard.ts";
+import { refuseOpenDisk } from "../../../host/data-dir/secret-paths.ts";
 import type { TreeOptions } from "../user-tree.ts";
 import { addPath, fileBytesUnder } from "./dag/add.ts";
 import { type AllocationCandidates, presentMembers } from "./copies/allocation.ts";
@@ -22,13 +23,14 @@ import { isUnavailable, OfflineDag } from "./dag/dag.ts";
 import { diagnose } from "./diagnose.ts";
 import type { DropProof } from "./copies/drop-copy.ts";
 import { earlierVersionsOf, isReadable, withEarlierVersion } from "./copies/earlier-versions.ts";
-import { checkPathFree, extract, type ExtractOptions } from "./dag/extract.ts";
-import { getDirectly } from "./download/direct-get.ts";
+import { checkPathFree, type ExtractOptions } from "./dag/extract.ts";
+import { getDirectly, getThroughStore } from "./download/direct-get.ts";
 import { SameFiles } from "./download/same-files.ts";
 import { type HeldVersions, isRetained } from "./copies/held-versions.ts";
 import { addLeftOut, type LeftOutPaths } from "./left-out.ts";
 import { fileLimits } from "./limits.ts";
 import { damagedCopyError, type LocalCopies } from "./copies/local-copies.ts";
+import { acceptMissing } from "./missing-files.ts";
 import { OnlineDag } from "./online-dag.ts";
 import { PartialDag } from "./partial-dag.ts";
 import type { PinFetcher } from "./pins/pin-fetcher.ts";
@@ -96,14 +98,13 @@ export type AddOptions = Omit<Replacement, "root"> & {
 type GetOptions = {
   readonly links?: OutsideLinks;
   readonly replace?: boolean;
-  /** Leaves out the files of a folder that are unavailable, instead of failing. */
+  /** Leaves out the files of a folder that are unavailable or that the disk cannot hold, instead of failing. */
   readonly partial?: boolean;
 };
 
 type AddedNode = BuiltNode & Pick<Share, "name" | "kind" | "hasPrivateFiles">;
 
 const defaultCopies: CopyRange = { copiesMin: 2, copiesMax: 3 };
-const missingNamesMax = 5;
 
 export class Shares {
   readonly #deps: SharesDeps;
@@ -176,18 +177,16 @@ export class Shares {
       await (replace ? checkReplaced() : checkPathFree(path)); // before a long download
       const root = this.resolve(nameOrCid);
       isPrivate ||= await this.#hasPrivateFiles(nameOrCid, root.toString());
-      const missing: string[] = [];
-      const checkMissing = (paths: string[], cause: CoterieError): void => {
-        if (!partial) throw missingFilesError(paths, cause);
-        for (const each of paths) missing.push(each);
-      };
+      if (isPrivate) refuseOpenDisk(path, { what: "a share with private files" });
+      let gaps: Pick<GetResult, "missing" | "unwritable"> | undefined;
       const options: ExtractOptions = {
         signal: inner,
         random: this.#deps.random,
         outsideLinks: links,
         isPrivate,
         checkReplaced: replace ? checkReplaced : undefined,
-        checkMissing,
+        checkMissing: (entries) =>
+          void (gaps = acceptMissing(entries, { partial, links, replace })),
         onWritten: (bytes) => void (progress.bytes += bytes),
       };
       const bytes = this.#sizeOf(nameOrCid);
@@ -197,7 +196,7 @@ export class Shares {
       } catch (error) {
         throw withEarlierVersion(this.#deps, nameOrCid, error);
       }
-      if (missing.length > 0) return { root: root.toString(), path, missing };
+      if (gaps !== undefined) return { root: root.toString(), path, ...gaps };
       if (!isCid(nameOrCid)) protection.setKnown(nameOrCid, root.toString());
       return { root: root.toString(), path };
     });
@@ -519,7 +518,7 @@ export class Shares {
     const signal = AbortSignal.any([options.signal, failed.signal]);
     const { read, whole } = this.#online.openEarly(root, { signal, bytes });
     try {
-      await extract(read, root, path, { ...options, whole });
+      await getThroughStore(this.#deps, { read, root }, path, { ...options, whole });
     } finally {
       failed.abort();
       await Promise.allSettled([whole]);
@@ -572,12 +571,4 @@ export class Shares {
   ): AsyncGenerator<FilesProgress<T>, void> {
     return reportProgress(this.#deps.clock, signal, work);
   }
-}
-
-function missingFilesError(paths: readonly string[], cause: CoterieError): CoterieError {
-  const rest = paths.length - missingNamesMax;
-  const names = paths.slice(0, missingNamesMax).map(quotePath).join(", ");
-  const message = `cannot get ${names}${rest > 0 ? ` and ${rest} more` : ""}: ${cause.message}`;
-  const hint = "write the other files, and list all that are missing, with --partial";
-  return new CoterieError(cause.code, message, { cause, hint });
 }

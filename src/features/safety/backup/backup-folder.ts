@@ -7,7 +7,6 @@ import { invariant } from "../../../core/invariant.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { refuseNodeFile } from "../../../host/data-dir/guard.ts";
 import { systemClock } from "../../../host/system.ts";
-import { errnoOf } from "../../../host/files.ts";
 import { syncFolder } from "../../../host/platform/files/flush.ts";
 import { rename } from "../../../host/platform/files/rename.ts";
 import type { BackupInfo } from "./format.ts";
@@ -51,9 +50,7 @@ export async function addBackup({ folder, peer, keep, isEncrypted, write }: Back
     throw error;
   }
   await syncFolder(folder).catch((error: unknown) => {
-    // Some network mounts cannot flush a folder.
-    if (errnoOf(error) !== "EINVAL" && errnoOf(error) !== "ENOTSUP")
-      throw inputFileError(folder, "write", error);
+    throw inputFileError(folder, "write", error);
   });
   const others = (await readdir(folder))
     .filter((one) => one.startsWith(prefix) && timePattern.test(one.slice(prefix.length)))

@@ -23,6 +23,7 @@ import {
   type DataDirPaths,
   prepareDataDir,
 } from "../../../host/data-dir/data-dir.ts";
+import { isOnOpenDisk } from "../../../host/data-dir/secret-paths.ts";
 import { encryptFile } from "../../../host/data-dir/passphrase.ts";
 import {
   freeBytesOn,
@@ -117,7 +118,7 @@ export async function verifyBackup(options: {
 
 /** The data directory already has such data in clear text, and the temporary one is often small. The daemon must not run out of space. */
 function scratchParent(dataDir: string | undefined, { bytes }: StoredContent): string {
-  if (dataDir === undefined) return tmpdir();
+  if (dataDir === undefined || isOnOpenDisk(dataDir)) return tmpdir();
   const { network } = dataDirPaths(dataDir);
   const freeBytes = unlessFailing(() => {
     accessSync(dataDir, constants.W_OK);

@@ -3,7 +3,7 @@ import { readdirSync, rmSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { CoterieError } from "../../../core/errors.ts";
-import { refuseSecretAt } from "../../../host/data-dir/synced-folder.ts";
+import { refuseSecretAt } from "../../../host/data-dir/secret-paths.ts";
 import { fileError, unlessFailing } from "../../../host/files.ts";
 import { identify } from "../../../host/process/process-tree.ts";
 

@@ -17,7 +17,11 @@ export async function syncFile(path: string, turns?: Turns): Promise<void> {
 
 /** Makes new and renamed files survive a power failure. */
 export async function syncFolder(folder: string, turns?: Turns): Promise<void> {
-  if (!isWindows) await syncFile(folder, turns);
+  if (isWindows) return;
+  await syncFile(folder, turns).catch((error: NodeJS.ErrnoException) => {
+    // Some network mounts cannot flush a folder.
+    if (error.code !== "EINVAL" && error.code !== "ENOTSUP") throw error;
+  });
 }
 
 /** Blocks meanwhile. */

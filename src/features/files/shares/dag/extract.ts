@@ -17,7 +17,7 @@ import {
   statfs,
   symlink,
 } from "node:fs/promises";
-import { basename, dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
 import type { CID } from "multiformats/cid";
 import PQueue from "p-queue";
 import { decodeUtf8 } from "../../../../core/codec.ts";
@@ -26,6 +26,8 @@ import type { Random } from "../../../../core/ports.ts";
 import { errnoOf, freeBytesOn, pathError } from "../../../../host/files.ts";
 import { linkStaysInside } from "./add.ts";
 import { isLeaf } from "../../transfer/cid.ts";
+import { isUnsupported, whyDiskRefuses } from "../../../../host/disk/disk-refusals.ts";
+import type { MissingEntry } from "../missing-files.ts";
 import { isUnavailable } from "./dag.ts";
 import { Flushes, SpaceBudget } from "./disk-writes.ts";
 import { fileLimits } from "../limits.ts";
@@ -62,11 +64,11 @@ export type ExtractOptions = {
   /** Called just before what is at the path is replaced; throws to keep it. Without it, the path must not exist. */
   readonly checkReplaced?: (() => Promise<void>) | undefined;
   /**
-   * Called before a folder appears that lacks entries because their blocks are unavailable; throws to give it up. The paths are
-   * relative, and a directory's path stands for any of its entries. Without it, the first such entry is an error.
+   * Called before a folder appears that lacks entries, because their blocks are unavailable or the disk cannot hold them; throws to
+   * give it up. Without it, the first such entry is an error.
    * @internal
    */
-  readonly checkMissing?: (paths: string[], cause: CoterieError) => void;
+  readonly checkMissing?: (entries: MissingEntry[]) => void;
   /** Called with the number of bytes written since the last call. */
   onWritten(bytes: number): void;
 };
@@ -87,6 +89,8 @@ export interface FileFiller {
   /** Resolves when another may be added. */
   addFile(file: FileToFill): Promise<void>;
   endFolder(path: string): Promise<void>;
+  /** Removes what an earlier attempt has left where a symbolic link belongs. */
+  clear(path: string): Promise<void>;
   /** Resolves when each file is written or skipped. */
   finish(): Promise<void>;
   /** Leaves only the complete files, and flushes them. */
@@ -131,9 +135,9 @@ export async function extractThrough(
     await filler.addFile({ cid: root, node, path: temporary, mode, skip: rethrow });
   }
   await filler?.finish();
+  await writer.links();
   writer.checkMissing(temporary);
   await filler?.removeIncomplete();
-  await writer.links();
   await writer.flushes.settle();
   await options.whole;
   if (checkReplaced !== undefined) {
@@ -146,6 +150,9 @@ export async function extractThrough(
   }
   await syncFolder(parent);
 }
+
+const twinReason =
+  "this disk takes its name for another one, such as one that differs only in case";
 
 function rethrow(error: unknown): never {
   throw error;
@@ -161,8 +168,8 @@ class Extractor {
   readonly #options: ExtractorOptions;
   readonly #files = new PQueue({ concurrency: fileLimits.filesAtOnce });
   readonly #links: { readonly path: string; readonly target: string }[] = [];
-  /** The paths that were left out, each with its error. */
-  readonly #missing = new Map<string, CoterieError>();
+  /** What was left out, by absolute path. */
+  readonly #missing = new Map<string, MissingEntry>();
   readonly #space: SpaceBudget;
   #entriesLeft: number = fileLimits.extractEntriesMax;
 
@@ -177,14 +184,20 @@ class Extractor {
     const { filler, signal } = this.#options;
     const entries = (): AsyncIterable<FolderEntry> =>
       readFolder(this.#read, node, signal, this.#skipping(path));
-    await (filler?.makeFolder(path, mode, entries) ?? mkdir(path, mode));
+    try {
+      await (filler?.makeFolder(path, mode, entries) ?? mkdir(path, mode));
+    } catch (error) {
+      return (depth === 0 ? rethrow : this.#skipping(path))(error);
+    }
     const files: Promise<void>[] = [];
     try {
-      for await (const { cid, name } of entries()) {
-        const inner = join(path, checkedName(cid, name));
+      for await (const entry of entries()) {
+        const { cid } = entry;
+        const inner = this.#pathOf(path, entry);
         if (--this.#entriesLeft < 0) {
           throw badDag(cid, `it has more than ${fileLimits.extractEntriesMax} entries`);
         }
+        if (inner === undefined) continue;
         const skip = this.#skipping(inner);
         const fill = (file?: FileNode): Promise<void> | undefined =>
           filler?.addFile({ cid, node: file, path: inner, mode: modeOf(file), skip });
@@ -199,7 +212,7 @@ class Extractor {
         } else if (child.kind === "file" && filler !== undefined) {
           await fill(child);
         } else if (child.kind === "file") {
-          const file = this.#files.add(() => this.#fileOrNothing(child, inner));
+          const file = this.#files.add(() => this.file(child, inner).catch(skip));
           file.catch(() => undefined); // awaited below
           files.push(file);
           await this.#files.onSizeLessThan(1);
@@ -219,9 +232,9 @@ class Extractor {
     await (filler?.endFolder(path) ?? this.flushes.add(() => syncFolder(path)));
   }
 
+  /** Removes the file again if it fails, but only if it has created it: the path may also lead to a file with a similar name. */
   async file(node: FileNode, path: string, modeMax = 0o777): Promise<void> {
     const { owner, restoresMetadata } = this.#options;
-    this.#space.take(node.size, path);
     const { O_WRONLY, O_CREAT, O_EXCL, O_NOFOLLOW } = constants;
     const file = await open(
       path,
@@ -229,6 +242,7 @@ class Extractor {
       (restoresMetadata ? 0o777 : modeOf(node)) & modeMax,
     );
     try {
+      this.#space.take(node.size, path);
       await this.#writeContent(node, file);
       if (restoresMetadata && node.mtime !== undefined) {
         if (owner !== undefined) await file.chown(owner, owner);
@@ -236,24 +250,29 @@ class Extractor {
         await file.chmod(((node.mode || 0o644) & 0o777) | constants.S_IRUSR);
         await file.utimes(node.mtime, node.mtime);
       }
-    } finally {
+    } catch (error) {
       await file.close();
+      await rm(path);
+      throw error;
     }
+    await file.close();
     await this.flushes.add(() => syncFile(path));
   }
 
   checkMissing(top: string): void {
-    const [cause] = this.#missing.values();
-    const paths = Array.from(this.#missing.keys(), (path) => relative(top, path) || ".");
-    if (cause !== undefined) this.#options.checkMissing?.(paths.toSorted(), cause);
+    const entries = this.#missing
+      .values()
+      .map((entry) => ({ ...entry, path: entry.path.slice(top.length + 1) || "." }))
+      .toArray();
+    if (entries.length > 0)
+      this.#options.checkMissing?.(entries.toSorted((a, b) => (a.path < b.path ? -1 : 1)));
   }
 
   /** Creates the symbolic links after all files, so that no file is written through one. */
   async links(): Promise<void> {
     for (const { path, target } of this.#links) {
-      await symlink(target, path).catch((error: unknown) => {
-        throw errnoOf(error) === "EPERM" ? linksRefused(path) : error;
-      });
+      await this.#options.filler?.clear(path);
+      await symlink(target, path).catch(this.#skipping(path, true));
       await this.flushes.add(() => syncFolder(dirname(path)));
     }
   }
@@ -281,21 +300,28 @@ class Extractor {
     await flushed.done;
   }
 
-  async #fileOrNothing(node: FileNode, path: string): Promise<void> {
-    try {
-      await this.file(node, path);
-    } catch (error) {
-      this.#skipping(path)(error);
-      await rm(path);
-    }
+  /** Returns a handler that leaves the path out if a block is unavailable or the disk cannot hold it, and throws any other error. */
+  #skipping(path: string, isLink = false): (error: unknown) => undefined {
+    return (error) => {
+      if (this.#options.checkMissing === undefined) throw error;
+      if (isUnavailable(error)) return void this.#missing.set(path, { path, unavailable: error });
+      // Everything is created new, so only another entry of this folder can have taken the name.
+      const reason = errnoOf(error) === "EEXIST" ? twinReason : whyDiskRefuses(error);
+      if (reason === undefined) throw error;
+      this.#missing.set(path, { path, reason, isLink });
+    };
   }
 
-  /** Returns a handler that leaves the path out if a block is unavailable, and throws any other error. */
-  #skipping(path: string): (error: unknown) => undefined {
-    return (error) => {
-      if (this.#options.checkMissing === undefined || !isUnavailable(error)) throw error;
-      this.#missing.set(path, error);
-    };
+  /** Undefined if the entry is left out, since this system does not allow its name. */
+  #pathOf(folder: string, { cid, name }: FolderEntry): string | undefined {
+    const path = folder + sep + name;
+    const problem = fileNameProblem(name);
+    if (problem === undefined) return path;
+    const isPath = fileNameProblem(name, false) !== undefined;
+    if (isPath || this.#options.checkMissing === undefined)
+      throw badDag(cid, `it contains an invalid file name: ${JSON.stringify(name)} (${problem})`);
+    this.#missing.set(path, { path, reason: `invalid file name (${problem})`, isLink: false });
+    return undefined;
   }
 
   #link(cid: CID, bytes: Uint8Array, path: string, depth: number): void {
@@ -318,19 +344,6 @@ class Extractor {
   }
 }
 
-function linksRefused(path: string): CoterieError {
-  const name = JSON.stringify(basename(path));
-  return new CoterieError("BAD_FILE", `${name} is a symbolic link, which may not be created here`, {
-    hint: "choose another disk with -o, or on Windows turn on Developer Mode",
-  });
-}
-
-function checkedName(cid: CID, name: string): string {
-  const problem = fileNameProblem(name);
-  if (problem === undefined) return name;
-  throw badDag(cid, `it contains an invalid file name: ${JSON.stringify(name)} (${problem})`);
-}
-
 /** Rejects with `BAD_FILE` if the path exists or its folder does not. */
 export async function checkPathFree(path: string): Promise<void> {
   const facts = await lstat(path).catch((error: unknown) => {
@@ -348,14 +361,14 @@ export async function checkPathFree(path: string): Promise<void> {
   });
 }
 
-/** Fails if the path exists by now, on file systems with hard links. */
+/** Fails if the path exists by now. Only with hard links is that check atomic. */
 async function renameIntoPlace(temporary: string, target: string): Promise<void> {
   try {
     await link(temporary, target);
     await rm(temporary);
   } catch (error) {
-    const cannotLink = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "EISDIR"].includes(errnoOf(error) ?? "");
-    if (!cannotLink) throw error;
+    if (!isUnsupported(error)) throw error;
+    await checkPathFree(target);
     await rename(temporary, target);
   }
 }

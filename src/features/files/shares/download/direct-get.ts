@@ -1,12 +1,12 @@
 /**
  * `share get` on a node that keeps no copy. Only the DAG's inner blocks are cached in the block store. Its leaves, which are the
- * content of the files, go from other members straight into a partial target.
+ * content of the files, go from other members straight into a partial target. A node with a copy uses a partial target too.
  */
 import { setMaxListeners } from "node:events";
 import { statfs } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { CID } from "multiformats/cid";
-import { CoterieError, quotePath } from "../../../../core/errors.ts";
+import { CoterieError } from "../../../../core/errors.ts";
 import type { Clock, Hasher } from "../../../../core/ports.ts";
 import { freeBytesOn, pathError } from "../../../../host/files.ts";
 import { isLeaf, orderedLinks } from "../../transfer/cid.ts";
@@ -17,6 +17,7 @@ import type { AllocationCandidates } from "../copies/allocation.ts";
 import type { OnlineDagDeps } from "../online-dag.ts";
 import { PartialDag } from "../partial-dag.ts";
 import { Download } from "./download.ts";
+import { withPartialHint } from "./partial-name.ts";
 import { PartialTarget } from "./partial-target.ts";
 import type { SameFiles } from "./same-files.ts";
 import type { FetchLeaves } from "./wanted-leaves.ts";
@@ -29,6 +30,8 @@ type DirectGetDeps = OnlineDagDeps & {
 
 type DirectGetOptions = ExtractOptions & { readonly sameFiles: SameFiles };
 
+type Paths = { readonly partial: PartialTarget; readonly target: string };
+
 /** As `extract`, but a failure leaves what has arrived beside the path, and the next call continues with it. */
 export async function getDirectly(
   deps: DirectGetDeps,
@@ -36,23 +39,51 @@ export async function getDirectly(
   path: string,
   options: DirectGetOptions,
 ): Promise<void> {
-  const target = resolve(path);
-  const asCoded = (error: unknown): CoterieError => pathError("write", target, error, "BAD_FILE");
-  const partial = await PartialTarget.open(target, deps.candidates.self, options.signal).catch(
-    (error: unknown) => {
-      throw asCoded(error);
+  using _ = deps.blocks.session();
+  await throughPartial(deps.candidates.self, path, options, (paths) =>
+    download(deps, root, paths, options),
+  );
+}
+
+/** As `extract`, but through the directory of a download, so that the next get finds and removes what a crash has left. */
+export function getThroughStore(
+  deps: Pick<DirectGetDeps, "candidates">,
+  { read, root }: { readonly read: ReadBlock; readonly root: CID },
+  path: string,
+  options: ExtractOptions,
+): Promise<void> {
+  // A direct download keeps its own directory, which may have files that no member has any more.
+  return throughPartial(
+    `${deps.candidates.self}/store`,
+    path,
+    options,
+    async ({ partial, target }) => {
+      await partial.removeUnclaimed();
+      partial.hasContent = false;
+      await extractThrough(read, root, { temporary: partial.path, target }, options);
     },
   );
-  const session = deps.blocks.session();
+}
+
+async function throughPartial(
+  writer: string,
+  path: string,
+  { checkReplaced, signal }: ExtractOptions,
+  write: (paths: Paths) => Promise<void>,
+): Promise<void> {
+  const target = resolve(path);
+  const asCoded = (error: unknown): CoterieError => pathError("write", target, error, "BAD_FILE");
+  const partial = await PartialTarget.open(target, writer, signal).catch((error: unknown) => {
+    throw asCoded(error);
+  });
   try {
     // Another download may have created it while this one waited.
-    if (options.checkReplaced === undefined) await checkPathFree(target);
-    await download(deps, root, { partial, target }, options);
+    if (checkReplaced === undefined) await checkPathFree(target);
+    await write({ partial, target });
     partial.hasContent = false;
   } catch (error) {
-    throw partial.hasContent ? withPartialHint(asCoded(error), partial) : asCoded(error);
+    throw partial.hasContent ? withPartialHint(asCoded(error), partial.directory) : asCoded(error);
   } finally {
-    session[Symbol.dispose]();
     await partial.close();
   }
 }
@@ -60,7 +91,7 @@ export async function getDirectly(
 async function download(
   deps: DirectGetDeps,
   root: CID,
-  { partial, target }: { readonly partial: PartialTarget; readonly target: string },
+  { partial, target }: Paths,
   options: DirectGetOptions,
 ): Promise<void> {
   const { fetcher, shares } = deps;
@@ -122,10 +153,4 @@ async function openInnerBlocks(
     return dag.read(cid, signal);
   };
   return { read, fetched };
-}
-
-function withPartialHint(cause: CoterieError, { directory }: PartialTarget): CoterieError {
-  const kept = `the next get to this path continues from ${quotePath(directory)}; delete that to give up`;
-  const hint = cause.hint === undefined ? kept : `${cause.hint}; ${kept}`;
-  return new CoterieError(cause.code, cause.message, { cause, hint });
 }

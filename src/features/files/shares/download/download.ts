@@ -14,6 +14,7 @@ import { errnoOf } from "../../../../host/files.ts";
 import { syncFolder } from "../../../../host/platform/files/flush.ts";
 import type { BlockStore } from "../blocks/block-store.ts";
 import { isValidBlock } from "../../transfer/cid.ts";
+import { isUnavailable } from "../dag/dag.ts";
 import { Flushes, type SpaceBudget } from "../dag/disk-writes.ts";
 import type { FileFiller, FileToFill } from "../dag/extract.ts";
 import { fileLayout, type FileNode, type FolderEntry, type ReadBlock } from "../dag/unixfs.ts";
@@ -49,7 +50,7 @@ export class Download implements FileFiller {
   readonly #wanted: WantedLeaves;
   readonly #smallFiles = new PQueue({ concurrency: fileLimits.filesAtOnce });
   readonly #breathe: () => Promise<void>;
-  readonly #incomplete = new Set<string>();
+  readonly #incomplete = new Set<GrowingFile>();
   #failure: { readonly error: unknown } | undefined;
 
   constructor(deps: DownloadDeps) {
@@ -72,9 +73,12 @@ export class Download implements FileFiller {
       path,
       size: node?.size,
       lacking: 1,
+      isOwn: false,
+      isRefused: false,
       skip: (error) => {
         skip(error);
-        this.#incomplete.add(path);
+        file.isRefused ||= !isUnavailable(error);
+        this.#incomplete.add(file);
       },
     };
     const source = this.#sourceOf(cid, path);
@@ -94,6 +98,10 @@ export class Download implements FileFiller {
     await this.#proceed();
   }
 
+  async clear(path: string): Promise<void> {
+    await this.#deps.partial.reuse(path, () => false);
+  }
+
   async finish(): Promise<void> {
     await this.#send();
     await this.#wanted.settled();
@@ -101,7 +109,7 @@ export class Download implements FileFiller {
   }
 
   async removeIncomplete(): Promise<void> {
-    for (const path of this.#incomplete) await rm(path, { force: true });
+    for (const { path, isOwn } of this.#incomplete) if (isOwn) await rm(path);
     await this.#deps.partial.removeUnclaimed();
     await this.#flushes.settle();
   }
@@ -149,14 +157,16 @@ export class Download implements FileFiller {
     const { cid, node, mode, source } = facts;
     const { partial, read, sameFiles, signal, space } = this.#deps;
     const found = await partial.reuse(file.path, isOwnFile);
-    space.take(Math.max(0, node.size - (found?.blocks ?? 0) * 512), file.path);
     if (found === undefined) {
       await (await open(file.path, "wx", mode)).close();
     } else {
       await adjustMode(file.path, found, modeOfReused(found, mode));
       if (found.size > node.size) await truncate(file.path, node.size);
     }
+    file.isOwn = true;
+    space.take(Math.max(0, node.size - (found?.blocks ?? 0) * 512), file.path);
     for await (const part of fileLayout(read, node, signal)) {
+      if (file.isRefused) return;
       file.lacking++;
       if ("data" in part) {
         const { at, data } = part;

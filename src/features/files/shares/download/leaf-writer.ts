@@ -14,10 +14,14 @@ export type GrowingFile = {
   readonly path: string;
   /** In bytes; undefined for a single leaf. */
   readonly size: number | undefined;
-  /** Gets the error of a leaf that is unavailable. */
+  /** Gets the error of a leaf that is unavailable or cannot be written. Unless it throws, the file is left out. */
   readonly skip: (error: unknown) => void;
   /** The pieces that it lacks, and one more until all of them are known. */
   lacking: number;
+  /** Whether the download has created or claimed it. Until then, its path may lead to a file with a similar name. */
+  isOwn: boolean;
+  /** The disk cannot hold it, so its other leaves need not be fetched. */
+  isRefused: boolean;
 };
 
 /** A file that is a single leaf has no size, and is created when that leaf is written. */
@@ -50,7 +54,7 @@ export class LeafWriter {
   async write(pieces: readonly Piece[]): Promise<void> {
     const writes = Array.from(
       Map.groupBy(pieces, ({ file }) => file),
-      ([file, own]) => this.#files.add(() => this.#writeFile(file, own)),
+      ([file, own]) => this.#files.add(() => this.#writeFile(file, own).catch(file.skip)),
     );
     await Promise.allSettled(writes);
     await Promise.all(writes);
@@ -84,9 +88,11 @@ export class LeafWriter {
     await this.complete(file, pieces.length);
   }
 
-  async #writeCached({ path, size }: GrowingFile, { at, buffers }: Run): Promise<void> {
+  async #writeCached(file: GrowingFile, { at, buffers }: Run): Promise<void> {
+    const { path, size } = file;
     const creating = size === undefined ? O_CREAT | O_EXCL : 0;
     const handle = await open(path, O_WRONLY | O_NOFOLLOW | creating);
+    file.isOwn = true;
     try {
       await writeAll(handle, buffers, at);
     } catch (error) {

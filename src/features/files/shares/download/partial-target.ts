@@ -13,8 +13,10 @@ import { encodeUtf8 } from "../../../../core/codec.ts";
 import { raceSignal } from "../../../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../../../core/errors.ts";
 import { sha256 } from "../../../../core/identity.ts";
-import type { PeerId } from "../../../../core/ports.ts";
+import { probeDisk } from "../../../../host/disk/disk-probe.ts";
+import { unlessUnsupported } from "../../../../host/disk/disk-refusals.ts";
 import { errnoOf } from "../../../../host/files.ts";
+import { isOwnedByUser } from "../../../../host/platform/files/private-files.ts";
 import { partialName } from "./partial-name.ts";
 
 type Named = { readonly name: string };
@@ -40,9 +42,9 @@ export class PartialTarget {
     this.#release = release;
   }
 
-  /** Waits for an earlier download to the target, such as one that was just cancelled. Each node has a directory of its own. */
-  static async open(target: string, self: PeerId, signal: AbortSignal): Promise<PartialTarget> {
-    const id = sha256(encodeUtf8(`${self}/${basename(target)}`))
+  /** Waits for an earlier download to the target, such as one that was just cancelled. Each writer, such as a node, has a directory of its own. */
+  static async open(target: string, writer: string, signal: AbortSignal): Promise<PartialTarget> {
+    const id = sha256(encodeUtf8(`${writer}/${basename(target)}`))
       .subarray(0, 6)
       .toHex();
     const { dev, ino } = await stat(dirname(target), { bigint: true });
@@ -107,7 +109,9 @@ export class PartialTarget {
       if (errnoOf(error) !== "EEXIST") throw error;
     }
     const found = await lstat(directory);
-    if (!found.isDirectory() || found.uid !== (process.getuid?.() ?? found.uid)) {
+    // Some mounts show one owner for all files, so that this user's own directories seem to be another's.
+    const isOwn = isOwnedByUser(found.uid) || found.uid === probeDisk(dirname(directory))?.owner;
+    if (!found.isDirectory() || !isOwn) {
       const message = `cannot continue in ${quotePath(directory)}: it is not a directory of this user`;
       throw new CoterieError("BAD_FILE", message, {
         hint: "remove it, or choose another path with -o",
@@ -135,9 +139,7 @@ export class PartialTarget {
 export async function adjustMode(path: string, found: Stats, mode: number): Promise<void> {
   if ((found.mode & 0o777) === mode) return;
   const setgid = found.isDirectory() ? found.mode & 0o2000 : 0;
-  await chmod(path, mode | setgid).catch((error: unknown) => {
-    if (!["EPERM", "ENOTSUP", "ENOSYS"].includes(errnoOf(error) ?? "")) throw error;
-  });
+  await chmod(path, mode | setgid).catch(unlessUnsupported);
 }
 
 function remove(path: string | Buffer): Promise<void> {

@@ -1,6 +1,6 @@
 /** Puts the files of results into the folder of `--out`, which may have others. */
 import { lstat, mkdtempDisposable, readdir, readlink, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { Client } from "../../../../client/client.ts";
 import { CoterieError, quotePath } from "../../../../core/errors.ts";
 import { refuseDataDir } from "../../../../host/data-dir/guard.ts";
@@ -33,6 +33,7 @@ type Plan = {
 
 type PlacingBatch = Pick<Batch, "provenanceOf" | "hasResult">;
 
+const namedProblemsMax = 5;
 const temporaryName = /^\.coterie-run-(\d+)-\w+$/;
 
 /** Removes the downloads of commands that were killed. */
@@ -46,7 +47,7 @@ export async function removeLeftovers(folder: string): Promise<void> {
 
 /**
  * Resolves with the hashes of the job's files. An equal file is no conflict, and a failed job's file gives way to any other. Rejects with
- * `BAD_FILE` if a name is taken, after it has placed the other files.
+ * `BAD_FILE` if a name is taken or the disk has no symbolic links, after it has placed the other files.
  */
 export async function placeFiles(
   client: Client,
@@ -62,8 +63,13 @@ export async function placeFiles(
     what: job.outcome!.files!.cid,
     query,
   });
-  for await (const { result } of progress) if (result !== undefined) break;
   const plan: Plan = { files: Object.create(null), moves: [], taken: [], equal: new Set() };
+  for await (const { result } of progress) {
+    if (result === undefined) continue;
+    for (const { path, reason } of result.unwritable ?? [])
+      plan.taken.push(`cannot write ${quotePath(path)}: ${reason}`);
+    break;
+  }
   await planFolder("", { found, job, out, plan, batch });
   const isGood = job.state === "succeeded";
   const isShared = (path: string, hash: string): boolean => {
@@ -84,7 +90,9 @@ export async function placeFiles(
   for (const folder of new Set(plan.moves.map((path) => dirname(path))))
     await syncFolder(join(out.path, folder));
   if (plan.taken.length === 0) return plan.files;
-  throw new CoterieError("BAD_FILE", plan.taken[0]!);
+  const rest = plan.taken.length - namedProblemsMax;
+  const more = rest > 0 ? `; and ${rest} more` : "";
+  throw new CoterieError("BAD_FILE", plan.taken.slice(0, namedProblemsMax).join("; ") + more);
 }
 
 type Planning = {
@@ -108,6 +116,8 @@ async function planFolder(folder: string, planning: Planning, isMoved = false): 
       await planFolder(`${path}/`, planning, present === undefined);
     } else if (present === undefined) {
       plan.files[path] = hash;
+    } else if (present === hash && (await isRivalsFile(path, present, planning))) {
+      plan.taken.push(takenText(path, present, planning));
     } else if (present === hash) {
       // A failed job must not mark a good file as its own.
       if (job.state !== "succeeded") continue;
@@ -129,11 +139,26 @@ function rivalOf(path: string, present: string, { job, out, batch }: Planning): 
   return isRival ? origin.name! : undefined;
 }
 
+/** True if the disk takes the name for that of another input's result. An equal content does not make the two one result. */
+async function isRivalsFile(path: string, present: string, planning: Planning): Promise<boolean> {
+  if (twinOf(path, present, planning) === undefined) return false;
+  if (rivalOf(path, present, planning) === undefined) return false;
+  return !(await readdir(dirname(join(planning.out.path, path)))).includes(basename(path));
+}
+
+/** Returns the other spelling under which a job has placed this content. */
+function twinOf(path: string, present: string, { out }: Planning): string | undefined {
+  const placed = out.record.originOfNamesake(path, present)?.placed;
+  return placed === path ? undefined : placed;
+}
+
 function takenText(path: string, present: string, planning: Planning): string {
   const rival = rivalOf(path, present, planning);
   const file = quotePath(join(planning.out.path, path));
   if (rival === undefined) return `${file} already exists`;
-  return `${file} already exists as the result for ${quotePath(rival)}; give each result its own name, as with {} instead of {.}`;
+  const twin =
+    twinOf(path, present, planning) === undefined ? "" : ", since this disk ignores case";
+  return `${file} already exists as the result for ${quotePath(rival)}${twin}; give each result its own name, as with {} instead of {.}`;
 }
 
 function mayReplace(path: string, present: string, planning: Planning): boolean {

@@ -5,7 +5,7 @@ import { type Static, Type } from "typebox";
 import { CoterieError, quotePath } from "../../../../core/errors.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import { findDataDir, refuseDataDir } from "../../../../host/data-dir/guard.ts";
-import { refuseSecretAt } from "../../../../host/data-dir/synced-folder.ts";
+import { refuseSecretAt } from "../../../../host/data-dir/secret-paths.ts";
 import { errnoOf, pathError, resolveLinks } from "../../../../host/files.ts";
 import { lendingRefusal } from "../../../../host/platform/refusals.ts";
 import {
