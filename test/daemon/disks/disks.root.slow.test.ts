@@ -118,13 +118,13 @@ describe.for(diskKinds)("on $name", (kind) => {
       if (code !== 0) continue;
       if (tree) expect.soft(treeOf(path), line).toEqual(tree);
       if (text) expect.soft(fs.readFileSync(path, "latin1").includes(text), line).toBe(true);
-      if (has) expect.soft(fs.readdirSync(path).join(), line).toContain(has);
+      if (has) expect.soft(fs.readdirSync(path, { recursive: true }).join(), line).toContain(has);
     }
     expect(filesWith("SECRET", readAll(disk.seen)).length > 0).toBe(!kind.isOpen);
     expect(partials()).toEqual([]);
 
     // A file that exists is replaced with its mode, which the disk may refuse to set.
-    disk.shell("printf ' and more' >> note");
+    write(home, { note: "a note and more" });
     await run("ann", "doc edit doc ./note");
     await run("ann", "doc edit doc @/edited");
     expect(fs.readFileSync(onDisk("edited"), "utf8")).toBe("a note and more");

@@ -1,6 +1,6 @@
 /** The commands that write a user's file. `@/` is the disk under test, `./` an ordinary one, and `>` redirects stdout. */
 
-/** `tree`: all that the last path on the disk has afterwards. `text`: a part of that file. `has`: a part of a name in that directory. */
+/** `tree`: all that the last path on the disk has afterwards. `text`: a part of that file. `has`: a part of a path in that directory. */
 export type Writer = {
   readonly line: string;
   readonly tree?: Readonly<Record<string, string>>;
@@ -42,11 +42,10 @@ export const writers: readonly Writer[] = [
   { line: "doc edit doc @/edited", text: "a note" },
   { line: "doc edit -n @pay doc @/pay-edited", text: "SECRET", isSecret: true },
   { line: "trace key --otlp @/trace", text: "resourceSpans" },
-  { line: "trace -n @pay key --otlp @/pay-trace", text: "resourceSpans", isSecret: true },
   { line: "network root-key > @/root-key", text: "\n", isSecret: true },
   { line: "init --data-dir @/new", has: "identity.key", isNode: true },
   { line: "restore ./node.backup --data-dir @/restored", has: "identity.key", isNode: true },
-  { line: "testnet run ./scenario.toml --report @/report", has: "scenario.html" },
+  { line: "testnet run ./scenario.toml --report @/report", has: "latest/report.html" },
 ];
 
 /** The other commands that take a path. */

@@ -1,14 +1,8 @@
 /** Writes the report of a scenario: a page for people, its picture, JUnit XML for CI, and JSON. */
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { CoterieError, toCoterieError } from "../../../src/core/errors.ts";
+import { copyFileNow } from "../../../src/host/disk/copy-file.ts";
 import { timeInName } from "../../lab/record/history-file.ts";
 import { type Activity, activityOf } from "./activity.ts";
 import { element, escapeXml } from "./picture/svg.ts";
@@ -40,7 +34,7 @@ export function keepFailure(dir: string, file: string): string | undefined {
   }
   const kept = `${name}-${timeInName(statSync(figures).mtime)}`;
   for (const ending of keptEndings) {
-    if (existsSync(name + ending)) copyFileSync(name + ending, kept + ending);
+    if (existsSync(name + ending)) copyFileNow(name + ending, kept + ending);
   }
   return kept;
 }

@@ -257,12 +257,16 @@ function partialsOf(target: string): string[] {
     .map((name) => join(dirname(target), name));
 }
 
+const lostDaemonCodes = ["UNKNOWN", "UNREACHABLE", "SHUTTING_DOWN"];
+
 /** A daemon names the directory in its own errors, but cannot if it is killed. */
 function namingPartial(error: unknown, target: string): unknown {
-  if (!(error instanceof CoterieError) || !["UNREACHABLE", "SHUTTING_DOWN"].includes(error.code))
-    return error;
+  if (!(error instanceof CoterieError) || !lostDaemonCodes.includes(error.code)) return error;
   const unnamed = partialsOf(target).filter((path) => !error.hint?.includes(quotePath(path)));
-  return unnamed.reduce(withPartialHint, error);
+  if (unnamed.length === 0) return error;
+  // The outcome is known after all: the download is unfinished.
+  const stopped = new CoterieError("UNREACHABLE", "the daemon stopped before the end");
+  return unnamed.reduce(withPartialHint, stopped);
 }
 
 /** Another member chose the name of the share. */

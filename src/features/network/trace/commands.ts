@@ -3,7 +3,6 @@ import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText } from "../../../cli/format.ts";
 import { namespaceOption, type NamespaceOptions } from "../../../cli/options.ts";
 import { openOutputFile } from "../../../cli/output-file.ts";
-import { outputModeOf } from "../../../cli/secret-output.ts";
 import { encodeUtf8 } from "../../../core/codec.ts";
 import { toOtlp } from "./otlp.ts";
 import type { Trace } from "./schema.ts";
@@ -31,15 +30,15 @@ async function trace(
 ): Promise<void> {
   const query = element === undefined ? {} : { element };
   const found = await client.request("GET /v1/trace/{ns}/{key}", { ns, key, query });
-  if (otlp !== undefined) await writeOtlp(found, otlp, outputModeOf(ns));
+  if (otlp !== undefined) await writeOtlp(found, otlp);
   if (out.json) return out.printJson(found);
   if (out.tty) await out.printWrapped(`${escapeText(summaryOf(found))}\n`);
   await out.printTable(columnsFor(found, out.tty), found.members);
   if (out.tty) await out.printWrapped(`\n${precisionOf(found)}`);
 }
 
-async function writeOtlp(found: Trace, path: string, mode?: number): Promise<void> {
-  const file = await openOutputFile(path, mode);
+async function writeOtlp(found: Trace, path: string): Promise<void> {
+  const file = await openOutputFile(path);
   try {
     await file.write(encodeUtf8(`${JSON.stringify(toOtlp(found))}\n`));
     await file.finish();

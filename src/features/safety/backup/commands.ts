@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { copyFile, link } from "node:fs/promises";
+import { link } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Decryption, decryptionOf } from "../../../cli/age/decrypt.ts";
 import { type Encryption, encryptionOf } from "../../../cli/age/encrypt.ts";
@@ -28,6 +28,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import { dataDirPaths } from "../../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../../host/data-dir/passphrase.ts";
+import { copyFileNow } from "../../../host/disk/copy-file.ts";
 import type { StateHash } from "../../../state/storage/fingerprints.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { launcher } from "../../../host/process/launcher.ts";
@@ -206,7 +207,7 @@ async function writeFile(
 async function keepSynced({ out }: CommandContext, file: string): Promise<void> {
   const real = await followLinks(file); // A link to it may be in a synchronized folder.
   const kept = `${real}.synced`;
-  if (!existsSync(kept)) await link(real, kept).catch(() => copyFile(real, kept));
+  if (!existsSync(kept)) await link(real, kept).catch(() => copyFileNow(real, kept));
   out.noteUnlessJson(
     `this node has yet to get data from other members, so an earlier backup stays as ${kept}; delete it once the node has synced`,
   );

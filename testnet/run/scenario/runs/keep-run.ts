@@ -1,7 +1,6 @@
 /** Keeps the files of a run in a folder of its own: the nodes' logs, the history, the message journal and the report. */
 import { randomUUID } from "node:crypto";
 import {
-  copyFileSync,
   existsSync,
   linkSync,
   mkdirSync,
@@ -13,6 +12,7 @@ import {
 import { basename, join } from "node:path";
 import { humanBytes } from "../../../../src/cli/format.ts";
 import { toCoterieError } from "../../../../src/core/errors.ts";
+import { copyFileNow } from "../../../../src/host/disk/copy-file.ts";
 import { refuseDataDir } from "../../../../src/host/data-dir/guard.ts";
 import { limitLogFile, logFileBytesMax } from "../../../../src/host/observability/log-file.ts";
 import { logPath } from "../../../lab/processes/launch.ts";
@@ -89,7 +89,7 @@ function writeFiles(testnet: Source, report: ScenarioReport, dir: string): RunFi
   mkdirSync(join(dir, logsFolderName));
   const keep = (from: string, to: string): string | null => {
     if (!existsSync(from)) return null;
-    const transfer = testnet.isRunning ? copyFileSync : linkOrCopy;
+    const transfer = testnet.isRunning ? copyFileNow : linkOrCopy;
     transfer(from, to);
     if (existsSync(firstPartPath(from))) transfer(firstPartPath(from), firstPartPath(to));
     return to;
@@ -116,14 +116,14 @@ function linkOrCopy(from: string, to: string): void {
   try {
     linkSync(from, to);
   } catch {
-    copyFileSync(from, to);
+    copyFileNow(from, to);
   }
 }
 
 /** On Windows, nothing limits a program's log while it runs. */
 function limitLog(path: string): void {
   if (statSync(path).size <= logFileBytesMax || existsSync(firstPartPath(path))) return;
-  copyFileSync(path, firstPartPath(path));
+  copyFileNow(path, firstPartPath(path));
   truncateSync(firstPartPath(path), logFileBytesMax);
   limitLogFile(path);
 }

@@ -2,6 +2,7 @@
 import fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { CoterieError } from "../../../../src/core/errors.ts";
+import { copyFileNow } from "../../../../src/host/disk/copy-file.ts";
 import { readManifest, removeRun, runsFolderName, writeManifest } from "./manifest.ts";
 
 const name = "latest";
@@ -31,9 +32,15 @@ function linkOrCopy(run: string, path: string): void {
   try {
     fs.symlinkSync(join(runsFolderName, basename(run)), path, "dir");
   } catch {
-    fs.cpSync(run, path, { recursive: true });
+    copyTree(run, path);
     writeManifest(path, false, name);
   }
+}
+
+function copyTree(from: string, to: string): void {
+  fs.mkdirSync(to, { recursive: true });
+  for (const entry of fs.readdirSync(from, { withFileTypes: true }))
+    (entry.isDirectory() ? copyTree : copyFileNow)(join(from, entry.name), join(to, entry.name));
 }
 
 function isReplaceable(latest: string): boolean {

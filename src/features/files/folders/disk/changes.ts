@@ -1,4 +1,5 @@
 /** The only code that changes the user's files. Each change first checks that the path is as the planner saw it. */
+import { whyDiskRefuses } from "../../../../host/disk/disk-refusals.ts";
 import { errnoOf, fileProblem } from "../../../../host/files.ts";
 import { databaseReasons } from "../model/databases.ts";
 import { childOf, nameOf, parentOf } from "../model/paths.ts";
@@ -106,7 +107,7 @@ export class Changes {
       if (errnoOf(error) === "EEXIST") return stale;
       return {
         kind: "failed",
-        reason: `cannot write it: ${fileProblem(error)}`,
+        reason: `cannot write it: ${whyDiskRefuses(error) ?? fileProblem(error)}`,
         cause: causeOf(error),
       };
     }

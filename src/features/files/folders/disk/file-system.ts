@@ -1,6 +1,8 @@
 /** The system calls that a folder needs. They block, so the daemon makes them in a thread; the simulator has its own. */
 import fs, { constants } from "node:fs";
 import { basename, join } from "node:path";
+import { copyFileNow } from "../../../../host/disk/copy-file.ts";
+import { unlessUnsupported } from "../../../../host/disk/disk-refusals.ts";
 import { freeBytesOn, unlessFailing } from "../../../../host/files.ts";
 import {
   copyAcl,
@@ -186,8 +188,12 @@ export function nodeFileSystem(root: string, dataDirs?: readonly string[]): File
     symlink: (target, path) => fs.symlinkSync(target, at(path)),
     link: (from, to) => fs.linkSync(at(from), at(to)),
     copy: (from, to) => {
-      fs.copyFileSync(at(from), at(to));
-      fs.chmodSync(at(to), 0o600); // Windows flushes only what it may write
+      copyFileNow(at(from), at(to));
+      try {
+        fs.chmodSync(at(to), 0o600); // Windows flushes only what it may write
+      } catch (error) {
+        unlessUnsupported(error);
+      }
       syncFileNow(at(to));
     },
     rename: (from, to) => fs.renameSync(at(from), at(to)),

@@ -16,7 +16,6 @@ export function isPartialName(target: string, name: string): boolean {
   return /^[0-9a-f]+$/.test(id) && name === partialName(target, id);
 }
 
-/** The result has no `cause`, by which the command line would take a lost connection for a change with an unknown outcome. */
 export function withPartialHint(
   { code, message, hint }: CoterieError,
   directory: string,
