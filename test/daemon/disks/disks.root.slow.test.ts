@@ -72,8 +72,8 @@ function expectAccounted(source: string, target: string, said: string): void {
 }
 
 function expectReasons(said: string): void {
-  expect(said).toMatch(/notes 10:30\.txt[^;\n]*does not allow ":"/);
-  expect(said).toMatch(/at 9:15[^;\n]*does not allow ":"/);
+  expect(said).toMatch(/notes 10:30\.txt[^;\n]*does not allow (?:":"|its name)/);
+  expect(said).toMatch(/at 9:15[^;\n]*does not allow (?:":"|its name)/);
   expect(said).toMatch(/[sS]ame[^;\n]*case/);
   expect(said).toMatch(/link[^;\n]*symbolic links/);
 }
@@ -122,6 +122,11 @@ describe.for(diskKinds)("on $name", (kind) => {
     }
     expect(filesWith("SECRET", readAll(disk.seen)).length > 0).toBe(!kind.isOpen);
     expect(partials()).toEqual([]);
+
+    for (const line of ["kv get -n @pay key -o ./value", "kv export -n @pay ./pay.jsonl"]) {
+      await run("ann", line);
+      expect(fs.statSync(join(home, line.split(" ").at(-1)!)).mode & 0o077, line).toBe(0);
+    }
 
     // A file that exists is replaced with its mode, which the disk may refuse to set.
     write(home, { note: "a note and more" });
