@@ -26,6 +26,8 @@ const belowTestnet = [
   "src/features/safety/sync/schema.ts",
   "src/features/safety/sync/text.ts",
   "src/host/data-dir/guard.ts",
+  "src/host/data-dir/secret-paths.ts",
+  "src/host/disk/copy-file.ts",
   // for a testnet's programs on loopback
   "src/net/faults/shaped-connection.ts",
   "src/host/files.ts",
@@ -78,7 +80,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     "src/host/data-dir/data-dir.ts",
     "src/host/data-dir/guard.ts",
     "src/host/data-dir/own-files.ts",
+    "src/host/data-dir/secret-paths.ts",
     "src/host/data-dir/synced-folder.ts",
+    "src/host/disk/disk-refusals.ts",
     "src/host/system.ts",
   ],
   "src/migrations/": [

@@ -1,5 +1,4 @@
 /** Each command that writes a user's file, run by an ordinary user, on each kind of disk. */
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
@@ -182,7 +181,7 @@ describe.for(diskKinds)("on $name", (kind) => {
   });
 
   test("a download resumes after a crash, and after a file too large", patient, async (context) => {
-    const { home, ann, bob, start, attempt, run, share, onDisk, partials } = await group(
+    const { home, disk, ann, bob, start, attempt, run, share, onDisk, partials } = await group(
       kind,
       context,
     );
@@ -198,17 +197,12 @@ describe.for(diskKinds)("on $name", (kind) => {
     expect.soft((await interrupted).err).toContain(partials()[0]);
     await run("ann", "config unset files.uploadRate");
     await run("ann", "config reload");
-    const { client, pid } = await start("bob").then(async (again) => {
-      await connected(ann, again);
-      return again;
-    });
+    const restarted = await start("bob");
+    const { client, pid } = restarted;
+    await connected(ann, restarted);
 
     // The limit gives the error that FAT32 gives at 4 GiB.
-    const limit = (bytes: number | string) =>
-      execFileSync("setpriv", [
-        ...[`--reuid=${user}`, `--regid=${user}`, "--clear-groups"],
-        ...["prlimit", `--pid=${pid}`, `--fsize=${bytes}:`],
-      ]);
+    const limit = (bytes: number | string) => disk.shell(`prlimit --pid=${pid} --fsize=${bytes}:`);
     limit(16 * MiB);
     const { err } = await attempt("bob", "share get films -o @/films");
     expect(err).toMatch(/"b": .*too large.*--partial/s);

@@ -50,7 +50,7 @@ function limitDisk(top: string): void {
     },
     mkdir: async (path: string, mode: number) =>
       path.startsWith(top) ? fs.mkdirSync(spelled(path, "mkdir"), mode) : mkdir(path, mode),
-    rm: async (path: string, given: fs.RmOptions) => rm(spelled(String(path), "rm"), given),
+    rm: async (path: string, given: fs.RmOptions) => rm(spelled(path, "rm"), given),
     symlink: async (target: string, path: string) =>
       path.startsWith(top) ? Promise.reject(failure("ENOSYS", "symlink")) : symlink(target, path),
   });

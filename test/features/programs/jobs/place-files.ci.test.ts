@@ -2,6 +2,7 @@
 import {
   existsSync,
   mkdirSync,
+  promises,
   readdirSync,
   readFileSync,
   renameSync,
@@ -23,6 +24,7 @@ import {
 import { removeSuperseded } from "../../../../src/features/programs/jobs/commands/superseded-files.ts";
 import type { JobView } from "../../../../src/features/programs/jobs/submitter/routes.ts";
 import { codedError } from "../../../support/coded-error.ts";
+import { replaceBuiltins } from "../../../support/replace-builtins.ts";
 import { needsSymlinks } from "../../../support/skipping.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 
@@ -259,4 +261,22 @@ test("--replace spares another input's result whose name differs only in case", 
   const second = { name: "beach.tif", siblings: ["Beach.png"], replaces: "all" } as const;
   await expect(place({ "beach.jpg": "second" }, second)).rejects.toThrow("Beach.png");
   expect(read("beach.jpg")).toBe("first");
+});
+
+test("equal results whose names differ only in case do not become one file", async () => {
+  const { path, place, edit } = await outFolder();
+  const second = { name: "a", siblings: ["A"] };
+  await place({ "A.out": "same" }, { name: "A" });
+  edit({ "a.out": "same" });
+  const { readdir } = promises;
+  {
+    // A disk that ignores case finds both names, but lists only the first.
+    using _ = replaceBuiltins(promises, {
+      readdir: async (folder: string) => (folder === path ? ["A.out"] : readdir(folder)),
+    });
+    await expect(place({ "a.out": "same" }, second)).rejects.toThrow(
+      '"A", since this disk ignores',
+    );
+  }
+  expect(await place({ "a.out": "same" }, second)).toHaveProperty(["a.out"]);
 });
