@@ -231,8 +231,10 @@ test("a file is written while its blocks arrive, and nothing remains if they sto
   const path = join(a.folder, "large");
   writeFileSync(path, bytesOf(1, 8 * MiB));
   await done(a.files.add(path, options, signal));
-  const written = (): number =>
-    Math.max(0, ...readdirSync(b.folder).map((name) => statSync(join(b.folder, name)).size));
+  const written = (): number => {
+    const partial = readdirSync(b.folder).find((name) => name.endsWith(".partial~"))!;
+    return statSync(join(b.folder, partial, "content")).size;
+  };
   network.onTransferred = async (bytes) => {
     if (bytes < 4 * MiB) return;
     await expect.poll(written, patience).toBeGreaterThan(2 * MiB);
