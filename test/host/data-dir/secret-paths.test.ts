@@ -86,6 +86,7 @@ test("mount tables are read by their innermost and last entry", () => {
     "modes",
     "modes",
   ]);
+  expect(linuxAccess("//nas/root / cifs rw,noperm 0 0", "/home")).toBe("everyone");
   const macOs =
     "/dev/disk3s1 on / (apfs, local)\n/dev/disk4s1 on /Volumes/USB (1) (exfat, local, noowners)\n";
   expect(macOsAccess(macOs, "/Volumes/USB (1)/x")).toBe("everyone");
@@ -114,7 +115,12 @@ test.each([
     throw Object.assign(new Error(code), { code });
   };
   if (code) replaceBuiltins(fs, { linkSync });
-  expect(() => prepareDataDir(join(path, "node"))).toThrow(why);
+  expect(() => prepareDataDir(join(path, "node"))).toThrow(
+    expect.objectContaining({
+      message: expect.stringContaining(why),
+      hint: expect.stringMatching(/^choose a path on another disk/),
+    }),
+  );
   expect(fs.readdirSync(path)).toEqual([]);
 });
 
@@ -138,3 +144,13 @@ test.each([
     expect(fs.existsSync(first.directory)).toBe(!isUsed);
   },
 );
+
+test.each(["openSync", "linkSync"] as const)("a passing error of %s refuses no node", (call) => {
+  const root = join(disk({}), "node");
+  const fail = (): never => {
+    throw Object.assign(new Error("full"), { code: "ENOSPC" });
+  };
+  replaceBuiltins(fs, { [call]: fail });
+  prepareDataDir(root);
+  expect(fs.readdirSync(root)).toEqual([]);
+});
