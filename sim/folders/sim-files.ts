@@ -307,7 +307,10 @@ export class SimFiles implements FileSystem {
     this.#unflushed = [];
     for (const [, inode] of this.walk()) {
       if (inode.data === inode.flushed) continue;
-      inode.data = inode.flushed = inode.data.slice(0, prng.below(inode.data.length + 1));
+      // An append does not endanger the bytes that were flushed before it.
+      const safe = inode.data.startsWith(inode.flushed) ? inode.flushed.length : 0;
+      const length = Math.max(safe, prng.below(inode.data.length + 1));
+      inode.data = inode.flushed = inode.data.slice(0, length);
     }
   }
 
