@@ -16,8 +16,9 @@ type CompactionDeps = {
   /** A user does something, or deletes a path. */
   act(machine: Machine): void;
   remove(machine: Machine): void;
-  /** A user saves a file under a name that nobody else uses. */
+  /** A user saves or deletes a file under a name that nobody else uses. */
   create(machine: Machine, path: string): void;
+  discard(machine: Machine, path: string): void;
   onForgotten(loss: Loss): void;
   note(machine: Machine, what: string): void;
 };
@@ -31,6 +32,9 @@ const absences = [
   "directory put back",
   "rolled back",
 ] as const;
+
+/** A machine changes this file after its snapshot, and again after the rollback. The ledger demands both versions. */
+const rewritten = "before the snapshot";
 
 /** Returns how often each thing happened. */
 export async function compactDuringAbsence(deps: CompactionDeps): Promise<Record<string, number>> {
@@ -71,7 +75,7 @@ export async function compactDuringAbsence(deps: CompactionDeps): Promise<Record
 
 /** Returns what ends the absence. */
 async function goAway(
-  { world, create, onForgotten }: CompactionDeps,
+  { world, prng, create, discard, onForgotten }: CompactionDeps,
   machine: Machine,
   absence: (typeof absences)[number],
 ): Promise<() => Promise<void>> {
@@ -84,6 +88,11 @@ async function goAway(
     machine.side = 0;
     world.connectionsChanged();
   };
+  const rewrites = absence === "rolled back" && machine.mayWrite;
+  if (rewrites) {
+    create(machine, rewritten);
+    await world.run(10_000);
+  }
   const [rows, files] = [[...machine.store.rows()], machine.files.clone()];
   switch (absence) {
     case "off":
@@ -104,14 +113,19 @@ async function goAway(
       return start;
     case "rolled back":
       // The whole machine goes back to a snapshot, keeps its writer, and writes before it meets the others.
-      if (machine.mayWrite) create(machine, "after the snapshot");
+      if (rewrites) for (const path of ["after the snapshot", rewritten]) create(machine, path);
       return async () => {
         await during(machine.stop());
         machine.store.replaceRows(rows);
         machine.files.root = files;
         machine.side = 1;
         await start();
-        if (machine.mayWrite) create(machine, "after the rollback");
+        if (rewrites) create(machine, "after the rollback");
+        for (let left = rewrites ? 1 + prng.below(3) : 0; left > 0; left--) {
+          if (machine.files.find(rewritten) && prng.chance(0.3)) discard(machine, rewritten);
+          else create(machine, rewritten);
+          await world.run(10_000);
+        }
         await world.run(10_000);
         await reconnect();
       };

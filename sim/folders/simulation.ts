@@ -26,7 +26,7 @@ import { ShortcutChecks } from "./shortcut-checks.ts";
 import { fail, type Platform, type SimInode } from "./sim-files.ts";
 import { simulateStoreSeals } from "./store-seals.ts";
 import { SyncCheck } from "./sync-check.ts";
-import { save, treeOf } from "./user.ts";
+import { remove, save, treeOf } from "./user.ts";
 import { simulateWorkdays } from "./workdays.ts";
 import { Workload } from "./workload.ts";
 import { World } from "./world.ts";
@@ -201,6 +201,7 @@ class FolderSimulation {
       remove: (machine) => this.#note(machine, `USER ${this.#workload.remove(machine)}`),
       create: (machine, path) =>
         this.#ledger.record(machine, () => save(machine, path, this.#ledger.newLine())),
+      discard: (machine, path) => this.#ledger.record(machine, () => remove(machine, path)),
       // All removals were sent before the absence, so none becomes exempt.
       onForgotten: (loss) => {
         this.#rollsBack ||= loss === "directory";

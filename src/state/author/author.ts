@@ -13,6 +13,8 @@
  * | place                              | today's version without a conflict copy                 | pause                                     |
  * | Any snapshot starts, and writes    | The counter was 9; the image knows 5, adds 1, and all   | start-writer.ts: a temporary writer id    |
  * | a counter or record                | members read 6                                          | until the store has caught up             |
+ * | Any snapshot starts, and changes   | The image saves a file, and replaces a version that it  | `stampAtStart`: folders note the times    |
+ * | a file in a folder                 | wrote an hour later                                     | that a version may have forgotten         |
  * | Any snapshot starts or resumes,    | New characters get the numbers of forgotten ones, so    | run-writer.ts: a writer id for each run   |
  * | and edits a document               | members see different texts                             | of the process                            |
  * | Any snapshot starts, and compacts  | A checkpoint of items 1 to 40 lacks the forgotten item  | restarts.ts: no checkpoint reaches across |
@@ -25,6 +27,7 @@
  * | were signed for one position       | has lost an element                                     | shown the keys written meanwhile          |
  */
 import QuickLRU from "quick-lru";
+import { equals } from "uint8arrays/equals";
 import { freeingSpace } from "../../core/headroom.ts";
 import { CoterieError } from "../../core/errors.ts";
 import { authorBytes, isBookkeeping, nonceBytes, systemNamespaces } from "../../core/ids.ts";
@@ -104,6 +107,7 @@ export class Author {
   readonly #own: LocalWriter;
   readonly #startWriter: StartWriter;
   readonly #spans: OwnSpans;
+  readonly #stampAtStart: bigint;
   /** Writers for which proofs of a fork were searched. */
   readonly #provenForks = new QuickLRU<string, true>({ maxSize: stateLimits.forkMemoryMax });
   readonly #closeListeners = new Set<(batch: LocalBatch) => void>();
@@ -118,6 +122,7 @@ export class Author {
     this.#clock = clock;
     this.#commits = commits;
     this.#own = own;
+    this.#stampAtStart = clock.last;
     this.runWriter = new RunWriter(own.author, random);
     this.openBatch = new OpenBatch(store);
     this.#startWriter = new StartWriter(store, new RunWriter(own.author, random), inherited);
@@ -145,6 +150,12 @@ export class Author {
   /** The lasting writer id: author and nonce, 40 bytes. */
   get writer(): Uint8Array {
     return this.#own.bytes.slice();
+  }
+
+  /** The store's latest timestamp when it was opened, if the lasting writer id is older than this process and may have forgotten writes. */
+  get stampAtStart(): bigint | undefined {
+    const { inherited } = this.#deps.lasting;
+    return inherited && equals(inherited, this.#own.bytes) ? this.#stampAtStart : undefined;
   }
 
   /**

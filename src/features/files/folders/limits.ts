@@ -52,6 +52,8 @@ export const folderLimits = {
   noiseSampleBytes: 512,
   /** The paths that a version may name as those that it was renamed from. */
   formerPathsMax: 8,
+  /** The blind spots that a version keeps, of about 40 bytes each. */
+  blindSpotsMax: 32,
   /** The first pause after a failure, which doubles. */
   retryMs: 1_000,
   retryMsMax: 60_000,

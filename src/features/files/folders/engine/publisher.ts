@@ -6,7 +6,7 @@ import { folderLimits } from "../limits.ts";
 import { absent, bytesId, type Content, hasSameBytes } from "../model/content.ts";
 import { isConflictCopy, originalOf } from "../model/paths.ts";
 import type { Base } from "../store/folder-index.ts";
-import { type Edit, fitsContext, pathWrite } from "../store/versions.ts";
+import { type Edit, fitsContext, pathWrite, startOf } from "../store/versions.ts";
 import type { Backlog } from "./backlog.ts";
 import { type Deletions, isDeletion } from "./deletions.ts";
 import type { Downloads } from "./downloads.ts";
@@ -144,13 +144,14 @@ export class Publisher {
 
   #writeOf(task: Task, onWritten: () => void): DeferredWrite {
     const { path, seen, base, winner } = task;
-    const { backlog, clock, deletions, downloads, index } = this.#deps;
+    const { backlog, clock, deletions, downloads, index, state } = this.#deps;
     const { stat, isRacy, blocks } = seen;
     const isDeleted = seen.content.kind === "deleted";
     const edit = {
       content: isDeleted ? deletionOf(path, base?.content ?? absent) : seen.content,
       mtimeMs: Math.floor(stat?.mtimeMs ?? deletions.waitedSinceMs(path) ?? clock.wallMs()),
       isMerge: base?.stat === undefined && base?.isMerge === true,
+      start: startOf(state),
       ...this.#lineageOf(task),
       ...(base === undefined && isConflictCopy(path) && this.#originOf(path, seen.content)),
     };

@@ -1,5 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { decodeUtf8, encodeUtf8 } from "../../../../core/codec.ts";
+import { isBlindTo, writesOf } from "../model/blind-spots.ts";
 import { type FileContent, hashOf, type HeldBlock, isExecutable } from "../model/content.ts";
 import type { Version } from "../model/planner.ts";
 import { covers, meetVectors } from "../model/vector.ts";
@@ -28,6 +29,9 @@ export async function mergeWithWinner(
   if (base === undefined || !mayWrite || !mergeable.matches(path)) return undefined;
   if (base.branch !== winner.branch) return undefined;
   const shared = meetVectors(base.vector, winner.vector);
+  // A side that has forgotten the shared version would seem to undo its changes.
+  if (writesOf(shared).some((write) => isBlindTo(base, write) || isBlindTo(winner, write)))
+    return undefined;
   const ancestor = index
     .history(path)
     .findLast(({ vector }) => covers(vector, shared) && covers(shared, vector));

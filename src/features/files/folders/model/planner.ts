@@ -4,8 +4,9 @@
  *
  *  1. A write covers only its base, deletions, and equal content. So a version leaves the folder only through someone who had it.
  *  2. Only a path with a base is published as deleted.
- *  3. The disk is overwritten only where it equals the base, and the base is not a live version that lost.
+ *  3. The disk is overwritten only where it equals the base, and the base has neither lost nor been forgotten by its author.
  */
+import { type BlindSpot, isBlindTo } from "./blind-spots.ts";
 import {
   absent,
   bytesId,
@@ -15,7 +16,7 @@ import {
   isSameContent,
 } from "./content.ts";
 import { isResultOf } from "./merge-id.ts";
-import { covers, joinVectors, type Vector } from "./vector.ts";
+import { covers, joinVectors, partOf, type Vector } from "./vector.ts";
 
 export type Version = {
   readonly content: Content;
@@ -35,6 +36,7 @@ export type Version = {
    * starts a branch, which its edits inherit. Vectors name the common ancestor only within one branch.
    */
   readonly branch?: string | undefined;
+  readonly blindSpots?: readonly BlindSpot[] | undefined;
   /** Where it may have been renamed from. Its edits inherit them. */
   readonly formerPaths?: readonly string[] | undefined;
   /** True if the file got these bytes without a change of its size or time, as by rot. */
@@ -45,7 +47,11 @@ export type Version = {
   readonly isOwn?: boolean | undefined;
 };
 
-export type Ancestor = Pick<Version, "content" | "vector" | "branch" | "mergeId" | "formerPaths">;
+export type Ancestor = Pick<
+  Version,
+  "content" | "vector" | "branch" | "mergeId" | "formerPaths" | "blindSpots"
+> &
+  Partial<Pick<Version, "author" | "atMs">>;
 
 export type Situation = {
   readonly disk: Content;
@@ -116,9 +122,15 @@ export function plan(situation: Situation): Step {
   const { disk, base, live, mayWrite } = situation;
   const winner = winnerOf(situation);
   const contenders = contendersOf(live);
+  // A version that this node has forgotten stays live as a loser, so that a member on any release moves it aside.
+  const isSpared = (version: Version): boolean =>
+    base !== undefined && isBlindTo(base, version) && isSameContent(disk, winner);
   // after an edit or a merge, even one whose result equals the winner
   const replacesLive = contenders.some(
-    ({ content, vector }) => !hasSameBytes(content, disk) && covers(base?.vector ?? {}, vector),
+    (each) =>
+      !hasSameBytes(each.content, disk) &&
+      covers(base?.vector ?? {}, each.vector) &&
+      !isSpared(each),
   );
   if (replacesLive && mayWrite) return "publish";
   if (isSameContent(disk, winner)) return "adopt";
@@ -128,8 +140,21 @@ export function plan(situation: Situation): Step {
     return mayWrite ? "publish" : planReadersEdit(disk, base.content, winner);
   }
   const hasLost =
-    !hasSameBytes(disk, winner) && contenders.some(({ content }) => hasSameBytes(content, disk));
+    !hasSameBytes(disk, winner) &&
+    (contenders.some(({ content }) => hasSameBytes(content, disk)) || isForgotten(base, live));
   return hasLost && mayWrite ? "resolve" : "apply";
+}
+
+/** True for a file or link that only versions which are blind to it have replaced. */
+function isForgotten(base: Ancestor, live: readonly Version[]): boolean {
+  const { author = "", atMs = 0, content } = base;
+  if (content.kind !== "file" && content.kind !== "link") return false;
+  const isBlind = (version: Version): boolean => isBlindTo(version, { author, atMs });
+  if (!live.some(isBlind)) return false;
+  // The rest of the base's vector can come from concurrent deletions.
+  const own = partOf(base.vector, author);
+  const successors = live.filter(({ vector }) => covers(vector, own));
+  return successors.length > 0 && successors.every(isBlind);
 }
 
 /** Something is on the disk that this node has never synchronized. It may be the only copy of a file that the folder once deleted. */

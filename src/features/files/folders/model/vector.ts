@@ -1,3 +1,5 @@
+import { authorBytes, peerIdOf } from "../../../../core/ids.ts";
+
 /** Version vectors as JSON: the latest timestamp of each writer, in 16 hexadecimal digits, which compare like the numbers. */
 export type Vector = Readonly<Record<string, string>>;
 
@@ -21,4 +23,14 @@ export function meetVectors(a: Vector, b: Vector): Vector {
     return other === undefined ? [] : [[writer, stamp < other ? stamp : other] as const];
   });
   return Object.fromEntries(shared);
+}
+
+export const memberOf = (writer: string): string =>
+  peerIdOf(Buffer.from(writer, "base64url").subarray(0, authorBytes));
+
+/** The part of a vector that one member has written, under any of its nonces. */
+export function partOf(vector: Vector, member: string): Vector {
+  return Object.fromEntries(
+    Object.entries(vector).filter(([writer]) => memberOf(writer) === member),
+  );
 }

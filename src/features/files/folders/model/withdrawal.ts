@@ -5,10 +5,9 @@
  *  1. It destroys only versions that its author wrote, and that the member has got from the folder.
  *  2. A member that has ever written or brought a version of the file keeps the file in its directory.
  */
-import { authorBytes, peerIdOf } from "../../../../core/ids.ts";
 import type { Version } from "./planner.ts";
 import { entryOf } from "./recall.ts";
-import { covers, type Vector } from "./vector.ts";
+import { covers, partOf } from "./vector.ts";
 
 /** A base or a past version. */
 type Held = Version & {
@@ -21,13 +20,6 @@ export const sparedReason = "another member has withdrawn it, and this copy is t
 
 /** A download becomes a base within this time of its last change. */
 const placingMs = 10_000;
-
-/** The part of a vector that one member has written, under any of its nonces. */
-export function partOf(vector: Vector, member: string): Vector {
-  const isOfMember = ([writer]: [string, string]): boolean =>
-    peerIdOf(Buffer.from(writer, "base64url").subarray(0, authorBytes)) === member;
-  return Object.fromEntries(Object.entries(vector).filter(isOfMember));
-}
 
 /** True if the member wrote the version, or one that it replaces. */
 export const derivesFrom = ({ vector }: Version, member: string): boolean =>

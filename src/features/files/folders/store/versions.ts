@@ -24,7 +24,13 @@ import {
   type WriterStamp,
 } from "../../../../state/write.ts";
 import { folderLimits } from "../limits.ts";
-import { absent, bytesId, type Content } from "../model/content.ts";
+import {
+  blindSpotOf,
+  inheritBlindSpots,
+  type Start,
+  validBlindSpots,
+} from "../model/blind-spots.ts";
+import { absent, bytesId, type Content, hasSameBytes } from "../model/content.ts";
 import { mergeIdChars } from "../model/merge-id.ts";
 import { pathProblem } from "../model/paths.ts";
 import {
@@ -46,7 +52,17 @@ export const isPathKey = (key: KeyRef): boolean =>
 export type Edit = Pick<
   Version,
   "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths" | "isSuspect" | "isWithdrawal"
->;
+> & {
+  /** Given if the writer may have forgotten versions. */
+  readonly start?: Start | undefined;
+};
+
+/** Undefined if this process has made the writer id, which then has forgotten nothing. */
+export function startOf(state: State): Start | undefined {
+  const stamp = state.author.stampAtStart;
+  if (stamp === undefined) return undefined;
+  return { startMs: timestampMs(stamp), horizonMs: timestampMs(readHorizon(state.signed)) };
+}
 
 export function hasOnlyPaths(state: State): boolean {
   const store = state.reader(scopeNamespace);
@@ -160,7 +176,7 @@ export function versionOf({
 }: Pick<LiveEntry, "encoded" | "writer" | "stamp">): Version {
   const { body, context = [] } = decodeEntry(encoded);
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
-  const { mtimeMs, isMerge, mergeId, branch, editor, formerPaths, isSuspect } = fields;
+  const { mtimeMs, isMerge, mergeId, branch, editor, formerPaths, isSuspect, blindSpots } = fields;
   const atMs = timestampMs(stamp);
   // A deletion that was signed again may be later than a live version by the same writer, which its timestamp would cover too.
   const stamps = body === undefined ? context : [...context, { writer, stamp }];
@@ -175,6 +191,7 @@ export function versionOf({
     ...(typeof mergeId === "string" && mergeId.length === mergeIdChars && { mergeId }),
     ...(typeof branch === "string" && branch.length === branchChars && { branch }),
     ...(Array.isArray(formerPaths) && { formerPaths: validPaths(formerPaths) }),
+    ...(Array.isArray(blindSpots) && { blindSpots: validBlindSpots(blindSpots) }),
     ...(isSuspect === true && { isSuspect }),
     ...(fields["isWithdrawal"] === true && fields["kind"] === "deleted" && { isWithdrawal: true }),
   };
@@ -194,6 +211,7 @@ const bodyBytesMax = 8 * folderLimits.linkBytesMax;
 
 /** A branch is named by the timestamp of its first version. */
 const branchChars = 16;
+const blindSpotBytes = 48;
 
 function contentOf(fields: Readonly<Record<string, unknown>>): Content {
   const { kind, hash, size, isExecutable, target, removed, wasCopy, noise } = fields;
@@ -239,18 +257,38 @@ export function fitsContext(base: Ancestor | undefined, live: readonly Version[]
   return Object.keys(contextOf(base, live)).length < limits.contextWritersMax;
 }
 
+/** Those of a new version with this context. A withdrawal has none, since it must leave no copy. */
+function blindSpotsOf(
+  version: Edit & Pick<Version, "author" | "atMs">,
+  base: Ancestor | undefined,
+  live: readonly Version[],
+  context: Vector,
+): Version["blindSpots"] {
+  if (version.isWithdrawal) return undefined;
+  const bases = base === undefined ? [] : [base];
+  const covered = [...bases, ...live.filter(({ vector }) => covers(context, vector))];
+  const spots = covered.flatMap(({ blindSpots = [] }) => blindSpots);
+  if (version.start) spots.push(...blindSpotOf(version, [...bases, ...live], version.start));
+  // The context also covers other content that the writer has forgotten.
+  const parents = covered.filter(
+    ({ content }) => content.kind === "deleted" || hasSameBytes(content, base?.content ?? absent),
+  );
+  return inheritBlindSpots(spots, parents);
+}
+
 /** Writes an edit of the base. `onWritten` runs in the transaction of the write. */
 export function pathWrite(
   path: string,
-  { content, mtimeMs, isMerge, editor, formerPaths: renamedFrom, isSuspect, isWithdrawal }: Edit,
+  edit: Edit,
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
+  const { content, mtimeMs, isMerge, editor, isSuspect, isWithdrawal } = edit;
   const mergeId = base?.mergeId;
   const hasAccess = content.kind === "file" || content.kind === "directory";
-  const paths = hasAccess ? (renamedFrom ?? base?.formerPaths) : undefined;
+  const paths = hasAccess ? (edit.formerPaths ?? base?.formerPaths) : undefined;
   const formerPaths = paths && validPaths(paths);
-  const bodyOf = (branch: string | undefined): Uint8Array =>
+  const bodyOf = ({ branch, blindSpots }: Pick<Version, "branch" | "blindSpots">): Uint8Array =>
     encodeUtf8(
       JSON.stringify({
         ...content,
@@ -258,6 +296,7 @@ export function pathWrite(
         ...(isMerge && { isMerge }),
         mergeId,
         branch,
+        blindSpots,
         editor,
         formerPaths,
         isSuspect,
@@ -266,11 +305,13 @@ export function pathWrite(
     );
   const key = { class: space.class, type: pathType, key: path };
   const writers = Object.keys(base?.vector ?? {}).length + 4;
+  const spots = (base?.blindSpots?.length ?? 0) + 2;
   let written: Parameters<typeof onWritten>;
   return {
     ...key,
     bytes:
-      bodyOf(undefined).length +
+      bodyOf({}).length +
+      blindSpotBytes * spots +
       2 * branchChars +
       3 * path.length +
       48 * writers +
@@ -295,6 +336,8 @@ export function pathWrite(
       const [seen, self] = [vectorFrom(context), writerText(at.writer)];
       const skipsOwn = before.some((other) => (other.vector[self] ?? "") > (seen[self] ?? ""));
       const branch = skipsOwn ? timestampText(at.stamp) : base?.branch;
+      const atMs = timestampMs(at.stamp);
+      const blindSpots = blindSpotsOf({ ...edit, author, atMs }, base, before, seen);
       const version = {
         content,
         mtimeMs,
@@ -302,8 +345,9 @@ export function pathWrite(
         mergeId,
         vector,
         author,
-        atMs: timestampMs(at.stamp),
+        atMs,
         branch,
+        blindSpots,
         formerPaths,
         isSuspect,
       };
@@ -311,7 +355,7 @@ export function pathWrite(
       const epoch = epochField(epochOf(rows));
       return {
         ...key,
-        body: bodyOf(branch),
+        body: bodyOf(version),
         epoch,
         context: context.length === 0 ? undefined : context,
       };
