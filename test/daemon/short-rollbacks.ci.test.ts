@@ -4,7 +4,10 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { documentLimits } from "../../src/features/data/documents/limits.ts";
+import { hashOf } from "../../src/features/files/folders/model/content.ts";
+import { conflictCopyOf } from "../../src/features/files/folders/model/paths.ts";
 import { buildRelease, testedBuild, lastRelease } from "../../harness/releases/build.ts";
+import { soon, treeOf } from "../../harness/folder-of-test.ts";
 import { foundGroup, inSync, type Laptop, snapshot, switchOff } from "../support/laptops.ts";
 import { createNamespace, untilCopiesEqual } from "../support/private-copies.ts";
 import { bySuite, slowTest } from "../../harness/suite.ts";
@@ -125,6 +128,50 @@ async function forkWarnings({ daemon }: Laptop): Promise<string[]> {
 }
 
 slowTest(
+  "a forgotten file becomes a conflict copy on a member on the last release",
+  async (context) => {
+    const [ann, bob] = await foundGroup(context, ["ann", "bob"], {
+      ...ports,
+      build: buildRelease(lastRelease),
+    });
+    await ann.stop();
+    ann.build = testedBuild();
+    await ann.start(0);
+    const base = temporaryFolder();
+    const [here, there] = [join(base, "ann"), join(base, "bob")];
+    mkdirSync(here);
+    await ann.run("folder add --name notes", here);
+    await inSync(ann, bob);
+    await bob.run("folder join notes", there);
+    const save = async (path: string, text: string): Promise<void> => {
+      writeFileSync(join(here, path), text);
+      await ann.run("folder status notes --wait");
+    };
+    for (const path of ["once", "twice"]) await save(path, "first");
+    const rollBack = await snapshot(ann);
+    execFileSync("cp", ["-a", here, join(base, "copy")]);
+    for (const path of ["once", "twice"]) await save(path, "forgotten");
+    await ann.run("sync");
+    await switchOff(ann, bob);
+
+    rollBack();
+    rmSync(join(here, ".coterie"), { recursive: true });
+    execFileSync("cp", ["-a", `${join(base, "copy")}/.`, here]);
+    await ann.start(0);
+    await save("twice", "draft");
+    for (const path of ["once", "twice"]) await save(path, "later");
+    await bob.start(0);
+    // The last release knows no blind spots, so it keeps a version that two saves have covered only in its history.
+    const copy = conflictCopyOf("once", hashOf("forgotten"), 0);
+    const tree = { once: "later", twice: "later", [copy]: "forgotten" };
+    await expect.poll(() => [treeOf(here), treeOf(there)], soon).toEqual([tree, tree]);
+    expect(await ann.run("folder conflicts")).toMatchObject({
+      conflicts: [{ path: copy, losers: ["ann"], winners: ["ann"] }],
+    });
+  },
+);
+
+slowTest(
   "the warning names the machine, and the keys and files that it changed",
   async (context) => {
     const [ann, bob] = await foundGroup(context, ["ann", "bob"], ports);
@@ -160,16 +207,19 @@ slowTest(
     execFileSync("cp", ["-a", `${join(base, "copy")}/.`, here]);
     await ann.start(0);
     await change("later");
-    await save("a second save leaves no conflict copy");
+    await save("a second save covers the forgotten one");
+    await ann.run("kv put --multi secret again -n @p");
     await bob.start(0);
     await inSync(ann, bob);
     await untilCopiesEqual("@notes", ann, bob);
     // The window ends when ann retires the writer id, which may have to wait for bob's proof.
     await expect.poll(() => ann.keys("sys")).toContainEqual(expect.stringContaining("/closed/"));
     await ann.run("kv put --multi afterwards 1");
-    const keys = 'file "plan.txt" in @notes, multi "owner" in default, multi "secret" in @p';
+    const keys = 'file "plan.txt" in @notes, multi "secret" in @p';
     const message = `ann was rolled back or cloned, and may have overwritten its own earlier changes to: ${keys}`;
     for (const each of [ann, bob]) await expect.poll(() => forkWarnings(each)).toEqual([message]);
+    expect(await bob.run("kv get --multi owner")).toMatchObject({ count: 2 });
+    await expect.poll(() => Object.values(treeOf(here)), soon).toContain("forgotten");
     expect((await bob.attempt("dismiss ann")).out).toContain("dismissed: ann was rolled back");
     expect([await forkWarnings(bob), await forkWarnings(ann)]).toEqual([[], [message]]);
     ann.setClock(31);

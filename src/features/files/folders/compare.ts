@@ -35,9 +35,9 @@ export async function compare(
       contendersOf(liveVersions(state, path)).map((each) => [bytesId(each.content), each]),
     );
     for (const version of distinct.values().take(folderLimits.comparedVersionsMax)) {
-      const { author, content, editor = author, mtimeMs: modifiedAt } = version;
+      const { content, mtimeMs: modifiedAt } = version;
       const wins = path === original && hasSameBytes(content, winner);
-      const view = versionView(context, { ...version, author: editor });
+      const view = versionView(context, version);
       versions.push({ ...view, path, wins, modifiedAt, ...(await textOf(folder, content)) });
     }
   }

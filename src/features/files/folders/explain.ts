@@ -1,16 +1,19 @@
-/** Who changed a path, why a version won, and which conflicts there are. */
+/** Who changed a path, and why a version won. */
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
+import { sidesText } from "./conflict-text.ts";
+import { conflictAt } from "./conflicts.ts";
 import { Rules } from "./engine/rules.ts";
 import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
+import { editorsOf } from "./model/conflict-authors.ts";
 import { bytesId, type Content, hasSameBytes, isSameContent } from "./model/content.ts";
 import { conflictCopyOf, isConflictCopy, pathProblem } from "./model/paths.ts";
 import { contendersOf, type Version } from "./model/planner.ts";
 import { isPastDeletion } from "./recent-changes.ts";
-import type { Conflicts, Explanation } from "./schema.ts";
+import type { Explanation } from "./schema.ts";
 import { findWinner } from "./store/live-children.ts";
 import { liveVersions } from "./store/versions.ts";
 
@@ -28,7 +31,10 @@ export function checkPath(given: string): string {
 export const shortId = (content: Content): string | null =>
   content.kind === "file" || content.kind === "link" ? bytesId(content).slice(0, 8) : null;
 
-export function versionView(context: FeatureContext, { content, author, atMs }: Version) {
+export function versionView(context: FeatureContext, version: Version) {
+  const { content, atMs } = version;
+  const editors = editorsOf(version);
+  const author = editors[0]!;
   const size = content.kind === "file" ? content.size : null;
   return {
     kind: content.kind,
@@ -36,6 +42,7 @@ export function versionView(context: FeatureContext, { content, author, atMs }: 
     id: shortId(content),
     author: memberName(context, author),
     authorId: author,
+    ...(editors.length > 1 && { editors: editors.map((each) => memberName(context, each)) }),
     at: atMs,
   };
 }
@@ -47,7 +54,7 @@ export async function explain(
 ): Promise<Explanation> {
   if (path === "") return { path, versions: [], here: "this is the folder itself" };
   await folder.readOuterRules();
-  const { state } = folder.open();
+  const { index, state } = folder.open();
   const winner = await findWinner(state, path, createYielder(context.clock));
   const all = liveVersions(state, path);
   const live = all.every((version) => isPastDeletion(state, version)) ? [] : all;
@@ -58,15 +65,25 @@ export async function explain(
     return liveVersions(state, copy).length > 0 ? copy : undefined;
   };
   const hadConflict = live.some((version) => copyOf(version) !== undefined);
+  const sides = (at: string, kind: "copy" | "merge"): string => {
+    const conflict = conflictAt(folder, at, kind);
+    return conflict === undefined ? "" : `: ${sidesText(conflict)}`;
+  };
   const versions = live.map((version) => {
     const wins = hasSameBytes(version.content, winner);
     const copy = copyOf(version);
-    const view = versionView(context, version);
     if (copy !== undefined && !wins) {
-      return { ...view, kind: "moved aside", wins, why: `the concurrent version became ${copy}` };
+      const why = `the concurrent version became ${copy}${sides(copy, "copy")}`;
+      // The deletion is by whoever resolved the conflict.
+      const moved = [...liveVersions(state, copy), ...index.history(copy)].find(
+        (each) => each.sides ?? each.editor,
+      );
+      const loser = { ...version, editor: moved?.editor, sides: moved?.sides, isMerge: false };
+      return { ...versionView(context, loser), kind: "moved aside", wins, why };
     }
+    const view = versionView(context, version);
     const why = wins
-      ? whyItWins(path, version, live, hadConflict)
+      ? whyItWins(path, version, live, hadConflict, (kind) => sides(path, kind))
       : whyItLoses(version, winner, live);
     return { ...view, wins, why };
   });
@@ -78,11 +95,13 @@ function whyItWins(
   { content, isMerge }: Version,
   live: readonly Version[],
   hadConflict: boolean,
+  sides: (kind: "copy" | "merge") => string,
 ): string {
   const others = live.filter((other) => !hasSameBytes(other.content, content));
-  if (isMerge && others.length === 0) return "it merges concurrent edits to different lines";
+  if (isMerge && others.length === 0)
+    return `it merges concurrent changes to different lines${sides("merge")}`;
   if (isConflictCopy(path) && content.kind !== "deleted")
-    return "it is the copy of a version that lost a conflict";
+    return `it is a conflict copy${sides("copy")}`;
   if (others.length === 0) return "it replaces all earlier versions";
   const contenders = contendersOf(live);
   if (
@@ -144,17 +163,4 @@ async function stateHere(
   if (base === undefined && winner.kind === "deleted")
     return isKnown ? "it is deleted" : "no member has published it";
   return base !== undefined && isSameContent(base.content, winner) ? "up to date" : "being updated";
-}
-
-export function conflictsOf(context: FeatureContext, folder: Folder, isWhole = false): Conflicts {
-  const { state } = folder.open();
-  const all = folder.conflicts().flatMap(([path, kind]) => {
-    const versions = contendersOf(liveVersions(state, path));
-    const at = versions[0]?.atMs ?? 0;
-    const isOld = kind === "merge" && context.clock.wallMs() - at > folderLimits.historyMs;
-    const authorIds = [...new Set(versions.map(({ author }) => author))];
-    const authors = [...new Set(authorIds.map((author) => memberName(context, author)))];
-    return isOld || versions.length === 0 ? [] : [{ path, kind, authors, authorIds, at }];
-  });
-  return { conflicts: [...all.take(isWhole ? Infinity : folderLimits.listedMax)] };
 }

@@ -113,6 +113,11 @@ export class Folder {
     return peers.map((peer) => memberName(this.#context, peer)).toSorted();
   }
 
+  /** @internal The distinct names of these members. */
+  namesOf(peers: readonly string[]): string[] {
+    return [...new Set(peers.map((peer) => memberName(this.#context, peer)))];
+  }
+
   /** @internal */
   get sealedCopies(): ReturnType<SealedViews> {
     return this.#context.sealedCopies(this.settings.id);

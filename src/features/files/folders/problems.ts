@@ -1,9 +1,12 @@
 /** What is wrong with a folder. */
 import { plural } from "../../../cli/format.ts";
+import { quotePath } from "../../../core/errors.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import { failure, type Problem, warning } from "../../framework/problem.ts";
 import { namesText } from "../../safety/sync/text.ts";
 import { stoppedReason } from "./audit/barrier.ts";
+import { sidesText } from "./conflict-text.ts";
+import { conflictAt } from "./conflicts.ts";
 import { missingDirectory } from "./directories.ts";
 import type { Engine } from "./engine/engine.ts";
 import { UnknownDirectory } from "./engine/marker.ts";
@@ -19,6 +22,13 @@ export const count = (items: Iterable<unknown>): number =>
 
 export const countConflicts = (folder: Folder): number =>
   count(folder.conflicts().filter(([, kind]) => kind !== "merge"));
+
+function firstConflictText(folder: Folder, conflicts: number): string {
+  const first = folder.conflicts().find(([, kind]) => kind !== "merge");
+  const conflict = first && conflictAt(folder, ...first);
+  if (conflict === undefined) return "";
+  return `${conflicts === 1 ? ":" : ", such as"} ${quotePath(conflict.path)} (${sidesText(conflict)})`;
+}
 
 /** With the folder's name, which only members with access get to see. */
 export function namedProblemsOf(folder: Folder): Problem[] {
@@ -129,7 +139,7 @@ function* problemsWhileRunning(
   if (conflicts > 0)
     yield warning(
       "FOLDER_CONFLICTS",
-      plural(conflicts, "conflict"),
+      plural(conflicts, "conflict") + firstConflictText(folder, conflicts),
       `list them with: ${command("conflicts")}`,
     );
   if (engine.watchProblem !== undefined) {

@@ -7,6 +7,7 @@ import type { StateWithHistory } from "../../../history/state-with-history.ts";
 import { scopeNamespace } from "../../../private-namespaces/genesis.ts";
 import { latestEntries, type WrittenEntry } from "../../../state/storage/recent-writes.ts";
 import { folderLimits } from "./limits.ts";
+import { editorsOf } from "./model/conflict-authors.ts";
 import { bytesId } from "./model/content.ts";
 import { parentOf } from "./model/paths.ts";
 import { contendersOf, type Version } from "./model/planner.ts";
@@ -28,8 +29,11 @@ export function recentChanges(
     const path = written.keyRef.key;
     const action = isPathKey(written.keyRef) && !changes.has(path) && actionOf(state, written);
     if (!action) continue;
-    const { author, atMs } = versionOf(written);
-    changes.set(path, { path, action, author: nameOf(author), authorId: author, at: atMs });
+    const version = versionOf(written);
+    const editors = editorsOf(version);
+    const by = { author: nameOf(editors[0]!), authorId: editors[0]! };
+    const all = editors.length > 1 && { editors: editors.map(nameOf) };
+    changes.set(path, { path, action, ...by, ...all, at: version.atMs });
     if (changes.size === folderLimits.recentChangesMax) break;
   }
   return [...changes.values()];

@@ -11,7 +11,8 @@ import { withLosses } from "../../safety/losses/losses.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
 import { Compacted, compactFolder } from "./compact.ts";
 import { compare } from "./compare.ts";
-import { checkPath, conflictsOf, explain } from "./explain.ts";
+import { conflictsOf } from "./conflicts.ts";
+import { checkPath, explain } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import type { Folders } from "./folders.ts";
 import { folderLimits } from "./limits.ts";
@@ -153,8 +154,9 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
       query: ConflictsQuery,
       response: { as: "json", schema: schema.Conflicts },
       handle: ({ params, query }) => {
-        const conflicts = conflictsOf(context, folders.get(params.name), query.all).conflicts.map(
-          (each) => (each.kind === "copy" ? { ...each, original: originalOf(each.path) } : each),
+        const found = conflictsOf(folders.get(params.name), context.clock.wallMs(), query.all);
+        const conflicts = found.conflicts.map((each) =>
+          each.kind === "copy" ? { ...each, original: originalOf(each.path) } : each,
         );
         return jsonReply({ conflicts });
       },

@@ -215,8 +215,13 @@ const version = {
   kind: Type.String({ description: "file, directory, link, deleted, moved aside or unsupported" }),
   size: Type.Union([Count, Type.Null()]),
   id: Type.Union([Type.String(), Type.Null()], { description: "of a file's or link's content" }),
-  author: Type.String(),
+  author: Type.String({
+    description: "who wrote its content, even if another member resolved a conflict",
+  }),
   authorId: PeerId,
+  editors: Type.Optional(
+    Type.Array(Type.String(), { description: "of a merge: all who wrote its content" }),
+  ),
   at: Time,
 };
 
@@ -270,6 +275,7 @@ const FileChange = Type.Object({
   }),
   author: Type.String(),
   authorId: Type.String({ description: "peer id" }),
+  editors: version.editors,
   at: Type.Number({ description: "when its author published it, Unix ms" }),
 });
 export type FileChange = Static<typeof FileChange>;
@@ -294,8 +300,14 @@ export const Conflicts = Type.Object(
         original: Type.Optional(
           Type.String({ description: "for a conflict copy: the original path" }),
         ),
-        authors: Type.Array(Type.String()),
+        authors: Type.Array(Type.String(), { description: "the losers, and then the winners" }),
         authorIds: PeerIds,
+        losers: Type.Array(Type.String(), {
+          description: "who wrote the version that lost; of a merge, the earlier one",
+        }),
+        winners: Type.Array(Type.String(), {
+          description: "who wrote the version that won; empty if that is not known",
+        }),
         at: Time,
       }),
       { description: "the first 1,000, or with `all` every one" },

@@ -1,6 +1,6 @@
 /**
  * Names the members that were rolled back or cloned, and the keys and files that may have lost a change. A replaced entry leaves no
- * trace, so these are all that the member changed in its window (state/forks/fork-windows.ts), except for the types that merge anyway.
+ * trace, so these are all that the member changed in its window (state/forks/fork-windows.ts), except for the changes that replace nothing unseen.
  */
 import { equals } from "uint8arrays/equals";
 import { peerIdOf } from "../../../core/ids.ts";
@@ -117,19 +117,24 @@ function keysAtRisk(stores: readonly NamedStore[], sightings: readonly Sighting[
     let read = 0;
     for (const found of entries) {
       if (++read > entriesReadMax) break;
-      if (isAtRisk(found, window.writer)) names.add(keyName(found, name));
+      if (isAtRisk(found, window.writer, after)) names.add(keyName(found, name));
     }
     if (read > entriesReadMax) isComplete = false;
   }
   return { names: [...names], isComplete };
 }
 
-function isAtRisk({ writer, entry }: WindowEntry, forked: Uint8Array): boolean {
+function isAtRisk({ writer, entry }: WindowEntry, forked: Uint8Array, after: bigint): boolean {
   if (!equals(authorOfWriter(writer), authorOfWriter(forked))) return false;
   if (entry.type === docType || entry.class === mergeClasses.perWriter)
     return equals(writer, forked);
   if (entry.class === mergeClasses.appendOnly) return entry.range !== undefined;
-  return entry.class !== mergeClasses.lastWriterWins;
+  if (entry.class === mergeClasses.lastWriterWins) return false;
+  // The first change in the window covers only what the writer knew. A second one covers the first, and all before it.
+  const coversForgotten = entry.context?.some(
+    (seen) => equals(seen.writer, forked) && seen.stamp > after,
+  );
+  return coversForgotten === true || entry.epoch !== undefined;
 }
 
 function keyName({ namespace, entry: { type, key } }: WindowEntry, storeName?: string): string {

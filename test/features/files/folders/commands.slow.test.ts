@@ -66,7 +66,7 @@ test("join asks before it takes existing files, and keeps those that differ", as
   });
   await converged();
   expect((await json(other, "conflicts")).conflicts).toMatchObject([
-    { kind: "copy", authors: ["other"] },
+    { kind: "copy", authors: ["other", "one"] },
   ]);
 });
 

@@ -3,10 +3,12 @@ import { toCoterieError } from "../../../../core/errors.ts";
 import { scopeNamespace } from "../../../../private-namespaces/genesis.ts";
 import type { DeferredWrite } from "../../../../state/write.ts";
 import { folderLimits } from "../limits.ts";
+import { type Sides, sidesOf } from "../model/conflict-authors.ts";
 import { absent, bytesId, type Content, hasSameBytes } from "../model/content.ts";
 import { isConflictCopy, originalOf } from "../model/paths.ts";
+import { contendersOf } from "../model/planner.ts";
 import type { Base } from "../store/folder-index.ts";
-import { type Edit, fitsContext, pathWrite, startOf } from "../store/versions.ts";
+import { type Edit, fitsContext, liveVersions, pathWrite, startOf } from "../store/versions.ts";
 import type { Backlog } from "./backlog.ts";
 import { type Deletions, isDeletion } from "./deletions.ts";
 import type { Downloads } from "./downloads.ts";
@@ -112,15 +114,31 @@ export class Publisher {
   }
 
   /** A received file has the time of its arrival, and its conflict copy would seem to be this node's work. */
-  #originOf(copy: string, content: Content): Partial<Edit> {
-    const { index, self } = this.#deps;
-    const path = originalOf(copy);
+  #originOf(task: Task): Partial<Edit> {
+    const { index, self, state } = this.#deps;
+    const { content } = task.seen;
+    const from = this.formerPath(task);
+    if (from !== undefined && isConflictCopy(from) && from !== originalOf(task.path))
+      return { sides: index.base(from)!.sides };
+    const path = originalOf(task.path);
     const loser = [...index.history(path), index.base(path)].findLast(
       (each) => each && hasSameBytes(each.content, content),
     );
+    // A deletion wins only over a version that its author has forgotten.
+    const live = liveVersions(state, path);
+    const winner = [...contendersOf(live), ...live].find(
+      (each) => !hasSameBytes(each.content, content),
+    );
+    const sides = sidesOf([loser ?? { author: self, isMerge: false }], winner ? [winner] : []);
     return loser === undefined || loser.author === self
-      ? {}
-      : { mtimeMs: loser.mtimeMs, editor: loser.author };
+      ? { sides }
+      : { sides, mtimeMs: loser.mtimeMs, editor: loser.author };
+  }
+
+  /** Until a merge is published, its base is the winner, and the loser is the last file that went to history. */
+  #sidesOfMerge(path: string, base: Base): Sides | undefined {
+    const loser = this.#deps.index.history(path).findLast(({ file }) => file !== undefined);
+    return loser && sidesOf([loser], [base]);
   }
 
   /** Where the file may come from, and whether rot may have changed it. Members keep what they had at its first former path. */
@@ -147,13 +165,15 @@ export class Publisher {
     const { backlog, clock, deletions, downloads, index, state } = this.#deps;
     const { stat, isRacy, blocks } = seen;
     const isDeleted = seen.content.kind === "deleted";
+    const isMerge = base?.stat === undefined && base?.isMerge === true;
     const edit = {
       content: isDeleted ? deletionOf(path, base?.content ?? absent) : seen.content,
       mtimeMs: Math.floor(stat?.mtimeMs ?? deletions.waitedSinceMs(path) ?? clock.wallMs()),
-      isMerge: base?.stat === undefined && base?.isMerge === true,
+      isMerge,
+      ...(isMerge && { sides: this.#sidesOfMerge(path, base) }),
       start: startOf(state),
       ...this.#lineageOf(task),
-      ...(base === undefined && isConflictCopy(path) && this.#originOf(path, seen.content)),
+      ...(base === undefined && isConflictCopy(path) && this.#originOf(task)),
     };
     return pathWrite(path, edit, base, (version, concurrent) => {
       index.setBase(path, isDeleted ? undefined : { ...version, stat, isRacy }, { blocks });

@@ -7,6 +7,7 @@
  *  3. The disk is overwritten only where it equals the base, and the base has neither lost nor been forgotten by its author.
  */
 import { type BlindSpot, isBlindTo } from "./blind-spots.ts";
+import type { Sides } from "./conflict-authors.ts";
 import {
   absent,
   bytesId,
@@ -25,6 +26,8 @@ export type Version = {
   readonly author: string;
   /** Of a conflict copy that another member made: who wrote the version that lost, according to that member. */
   readonly editor?: string | undefined;
+  /** Of a merge or a conflict copy: who wrote the two versions, according to its author. */
+  readonly sides?: Sides | undefined;
   /** When it was published, and when the file was modified or found missing. Unix ms. */
   readonly atMs: number;
   readonly mtimeMs: number;

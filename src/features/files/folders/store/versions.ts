@@ -30,6 +30,7 @@ import {
   type Start,
   validBlindSpots,
 } from "../model/blind-spots.ts";
+import { isPeerId, type Sides, validSides } from "../model/conflict-authors.ts";
 import { absent, bytesId, type Content, hasSameBytes } from "../model/content.ts";
 import { mergeIdChars } from "../model/merge-id.ts";
 import { pathProblem } from "../model/paths.ts";
@@ -51,7 +52,14 @@ export const isPathKey = (key: KeyRef): boolean =>
 
 export type Edit = Pick<
   Version,
-  "content" | "mtimeMs" | "isMerge" | "editor" | "formerPaths" | "isSuspect" | "isWithdrawal"
+  | "content"
+  | "mtimeMs"
+  | "isMerge"
+  | "editor"
+  | "sides"
+  | "formerPaths"
+  | "isSuspect"
+  | "isWithdrawal"
 > & {
   /** Given if the writer may have forgotten versions. */
   readonly start?: Start | undefined;
@@ -178,6 +186,7 @@ export function versionOf({
   const fields = body === undefined ? { kind: "deleted" } : (parseFields(body, bodyBytesMax) ?? {});
   const { mtimeMs, isMerge, mergeId, branch, editor, formerPaths, isSuspect, blindSpots } = fields;
   const atMs = timestampMs(stamp);
+  const sides = validSides(fields["sides"]) ?? (isMerge === true ? lastTwo(context) : undefined);
   // A deletion that was signed again may be later than a live version by the same writer, which its timestamp would cover too.
   const stamps = body === undefined ? context : [...context, { writer, stamp }];
   return {
@@ -187,7 +196,8 @@ export function versionOf({
     atMs,
     mtimeMs: typeof mtimeMs === "number" && Math.abs(mtimeMs) < 2 ** 43 ? mtimeMs : atMs,
     isMerge: isMerge === true,
-    ...(typeof editor === "string" && /^\w{52}$/.test(editor) && { editor }),
+    ...(isPeerId(editor) && { editor }),
+    ...(sides && { sides }),
     ...(typeof mergeId === "string" && mergeId.length === mergeIdChars && { mergeId }),
     ...(typeof branch === "string" && branch.length === branchChars && { branch }),
     ...(Array.isArray(formerPaths) && { formerPaths: validPaths(formerPaths) }),
@@ -195,6 +205,12 @@ export function versionOf({
     ...(isSuspect === true && { isSuspect }),
     ...(fields["isWithdrawal"] === true && fields["kind"] === "deleted" && { isWithdrawal: true }),
   };
+}
+
+/** For a merge by 0.9.0, which names no sides. The two latest writes that it covers are later than the common ancestor. */
+function lastTwo(context: readonly WriterStamp[]): Sides | undefined {
+  const [won, lost] = context.toSorted((a, b) => (a.stamp > b.stamp ? -1 : 1));
+  return won && lost && { lost: [authorOf(lost.writer)], won: [authorOf(won.writer)] };
 }
 
 /** Those that fit into half of a body. */
@@ -283,7 +299,7 @@ export function pathWrite(
   base: Ancestor | undefined,
   onWritten: (version: Version, concurrent: readonly Version[]) => void,
 ): DeferredWrite {
-  const { content, mtimeMs, isMerge, editor, isSuspect, isWithdrawal } = edit;
+  const { content, mtimeMs, isMerge, editor, sides, isSuspect, isWithdrawal } = edit;
   const mergeId = base?.mergeId;
   const hasAccess = content.kind === "file" || content.kind === "directory";
   const paths = hasAccess ? (edit.formerPaths ?? base?.formerPaths) : undefined;
@@ -298,6 +314,7 @@ export function pathWrite(
         branch,
         blindSpots,
         editor,
+        sides,
         formerPaths,
         isSuspect,
         isWithdrawal,
@@ -348,6 +365,7 @@ export function pathWrite(
         atMs,
         branch,
         blindSpots,
+        sides,
         formerPaths,
         isSuspect,
       };

@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import { humanAgo } from "../../../../cli/format.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
+import { sidesText } from "../../../files/folders/conflict-text.ts";
 import type { JoinedFolder } from "../../../files/folders/schema.ts";
 import { completionOf, isUnasked, memberText } from "../../../files/folders/summary-text.ts";
 import { replaceAddress, type ViewProps } from "./address.ts";
@@ -55,7 +56,7 @@ function Problems({ folder: { name, warnings } }: Props): JSX.Element {
 
 const conflictTexts = {
   copy: "A conflict copy",
-  merge: "Edits were merged",
+  merge: "Merged",
   loser:
     "Waits for the member that has the losing version; if that is gone for good, run coterie folder keep FILE",
 };
@@ -72,11 +73,11 @@ function Conflicts({ folder }: Props): JSX.Element {
       <Loaded result={result}>
         {({ conflicts }) => (
           <List empty="There are no conflicts.">
-            {conflicts.map(({ path, kind, original, authors, at }) => (
+            {conflicts.map(({ path, kind, original, losers, winners, at }) => (
               <Row
                 key={path}
                 title={path}
-                detail={`${conflictTexts[kind]} · ${authors.join(", ")}, ${humanAgo(at)}`}
+                detail={`${conflictTexts[kind]} · ${sidesText({ kind, losers, winners })}, ${humanAgo(at)}`}
               >
                 {kind !== "merge" && (
                   <Button
@@ -105,11 +106,11 @@ function RecentChanges({ folder: { name }, members }: Props): JSX.Element {
       <Loaded result={result}>
         {({ changes }) => (
           <ShortList empty="This node knows of no recent changes.">
-            {changes.map(({ path, action, author, authorId, at }) => (
+            {changes.map(({ path, action, author, authorId, editors, at }) => (
               <Row
                 key={path}
                 title={path}
-                detail={`${action} by ${members.get(authorId)?.name ?? author}, ${humanAgo(at)}`}
+                detail={`${action} by ${editors?.join(" and ") ?? members.get(authorId)?.name ?? author}, ${humanAgo(at)}`}
               />
             ))}
           </ShortList>

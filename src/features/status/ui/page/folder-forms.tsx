@@ -22,13 +22,14 @@ type Version = {
   readonly id: string | null;
   readonly size: number | null;
   readonly author: string;
+  readonly editors?: readonly string[];
   readonly at: number;
 };
 
 const directoryLabel = "Directory on this machine";
 
-export function versionText({ kind, size, author, at }: Version): string {
-  return `${size === null ? kind : humanBytes(size)} by ${author}, ${new Date(at).toLocaleString()}`;
+export function versionText({ kind, size, author, editors = [author], at }: Version): string {
+  return `${size === null ? kind : humanBytes(size)} by ${editors.join(" and ")}, ${new Date(at).toLocaleString()}`;
 }
 
 export function addFolder({ home, peerId }: NodeView): void {
