@@ -222,6 +222,13 @@ export const plants: Readonly<Record<string, Plant>> = {
     to: "false ?",
     found: { mode: ["--folders"], seed: 10, seedsMax: 20, violation: lostContent },
   },
+  /** With `--folders`: a version that a rolled-back machine has forgotten is replaced like an outdated one. */
+  "forgotten-version-replaced": {
+    file: "src/features/files/folders/model/planner.ts",
+    from: "|| isForgotten(base, live)",
+    to: "",
+    found: { mode: ["--folders"], seed: 23, seedsMax: 200, violation: lostContent },
+  },
   /** With `--folders`: downloads are put in place without a flush. */
   "download-unflushed": {
     file: "src/features/files/folders/engine/build-files.ts",

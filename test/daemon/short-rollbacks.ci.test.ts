@@ -218,7 +218,8 @@ slowTest(
     const keys = 'file "plan.txt" in @notes, multi "secret" in @p';
     const message = `ann was rolled back or cloned, and may have overwritten its own earlier changes to: ${keys}`;
     for (const each of [ann, bob]) await expect.poll(() => forkWarnings(each)).toEqual([message]);
-    expect(await bob.run("kv get --multi owner")).toMatchObject({ count: 2 });
+    // The key that is not named has lost nothing.
+    expect((await bob.attempt("kv get owner")).out).toMatch(/later[^]*forgotten/);
     await expect.poll(() => Object.values(treeOf(here)), soon).toContain("forgotten");
     expect((await bob.attempt("dismiss ann")).out).toContain("dismissed: ann was rolled back");
     expect([await forkWarnings(bob), await forkWarnings(ann)]).toEqual([[], [message]]);

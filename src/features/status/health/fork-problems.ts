@@ -132,7 +132,7 @@ function isAtRisk({ writer, entry }: WindowEntry, forked: Uint8Array, after: big
   if (entry.class === mergeClasses.lastWriterWins) return false;
   // The first change in the window covers only what the writer knew. A second one covers the first, and all before it.
   const coversForgotten = entry.context?.some(
-    (seen) => equals(seen.writer, forked) && seen.stamp > after,
+    (seen) => equals(authorOfWriter(seen.writer), authorOfWriter(forked)) && seen.stamp > after,
   );
   return coversForgotten === true || entry.epoch !== undefined;
 }
