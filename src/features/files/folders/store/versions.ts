@@ -283,8 +283,8 @@ function blindSpotsOf(
   if (version.isWithdrawal) return undefined;
   const bases = base === undefined ? [] : [base];
   const covered = [...bases, ...live.filter(({ vector }) => covers(context, vector))];
-  const spots = covered.flatMap(({ blindSpots = [] }) => blindSpots);
-  if (version.start) spots.push(...blindSpotOf(version, [...bases, ...live], version.start));
+  const own = version.start ? blindSpotOf(version, [...bases, ...live], version.start) : [];
+  const spots = [...covered.flatMap(({ blindSpots = [] }) => blindSpots), ...own];
   // The context also covers other content that the writer has forgotten.
   const parents = covered.filter(
     ({ content }) => content.kind === "deleted" || hasSameBytes(content, base?.content ?? absent),
