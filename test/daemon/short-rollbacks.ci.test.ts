@@ -219,7 +219,9 @@ slowTest(
     const message = `ann was rolled back or cloned, and may have overwritten its own earlier changes to: ${keys}`;
     for (const each of [ann, bob]) await expect.poll(() => forkWarnings(each)).toEqual([message]);
     // The key that is not named has lost nothing.
-    expect((await bob.attempt("kv get owner")).out).toMatch(/later[^]*forgotten/);
+    const owner = { ns: "default", key: "owner" };
+    const { values } = await bob.daemon.client.request("GET /v1/multi/{ns}/{key}", owner);
+    expect(values).toHaveLength(2);
     await expect.poll(() => Object.values(treeOf(here)), soon).toContain("forgotten");
     expect((await bob.attempt("dismiss ann")).out).toContain("dismissed: ann was rolled back");
     expect([await forkWarnings(bob), await forkWarnings(ann)]).toEqual([[], [message]]);
