@@ -45,7 +45,7 @@ test("an inherited blind spot begins after what any parent knows of it", () => {
 test("only the latest well-formed blind spots are taken from an entry", () => {
   const good = spot(1, 2);
   const [author] = good;
-  const bad = ["abc", [author, 1], [12345678, 1, 2], ["short", 1, 2], ["\n".repeat(8), 1, 2]];
+  const bad = [null, [author, 1], [12345678, 1, 2], ["short", 1, 2], ["\n".repeat(8), 1, 2]];
   expect(validBlindSpots([...bad, [author, 1, "2"], good])).toEqual([good]);
   const many = Array.from({ length: 40 }, (_, at) => spot(at, at + 1));
   expect(validBlindSpots(many)).toEqual(many.slice(8));

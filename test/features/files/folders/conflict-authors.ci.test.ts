@@ -4,7 +4,10 @@ import type { Machine } from "../../../../sim/folders/machine.ts";
 import { move, save, treeOf } from "../../../../sim/folders/user.ts";
 import { sidesText } from "../../../../src/features/files/folders/conflict-text.ts";
 import { sidesAt } from "../../../../src/features/files/folders/conflicts.ts";
-import { validSides } from "../../../../src/features/files/folders/model/conflict-authors.ts";
+import {
+  editorsOf,
+  validSides,
+} from "../../../../src/features/files/folders/model/conflict-authors.ts";
 import { isConflictCopy } from "../../../../src/features/files/folders/model/paths.ts";
 import { group } from "./sim-of-test.ts";
 
@@ -80,11 +83,17 @@ test("a merge of three edits names all three", async () => {
   expect(new Set([...lost, ...won])).toEqual(new Set([ann.peer, bob.peer, carl.peer]));
 });
 
+test("a copy is the work of the side that lost, and a merge that of both", () => {
+  const version = { author: "nas", sides: { lost: ["laptop"], won: ["pi"] } };
+  expect(editorsOf({ ...version, isMerge: false })).toEqual(["laptop"]);
+  expect(editorsOf({ ...version, isMerge: true })).toEqual(["laptop", "pi"]);
+});
+
 test("only a few peer ids are taken from another member's entry", () => {
   const id = "a".repeat(52);
   for (const value of [null, 1, { lost: id }, { lost: ["x"], won: [id] }])
     expect(validSides(value)).toBeUndefined();
-  expect(validSides({ lost: [id, 1], won: Array(9).fill(id) })).toEqual({
+  expect(validSides({ lost: [id, [id]], won: Array(9).fill(id) })).toEqual({
     lost: [id],
     won: Array(4).fill(id),
   });

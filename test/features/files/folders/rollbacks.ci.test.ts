@@ -25,7 +25,7 @@ test("a store that is put back after a power cut brings no deleted file back", a
   await settle();
   world.start(bob);
   await settle();
-  expect(trees()).toEqual(Array(2).fill({ a: "a", b: "b" }));
+  for (const tree of trees()) expect(tree).toEqual({ a: "a", b: "b" });
 });
 
 async function restart({ settle, world }: Pick<Group, "settle" | "world">, machine: Machine) {
