@@ -19,6 +19,7 @@ type Lineage = { readonly vector: Vector; readonly blindSpots?: readonly BlindSp
 type Write = { readonly author: string; readonly atMs: number };
 
 const authorChars = 8;
+const authorPattern = new RegExp(`^\\w{${authorChars}}$`);
 
 export function isBlindTo({ blindSpots = [] }: Lineage, write: Write): boolean {
   return blindSpots.some((spot) => contains(spot, write));
@@ -70,7 +71,7 @@ export function validBlindSpots(spots: readonly unknown[]): BlindSpot[] {
   return spots.slice(-folderLimits.blindSpotsMax).filter((spot): spot is BlindSpot => {
     if (!Array.isArray(spot) || spot.length !== 3) return false;
     const [author, ...times] = spot;
-    const isAuthor = typeof author === "string" && /^\w+$/.test(author);
-    return isAuthor && author.length === authorChars && times.every(Number.isSafeInteger);
+    const isAuthor = typeof author === "string" && authorPattern.test(author);
+    return isAuthor && times.every(Number.isSafeInteger);
   });
 }
