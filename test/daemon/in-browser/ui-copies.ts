@@ -93,7 +93,7 @@ export function testCopies(setup: () => Setup): void {
       page.getByRole("listitem").filter({ hasText: "A conflict copy" }),
       "Compare plan.txt",
     );
-    await page.getByText("one's version lost to other's").waitFor();
+    await page.getByText("A conflict copy · one's version lost to other's").waitFor();
     await page.getByRole("radio", { name: /by one, .*2019/ }).waitFor();
     await page.getByRole("radio", { name: /by other, .*2021/ }).waitFor();
     const lines = await page.getByRole("region", { name: "Differences" }).innerText();
