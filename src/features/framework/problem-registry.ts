@@ -289,6 +289,12 @@ export const problemRegistry = {
       "A later version of Coterie has written a keeper's copy, so this node can neither read nor extend it.",
     fix: "Upgrade Coterie on this machine.",
   },
+  KEEPER_NOT_RECOVERED: {
+    severity: "warning",
+    meaning:
+      "`coterie keeper recover` could not read one of the keepers, which may have the latest changes. `sync` fails meanwhile.",
+    fix: "Start that keeper, and run `coterie keeper recover NAME --root-key` again. If it is lost for good, run `coterie keeper rm NAME MEMBER`.",
+  },
   KEEPER_NOT_SEALED: {
     severity: "warning",
     meaning:

@@ -25,7 +25,9 @@ import {
 } from "../../../private-namespaces/policy.ts";
 import { overrulingWrites } from "../../../private-namespaces/removal.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
+import type { LossContext } from "../../safety/losses/holder-losses.ts";
 import { reportLosses } from "../../safety/losses/own-losses.ts";
+import { sealedCopies } from "../../safety/losses/sealed-losses.ts";
 import {
   ambiguousName,
   checkManager,
@@ -236,8 +238,10 @@ export async function joinNamespace(
     await waitUntil(isReady, { ...waitLimits, signal });
 }
 
-/** Makes a holder a writer, and declares its copy complete. */
-export async function recoverNamespace(context: ManageContext, policy: Policy, member: string) {
+const readKeeperMs = 4_000;
+
+/** Makes a holder a writer, and declares its copy complete. Afterwards it throws `PARTIAL` if a keeper or an absent writer may have more. */
+export async function recoverNamespace(context: ManageContext & LossContext, policy: Policy, member: string) {
   checkManager(context, policy);
   const { scopes } = context.node;
   const name = `@${policy.genesis.name}`;
@@ -264,11 +268,34 @@ export async function recoverNamespace(context: ManageContext, policy: Policy, m
         `choose one of the holders that this shows: coterie namespace show ${quote(name)}`,
     });
   }
+  const unread = await unreadSources(context, policy, peer);
   await scopes.policies.write([
     { scope: policy.id, name: rulePrefix + peer, fields: { access: "write" } },
     { scope: policy.id, name: "recovery", fields: { peer, store } },
     ...overrulingWrites(policy),
   ]);
+  if (unread.length === 0) return;
+  const names = unread.map((each) => memberName(context, each)).join(", ");
+  const cure = sealedCure(context, policy);
+  throw new CoterieError(
+    "PARTIAL",
+    `${name} is in use again, but without the changes that may be only on ${names}`,
+    { hint: `start ${names}, unless lost for good${cure === undefined ? "" : `; ${cure}`}` },
+  );
+}
+
+/** Reads the keepers, and returns those that it cannot, with the other writers that have a complete copy. */
+async function unreadSources(context: LossContext, policy: Policy, peer: PeerId) {
+  const options = { withinMs: readKeeperMs, withFiles: false };
+  const keepers = policy.keepers();
+  const failures = await Promise.all(
+    keepers.map((keeper) => sealedCopies(context).read(policy.id, keeper, options)),
+  );
+  return [
+    ...policy.holders().filter((each) => each !== peer && policy.isReadyWriter(each)),
+    ...keepers.filter((_, at) => failures[at] !== undefined),
+    ...policy.lapsedKeepers(),
+  ];
 }
 
 /** As `HeldScope.handOver`, but another member must also have flushed a writer's entries. Equal states do not prove that. */

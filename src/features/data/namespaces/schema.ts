@@ -167,6 +167,12 @@ export const NamespaceUndo = Type.Object(
     differences: Type.Array(Difference, { description: "the first of them, the unseen first" }),
     formerWriters: Type.Array(Type.String(), { description: "members that have no access now" }),
     formerReaders: Type.Array(Type.String(), { description: "likewise" }),
+    gap: Type.Optional(
+      Type.Object(
+        { message: Type.String(), fix: Type.String() },
+        { description: "present if the copy may lack changes" },
+      ),
+    ),
     revived: Type.Optional(
       Type.Object(
         {

@@ -11,7 +11,7 @@ export async function undo(call: CommandContext, ns: string, options: UndoReques
   const { replace = [], newReaders = false } = options;
   const input = { ns, json: { replace, newReaders }, timeoutMs: Infinity };
   const result = await client.request("POST /v1/namespaces/{ns}/undo", input);
-  const { name, from, written, unchanged, differences, revived } = result;
+  const { name, from, written, unchanged, differences, gap, revived } = result;
   if (revived && !out.json) return printRevival(call, name, revived);
   const replacing = (some: readonly Difference[]): string => {
     const keys = [...new Set(some.slice(0, shownMax).map(({ key }) => `--replace ${quote(key)}`))];
@@ -32,9 +32,11 @@ export async function undo(call: CommandContext, ns: string, options: UndoReques
       hint: `read them with -n ${quote(from)}; to overwrite the values in ${name}, run: coterie ${replacing(unseen)}; to give them up, run: coterie namespace purge ${quote(from)} --force`,
     });
   }
-  if (differences.length === 0) return;
-  const command = call.commandLine(replacing(differences));
-  out.noteUnlessJson(escapeText(`To overwrite them with the values of the copy: ${command}`));
+  if (differences.length > 0) {
+    const command = call.commandLine(replacing(differences));
+    out.noteUnlessJson(escapeText(`To overwrite them with the values of the copy: ${command}`));
+  }
+  if (gap) throw new CoterieError("PARTIAL", gap.message, { hint: gap.fix });
 }
 
 async function printRevival(

@@ -65,7 +65,26 @@ export async function undoRemoval(
     differences: differences.slice(0, differencesMax),
     formerWriters: leftOut("write"),
     formerReaders: leftOut("read"),
+    ...(isCurrent && gapOf(context, copy, from)),
   };
+}
+
+/** A keeper serves a removed namespace to nobody, so this node cannot tell what its copy lacks of the keeper's. */
+function gapOf(
+  context: FeatureContext,
+  { held, policy }: RemovedCopy,
+  from: string,
+): Pick<NamespaceUndo, "gap"> {
+  const keepers = policy.retainedSeals().map(({ keeper }) => memberName(context, keeper));
+  const undo = `coterie namespace undo ${quote(from)}`;
+  if (keepers.length > 0) {
+    const message = `the sealed copy on ${keepers.join(", ")} was not read, and may have changes that ${from} lacks`;
+    const fix = `to get them, remove the new @${policy.genesis.name}, and have a manager of the old one run: ${undo}`;
+    return { gap: { message, fix } };
+  }
+  if (held.current.isReady) return {};
+  const message = `${from} was still being filled, so it may lack keys`;
+  return { gap: { message, fix: `on a member that had a complete copy, run: ${undo}` } };
 }
 
 /** Of several removed namespaces of one name, it takes the one that was removed last. */

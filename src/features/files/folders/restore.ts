@@ -1,4 +1,5 @@
 /** Lists the versions that this node or its keepers have had or that lose a conflict, and puts them back. */
+import { isoTime } from "../../../cli/format.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { HeldScope } from "../../../private-namespaces/held-scope.ts";
@@ -9,7 +10,7 @@ import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
 import { type FolderStores, losersAt, losersBelow } from "./losing-versions.ts";
 import { absent, bytesId, type Content, isSameContent } from "./model/content.ts";
-import { pastBelow, planRestore, type RestorePlan } from "./restore-plan.ts";
+import { basesBelow, choose, pastBelow, planRestore, type RestorePlan } from "./restore-plan.ts";
 import type { FileHistory, RestoreProgress, RestoreRequest } from "./schema.ts";
 import { type KeepersPast, keepersPast } from "./sealed-past.ts";
 import type { FolderIndex } from "./store/folder-index.ts";
@@ -45,7 +46,8 @@ export async function historyOf(
       const view = versionView(context, version);
       return { ...view, path, from, until, isStored: hasBlocks(content), isLosing: true };
     });
-  const { versions: sealed, ...gap } = await keepersPast(folder, top, breathe);
+  const { versions: sealed, unlisted } = await keepersPast(folder, top, breathe);
+  const gap = unlisted === undefined ? {} : { unlisted };
   const own = [...(await pastBelow(index, top, breathe))].flatMap(([path, list]) =>
     list.map((version) => ({ ...version, path })),
   );
@@ -86,7 +88,8 @@ export async function restore(
   const begin = async (): Promise<Events> => {
     const sealed = await readStopped();
     const plan = await planOf(context, folder, request, sealed);
-    return carryOut(context, folder, request, { ...plan, unlisted: sealed.unlisted }, signal);
+    const unlisted = await gapOf(context, folder, request, plan, sealed);
+    return carryOut(context, folder, request, { ...plan, unlisted }, signal);
   };
   const engine = folder.requireEngine();
   if (!mayBeDirectory(folder.open().index, request.path)) return begin();
@@ -98,6 +101,36 @@ export async function restore(
     while (!(await catchesUp(context, folder, signal)));
     yield* await begin();
   })();
+}
+
+/** Says why the plan may lack versions that the user has asked for. One file is whole, unless its previous version had to be taken from a keeper. */
+async function gapOf(
+  { clock }: Context,
+  folder: Target,
+  { path, at, id }: RestoreRequest,
+  { versions }: RestorePlan,
+  { sinceMs = Infinity, unlisted, unlistedUntilMs = Infinity }: KeepersPast,
+): Promise<string | undefined> {
+  const { index } = folder.open();
+  const isFile = (versions.get(path)?.kind ?? "directory") !== "directory";
+  const isOwn = index.history(path).length > 0 || folder.requireEngine().missing.has(path);
+  if (isFile && (isOwn || (at ?? id) !== undefined)) return undefined;
+  if (unlisted !== undefined && (at ?? 0) < unlistedUntilMs) return unlisted;
+  if (at === undefined || at >= sinceMs) return undefined;
+  const breathe = createYielder(clock);
+  if (at >= clock.wallMs() - folderLimits.historyMs && (await hadFolder(index, at, breathe)))
+    return undefined;
+  return `this node's history does not go back to ${isoTime(at)}, so versions of that time may be missing; a member or a backup with a longer one may have them`;
+}
+
+async function hadFolder(
+  index: FolderIndex,
+  atMs: number,
+  breathe: () => Promise<void>,
+): Promise<boolean> {
+  for await (const [, { id }] of basesBelow(index, "", breathe)) if (id <= atMs) return true;
+  const lists = (await pastBelow(index, "", breathe)).values();
+  return lists.some(([first]) => first!.id <= atMs);
 }
 
 function mayBeDirectory(index: FolderIndex, path: string): boolean {
@@ -134,7 +167,7 @@ async function planOf(
   if (plan.versions.size === 0 && id !== undefined) {
     const losers = await losersAt(folder.open(), top, breathe);
     const loser = losers.find(({ content }) => shortId(content)?.startsWith(id));
-    if (loser !== undefined) plan.versions.set(top, loser.content);
+    if (loser !== undefined) choose(plan, top, loser);
   }
   if (plan.versions.size > 0)
     return folder.held?.access === "read" ? forReader(folder, plan) : plan;
@@ -154,15 +187,18 @@ async function planOf(
 }
 
 /** A reader may only undo its own changes. An earlier version would wait on its disk, and replace everyone's file once it may write. */
-function forReader(folder: Target, { versions, leftOut }: RestorePlan): RestorePlan {
+function forReader(folder: Target, plan: RestorePlan): RestorePlan {
+  const { gaps, leftOut, versions } = plan;
   const { index } = folder.open();
   const reason = `this node may only read ${folder.name}, so it cannot restore an earlier version`;
   for (const [path, content] of versions) {
     if (isSameContent(index.base(path)?.content ?? absent, content)) continue;
     versions.delete(path);
-    if (content.kind !== "directory") leftOut.set(path, reason);
+    if (content.kind === "directory") continue;
+    leftOut.set(path, reason);
+    gaps.add(path);
   }
-  if (versions.size > 0) return { versions, leftOut };
+  if (versions.size > 0) return plan;
   throw new CoterieError("REFUSED", reason, {
     hint: `restore it on a member that may write, or copy it from the folder's ${historyDirectory}`,
   });
@@ -172,16 +208,17 @@ async function* carryOut(
   { clock }: Context,
   folder: Target,
   request: RestoreRequest,
-  { versions, leftOut, unlisted }: RestorePlan & { readonly unlisted: string | undefined },
+  plan: RestorePlan & { readonly unlisted: string | undefined },
   signal: AbortSignal,
 ): Events {
+  const { versions, mtimes, unlisted } = plan;
   const engine = folder.requireEngine();
   const paths = [...versions.keys()].toSorted();
   const isFile = (path: string): boolean => versions.get(path)!.kind !== "directory";
   const total = paths.filter(isFile).length;
   const chosen = versions.get(request.path);
   const id = chosen && shortId(chosen);
-  const giveUp = engine.restores.add(versions);
+  const giveUp = engine.restores.add(versions, mtimes);
   try {
     for (let waitedMs = 0; ; waitedMs += progressMs) {
       await clock.sleep(progressMs, signal);
@@ -206,7 +243,8 @@ async function* carryOut(
           ...progress,
           failed,
           ...(unsent > 0 && { unsent }),
-          ...leftOutView(leftOut),
+          ...leftOutView(plan),
+          ...laterView(plan),
           ...(unlisted && { unlisted }),
         };
       }
@@ -217,10 +255,21 @@ async function* carryOut(
   }
 }
 
-function leftOutView(reasons: RestorePlan["leftOut"]): Partial<RestoreProgress> {
-  if (reasons.size === 0) return {};
+function leftOutView({ gaps, leftOut }: RestorePlan): Partial<RestoreProgress> {
+  if (leftOut.size === 0) return {};
+  const all = Array.from(leftOut, ([path, reason]) => ({
+    path,
+    reason,
+    ...(gaps.has(path) && { isMissing: true }),
+  }));
   return {
-    leftOut: Array.from(reasons, ([path, reason]) => ({ path, reason })),
-    leftOutTotal: reasons.size,
+    leftOut: all.toSorted((a, b) => Number(gaps.has(b.path)) - Number(gaps.has(a.path))),
+    leftOutTotal: leftOut.size,
   };
+}
+
+function laterView({ later }: RestorePlan): Partial<RestoreProgress> {
+  const all = Array.from(later, ([path, from]) => ({ path, ...(from && { renamedFrom: from }) }));
+  const sorted = all.toSorted((a, b) => Number("renamedFrom" in b) - Number("renamedFrom" in a));
+  return all.length === 0 ? {} : { later: sorted };
 }

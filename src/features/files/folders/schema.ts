@@ -381,12 +381,26 @@ export const RestoreProgress = Type.Object(
       Type.Integer({ description: "restored files that were ignored, and wait for confirmation" }),
     ),
     leftOut: Type.Optional(
-      Type.Array(Type.Object({ path: Type.String(), reason: Type.String() }), {
-        description: "in the last event: files that were not tried, such as renamed ones",
-      }),
+      Type.Array(
+        Type.Object({
+          path: Type.String(),
+          reason: Type.String(),
+          isMissing: Type.Optional(
+            Type.Boolean({ description: "true if the restore is incomplete without it" }),
+          ),
+        }),
+        { description: "in the last event: files that were not tried, such as renamed ones" },
+      ),
     ),
     leftOutTotal: Type.Optional(Type.Integer({ description: "the length of leftOut" })),
-    unlisted,
+    later: Type.Optional(
+      Type.Array(Type.Object({ path: Type.String(), renamedFrom: Type.Optional(Type.String()) }), {
+        description: "in the last event: files that have no version from that time, and stay",
+      }),
+    ),
+    unlisted: Type.Optional(
+      Type.String({ description: "in the last event: why further versions may be missing" }),
+    ),
   },
   { title: "FolderRestoreProgress" },
 );

@@ -12,6 +12,10 @@ export type SealedPast = {
   readonly versions: readonly (Version & { readonly path: string; readonly untilMs: number })[];
   /** Why a keeper may have further ones. */
   readonly gap: "locked" | "damaged" | "offline" | undefined;
+  /** All versions in the gap were replaced before this time. Unix ms. */
+  readonly unlistedUntilMs?: number;
+  /** How far back the longest history goes. Unix ms. */
+  readonly sinceMs?: number;
 };
 
 /** The keepers of this node's folders. */

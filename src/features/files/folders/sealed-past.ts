@@ -16,12 +16,12 @@ export type KeepersPast = {
   readonly versions: readonly SealedVersion[];
   /** Says that the keepers may have more, and how to get it. */
   readonly unlisted?: string;
-};
+} & Pick<SealedPast, "sinceMs" | "unlistedUntilMs">;
 
 function gapText(name: string, gap: NonNullable<SealedPast["gap"]>): string {
   return {
     offline:
-      "the keeper does not answer, so its older versions are missing; try again when it is connected",
+      "a keeper could not be read, so the versions that only it has are missing; try again when this lists it as up to date: coterie keeper ls",
     damaged: "a part of the keeper's history is damaged",
     locked: `the keeper has versions from before this node could write; open them with: coterie keeper recover ${quote(name)} --root-key`,
   }[gap];
@@ -49,5 +49,5 @@ export async function keepersPast(
     versions.push({ ...version, id: atMs, isGone });
   }
   versions.sort((a, b) => a.untilMs - b.untilMs);
-  return { versions, ...(past?.gap && { unlisted: gapText(folder.name, past.gap) }) };
+  return { ...past, versions, ...(past?.gap && { unlisted: gapText(folder.name, past.gap) }) };
 }

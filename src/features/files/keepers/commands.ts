@@ -74,7 +74,7 @@ export function keeperCommands(keeper: Command): void {
     .command("recover")
     .summary("take over what the keepers have")
     .description(
-      "Makes this node a writer, takes all changes from the keepers, including those of members that may no longer write, and seals them again. With the root key, it works even if every other member is lost, and opens all of the history. It names what it cannot recover, and then exits with 5.",
+      "Makes this node a writer, takes all changes from the keepers, including those of members that may no longer write, and seals them again. With the root key, it works even if every other member is lost, and opens all of the history. It names what it cannot recover, such as a keeper that is offline, and then exits with 5.",
     )
     .argument("<name>", nameHelp)
     .option("--root-key", "open the copies with the root key, from a prompt or stdin")
@@ -253,10 +253,11 @@ async function recover(
     "Reading the sealed copies, and sealing them again. If you interrupt this, run it again.",
     client.request("POST /v1/keepers/{name}/recover", { name, json, timeoutMs: Infinity }),
   );
-  const { formerWriters, isUnreadable, keepers, lostFiles } = result;
+  const { formerWriters, isUnreadable, keepers, lostFiles, unread } = result;
   const gaps = [
     ...(lostFiles.length > 0 ? [plural(lostFiles.length, "file")] : []),
     ...(isUnreadable ? ["the changes in a damaged part of the keeper's list"] : []),
+    ...(unread.length > 0 ? [`the changes that may be only on ${namesText(unread)}`] : []),
   ];
   const exitCode = gaps.length > 0 ? exitCodes.partial : exitCodes.ok;
   if (out.json) return out.printJson(result).then(() => exitCode);
@@ -273,6 +274,10 @@ async function recover(
   ))
     await out.printWrapped(escapeText(`${shown} on ${copy.keeper}: ${sealedStateText(copy)}`));
   noteFixes(call, keepers);
+  for (const lapsed of unread.filter((each) => !keepers.some(({ keeper }) => keeper === each))) {
+    const resume = call.commandLine(`keeper add ${quote(shown)} ${quote(lapsed)}`);
+    out.note(`${lapsed} is no longer a keeper; run this again after: ${resume}`);
+  }
   const { others } = await client.request("GET /v1/folders");
   if (others.some((folder) => folder.name === shown))
     out.note(`Get its files with: ${call.commandLine(`folder join ${quote(shown)} DIRECTORY`)}`);

@@ -11,12 +11,12 @@ import type { KeepersDeps } from "./deps.ts";
 import { ageEnvelopes } from "./format/envelopes.ts";
 import { Keepers } from "./keepers.ts";
 import { keeperSizes } from "./limits.ts";
-import { problemsOf } from "./problems.ts";
+import { problemsOf, recoveryRisks } from "./problems.ts";
 import { keeperRoutes } from "./routes.ts";
 import { sealedCopiesOf } from "./sealed-copies.ts";
 import { withKeepers } from "./sealed-data.ts";
 import { sealedFiles } from "./server/sealed-files.ts";
-import { gaugesOf, listCopies, summaryOf, withRootKeyCheck } from "./views.ts";
+import { gaugesOf, listCopies, summaryOf, withRootKeyCheck, withUnread } from "./views.ts";
 
 export const feature: Feature<Keepers> = {
   name: "keepers",
@@ -46,8 +46,9 @@ export const feature: Feature<Keepers> = {
       api: keepers,
       routes: keeperRoutes(views),
       sealedCopies: sealedCopiesOf(deps, keepers),
-      extendData: (data) => withRootKeyCheck(context, withKeepers(deps, keepers, data)),
+      extendData: (data) => withRootKeyCheck(context, withUnread(views, withKeepers(deps, keepers, data))),
       problems: () => problemsOf(views),
+      wipeRisks: () => recoveryRisks(views),
       status: () => summaryOf(views),
       checks: async () => {
         const { copies = [], kept = [] } = summaryOf(views) ?? {};

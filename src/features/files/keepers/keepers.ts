@@ -9,7 +9,9 @@ import type { KeepersDeps } from "./deps.ts";
 import { audienceOf } from "./format/commit.ts";
 import { Exchange } from "./holder/exchange.ts";
 import { historyMsOf } from "./holder/parts.ts";
+import type { Listing } from "./holder/past.ts";
 import { decodeRequest, encodeResponse } from "./protocol.ts";
+import { readLog } from "./read-log.ts";
 import { KeeperServer } from "./server/keeper-server.ts";
 
 type Running = {
@@ -21,6 +23,8 @@ type Running = {
 
 /** Policies and members change in bursts. */
 const updateDelayMs = 20;
+/** A user's own history must not wait long for a keeper. */
+const readPastMs = 4_000;
 
 export class Keepers implements SealedSource {
   readonly server: KeeperServer;
@@ -83,7 +87,7 @@ export class Keepers implements SealedSource {
   }
 
   async past(scope: ScopeId): Promise<SealedPast> {
-    const listings = await Promise.all(this.exchanges(scope).map(({ past }) => past.list()));
+    const listings = await Promise.all(this.exchanges(scope).map((each) => this.#pastOn(each)));
     const versions = listings.flatMap(({ entries }) =>
       entries.map((each) => ({
         ...versionOf(each),
@@ -91,7 +95,21 @@ export class Keepers implements SealedSource {
         untilMs: each.untilMs,
       })),
     );
-    return { versions, gap: listings.find(({ gap }) => gap)?.gap };
+    const [worst] = listings.filter(({ gap }) => gap).toSorted((a, b) => b.gapUntilMs - a.gapUntilMs);
+    const sinceMs = Math.min(...listings.map((each) => each.sinceMs));
+    return { versions, sinceMs, gap: worst?.gap, unlistedUntilMs: worst?.gapUntilMs ?? 0 };
+  }
+
+  /** Other writers may have left versions in commits that this node has not read yet. */
+  async #pastOn(exchange: Exchange): Promise<Listing> {
+    const { members, scopes } = this.#deps.node;
+    const { keeper, scope } = exchange.place;
+    if (historyMsOf(scopes.policies.get(scope)!, keeper) === 0) return exchange.past.list();
+    const options = { withinMs: readPastMs, withFiles: false };
+    const isRead =
+      members.isConnected(keeper) && (await readLog(this.#deps, exchange, options)) === undefined;
+    const listing = await exchange.past.list();
+    return isRead ? listing : { ...listing, gap: "offline", gapUntilMs: Infinity };
   }
 
   onContents(scope: ScopeId): void {

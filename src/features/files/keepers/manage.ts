@@ -13,6 +13,7 @@ import { readBeforeDiscard } from "../../safety/losses/sealed-losses.ts";
 import { findPeer } from "../../network/members/ranks.ts";
 import {
   checkManager,
+  distinctName,
   keptName,
   memberName,
   onlySealedHere,
@@ -246,6 +247,8 @@ export async function recoverFromKeepers(
     return outcome;
   };
   const exchanges = keepers.exchanges(policy.id);
+  // One keeper fills the copy, so an interruption must not hide that another is still unread.
+  await Promise.all(exchanges.map((each) => each.awaitRecovery()));
   const outcomes = await Promise.all(exchanges.map(recover));
   if (!outcomes.some(({ isRead }) => isRead) || !scopes.get(policy.id)?.sync.copy.isReady)
     throw notRecovered(context, policy, exchanges[0]!, outcomes[0]!);
@@ -258,6 +261,10 @@ export async function recoverFromKeepers(
   return {
     keepers: listCopies(context, policy),
     formerWriters,
+    unread: [
+      ...exchanges.flatMap((each) => (read.includes(each) ? [] : each.place.keeper)),
+      ...policy.lapsedKeepers(),
+    ].map((peer) => distinctName(context, peer)),
     lostFiles: lostFiles.filter((path) => lostElsewhere.every((paths) => paths.has(path))),
     isUnreadable: read.some(({ status }) => status.damage === "unread"),
   };

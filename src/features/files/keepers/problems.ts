@@ -4,6 +4,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import type { KeeperReasonCode } from "../../../durability/reasons.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import type { Policy } from "../../../private-namespaces/policy.ts";
+import type { WipeRisk } from "../../framework/feature.ts";
 import { distinctName, keptName } from "../../framework/namespace-errors.ts";
 import {
   failure,
@@ -36,6 +37,21 @@ export function problemsOf(context: ViewContext): Problem[] {
   return [...ofExchanges, ...ownProblems(context)];
 }
 
+/** Only the root key opens the copy to a new machine, and that key is at hand only during the command. */
+function recoveryFix(context: ViewContext, policy: Policy, peer: PeerId): string {
+  const [name, keeper] = [quote(keptName(policy)), distinctName(context, peer)];
+  const recover = `run: coterie keeper recover ${name} --root-key`;
+  if (context.node.members.isConnected(peer)) return onThisMachine + recover;
+  return `${onThisMachine}once ${keeper} is online, ${recover}; only if it is lost for good, run: coterie keeper rm ${name} ${quote(keeper)}`;
+}
+
+/** `sync` must not pass a recovery off as done. */
+export function recoveryRisks(context: ViewContext): WipeRisk[] {
+  return problemsOf(context).flatMap(({ code, message, fix }) =>
+    code === "KEEPER_NOT_RECOVERED" ? { message, fix: fix! } : [],
+  );
+}
+
 function forReaders(policy: Policy, problem: Problem): Problem {
   return {
     ...problem,
@@ -54,11 +70,15 @@ export function* exchangeProblems(
   const problem = (code: WarningCode, reason: KeeperReasonCode, message: string): Problem =>
     warning(code, message, keeperFixes(name, distinctName(context, place.keeper))[reason]);
   const roomFix = `on ${distinctName(context, place.keeper)}, ${status.isDiskBound ? diskFix : quotaFix}`;
-  if (formerWriter !== undefined) {
+  if (status.awaitsRecovery) {
+    const message = "the recovery has not read it, so later changes may be missing here";
+    yield warning("KEEPER_NOT_RECOVERED", message, recoveryFix(context, policy, place.keeper));
+  }
+  if (formerWriter !== undefined && !status.awaitsRecovery) {
     const message = `it has changes by ${distinctName(context, formerWriter)}, who may no longer write, so nothing is exchanged`;
     yield problem("KEEPER_FORMER_WRITER", "formerWriter", message);
   }
-  if (failed?.code === "notSealed")
+  if (failed?.code === "notSealed" && !status.awaitsRecovery)
     yield problem("KEEPER_NOT_SEALED", "notSealed", "its copy is not sealed to this node yet");
   if (failed?.code === "laterFormat")
     yield problem("KEEPER_LATER_FORMAT", "laterFormat", "a later version has written its copy");

@@ -44,6 +44,9 @@ export const KeeperRecovery = Type.Object(
     lostFiles: Type.Array(Type.String(), {
       description: "the paths whose current versions no keeper can give back",
     }),
+    unread: Type.Array(Type.String(), {
+      description: "the keepers that could not be read, and may have later changes",
+    }),
     isUnreadable: Type.Boolean({
       description:
         "true if a part of a list of changes cannot be read, so that unknown changes are missing",

@@ -88,6 +88,19 @@ export function gaugesOf({ copies, kept, quotaBytes }: KeepersSummary): Gauge[] 
   ];
 }
 
+/** Makes even a `sync` of one folder or namespace name the keepers that its recovery has not read. */
+export function withUnread(context: ViewContext, data: DataSet): DataSet {
+  if (data.keepers === undefined) return data;
+  const uncovered = (): string | undefined => {
+    const unread = context.keepers
+      .exchanges(data.id.split("/")[1])
+      .filter(({ status }) => status.awaitsRecovery)
+      .map(({ place }) => `what only ${distinctName(context, place.keeper)} has (not recovered)`);
+    return [...unread, data.uncovered?.()].filter(Boolean).join("; ") || undefined;
+  };
+  return { ...data, uncovered };
+}
+
 /** Tells `sync` if the sealed copies would be useless without this machine's disk. */
 export function withRootKeyCheck(
   context: Pick<FeatureContext, "node" | "paths" | "store">,

@@ -24,7 +24,7 @@ import { readPassphrase } from "../../../cli/input.ts";
 import { countTo, parseLifetimeOption } from "../../../cli/options.ts";
 import { followLinks, openOutputFile, stdoutSink } from "../../../cli/output-file.ts";
 import { ProgressLine } from "../../../cli/output.ts";
-import { CoterieError } from "../../../core/errors.ts";
+import { CoterieError, exitCodes } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import { dataDirPaths } from "../../../host/data-dir/data-dir.ts";
 import { hasPassphrase } from "../../../host/data-dir/passphrase.ts";
@@ -67,7 +67,7 @@ export function backupCommand(command: Command): void {
 export function restoreCommand(command: Command): void {
   withDecryptOptions(command)
     .description(
-      "The data directory must be empty or missing. The restored node is the one that was backed up, with its keys, so the old one must not run any more: use this to replace or move a machine. With --new-identity it becomes another node of the same network, with its own keys and the same state; if the old one was neither admin nor owner, it has to join with a ticket.\n\nNothing is written before the whole file has been checked. An interrupted restore can be run again.",
+      "The data directory must be empty or missing. The restored node is the one that was backed up, with its keys, so the old one must not run any more: use this to replace or move a machine. With --new-identity it becomes another node of the same network, with its own keys and the same state; if the old one was neither admin nor owner, it has to join with a ticket.\n\nNothing is written before the whole file has been checked. An interrupted restore can be run again. If the backup lacks data or has a damaged file, it restores the rest, says so, and exits with 5.",
     )
     .argument("<file>", "a file written by coterie backup")
     .option("--new-identity", "make another node of the same network, with its own keys")
@@ -405,6 +405,7 @@ async function printRestoreReport(call: CommandContext, report: RestoreReport): 
     );
   }
   for (const note of report.notes) call.out.note(escapeText(call.runnable(note)));
+  for (const gap of report.gaps) call.out.note(`incomplete: ${gap}`);
   await call.out.printWrapped(`Next: ${call.commandLine("up")}`);
 }
 
@@ -412,7 +413,7 @@ async function restore(
   call: CommandContext,
   file: string,
   { newIdentity = false, ...keys }: AgeOptions & { readonly newIdentity?: boolean },
-): Promise<void> {
+): Promise<number> {
   const { restoreBackup } = await import("./restore.ts");
   const progress = new ProgressLine(call.io.stderr);
   let report: RestoreReport;
@@ -433,4 +434,5 @@ async function restore(
   }
   if (call.out.json) await call.out.printJson(report);
   else await printRestoreReport(call, report);
+  return report.gaps.length > 0 ? exitCodes.partial : exitCodes.ok;
 }

@@ -81,6 +81,8 @@ export type RestoreReport = BackupReport & {
   readonly leadMs: number;
   /** What the user should know, as about a backup of an earlier release. */
   readonly notes: readonly string[];
+  /** What the restored node lacks, since the backup does. */
+  readonly gaps: readonly string[];
 };
 
 type Restored = Pick<RestoreReport, "leadMs" | "notes">;
@@ -88,6 +90,9 @@ type Restored = Pick<RestoreReport, "leadMs" | "notes">;
 /** A store of tiny entries, with its indexes and journals, is up to this many times as large as its backup. */
 const unpackedGrowthMax = 16;
 const spareBytes = 256 * 1024 * 1024;
+
+const unsyncedGap =
+  "the node was waiting for data from other members when this backup was made; start it while one of them is online, or restore an earlier backup";
 
 /** A state needs an identity, even if it signs nothing. */
 export const reader = identityFromSeed(systemRandom.bytes(32));
@@ -176,7 +181,8 @@ export async function restoreBackup(options: {
     identity: newIdentity ? "new" : "same",
     needsTicket: newIdentity && issuerIn(content) === undefined,
     ...restored,
-    notes: [...restored.notes, ...damaged, ...(newIdentity ? duplicatedCommands(content) : [])],
+    notes: [...restored.notes, ...(newIdentity ? duplicatedCommands(content) : [])],
+    gaps: [...(report.unsynced ? [unsyncedGap] : []), ...damaged],
   };
 }
 

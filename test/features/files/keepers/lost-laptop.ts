@@ -16,7 +16,7 @@ export async function onlyLaptop(
     run(name, "sync --folder notes --with vps --timeout 60s");
   /** Resolves with the result of `keeper recover` on a new machine. */
   const recoverOn = async (name: string) => {
-    const options = { dataDir: join(folder, name), input: rootKey };
+    const options = { dataDir: join(folder, name), input: rootKey, endsWithinMs: 60_000 };
     const { ticket } = JSON.parse(await run("vps", "--json invite --recovery")) as {
       ticket: string;
     };

@@ -112,13 +112,12 @@ export async function restore(
     const unlisted = total - restored - failed.length;
     if (unlisted > 0) out.noteUnlessJson(`not restored: ${plural(unlisted, "more file")}`);
     printLeftOut(call, event);
-    if (event.unlisted !== undefined) out.noteUnlessJson(`note: ${call.runnable(event.unlisted)}`);
+    if (event.unlisted !== undefined)
+      out.noteUnlessJson(`incomplete: ${call.runnable(event.unlisted)}`);
     printAdvice(call, name, event);
-    return failed.length === 0
-      ? exitCodes.ok
-      : restored === 0
-        ? exitCodes.error
-        : exitCodes.partial;
+    if (failed.length > 0) return restored === 0 ? exitCodes.error : exitCodes.partial;
+    const hasGap = event.unlisted !== undefined || event.leftOut?.some((each) => each.isMissing);
+    return hasGap ? exitCodes.partial : exitCodes.ok;
   }
   throw new CoterieError("UNREACHABLE", "the daemon stopped before the end");
 }
@@ -147,14 +146,26 @@ function printAdvice(
 
 function printLeftOut(
   { out }: CommandContext,
-  { leftOut = [], leftOutTotal = 0 }: RestoreProgress,
+  { later = [], leftOut = [] }: RestoreProgress,
 ): void {
-  const shown = out.tty ? leftOut.slice(0, folderLimits.leftOutShownMax) : leftOut;
-  for (const { path, reason } of shown) out.noteUnlessJson(`left out: ${path}: ${reason}`);
-  if (leftOutTotal > shown.length)
-    out.noteUnlessJson(
-      `left out: ${plural(leftOutTotal - shown.length, "more file")}; --json lists all`,
-    );
+  const print = (lead: string, lines: readonly string[]): void => {
+    const shown = out.tty ? lines.slice(0, folderLimits.leftOutShownMax) : lines;
+    for (const line of shown) out.noteUnlessJson(`${lead}: ${line}`);
+    const more = plural(lines.length - shown.length, "more file");
+    if (lines.length > shown.length) out.noteUnlessJson(`${lead}: ${more}; --json lists all`);
+  };
+  const whyLater = (renamedFrom: string | undefined): string =>
+    renamedFrom === undefined
+      ? "it has no version from that time"
+      : `it was renamed from ${renamedFrom}, so it exists twice now`;
+  print(
+    "left out",
+    leftOut.map(({ path, reason }) => `${path}: ${reason}`),
+  );
+  print(
+    "stays",
+    later.map(({ path, renamedFrom }) => `${path}: ${whyLater(renamedFrom)}`),
+  );
 }
 
 export async function keep(call: CommandContext, given: string): Promise<void> {

@@ -23,10 +23,12 @@ import type { Backlog } from "./backlog.ts";
 import type { Build } from "./build-files.ts";
 import type { Deletions } from "./deletions.ts";
 import type { Downloads } from "./downloads.ts";
+import { mtimeFor } from "./file-times.ts";
 import { historyFileOf } from "./history-files.ts";
 import type { Observer } from "./observer.ts";
 import type { EngineDeps, Task } from "./parts.ts";
 import type { Predecessors } from "./predecessors.ts";
+import type { Restores } from "./restores.ts";
 import { mergeWithWinner } from "./text-merge.ts";
 
 export type Operation = {
@@ -42,6 +44,7 @@ export type OperationDeps = EngineDeps & {
   readonly deletions: Deletions;
   readonly downloads: Downloads;
   readonly observer: Observer;
+  readonly restores: Pick<Restores, "mtimeOf">;
 };
 
 const copyNamesMax = 100;
@@ -195,18 +198,16 @@ export class Operations {
   }
 
   #put(task: Task, temp: string, content: Content): Extract<Change, { kind: "put" }> {
-    const { clock, observer } = this.#deps;
-    const { path, seen, live } = task;
+    const { clock, index, observer, restores } = this.#deps;
+    const { path, seen } = task;
     const isNew = seen.content.kind === "deleted";
-    // an update gets the current time, so that `make` rebuilds
-    const updatedMs = task.damage?.cure === "repair" ? seen.stat!.mtimeMs : clock.wallMs();
     return {
       kind: "put",
       path,
       temp,
       replaces: isNew ? undefined : this.#displaced(task),
       isExecutable: observer.hasModes ? isExecutable(content) : undefined,
-      mtimeMs: isNew ? baseFor(this.#deps, content, live).mtimeMs : updatedMs,
+      mtimeMs: mtimeFor(index, task, content, restores.mtimeOf(path)) ?? clock.wallMs(),
       wantsBytes: content.kind === "file" && observer.keepsBytes(path, content.size),
     };
   }

@@ -5,10 +5,11 @@ import type { Backlog } from "./backlog.ts";
 import { isDamage } from "./deletions.ts";
 import type { Task } from "./parts.ts";
 
+type Wanted = { readonly content: Content; readonly mtimeMs: number | undefined };
+
 export class Restores {
   readonly #backlog: Backlog;
-  readonly #wanted = new Map<string, Content>();
-
+  readonly #wanted = new Map<string, Wanted>();
   readonly #written = new Set<string>();
 
   constructor(backlog: Backlog) {
@@ -17,6 +18,10 @@ export class Restores {
 
   has(path: string): boolean {
     return this.#wanted.has(path);
+  }
+
+  mtimeOf(path: string): number | undefined {
+    return this.#wanted.get(path)?.mtimeMs;
   }
 
   /** True once the engine has put the version on the disk, even if the path then waits for confirmation. */
@@ -28,12 +33,12 @@ export class Restores {
     if (this.has(path)) this.#written.add(path);
   }
 
-  /** Also brings back the directories above. Returns a function that gives up what is not restored yet. */
-  add(versions: ReadonlyMap<string, Content>): () => void {
+  /** Also brings back the directories above. A file without a time gets the current one. Returns a function that gives up what is not restored yet. */
+  add(versions: ReadonlyMap<string, Content>, mtimes?: ReadonlyMap<string, number>): () => void {
     const all = new Map(versions);
     for (const path of all.keys()) if (parentOf(path) !== "") all.set(parentOf(path), directory);
     for (const path of [...all.keys()].toSorted()) {
-      this.#wanted.set(path, all.get(path)!);
+      this.#wanted.set(path, { content: all.get(path)!, mtimeMs: mtimes?.get(path) });
       this.#backlog.add(path);
     }
     return () => {
@@ -44,7 +49,7 @@ export class Restores {
 
   override(task: Task): Task {
     const { path, seen, base, step } = task;
-    const winner = this.#wanted.get(path);
+    const winner = this.#wanted.get(path)?.content;
     if (winner === undefined) return task;
     if (isSameContent(seen.content, winner)) {
       this.#wanted.delete(path);

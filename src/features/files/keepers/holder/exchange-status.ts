@@ -28,4 +28,4 @@ export type ExchangeStatus = {
   readonly hasLostBlocks: boolean;
   /** The signer of the commit that stops all rounds. */
   readonly formerWriter: PeerId | undefined;
-} & Pick<Position, "damage" | "incident" | "latest">;
+} & Pick<Position, "awaitsRecovery" | "damage" | "incident" | "latest">;

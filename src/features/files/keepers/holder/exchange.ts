@@ -140,6 +140,7 @@ export class Exchange {
       freeBytes: this.#log.lastState?.freeBytes,
       isDiskBound: this.#log.lastState?.isDiskBound === true,
       cut: ledger.history?.cut,
+      awaitsRecovery: ledger.position.awaitsRecovery,
       damage: ledger.position.damage,
       hasLostBlocks: ledger.hasLost,
       formerWriter: this.#log.formerWriter,
@@ -161,6 +162,12 @@ export class Exchange {
   /** Forgets that the keeper has lost data. */
   dismissIncident(): void {
     this.#parts.ledger.update({ incident: undefined });
+  }
+
+  /** Notes that this node depends on the whole log, which may have a lost member's last work. The next round that reads it ends that. */
+  async awaitRecovery(): Promise<void> {
+    this.#parts.ledger.update({ awaitsRecovery: true });
+    await this.sync.copy.store.flushed();
   }
 
   /** Asks for a round. With `retries`, it also tries the entries that are held back. */
@@ -289,7 +296,9 @@ export class Exchange {
   }
 
   #noteFilled(isRecovery: boolean): void {
-    const { damage, end, number } = this.#parts.ledger.position;
+    const { ledger } = this.#parts;
+    const { awaitsRecovery, damage, end, number } = ledger.position;
+    if (awaitsRecovery) ledger.update({ awaitsRecovery: undefined });
     // When no holder is left, whatever the keeper has is all there is.
     if (isRecovery ? number > 0 : end !== "none" && damage === "none")
       this.sync.onFilledByKeeper(end === "vector" && damage === "none");

@@ -67,6 +67,8 @@ export type Position = {
   /** The signer of the last commit, and when this node read it. */
   readonly latest: { readonly signer: PeerId; readonly at: number } | undefined;
   readonly incident: Incident | undefined;
+  /** True from the start of a recovery until the whole log has been read. */
+  readonly awaitsRecovery?: true | undefined;
 };
 
 const start: Position = {

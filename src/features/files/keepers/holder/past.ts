@@ -14,12 +14,17 @@ import { type Parts, periodOf } from "./parts.ts";
 type Opened = {
   readonly entries: readonly PastEntry[];
   readonly refs: ReadonlyMap<string, BlockRef>;
+  readonly isDamaged: boolean;
 };
 
 export type Listing = {
   readonly entries: readonly PastEntry[];
   /** Why some may be missing. `locked`: they were replaced before this node could write. */
   readonly gap: "locked" | "damaged" | "offline" | undefined;
+  /** The missing ones left the log no later than this. Unix ms. */
+  readonly gapUntilMs: number;
+  /** How far back the history goes. Unix ms. */
+  readonly sinceMs: number;
 };
 
 const nameOf = ({ sealed }: Section): Uint8Array => fromHex(idOf(sealed));
@@ -48,15 +53,22 @@ export class Past {
   }
 
   async list(): Promise<Listing> {
-    const { breathe, ledger } = this.#parts;
-    this.#opened ??= new Map();
+    const { breathe, clock, ledger } = this.#parts;
+    const [opened, { epoch }] = [(this.#opened ??= new Map<Section, Opened>()), ledger];
     const gap = await this.refresh();
-    const lists = Array.from(this.#opened ?? [], ([, { entries }]) => entries);
+    const lists = Array.from(opened, ([, { entries }]) => entries);
     for (const slice of periodOf(this.#parts) > 0 ? ledger.paths.past() : []) {
       lists.push(slice);
       await breathe();
     }
-    return { entries: lists.flat(), gap };
+    const { cut, sections = [] } = ledger.history ?? {};
+    const sinceMs = Math.max(clock.wallMs() - periodOf(this.#parts), cut?.atMs ?? 0);
+    const listing = { entries: lists.flat(), sinceMs, gapUntilMs: Infinity };
+    // A checkpoint has cleared the ledger meanwhile.
+    if (ledger.epoch !== epoch) return { ...listing, gap: "offline" };
+    if (ledger.position.damage === "unread") return { ...listing, gap: "damaged" };
+    const unread = sections.findLast((each) => opened.get(each)?.isDamaged ?? true);
+    return { ...listing, gap: gap ?? (unread && "damaged"), gapUntilMs: unread?.leftAtMs ?? 0 };
   }
 
   /** Opens the sections that a checkpoint has added since the last listing, if that was recent. */
@@ -125,7 +137,8 @@ export class Past {
     if (records === undefined) return "locked";
     const entries = records.flatMap((record) => (record?.kind === "past" ? record.entry : []));
     const blocks = records.flatMap((record) => (record?.kind === "pack" ? record.blocks : []));
-    opened.set(section, { entries, refs: new Map(blocks.map((ref) => [ref.hash, ref])) });
-    return records.includes(undefined) ? "damaged" : undefined;
+    const refs = new Map(blocks.map((ref) => [ref.hash, ref]));
+    opened.set(section, { entries, refs, isDamaged: records.includes(undefined) });
+    return undefined;
   }
 }
