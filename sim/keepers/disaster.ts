@@ -37,9 +37,22 @@ export abstract class Recovering extends Group {
       (error: unknown) => void (result = toCoterieError(error).message),
     );
     await this.runUntilDone(work, 120_000, "recovery: it never ends");
+    this.#checkUnread(heir, result);
     heir.joins = true;
     await this.pass(2 * turnMs);
     return result;
+  }
+
+  /** A keeper that is off may have later changes, so the result and `status` must name it. */
+  #checkUnread(heir: Member, result: KeeperRecovery | string): void {
+    if (typeof result === "string") return;
+    const off = heir
+      .keepers!.exchanges()
+      .filter(({ place }) =>
+        this.members.some(({ node, peer }) => peer === place.keeper && node.process === undefined),
+      );
+    if (result.unread.length < off.length || off.some(({ status }) => !status.awaitsRecovery))
+      this.report("recovery: it does not name a keeper that is off");
   }
 
   protected async surviveDisaster(keeper: Member): Promise<void> {

@@ -241,7 +241,11 @@ export async function joinNamespace(
 const readKeeperMs = 4_000;
 
 /** Makes a holder a writer, and declares its copy complete. Afterwards it throws `PARTIAL` if a keeper or an absent writer may have more. */
-export async function recoverNamespace(context: ManageContext & LossContext, policy: Policy, member: string) {
+export async function recoverNamespace(
+  context: ManageContext & LossContext,
+  policy: Policy,
+  member: string,
+) {
   checkManager(context, policy);
   const { scopes } = context.node;
   const name = `@${policy.genesis.name}`;

@@ -423,7 +423,7 @@ export class Folder {
     const engine = new Engine(deps, isNew);
     return {
       engine,
-      contents: folderContents(parts, engine),
+      contents: folderContents(deps, engine),
       index,
       path,
       copy: held.current,

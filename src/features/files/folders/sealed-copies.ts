@@ -1,6 +1,7 @@
 /** All that folders and keepers (features/files/keepers) know of each other: each is a source of blocks for the other. */
 import type { ScopeId } from "../../../private-namespaces/genesis.ts";
 import type { SealedCopy } from "../../safety/sync/schema.ts";
+import { copyLosers, type LoserParts } from "./copy-losers.ts";
 import type { Engine } from "./engine/engine.ts";
 import { locateBlock, readLocalBlocks } from "./engine/local-blocks.ts";
 import type { BlockSource, EngineDeps, FetchedBlock } from "./engine/parts.ts";
@@ -51,10 +52,12 @@ export type FolderContents = {
   isIgnored(path: string): boolean;
   /** Call it when a keeper may have blocks that were missing. */
   onNewBlocks(): void;
+  /** See copy-losers.ts. */
+  copyLosers(signal: AbortSignal): Promise<string[]>;
 };
 
 export function folderContents(
-  parts: Pick<EngineDeps, "disk" | "index" | "state">,
+  parts: LoserParts & Pick<EngineDeps, "disk">,
   engine: Engine,
 ): FolderContents {
   return {
@@ -69,6 +72,7 @@ export function folderContents(
     },
     isIgnored: (path) => engine.isIgnored(path),
     onNewBlocks: () => engine.onNewSources(),
+    copyLosers: (signal) => copyLosers(parts, engine, signal),
   };
 }
 

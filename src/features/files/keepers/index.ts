@@ -46,7 +46,8 @@ export const feature: Feature<Keepers> = {
       api: keepers,
       routes: keeperRoutes(views),
       sealedCopies: sealedCopiesOf(deps, keepers),
-      extendData: (data) => withRootKeyCheck(context, withUnread(views, withKeepers(deps, keepers, data))),
+      extendData: (data) =>
+        withRootKeyCheck(context, withUnread(views, withKeepers(deps, keepers, data))),
       problems: () => problemsOf(views),
       wipeRisks: () => recoveryRisks(views),
       status: () => summaryOf(views),

@@ -95,7 +95,9 @@ export class Keepers implements SealedSource {
         untilMs: each.untilMs,
       })),
     );
-    const [worst] = listings.filter(({ gap }) => gap).toSorted((a, b) => b.gapUntilMs - a.gapUntilMs);
+    const [worst] = listings
+      .filter(({ gap }) => gap)
+      .toSorted((a, b) => b.gapUntilMs - a.gapUntilMs);
     const sinceMs = Math.min(...listings.map((each) => each.sinceMs));
     return { versions, sinceMs, gap: worst?.gap, unlistedUntilMs: worst?.gapUntilMs ?? 0 };
   }
@@ -110,6 +112,11 @@ export class Keepers implements SealedSource {
       members.isConnected(keeper) && (await readLog(this.#deps, exchange, options)) === undefined;
     const listing = await exchange.past.list();
     return isRead ? listing : { ...listing, gap: "offline", gapUntilMs: Infinity };
+  }
+
+  /** Resolves with the paths where that fails. A folder that does not run here has none. */
+  async copyLosers(scope: ScopeId, signal: AbortSignal): Promise<string[]> {
+    return (await this.#deps.contentsOf(scope)?.copyLosers(signal)) ?? [];
   }
 
   onContents(scope: ScopeId): void {

@@ -258,6 +258,8 @@ export async function recoverFromKeepers(
     read.map(({ survey }) => survey.lostFiles()),
   );
   const lostElsewhere = others.map((paths) => new Set(paths));
+  const lost = lostFiles.filter((path) => lostElsewhere.every((paths) => paths.has(path)));
+  const uncopied = await keepers.copyLosers(policy.id, signal);
   return {
     keepers: listCopies(context, policy),
     formerWriters,
@@ -265,7 +267,7 @@ export async function recoverFromKeepers(
       ...exchanges.flatMap((each) => (read.includes(each) ? [] : each.place.keeper)),
       ...policy.lapsedKeepers(),
     ].map((peer) => distinctName(context, peer)),
-    lostFiles: lostFiles.filter((path) => lostElsewhere.every((paths) => paths.has(path))),
+    lostFiles: [...new Set([...lost, ...uncopied])],
     isUnreadable: read.some(({ status }) => status.damage === "unread"),
   };
 }

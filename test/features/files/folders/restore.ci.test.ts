@@ -1,5 +1,5 @@
 /** `COTERIE_TEST_BUILDS=65b09879` fails the story with real daemons. */
-import { mkdirSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readLocalBlocks } from "../../../../src/features/files/folders/engine/local-blocks.ts";
@@ -10,7 +10,7 @@ import { restoreOn, simulateRestores } from "../../../../sim/folders/restores.ts
 import { move, remove, save, treeOf as simTreeOf } from "../../../../sim/folders/user.ts";
 import { testedBuild } from "../../../../harness/releases/build.ts";
 import { namedDaemons } from "../../../support/named-daemons.ts";
-import { sharedFolder, treeOf } from "../../../../harness/folder-of-test.ts";
+import { sharedFolder, treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { group } from "./sim-of-test.ts";
 
 const filesIn = (directory: string, count: number, content = (at: number) => `file ${at}`) =>
@@ -33,6 +33,52 @@ test("a deleted directory returns with its duplicates, and a renamed file is nam
   await both(before);
 });
 
+test("a restore to a time brings back later files too, with their dates, and exits with 5 at a gap", async () => {
+  const { attempt, daemons } = await namedDaemons(["ann", "bob"]);
+  const pair = { one: daemons.get("ann")!, other: daemons.get("bob")! };
+  const { a, b, equal, both } = await sharedFolder(pair, { old: "text", "d/x": "x" });
+  const date = new Date("2014-05-06T07:08:09Z");
+  const scan = (name: string): void => {
+    writeFileSync(`${a}.new`, name);
+    utimesSync(`${a}.new`, date, date);
+    renameSync(`${a}.new`, join(a, name));
+  };
+  scan("scan.jpg");
+  await equal();
+  const at = new Date().toISOString();
+  scan("today.jpg");
+  write(a, { "scan.jpg": "a mistake", kept: "kept" });
+  renameSync(join(a, "old"), join(a, "new"));
+  await equal();
+  rmSync(join(a, "today.jpg"));
+  await equal();
+  const before = treeOf(a);
+  expect(await attempt("ann", `folder restore --at ${at}`, a)).toMatchObject({
+    code: 0,
+    err: [
+      "restored 3 files",
+      "stays: new: it was renamed from old, so it exists twice now",
+      "stays: kept: it has no version from that time\n",
+    ].join("\n"),
+  });
+  await both({ ...before, old: "text", "scan.jpg": "scan.jpg", "today.jpg": "today.jpg" });
+  for (const path of ["scan.jpg", "today.jpg"].flatMap((name) => [join(a, name), join(b, name)]))
+    expect(statSync(path).mtime, path).toEqual(date);
+
+  for (const path of ["kept", "d"]) rmSync(join(a, path), { recursive: true });
+  write(a, { d: "a file" });
+  await equal();
+  expect(await attempt("bob", "folder restore", b)).toMatchObject({
+    code: 5,
+    err: expect.stringContaining("left out: d/x: a file has the name"),
+  });
+  rmSync(join(b, "new"));
+  expect(await attempt("bob", "folder restore --at 1d", b)).toMatchObject({
+    code: 5,
+    err: expect.stringContaining("incomplete: this node's history does not go back to"),
+  });
+});
+
 test("seeded restores bring the earlier tree back", async () => {
   const { violations, happened } = await simulateRestores(Number(process.env["PROPERTY_SEED"]));
   expect(violations).toEqual([]);
@@ -50,7 +96,7 @@ test("undoing a held deletion names the files whose deletion was already sent", 
   await settle();
   expect(JSON.parse(await restoreOn(world, ann, { path: "d" }))).toMatchObject({
     restored: 29,
-    leftOut: [{ path: "d/0", reason: expect.stringContaining("run this again") }],
+    leftOut: [{ path: "d/0", isMissing: true, reason: expect.stringContaining("run this again") }],
   });
   await restoreOn(world, ann, { path: "d" });
   expect(trees()).toEqual(before);

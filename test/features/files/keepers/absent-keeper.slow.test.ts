@@ -1,9 +1,9 @@
 /** Of two keepers, only `nas` has the last work of a lost laptop, and it is off during the recovery. */
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { coterie } from "../../../../harness/coterie-command.ts";
 import { treeOf, write } from "../../../../harness/folder-of-test.ts";
+import { soon } from "../../../support/named-daemons.ts";
 import { onlyLaptop } from "./lost-laptop.ts";
 
 async function recoveredWithoutNas() {
@@ -27,32 +27,51 @@ async function recoveredWithoutNas() {
   return { ...group, recovery };
 }
 
+const again = "keeper recover notes --root-key";
+
 test("the gap is named until that keeper is read, and its work then arrives", async () => {
   const { attempt, folder, notesOf, output, recovery, rootKey, run, start, untilPrints } =
     await recoveredWithoutNas();
-  const again = "keeper recover notes --root-key";
   const options = { dataDir: join(folder, "new"), input: rootKey };
-  console.log(recovery.out, recovery.err);
-  expect.soft(recovery).toMatchObject({ code: 5, out: expect.stringMatching(/in part.* nas/) });
-  await coterie(["restart"], options);
-  const sync = await attempt("new", "sync");
-  console.log(sync.out, sync.err, await output("new", "status"));
-  expect.soft(sync).toMatchObject({ code: 4, out: expect.stringContaining(again) });
-  expect.soft(await output("new", "sync --folder notes")).toMatch(/not covered: .*nas/);
-  expect.soft(await output("new", "--json status")).toContain("KEEPER_NOT_RECOVERED");
+  expect(recovery).toMatchObject({ code: 5, out: expect.stringMatching(/in part.* nas/) });
+  expect(await coterie(["restart"], options)).toMatchObject({ code: 0 });
+  expect(await attempt("new", "sync")).toMatchObject({
+    code: 4,
+    out: expect.stringContaining(again),
+  });
+  expect(await output("new", "sync --folder notes")).toMatch(/not covered: .*nas/);
+  expect(await output("new", "--json status")).toContain("KEEPER_NOT_RECOVERED");
 
   write(notesOf("new"), { "plan.bin": "edited old plan" });
   await run("new", "sync --folder notes");
   await start("nas");
-  await untilPrints("new", "keeper ls", /nas.*(sealed to|recover)/);
-  const back = await output("new", "sync --all --timeout 8s");
-  console.log(back, await output("new", "status"));
-  expect.soft(back).toContain(again);
-  const second = await coterie(again.split(" "), options);
-  console.log(second.out, second.err);
-  expect.soft(second).toMatchObject({ code: 0 });
-  const all = await attempt("new", "sync --all --timeout 20s");
-  console.log(all.out, all.err, await output("new", "status"), await output("new", "folder conflicts"),await output("new", "keeper ls"), treeOf(notesOf("new")));
-  expect(all.code).toBe(0);
-  expect(readFileSync(join(notesOf("new"), "latest"), "utf8")).toBe("latest work");
+  await untilPrints("new", "keeper ls", /nas\t\S+\t\S+\tthe recovery has not read it/);
+  const advice = await output("new", "sync --all --timeout 3s");
+  expect(advice).toContain(again);
+  expect(advice).not.toMatch(/keeper rm|folder keep/);
+  expect(await coterie(again.split(" "), options)).toMatchObject({ code: 0 });
+  const synced = await run("new", "sync --with vps --with nas --timeout 60s");
+  expect(synced).not.toMatch(/not covered|losing/);
+  const tree = treeOf(notesOf("new"));
+  expect(tree).toMatchObject({ latest: "latest work", "plan.bin": "edited old plan" });
+  expect(Object.values(tree)).toContain("latest plan");
+  expect(await run("new", "folder conflicts")).toMatch(/^notes\tplan.conflict\S+\tcopy\t.*ann/);
+  expect(await run("new", "keeper verify notes")).toMatch(/intact[^]*intact/);
+}, 240_000);
+
+test("a restore names that keeper too, and removing it ends the warning", async () => {
+  const { attempt, notesOf, output, run } = await recoveredWithoutNas();
+  const before = new Date().toISOString();
+  await run("new", "sync --folder notes");
+  write(notesOf("new"), { "plan.bin": "a mistake" });
+  await run("new", "sync --folder notes");
+  expect(await attempt("new", `folder restore --at ${before}`, notesOf("new"))).toMatchObject({
+    code: 5,
+    err: expect.stringContaining("incomplete: a keeper could not be read"),
+  });
+  await run("new", "keeper rm notes nas --yes");
+  await expect
+    .poll(() => output("new", "--json status"), soon)
+    .not.toContain("KEEPER_NOT_RECOVERED");
+  await run("new", "sync");
 }, 240_000);

@@ -6,7 +6,9 @@ import { rot } from "../../../../harness/bit-rot.ts";
 import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 test("a flipped bit in the key of a batch costs no backup, and the daemon repairs its store", async () => {
-  const { folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons(["ann"]);
+  const { attempt, folder, daemons, start, stop, run, output, untilPrints } = await namedDaemons([
+    "ann",
+  ]);
   const [backups, body] = [join(folder, "backups"), Buffer.alloc(250_000, "x")];
   for (let bytes = 0; bytes < stopRecordBytesMin; bytes += body.length) {
     const json = { ops: ["a", "b"].map((key) => ({ key: key + bytes, value: key })) };
@@ -29,5 +31,10 @@ test("a flipped bit in the key of a batch costs no backup, and the daemon repair
   await untilPrints("ann", "status --json", "STORE_REPAIRED");
   await expect.poll(() => output("ann", "backup --keep 1 --to", backups), soon).toContain("valid");
   expect(readdirSync(backups)).toEqual([good, expect.stringContaining(".unsynced.")]);
-  for (const name of readdirSync(backups)) await run(name, "restore", join(backups, name));
+  const [whole, unsynced] = readdirSync(backups) as [string, string];
+  await run(whole, "restore", join(backups, whole));
+  expect(await attempt(unsynced, "restore", join(backups, unsynced))).toMatchObject({
+    code: 5,
+    err: expect.stringContaining("incomplete: the node was waiting for data"),
+  });
 });
