@@ -31,7 +31,7 @@ async function household(context: TestContext) {
     return out;
   };
   const problemsOn = async (machine: Laptop): Promise<unknown[]> =>
-    (await machine.daemon.client.request("GET /v1/status")).verdict.problems;
+    (await machine.daemon.client.request("GET /v1/status")).verdict!.problems;
   const expectWell = async (when: string): Promise<void> => {
     expect(await follow(ann, "coterie sync"), when).toMatch(/sealed on vps[^]*Synced/);
     for (const machine of [ann, vps])

@@ -88,7 +88,7 @@ test("a restored file does not lose to an absent member's version that had lost 
   await settle();
   save(ann, path, "a mistake");
   await settle();
-  await carl.running!.engine.stop();
+  void carl.running!.engine.stop();
   await meet();
   expect(bob.running!.index.conflicts.get(path)).toBe("loser");
   await restoreOn(world, bob, { path });

@@ -1,11 +1,14 @@
-/** Of two keepers, only `nas` has the last work of a lost laptop, and it is off during the recovery. */
+/** Recoveries without a keeper that may have the latest work. */
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { coterie } from "../../../../harness/coterie-command.ts";
 import { treeOf, write } from "../../../../harness/folder-of-test.ts";
 import { soon } from "../../../support/named-daemons.ts";
+import { keptNotes } from "./kept-notes.ts";
 import { onlyLaptop } from "./lost-laptop.ts";
 
+/** Of two keepers, only `nas` has the last work of a lost laptop, and it is off during the recovery. */
 async function recoveredWithoutNas() {
   const group = await onlyLaptop({ "plan.bin": "old plan" });
   const { notesOf, recoverOn, run, start, stop, untilPrints } = group;
@@ -74,4 +77,27 @@ test("a restore names that keeper too, and removing it ends the warning", async 
     .poll(() => output("new", "--json status"), soon)
     .not.toContain("KEEPER_NOT_RECOVERED");
   await run("new", "sync");
+}, 240_000);
+
+test("a namespace's recovery and undo name the keeper that they have not read", async () => {
+  const { attempt, folder, run, seal, start, stop, untilPrints } = await keptNotes();
+  const partial = { code: 5, err: expect.stringContaining("on vps") };
+  await run("ann", "backup", join(folder, "backup"));
+  await run("ann", "kv put -n @pay second 2");
+  await seal("ann");
+  await Promise.all(["ann", "vps"].map(stop));
+  rmSync(join(folder, "ann"), { recursive: true });
+  await run("ann", "restore", join(folder, "backup"));
+  await start("ann");
+  expect(await attempt("ann", "namespace recover @pay ann")).toMatchObject(partial);
+  expect(await run("ann", "kv get -n @pay first")).toBe("1\n");
+  await start("vps");
+  await untilPrints("ann", "kv get -n @pay second", /^2\n$/);
+  await run("ann", "namespace recover @pay ann");
+
+  await run("ann", "namespace rm @pay --yes");
+  await untilPrints("ann", "namespace ls --removed", "sealed on vps");
+  await run("ann", "namespace create @pay");
+  expect(await attempt("ann", "namespace undo @pay")).toMatchObject(partial);
+  expect(await run("ann", "kv get -n @pay second")).toBe("2\n");
 }, 240_000);
