@@ -20,8 +20,12 @@ async function household(context: TestContext) {
   const placed = (word: string): string =>
     /^(~|\/mnt)\/|\.(backup|jsonl)$/.test(word) ? join(home, word.replace(/^~/, "")) : word;
   /** Runs a command on the machine's clock. It must be printed, apart from the value of TICKET. */
-  const follow = async (on: Laptop, line: string, { input = "", ticket = "" } = {}) => {
-    expect(printed).toContain(line);
+  const follow = async (
+    on: Laptop,
+    line: string,
+    { input = "", ticket = "", printedAs = line } = {},
+  ) => {
+    expect(printed).toContain(printedAs);
     const words = line.match(/"[^"]*"|\S+/g)!.slice(1);
     const { code, out, err } = await coterie(
       words.map((word) => placed(word.replaceAll('"', "").replace("TICKET", ticket))),
@@ -30,12 +34,15 @@ async function household(context: TestContext) {
     expect(code, `${line}: ${out}${err}`).toBe(0);
     return out;
   };
-  const problemsOn = async (machine: Laptop): Promise<unknown[]> =>
-    (await machine.daemon.client.request("GET /v1/status")).verdict!.problems;
+  const problemsOn = async (machine: Laptop): Promise<unknown[]> => {
+    const status = await follow(machine, "coterie status --json", { printedAs: "coterie status" });
+    return (JSON.parse(status) as { verdict: { problems: unknown[] } }).verdict.problems;
+  };
   const expectWell = async (when: string): Promise<void> => {
     expect(await follow(ann, "coterie sync"), when).toMatch(/sealed on vps[^]*Synced/);
     for (const machine of [ann, vps])
       await expect.poll(() => problemsOn(machine), { ...soon, message: when }).toEqual([]);
+    await follow(ann, "coterie doctor");
   };
   return { ann, vps, home, notes: join(home, "notes"), follow, expectWell };
 }

@@ -88,7 +88,8 @@ export const errorCodes = {
   /** No lender took a job within its queue timeout. */
   NO_LENDER: { http: 504, exit: 4 },
   ABORTED: { http: 499, exit: 1 },
-  PARTIAL: { http: 207, exit: 5 },
+  /** A client would take 207 for a success. */
+  PARTIAL: { http: 409, exit: 5 },
   /** An expectation or a command in a testnet scenario failed. */
   SCENARIO_FAILED: { http: 500, exit: 1 },
   /** A test found no failure, but observed too little to count as a pass. */

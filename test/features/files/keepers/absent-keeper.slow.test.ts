@@ -58,7 +58,7 @@ test("the gap is named until that keeper is read, and its work then arrives", as
   const tree = treeOf(notesOf("new"));
   expect(tree).toMatchObject({ latest: "latest work", "plan.bin": "edited old plan" });
   expect(Object.values(tree)).toContain("latest plan");
-  expect(await run("new", "folder conflicts")).toMatch(/^notes\tplan.conflict\S+\tcopy\t.*ann/);
+  expect(await run("new", "folder conflicts")).toMatch(/^notes\tplan.conflict\S+\tcopy\t[^\n]*\n$/);
   expect(await run("new", "keeper verify notes")).toMatch(/intact[^]*intact/);
 }, 240_000);
 

@@ -121,7 +121,8 @@ test(
     };
 
     const [invite, joinServer, ping, joinLaptop] = blocksOf("Set up a server");
-    const [keepFolder, joinFolder, keepNamespace] = blocksOf("Keep a folder");
+    const [keepFolder, _movePublicKeys, upload, joinFolder, keepNamespace] =
+      blocksOf("Keep a folder");
     const [inviteRecovery, recover, cleanUp] = blocksOf("Rehearse a recovery");
     const succeed = async (...step: Parameters<typeof follow>): Promise<string> => {
       const { code, out, err } = await follow(...step);
@@ -145,7 +146,9 @@ test(
     const large = randomBytes(40_000_000);
     const first = { "照片/大文件.raw": large, "笔记/计划.md": "第一版\n", 旧: "x", empty: "" };
     write(ofAnn, { ...first, "one.bin": "\0first", "two.bin": "\0first" });
-    expect(await succeed("ann", keepFolder!)).toContain("folder notes: sealed on vps");
+    expect(await succeed("ann", [...keepFolder!, ...upload!])).toContain(
+      "folder notes: sealed on vps",
+    );
 
     // The rehearsal, on the only laptop. Its own daemon is down, so the keeper is the only source.
     const live = treeOf(ofAnn);
