@@ -170,7 +170,7 @@ async function planOf(
     if (loser !== undefined) choose(plan, top, loser);
   }
   if (plan.versions.size > 0)
-    return folder.held?.access === "read" ? forReader(folder, plan) : plan;
+    return folder.held?.access === "read" ? forReader(folder, request, plan) : plan;
   if (plan.leftOut.size === 0) {
     const message = `nothing to restore: this node knows no such earlier version of ${quotePath(request.path || folder.name)}`;
     throw new CoterieError("NOT_FOUND", message, {
@@ -187,16 +187,18 @@ async function planOf(
 }
 
 /** A reader may only undo its own changes. An earlier version would wait on its disk, and replace everyone's file once it may write. */
-function forReader(folder: Target, plan: RestorePlan): RestorePlan {
+function forReader(folder: Target, { at }: RestoreRequest, plan: RestorePlan): RestorePlan {
   const { gaps, leftOut, versions } = plan;
   const { index } = folder.open();
+  // Without a time, a reader has asked only for its own changes.
+  if (at === undefined) gaps.clear();
   const reason = `this node may only read ${folder.name}, so it cannot restore an earlier version`;
   for (const [path, content] of versions) {
     if (isSameContent(index.base(path)?.content ?? absent, content)) continue;
     versions.delete(path);
     if (content.kind === "directory") continue;
     leftOut.set(path, reason);
-    gaps.add(path);
+    if (at !== undefined) gaps.add(path);
   }
   if (versions.size > 0) return plan;
   throw new CoterieError("REFUSED", reason, {

@@ -109,7 +109,9 @@ export class Keepers implements SealedSource {
     if (historyMsOf(scopes.policies.get(scope)!, keeper) === 0) return exchange.past.list();
     const options = { withinMs: readPastMs, withFiles: false };
     const isRead =
-      members.isConnected(keeper) && (await readLog(this.#deps, exchange, options)) === undefined;
+      members.isConnected(keeper) &&
+      (exchange.status.phase === "settled" ||
+        (await readLog(this.#deps, exchange, options)) === undefined);
     const listing = await exchange.past.list();
     return isRead ? listing : { ...listing, gap: "offline", gapUntilMs: Infinity };
   }

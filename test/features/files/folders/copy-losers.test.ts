@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { copyLosers } from "../../../../src/features/files/folders/copy-losers.ts";
 import { hashOf } from "../../../../src/features/files/folders/model/content.ts";
 import { conflictCopyOf } from "../../../../src/features/files/folders/model/paths.ts";
+import { liveVersions } from "../../../../src/features/files/folders/store/versions.ts";
 import { save, treeOf } from "../../../../sim/folders/user.ts";
 import { group, withoutTags } from "./sim-of-test.ts";
 
@@ -24,18 +25,17 @@ async function withLoser() {
   };
   const conflicts = () => [...index.conflicts.entries()];
   expect(conflicts()).toEqual([["x", "loser"]]);
-  return { ...all, conflicts, copy, index };
+  return { ...all, conflicts, copy };
 }
 
 test("a losing version becomes a conflict copy with its author and time, and loses no more", async () => {
-  const { ann, bob, conflicts, copy, index } = await withLoser();
+  const { ann, bob, conflicts, copy } = await withLoser();
   expect(await copy()).toEqual([]);
   expect(withoutTags(treeOf(ann))).toEqual({ x: "winner", "x.conflict": "loser" });
   expect(conflicts()).toEqual([[expect.stringContaining("conflict"), "copy"]]);
-  expect(index.base(conflicts()[0]![0])).toMatchObject({
-    editor: bob.running!.self,
-    stat: { mtimeMs: Math.floor(bob.files.find("x")!.mtimeMs) },
-  });
+  expect(liveVersions(ann.running!.state, conflicts()[0]![0])).toMatchObject([
+    { editor: bob.running!.self, mtimeMs: Math.floor(bob.files.find("x")!.mtimeMs) },
+  ]);
 });
 
 test("one that nobody can supply is named, and stays", async () => {
