@@ -111,8 +111,8 @@ test.for([
   const damaged: BackupRecord = { kind: "file", name: name!, text: text! };
   writeFileSync(file, await encoded(records.toSpliced(-1, 0, damaged)));
   expect((await codedError(() => verifyBackup({ file }), "BAD_BACKUP")).message).toContain(name);
-  const { notes, entries } = await restoreBackup({ file, dataDir: newDir() });
-  expect([entries, notes]).toEqual([1, [expect.stringContaining(`${name} is damaged`)]]);
+  const { gaps, entries } = await restoreBackup({ file, dataDir: newDir() });
+  expect([entries, gaps]).toEqual([1, [expect.stringContaining(`${name} is damaged`)]]);
 });
 
 test("a check unpacks into the data directory if it has room, and removes what killed ones have left", async () => {
