@@ -48,7 +48,7 @@ function recoveryFix(context: ViewContext, policy: Policy, peer: PeerId): string
 /** `sync` must not pass a recovery off as done. */
 export function recoveryRisks(context: ViewContext): WipeRisk[] {
   return problemsOf(context).flatMap(({ code, message, fix }) =>
-    code === "KEEPER_NOT_RECOVERED" ? { message, fix: fix! } : [],
+    code === "KEEPER_NOT_RECOVERED" ? { message, fix } : [],
   );
 }
 
