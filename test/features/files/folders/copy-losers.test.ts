@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { copyLosers } from "../../../../src/features/files/folders/copy-losers.ts";
-import { hashOf } from "../../../../src/features/files/folders/model/content.ts";
+import { bytesId, hashOf } from "../../../../src/features/files/folders/model/content.ts";
 import { conflictCopyOf } from "../../../../src/features/files/folders/model/paths.ts";
 import { liveVersions } from "../../../../src/features/files/folders/store/versions.ts";
 import { save, treeOf } from "../../../../sim/folders/user.ts";
@@ -53,4 +53,21 @@ test("a file that has the name of the copy is not replaced", async () => {
   expect(await copy()).toEqual(["x"]);
   expect(treeOf(ann)[path]).toBe("other work");
   expect(conflicts()).toContainEqual(["x", "loser"]);
+});
+
+test("a winner that has yet to arrive is not overwritten", async () => {
+  const { world, ann, bob, carl, meet, settle } = await group({ x: "first" }, {}, {}, {});
+  [bob.side, carl.side] = [1, 2];
+  for (const machine of [bob, carl]) {
+    save(machine, "x", machine.name);
+    await settle();
+    void machine.running!.engine.stop();
+  }
+  world.silent.add(carl);
+  await meet();
+  const left = copyLosers(ann.running!, ann.running!.engine, new AbortController().signal);
+  await settle();
+  await left;
+  const hashes = liveVersions(ann.running!.state, "x").map(({ content }) => bytesId(content));
+  expect(hashes).toContain(`${hashOf("carl")}-4`);
 });
