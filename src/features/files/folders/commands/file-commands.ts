@@ -46,9 +46,9 @@ export async function explain(call: CommandContext, given: string): Promise<void
   if (out.json) return out.printJson(found);
   await out.printWrapped(escapeText(`${found.path || given}: ${found.here}`));
   const nameOf = await requestNames(call);
-  for (const { kind, size, id, author, authorId, at, wins, why } of found.versions) {
+  for (const { kind, size, id, author, authorId, editors, at, wins, why } of found.versions) {
     const what = [kind, id, size === null ? null : humanBytes(size)].filter(Boolean).join(", ");
-    const line = `${wins ? "wins " : "loses"}  ${what}, by ${nameOf(authorId, author)} at ${isoTime(at)}`;
+    const line = `${wins ? "wins " : "loses"}  ${what}, by ${editors?.join(" and ") ?? nameOf(authorId, author)} at ${isoTime(at)}`;
     await out.printWrapped(`  ${escapeText(line)}\n         ${escapeText(why)}`);
   }
 }
@@ -59,7 +59,11 @@ const losingText = "loses a conflict";
 const replacedColumn = timeColumn<HistoryRow>("REPLACED", ({ until }) => until, "current");
 const historyColumns = (nameOf: NameOf): Column<HistoryRow>[] => [
   { title: "ID", plain: ({ id }) => id ?? "-" },
-  { title: "BY", plain: ({ author, authorId }) => nameOf(authorId, author) },
+  {
+    title: "BY",
+    plain: ({ author, authorId, editors }) =>
+      editors ? escapeText(editors.join(", ")) : nameOf(authorId, author),
+  },
   timeColumn("WRITTEN", ({ at }) => at),
   {
     ...replacedColumn,
