@@ -6,8 +6,9 @@
  * 2. Where several authors' edits meet, their insertions may come in any order, but must not run together. White space is free there, and a
  *    routine change of deleted text may stay or go.
  * 3. Letters without a separator between them, as in Chinese or `a.b`, may be one word. Where two authors edit them, the letters nearby may
- *    appear in both versions.
+ *    appear in both versions, unless the merge sees both.
  * 4. A line that nobody touched, or only one author, is a whole line (`wholeLines`).
+ * 5. A road that can refuse never merges two new versions of one value (`rivalValues`).
  */
 import { type Edit, isRoutine, range, type Story } from "./story.ts";
 
@@ -76,7 +77,9 @@ export function expectedOf(story: Story, sight: Sight): Piece[] {
       const marks = sight === "blind" ? beside.join("") : "";
       const copied = loose.map((each) => atoms[each]).join("");
       const allowed =
-        inGap.map(({ insert }) => insert).join("") + marks + copied.repeat(story.activities.length);
+        inGap.map(({ insert }) => insert).join("") +
+        marks +
+        copied.repeat(sight === "sees both" ? 1 : story.activities.length);
       const isSeparated =
         sight === "sees both" || (sight === "blind" && keepsSeparators(atoms, inGap));
       pieces.push({ required: inserts, untouched, allowed, isSeparated }, "");
@@ -96,6 +99,16 @@ function areRivals(one: Edit, other: Edit): boolean {
   return (
     one.from === other.from && one.to === other.to && other.insert !== "" && /\S/.test(one.insert)
   );
+}
+
+/** Names two versions of one value, which no merge may put side by side. */
+export function rivalValues({ edits }: Story): string | undefined {
+  const replacing = edits.filter(({ from, to, insert }) => from < to && /\S/.test(insert));
+  for (const group of Map.groupBy(replacing, ({ from, to }) => `${from} ${to}`).values()) {
+    const [one, other] = new Set(group.map(({ insert }) => insert));
+    if (other !== undefined) return `${JSON.stringify([one, other])} are rivals`;
+  }
+  return undefined;
 }
 
 /** True if each author only inserted words or replaced one. */

@@ -2,6 +2,7 @@
 import * as Y from "yjs";
 import { CoterieError } from "../../src/core/errors.ts";
 import { docClientsMax } from "../../src/crdt/text.ts";
+import type { DataFormat } from "../../src/features/data/documents/data-formats.ts";
 import { EditorCopy } from "../../src/features/data/documents/editor-copy.ts";
 import { mergeCopy } from "../../src/features/data/documents/merge-copy.ts";
 import { YjsText } from "../../src/features/data/documents/yjs-text.ts";
@@ -15,12 +16,23 @@ export type Road = {
   readonly name: string;
   /** Unless the merge sees both, each author's edits are written before the others' arrive, as in a partition. */
   readonly sight: Sight;
+  readonly canRefuse?: true;
   merge(story: Story, prng: Prng): string | undefined;
 };
 
 export const roads: readonly Road[] = [
-  { name: "doc edit", sight: "sees both", merge: editInTurn },
-  { name: "doc edit offline", sight: "blind", merge: (story) => apart(story, editFile) },
+  {
+    name: "doc edit",
+    sight: "sees both",
+    canRefuse: true,
+    merge: (story) => editFiles(story, false),
+  },
+  {
+    name: "doc edit offline",
+    sight: "blind",
+    canRefuse: true,
+    merge: (story) => editFiles(story, true),
+  },
   {
     name: "TextBinding",
     sight: "live",
@@ -31,7 +43,7 @@ export const roads: readonly Road[] = [
     sight: "blind",
     merge: (story, prng) => apart(story, inEditor(prng, pasteAll)),
   },
-  { name: "folder", sight: "sees both", merge: mergeFiles },
+  { name: "folder", sight: "sees both", canRefuse: true, merge: mergeFiles },
 ];
 
 /** Makes an author's edits on a member's document, and returns the updates with their writers' client ids. */
@@ -47,35 +59,47 @@ function fileOf(story: Story, author: number): string {
   return story.activities[author]!.includes("line ends") ? text.replaceAll("\n", "\r\n") : text;
 }
 
-function documentOf(story: Story): YjsText {
+function documentOf(text: string): YjsText {
   const document = new YjsText();
-  document.create(textOf(story));
+  document.create(text);
   return document;
 }
 
-function editFile(story: Story, author: number, document: YjsText): Written[] {
-  const [client, edit] = [clientOf(author), { base: textOf(story), text: fileOf(story, author) }];
-  return Array.from(mergeCopy(document, client, edit), (update) => ({ client, update }));
-}
-
-function editInTurn(story: Story): string | undefined {
-  const document = documentOf(story);
-  for (const author of story.activities.keys()) {
-    const before = document.toString();
+/**
+ * Each author runs `doc edit` on a file. Those who are apart then meet, and run it again. Undefined if any run is refused.
+ */
+export function exchangeFiles(
+  base: string,
+  files: readonly string[],
+  { format, isApart }: { readonly format?: DataFormat; readonly isApart: boolean },
+): string | undefined {
+  const all = documentOf(base);
+  const exchange = (document: YjsText, author: number, from: string): Written[] | undefined => {
+    const [client, before] = [clientOf(author), document.toString()];
     try {
-      editFile(story, author, document);
+      const updates = mergeCopy(document, client, { base: from, text: files[author]!, format });
+      return Array.from(updates, (update) => ({ client, update }));
     } catch (error) {
       const isRefusal = error instanceof CoterieError && error.code === "CONFLICT";
       if (isRefusal && document.toString() === before) return undefined;
       throw error;
     }
-  }
-  return document.toString();
+  };
+  if (!isApart)
+    return files.every((_, author) => exchange(all, author, base)) ? all.toString() : undefined;
+  for (const author of files.keys()) all.apply(exchange(documentOf(base), author, base)!);
+  return files.every((file, author) => exchange(all, author, file)) ? all.toString() : undefined;
+}
+
+function editFiles(story: Story, isApart: boolean): string | undefined {
+  const files = story.activities.map((_, author) => fileOf(story, author));
+  return exchangeFiles(textOf(story), files, { isApart });
 }
 
 function apart(story: Story, write: Author): string {
-  const all = documentOf(story);
-  for (const author of story.activities.keys()) all.apply(write(story, author, documentOf(story)));
+  const all = documentOf(textOf(story));
+  for (const author of story.activities.keys())
+    all.apply(write(story, author, documentOf(textOf(story))));
   return all.toString();
 }
 

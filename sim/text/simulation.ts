@@ -1,10 +1,18 @@
 /**
  * Authors edit copies of one text, and the copies are merged by one of the roads in `roads.ts`. The result must be as in `oracle.ts`, for
- * one of the readings in `readings.ts`, or else a refusal that has a reason.
+ * one of the readings in `readings.ts`, or else a refusal that has a reason. Each seed also has a story of `data-files.ts`.
  */
 import { Prng } from "../engine/prng.ts";
 import type { Outcome } from "../simulation.ts";
-import { brokenLine, doubtedAtoms, expectedOf, mismatch, type Sight } from "./oracle.ts";
+import { simulateDataFile } from "./data-files.ts";
+import {
+  brokenLine,
+  doubtedAtoms,
+  expectedOf,
+  mismatch,
+  rivalValues,
+  type Sight,
+} from "./oracle.ts";
 import { lookalikeZones, meets } from "./possible.ts";
 import { readingsOf } from "./readings.ts";
 import { type Road, roads } from "./roads.ts";
@@ -21,7 +29,9 @@ export function simulateText(seed: number, print?: (line: string) => void): Outc
   const { result, violations } =
     merged === undefined ? judgeRefusal(road, story) : judge(road, story, merged);
   const trace = { hash: "", events: 0, virtualMs: 0, agreedMs: undefined };
-  const happened = { [`${road.name}: ${result}`]: 1 };
+  const data = simulateDataFile(prng, print);
+  violations.push(...data.violations);
+  const happened = { [`${road.name}: ${result}`]: 1, [data.result]: 1 };
   return { ...trace, acknowledged: story.edits.length, happened, violations };
 }
 
@@ -30,7 +40,8 @@ type Verdict = { readonly result: string; readonly violations: string[] };
 export function judge(road: Road, story: Story, merged: string): Verdict {
   let first: string | undefined;
   for (const reading of readingsOf(story, road.sight)) {
-    const fault = faultOf(reading, road.sight, merged);
+    const fault =
+      faultOf(reading, road.sight, merged) ?? (road.canRefuse ? rivalValues(reading) : undefined);
     if (fault === undefined)
       return {
         result: reading === story ? "merged" : "merged, in another reading",
@@ -62,6 +73,7 @@ export function judgeRefusal(road: Road, story: Story): Verdict {
 function refusalReason(road: Road, story: Story): string | undefined {
   if (story.reordering !== undefined) return "text was moved or sorted";
   if (road.name === "folder" && changeSameLines(story)) return "both changed the same lines";
+  if (changeSamePlace(story)) return "both changed the same place";
   return changeLookalikes(story) ? "a changed line is beside added or deleted ones" : undefined;
 }
 
@@ -93,6 +105,22 @@ function changeSameLines(story: Story): boolean {
     doubtedAtoms(story).size > 0 ||
     ours!.some((edit) => theirs!.some((other) => areClose(edit, other)))
   );
+}
+
+/** True if the edits of two authors overlap, have only white space between them, or may be in one word. New lines at one place do not count. */
+function changeSamePlace(story: Story): boolean {
+  const { atoms, edits } = story;
+  const isLineStart = (at: number): boolean => at === 0 || atoms[at - 1] === "\n";
+  const addsLines = ({ from, to, insert }: Edit): boolean =>
+    from === to && isLineStart(from) && insert.endsWith("\n");
+  const repeats = (a: Edit, b: Edit): boolean => a.insert.includes(b.insert.trim());
+  const meet = (a: Edit, b: Edit): boolean =>
+    a.author !== b.author &&
+    a.from <= b.from &&
+    b.from - a.to <= 8 &&
+    atoms.slice(a.to, b.from).join("").trim() === "" &&
+    (!addsLines(a) || !addsLines(b) || repeats(a, b) || repeats(b, a));
+  return doubtedAtoms(story).size > 0 || edits.some((a) => edits.some((b) => meet(a, b)));
 }
 
 /** True if an author changed a line that the other one has made hard to recognize. */

@@ -6,6 +6,8 @@
  *     edits    [Tim␣→Tom␣]pays[␣4.50→␣4.90]
  *     others   [Tim␣→Tina␣]pays[␣4.50→␣5.50]
  *     result   Tom Tina pays 4.90 5.50
+ *
+ * `doc edit` refuses such a result (documents/rivals.ts), and whoever corrects it can read both versions.
  */
 import type { Hunk } from "./diff/hunks.ts";
 import { valueChangesBetween } from "./diff/text-diff.ts";

@@ -1,7 +1,6 @@
 /**
- * Three-way merge of texts. A change that both sides made is applied once. Where both changed one value, or inserted at one place, both
- * texts stay, and `seams.ts` keeps them apart. An insertion survives the deletion of the text around it, unless it is routine: a deleted
- * line leaves no indentation or replaced word behind.
+ * Three-way merge of texts. A change that both sides made is applied once. Where both changed one value, or one changed text that the
+ * other deleted, there is no merge. A routine change is the exception: a deleted line leaves no indentation or replaced word behind.
  */
 import type { Span } from "./diff/align.ts";
 import { type Change, type Hunk, isLineStart, trimLetters } from "./diff/hunks.ts";
@@ -9,35 +8,41 @@ import { type Difference, differenceBetween } from "./diff/text-diff.ts";
 import { type Meeting, type Side, textOfMeeting } from "./seams.ts";
 
 export type Merge = {
+  /** It means nothing if there are clashes. */
   readonly text: string;
-  /** True if the text has rival versions side by side, or white space that neither side wrote. */
-  readonly hasClashes: boolean;
+  /** The parts of the base in which the changes of the two sides do not fit together. */
+  readonly clashes: readonly Span[];
+};
+
+type MergeOptions = {
+  /** True if `current` certainly lacks my insertions, so equal ones are another author's. */
+  readonly isNew?: boolean;
+  /** True if whole lines that both sides insert at one place clash, as do their deletions of the same text. */
+  readonly areLinesRivals?: boolean;
 };
 
 /** A replacement must remove this many more units than a routine change, or it is a rival version of the same word. */
 const absorbingUnitsMin = 4;
 
-/**
- * Applies the changes between `base` and `mine` to `current`. Undefined if one side changed text in which the other's edits are unsure.
- * `isNew` says that `current` certainly lacks my insertions, so equal ones are another author's.
- */
+/** Applies the changes between `base` and `mine` to `current`. Undefined if they clash, or if one side changed text that is unsure. */
 export function mergeTexts(
   base: string,
   mine: string,
   current: string,
-  isNew = false,
+  options: MergeOptions = {},
 ): string | undefined {
   if (current === base) return mine;
   if (mine === base) return current;
   const [own, others] = [differenceBetween(base, mine), differenceBetween(base, current)];
-  return mergeDifferences(base, own, others, isNew)?.text;
+  const merged = mergeDifferences(base, own, others, options);
+  return merged?.clashes.length === 0 ? merged.text : undefined;
 }
 
 export function mergeDifferences(
   base: string,
   mine: Difference,
   theirs: Difference,
-  isNew = false,
+  options: MergeOptions = {},
 ): Merge | undefined {
   // Equal changes count here: two people who move one chapter to different places make the same deletion.
   const isUnsure =
@@ -45,15 +50,30 @@ export function mergeDifferences(
     changesWithin(base, theirs.changes, mine.unsure);
   const haveOwn = changesNotIn(mine, theirs).length > 0 && changesNotIn(theirs, mine).length > 0;
   if (isUnsure && haveOwn) return undefined;
-  let [text, next, hasClashes] = ["", 0, false];
+  const clashes: Span[] = [];
+  let [text, next] = ["", 0];
   for (const meeting of meetingsOf(base, mine.changes, theirs.changes)) {
-    const kept = survivorsOf(base, meeting.sides, isNew);
-    const merged = textOfMeeting(base, meeting, kept);
-    text += base.slice(next, meeting.from) + merged.text;
+    const kept = survivorsOf(base, meeting.sides, options.isNew ?? false);
+    const merged = hasRivals(base, kept, options) ? undefined : textOfMeeting(base, meeting, kept);
+    if (merged === undefined) clashes.push(meeting);
+    else text += base.slice(next, meeting.from) + merged;
     next = meeting.to;
-    hasClashes ||= merged.isMended || hasRivals(base, kept);
   }
-  return { text: text + base.slice(next), hasClashes };
+  return { text: text + base.slice(next), clashes };
+}
+
+/** Widens a span to whole lines. */
+export function linesAround(text: string, { from, to }: Span): Span {
+  return {
+    from: from === 0 ? 0 : text.lastIndexOf("\n", from - 1) + 1,
+    to: text.indexOf("\n", Math.max(from, to - 1)) + 1 || text.length,
+  };
+}
+
+/** True if one of two insertions has all lines of the other, which may then be the same edit. */
+export function repeatsLines(one: string, other: string): boolean {
+  const [shorter, longer] = [one.trim(), other.trim()].toSorted((a, b) => a.length - b.length);
+  return shorter !== "" && `\n${longer}\n`.includes(`\n${shorter}\n`);
 }
 
 /** The changes that only the first side made. */
@@ -111,14 +131,28 @@ function survivorsOf(
 }
 
 /** True if both sides changed the same characters, or inserted the same kind of text at one place. */
-function hasRivals(base: string, changes: readonly Change[]): boolean {
-  let end = 0;
+function hasRivals(base: string, changes: readonly Change[], options: MergeOptions): boolean {
+  /** The earlier change that reaches furthest. */
+  let outer: Change | undefined;
   return changes.some((change, at) => {
     const [last, rank] = [changes[at - 1], rankOf(base, change)];
-    const isInOther = change.from < end && rank !== ranks.space;
-    end = Math.max(end, change.to);
-    return isInOther || (last?.from === change.from && rankOf(base, last) === rank);
+    const isInOther = change.from < (outer?.to ?? 0) && rank !== ranks.space;
+    const isBeside = last?.from === change.from && rankOf(base, last) === rank;
+    const other = isInOther ? outer : isBeside ? last : undefined;
+    if (change.to > (outer?.to ?? 0)) outer = change;
+    return other !== undefined && !canBothApply(base, other, change, options);
   });
+}
+
+/** Deletions may overlap, and new lines may stand beside the other side's new lines, or among those that it deleted. */
+function canBothApply(base: string, first: Hunk, second: Hunk, options: MergeOptions): boolean {
+  if (options.areLinesRivals) return false;
+  if (first.insert === "" && second.insert === "") return true;
+  const isOfLines = ({ from, to, insert }: Hunk): boolean =>
+    (isLineStart(base, from) && isLineStart(base, to) && /(?:^|\n)$/.test(insert)) ||
+    (from === to && (base[to] ?? "\n") === "\n" && insert.startsWith("\n"));
+  const isRepeated = !options.isNew && repeatsLines(first.insert, second.insert);
+  return second.from === second.to && isOfLines(first) && isOfLines(second) && !isRepeated;
 }
 
 /** Both lists ascend by their starts. */

@@ -1,12 +1,11 @@
 /**
- * Decides the white space where changes of two sides meet. White space belongs to the text on both sides of it, so once the other side
- * has changed that text, it may join the wrong things.
+ * Checks the white space where changes of two sides meet. White space belongs to the text on both sides of it, so once the other side
+ * has changed that text, it may join the wrong things. These merges are refused:
  *
- * | Base        | One side     | The other   | As applied    | Result          |
- * |-------------|--------------|-------------|---------------|-----------------|
- * | `pay 100`   | `pay 150`    | `pay 200`   | `pay 200150`  | `pay 200 150`   |
- * | `a⏎b⏎# c`   | `a b⏎# c`    | `a⏎# c`     | `a # c`       | `a⏎# c`         |
- * | `a b⏎c`     | `a x b⏎c`    | `c`         | `x c`         | `x⏎c`           |
+ * | Base        | One side     | The other   | As applied    |
+ * |-------------|--------------|-------------|---------------|
+ * | `a⏎b⏎# c`   | `a b⏎# c`    | `a⏎# c`     | `a # c`       |
+ * | `a,b c`     | `a,x b c`    | `ab c`      | `ax b c`      |
  */
 import type { Span } from "./diff/align.ts";
 import { applyHunks, type Change, growthOf, isLineStart } from "./diff/hunks.ts";
@@ -25,26 +24,20 @@ const contextUnits = 64;
 /** A heading, quotation or list item means something only at the start of a line. */
 const lineMarkup = /^\s*(?:[#>*+-]+|\d+[.)])(?: |$)/;
 
-/** `kept` are the changes that apply, in order. `isMended` is true if the text has other white space than they give. */
+/** `kept` are the changes that apply, in order. Undefined if they would join lines or values that no side has joined. */
 export function textOfMeeting(
   base: string,
   meeting: Meeting,
   kept: readonly Change[],
-): { text: string; isMended: boolean } {
-  if (meeting.sides.some(({ length }) => length === 0))
-    return { text: applyHunks(base, kept, meeting), isMended: false };
+): string | undefined {
+  if (meeting.sides.some(({ length }) => length === 0)) return applyHunks(base, kept, meeting);
   const ends = needsAtEnds(base, meeting);
   const needs = new Map([0, 1].flatMap((side) => needsOfInsertions(base, meeting, side)));
-  let [text, gap, needed, isMended] = ["", "", ends.before, false];
+  let [text, gap, needed, next] = ["", "", ends.before, meeting.from];
   let left = base.slice(Math.max(0, meeting.from - contextUnits), meeting.from);
-  const closeGap = (right: string, alsoNeeded: string, isRival: boolean): void => {
-    let wanted = left === "" ? gap : mostBreaks(gap, needed, alsoNeeded);
-    if (wanted === "" && (isRival || runTogether(left, right))) wanted = " ";
-    isMended ||= wanted !== gap;
-    text += wanted;
-  };
-  /** The base is used up to `next`, and the last words replaced it up to `replaced`. */
-  let [next, replaced] = [meeting.from, meeting.from];
+  const gapFits = (right: string, alsoNeeded: string): boolean =>
+    (left === "" || mostBreaks(gap, needed, alsoNeeded) === gap) &&
+    (gap !== "" || !runTogether(left, right));
   for (const change of kept) {
     const { from, to, insert } = change;
     const words = insert.trim();
@@ -55,13 +48,13 @@ export function textOfMeeting(
       needed = mostBreaks(needed, `\n${insert}`);
     if (words === "") continue;
     const { before, after } = needs.get(change)!;
-    closeGap(words, before, from < replaced);
-    text += words;
-    [left, gap, needed, replaced] = [words, spaceAtEnd(insert), after, next];
+    if (!gapFits(words, before)) return undefined;
+    text += gap + words;
+    [left, gap, needed] = [words, spaceAtEnd(insert), after];
   }
   gap += base.slice(next, meeting.to);
-  closeGap(base.slice(meeting.to, meeting.to + contextUnits), ends.after, false);
-  return { text, isMended };
+  const right = base.slice(meeting.to, meeting.to + contextUnits);
+  return gapFits(right, ends.after) ? text + gap : undefined;
 }
 
 /** The words around a meeting keep the line breaks that both sides give them. */

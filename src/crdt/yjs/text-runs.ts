@@ -79,6 +79,17 @@ export class RangeIndex<Range extends IdRange> {
     return range !== undefined && range.clock <= clock ? range : undefined;
   }
 
+  /** Yields the ranges that overlap another. */
+  *within({ client, clock, length }: IdRange): Generator<Range> {
+    let range = this.#next(client, clock);
+    for (
+      ;
+      range && range.clock < clock + length;
+      range = this.#next(client, range.clock + range.length)
+    )
+      yield range;
+  }
+
   /** Divides runs, so that each part is within one range or outside all of them. */
   cut(runs: readonly Run[]): Run[] {
     const parts: Run[] = [];

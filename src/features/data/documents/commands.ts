@@ -17,8 +17,11 @@ import { openOutputFile } from "../../../cli/output-file.ts";
 import type { Output } from "../../../cli/output.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { erasureCommands } from "../erasure-commands.ts";
+import { listLines, rivalsError, wayOn } from "./conflict-errors.ts";
+import { formatOfNames } from "./data-formats.ts";
 import { editCommand } from "./edit-command.ts";
 import { refreshCommand } from "./refresh-command.ts";
+import { refusals } from "./refusals.ts";
 import type { DocList } from "./routes.ts";
 
 export function docCommands(doc: Command): void {
@@ -42,7 +45,7 @@ export function docCommands(doc: Command): void {
     .command("get")
     .summary("print a document")
     .description(
-      "A document is a text that several people can edit concurrently, even offline. On a terminal, control characters are escaped.",
+      "A document is a text that several people can edit concurrently, even offline. On a terminal, control characters are escaped. Lines in which rival edits have met are printed as they are, and named on stderr.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
@@ -52,7 +55,9 @@ export function docCommands(doc: Command): void {
   doc
     .command("export")
     .summary("write the current text of a document to a file")
-    .description("The file is written atomically.")
+    .description(
+      "The file is written atomically. If rival edits have met in the document, the command writes nothing, shows the lines, and fails.",
+    )
     .argument("<key>", "1 to 1,024 bytes of text")
     .addOption(namespaceOption())
     .option("-o, --output <file>", "write to a file instead of stdout")
@@ -99,8 +104,22 @@ async function get(
   key: string,
   { namespace: ns }: NamespaceOptions,
 ): Promise<void> {
-  const found = await client.request("GET /v1/doc/{ns}/{key}", { ns, key });
-  await (out.json ? out.printJson(found) : printText(out, found.text));
+  const query = { check: formatOfNames(key) ?? "text" } as const;
+  const { rivals = [], ...found } = await client.request("GET /v1/doc/{ns}/{key}", {
+    ns,
+    key,
+    query,
+  });
+  if (out.json) return out.printJson(rivals.length > 0 ? { ...found, rivals } : found);
+  await printText(out, found.text);
+  if (rivals.length === 0) return;
+  const next = wayOn({ namespace: ns, key, file: fileFor(key) });
+  out.note(`${refusals.rivals.message}:${listLines(rivals)}\n${next}`);
+}
+
+/** A file in the current directory for correcting a document. It has the key's extension, which names the format. */
+function fileFor(key: string): string {
+  return `rivals-${key.replaceAll(/[^\p{L}\p{N}.-]+/gu, "_").slice(-40)}`;
 }
 
 /** Exactly the text; on a terminal escaped, and with a final newline. */
@@ -114,7 +133,12 @@ async function exportText(
   key: string,
   { namespace: ns, output: file }: NamespaceOptions & { readonly output?: string },
 ): Promise<void> {
-  const { text } = await client.request("GET /v1/doc/{ns}/{key}", { ns, key });
+  const query = { check: formatOfNames(file ?? "", key) ?? "text" } as const;
+  const { text, rivals = [] } = await client.request("GET /v1/doc/{ns}/{key}", { ns, key, query });
+  if (rivals.length > 0) {
+    const target = { namespace: ns, key, file: fileFor(file ?? key) };
+    throw rivalsError(target, refusals.rivals.message, rivals);
+  }
   if (file === undefined) return printText(out, text);
   const bytes = Buffer.from(text, "utf8");
   const sink = await openOutputFile(file);

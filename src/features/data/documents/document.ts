@@ -17,10 +17,12 @@ import {
 import { withOrigin } from "../../../state/format/extensions.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { Coverage } from "./coverage.ts";
+import type { DataFormat } from "./data-formats.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf } from "./document-load.ts";
 import { DocumentLog } from "./document-log.ts";
 import { freshCopyWrites } from "./fresh-copy.ts";
 import { documentLimits } from "./limits.ts";
+import type { RivalLines } from "./refusals.ts";
 import { type DocUpdates, planCheckpoints } from "./updates.ts";
 import type { DocChanges } from "./yjs-text.ts";
 import {
@@ -44,7 +46,11 @@ export type DocumentDeps = Pick<
 };
 
 export type DocumentState = DocChanges & { readonly client: number; readonly epoch: string };
-type DocumentSnapshot = { readonly log: DocUpdates; readonly text: string };
+type DocumentSnapshot = {
+  readonly log: DocUpdates;
+  readonly text: string;
+  readonly rivals?: readonly RivalLines[];
+};
 export type EditResult = {
   /** Of the document, in UTF-16 units. */
   readonly length: number;
@@ -120,6 +126,15 @@ export class OpenDocument {
       return { log, text: await this.workerDocument.text() };
     });
     return this.#reading;
+  }
+
+  /** As `read`, with the lines in which rival edits have met. */
+  readChecked(format: DataFormat | undefined): Promise<DocumentSnapshot> {
+    return this.#enqueue(async () => {
+      const log = await this.#synced();
+      const text = await this.workerDocument.text();
+      return { log, text, rivals: await this.workerDocument.rivals(format) };
+    });
   }
 
   /**

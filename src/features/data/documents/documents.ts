@@ -5,6 +5,7 @@ import type { ReadEntry } from "../../../state/storage/live-entries.ts";
 import { changesOfKey, followChanges } from "../../../state/change-feed.ts";
 import { docKeyRef, docType } from "../../../crdt/text.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
+import type { DataFormat } from "./data-formats.ts";
 import { type DocLoad, fullDocumentFix, fullnessOf, isFilling } from "./document-load.ts";
 import {
   type DocumentDeps,
@@ -13,6 +14,7 @@ import {
   OpenDocument,
 } from "./document.ts";
 import { documentLimits } from "./limits.ts";
+import type { RivalLines } from "./refusals.ts";
 import { ScratchDocument } from "./scratch-document.ts";
 import { readDocSize } from "./updates.ts";
 import type { DocEdit } from "./worker-client.ts";
@@ -27,6 +29,8 @@ export type DocumentText = {
   readonly refused: number;
   /** Updates that were applied in part because they refer to text that is missing here. */
   readonly partly: number;
+  /** @internal Only if the text was checked. */
+  readonly rivals?: readonly RivalLines[];
 };
 
 export type DocumentSummary = {
@@ -74,13 +78,18 @@ export class Documents {
   }
 
   /** Undefined when it does not exist. Throws `TOO_LARGE` or `TIMEOUT` when the document exceeds the limits. */
-  async get(namespace: string, key: string): Promise<DocumentText | undefined> {
+  async get(
+    namespace: string,
+    key: string,
+    check?: DataFormat | "text",
+  ): Promise<DocumentText | undefined> {
     const document = this.#document(namespace, key);
-    const { log, text } = await document.read();
+    const format = check === "text" ? undefined : check;
+    const { log, ...found } = await (check ? document.readChecked(format) : document.read());
     if (!log.exists) return undefined;
     const { stamp, entries } = log;
     const { refused, partly } = document.workerDocument.problems;
-    return { key, text, stamp, entries, refused: log.refused + refused, partly };
+    return { key, ...found, stamp, entries, refused: log.refused + refused, partly };
   }
 
   /** @internal Returns the text that erased entries of a document had. Throws as `get`. */

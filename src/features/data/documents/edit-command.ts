@@ -19,9 +19,13 @@ import { CoterieError } from "../../../core/errors.ts";
 import { decodeTextFile, encodeLike } from "../../../core/text-file.ts";
 import { refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { errnoOf } from "../../../host/files.ts";
+import { type CheckedText, conflictError, rivalsError } from "./conflict-errors.ts";
+import { formatOfNames } from "./data-formats.ts";
 import { documentLimits } from "./limits.ts";
 import { withLineBreaksOf, withLineFeeds } from "../../../crdt/line-breaks.ts";
 import { losesText, type MergeBase, openMergeBase } from "./merge-base.ts";
+import type { Copy } from "./merge-copy.ts";
+import { refusals } from "./refusals.ts";
 import { keepReplaced } from "./replaced-texts.ts";
 
 export function editCommand(doc: Command): void {
@@ -29,18 +33,25 @@ export function editCommand(doc: Command): void {
     .command("edit")
     .summary("exchange edits between a document and a text file")
     .description(
-      "Changes made to the file since the last exchange go into the document, and changes by others come into the file. A missing file or a missing document is created from the other. The file keeps its line breaks (LF or CRLF). Run the command again whenever either has changed. The last 100 texts that lost something, on either side, are kept in edits/replaced in the data directory.",
+      "Changes made to the file since the last exchange go into the document, and changes by others come into the file. A missing file or a missing document is created from the other. The file keeps its line breaks (LF or CRLF). Run the command again whenever either has changed. If edits clash, it changes nothing, shows the lines, and fails. The last 100 texts that lost something, on either side, are kept in edits/replaced in the data directory.",
     )
     .argument("<key>", "1 to 1,024 bytes of text")
     .argument("<file>", "a text file (UTF-8 or UTF-16)")
     .addOption(namespaceOption())
     .option("--replace", "replace the document with the file, whatever others wrote meanwhile")
+    .option("--with-rivals", "also write lines in which rival edits have met, to correct them")
+    .option("--resolved", "declare the file's version of such lines to be right, for all members")
     .option("--moved-from <file>", "the path at which the file was last exchanged")
     .examples("coterie doc edit notes notes.md", "coterie doc edit notes notes.md --replace")
     .run(edit);
 }
 
-type EditOptions = NamespaceOptions & { readonly replace?: boolean; readonly movedFrom?: string };
+type EditOptions = NamespaceOptions & {
+  readonly replace?: boolean;
+  readonly movedFrom?: string;
+  readonly withRivals?: boolean;
+  readonly resolved?: boolean;
+};
 
 /** What is exchanged with which document. */
 type Exchange = EditOptions & {
@@ -57,6 +68,8 @@ async function edit(
   file: string,
   options: EditOptions,
 ): Promise<void> {
+  if ([options.replace, options.withRivals, options.resolved].filter(Boolean).length > 1)
+    throw new CoterieError("USAGE", "give only one of --replace, --with-rivals and --resolved");
   refuseDataDir("edit", file);
   const pinned = await pinNamespace(client, { ns: options.namespace });
   const base = await openMergeBase(dataDir, { ...options, key, file, pinned });
@@ -136,21 +149,25 @@ async function mergeFileEdits(
   before: string | undefined,
   mine: string | undefined,
 ): Promise<{ text: string; sent: boolean }> {
-  const { client, namespace: ns, key, file, replace } = exchange;
+  const { client, namespace: ns, key, file, replace, withRivals, resolved } = exchange;
   if (mine === undefined) {
-    const { text } = await client
-      .request("GET /v1/doc/{ns}/{key}", { ns, key })
-      .catch((error: unknown) => {
-        throw noSuchDocument(error, file);
-      });
+    const { text, rivals = [] } = await checkDocument(exchange).catch((error: unknown) => {
+      throw noSuchDocument(error, file);
+    });
+    if (rivals.length > 0 && !withRivals)
+      throw rivalsError(exchange, refusals.rivals.message, rivals);
     return { text, sent: false };
   }
   const base = (replace ? undefined : before) ?? (await initialBase(exchange, mine));
   if (losesText(withLineFeeds(base), mine)) await exchange.keep("document", base);
+  const format = formatOfNames(file, key);
+  const rivals: Copy["rivals"] = withRivals ? "take" : resolved || replace ? "resolve" : undefined;
+  const json = { base, text: mine, ...(format && { format }), ...(rivals && { rivals }) } as const;
   const { text, stamp } = await client
-    .request("POST /v1/doc/{ns}/{key}/merge", { ns, key, json: { base, text: mine } })
-    .catch((error: unknown) => {
-      throw mergeFailure(error, file);
+    .request("POST /v1/doc/{ns}/{key}/merge", { ns, key, json })
+    .catch(async (error: unknown) => {
+      if (!(error instanceof CoterieError) || error.code !== "CONFLICT") throw mergeFailure(error);
+      throw conflictError(exchange, error, { base, mine }, await checkDocument(exchange));
     });
   return { text, sent: stamp !== null };
 }
@@ -178,6 +195,11 @@ function findDocument({
   });
 }
 
+function checkDocument({ client, namespace: ns, key, file }: Exchange): Promise<CheckedText> {
+  const query = { check: formatOfNames(file, key) ?? "text" } as const;
+  return client.request("GET /v1/doc/{ns}/{key}", { ns, key, query });
+}
+
 function noSuchDocument(error: unknown, file: string): unknown {
   if (!(error instanceof CoterieError) || error.code !== "NOT_FOUND") return error;
   return new CoterieError("NOT_FOUND", `neither the document nor the file ${file} exists`, {
@@ -186,19 +208,8 @@ function noSuchDocument(error: unknown, file: string): unknown {
   });
 }
 
-function mergeFailure(error: unknown, file: string): unknown {
-  if (!(error instanceof CoterieError)) return error;
-  if (error.code === "CONFLICT") {
-    return new CoterieError(
-      "CONFLICT",
-      error.message.replace("the copy", () => file),
-      {
-        hint: `nothing was changed; rename ${file}, run this command again to get the current text, and repeat your edit in it, or use --replace to discard the others' edits`,
-        cause: error,
-      },
-    );
-  }
-  if (error.code !== "NOT_FOUND") return error;
+function mergeFailure(error: unknown): unknown {
+  if (!(error instanceof CoterieError) || error.code !== "NOT_FOUND") return error;
   return new CoterieError("NOT_FOUND", "the document was deleted after the last exchange", {
     hint: "use --replace to create it again",
     cause: error,

@@ -39,6 +39,12 @@ export const documentLimits = {
   docRestMs: 60_000,
   docEditsWaitingMax: 1_000,
   docSplicesMax: 10_000,
+  /**
+   * An edit of a file is shared text if it has at most so many insertions, and the document fewer than so many Yjs clients. Each
+   * insertion then takes an entry and a client id, and an editor visits every client at each keystroke.
+   */
+  docSharedInsertionsMax: 100,
+  docSharedClientsMax: 5_000,
   /** One page of the search for deleted text. */
   docScanPageKeysMax: 1_000,
   docScanPageMsMax: 250,

@@ -6,6 +6,7 @@ import { PageEnd, Timestamp, WriteResult, WrittenAt } from "../../../api/schema.
 import { CoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
+import { dataFormats } from "./data-formats.ts";
 import { findDeletedText } from "./deleted-text.ts";
 import type { DocumentState, EditResult } from "./document.ts";
 import type { Documents } from "./documents.ts";
@@ -28,6 +29,11 @@ export const DocText = Type.Object(
     partly: Type.Integer({
       description: "updates applied in part: they refer to text that is missing here",
     }),
+    rivals: Type.Optional(
+      Type.Array(Type.Object({ line: Type.Integer({ minimum: 1 }), text: Type.String() }), {
+        description: "with `check`: the lines in which rival edits that were made apart have met",
+      }),
+    ),
   },
   { title: "DocText" },
 );
@@ -73,6 +79,17 @@ export const DocChange = Type.Object(
 );
 export type DocChange = Static<typeof DocChange>;
 
+const DocTextQuery = Type.Object(
+  {
+    check: Type.Optional(
+      Type.Enum(["text", ...dataFormats], {
+        description: "also find rival edits, in a text of this format",
+      }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
 const DocStateQuery = Type.Object(
   {
     client: Type.Optional(
@@ -102,6 +119,15 @@ const DocMerge = Type.Object(
   {
     base: Type.String({ description: "the document's text when the copy was made" }),
     text: Type.String({ description: "the edited copy" }),
+    format: Type.Optional(
+      Type.Enum(dataFormats, { description: "a merge that makes a valid copy invalid is refused" }),
+    ),
+    rivals: Type.Optional(
+      Type.Enum(["take", "resolve"], {
+        description:
+          "take: merge although the document has rival lines that the base lacks; resolve: declare those in the base to be right",
+      }),
+    ),
   },
   { title: "DocMerge", additionalProperties: false },
 );
@@ -166,10 +192,11 @@ function readRoutes(all: Documents, context: ResolverContext) {
     }),
     defineRoute("GET /v1/doc/{ns}/{key}", {
       summary: "Get the text of a document",
+      query: DocTextQuery,
       response: { as: "json", schema: DocText },
-      handle: async ({ params }) => {
+      handle: async ({ params, query }) => {
         const { namespace, documents } = source(params);
-        const found = await documents.get(namespace, keyParam(params));
+        const found = await documents.get(namespace, keyParam(params), query.check);
         if (found === undefined) throw new CoterieError("NOT_FOUND", "there is no such document");
         return jsonReply(withTimestampText(found));
       },

@@ -9,7 +9,10 @@ import type { Metrics } from "../../../core/ports.ts";
 import { entryUrl } from "../../../host/process/entry-url.ts";
 import { WorkerThread } from "../../../host/process/worker-thread.ts";
 import { docClientId, type DocPiece } from "../../../crdt/text.ts";
+import type { DataFormat } from "./data-formats.ts";
 import { documentLimits } from "./limits.ts";
+import type { Copy } from "./merge-copy.ts";
+import type { RivalLines } from "./refusals.ts";
 import type { DocUpdates } from "./updates.ts";
 import type { Splice } from "../../../crdt/splices.ts";
 import type { JournalCursor, RecentChanges } from "./text-journal.ts";
@@ -85,6 +88,11 @@ export class WorkerDocument {
   async text(): Promise<string> {
     const { text } = await this.#ask({ kind: "text", doc: this.#doc });
     return text;
+  }
+
+  async rivals(format: DataFormat | undefined): Promise<readonly RivalLines[]> {
+    const { rivals } = await this.#ask({ kind: "rivals", doc: this.#doc, format });
+    return rivals;
   }
 
   /** Returns what an editor lacks that has `last`, which is an earlier result or a state vector. */
@@ -172,7 +180,10 @@ export class WorkerDocument {
     }
     const merges = request.kind === "edit" && request.edits.some((edit) => "base" in edit);
     const { docWholeMsMax, docStepMsMax } = documentLimits;
-    const msMax = merges || request.kind === "state" ? docWholeMsMax : docStepMsMax;
+    const msMax =
+      merges || request.kind === "state" || request.kind === "rivals"
+        ? docWholeMsMax
+        : docStepMsMax;
     return (await this.#thread.ask(request, [], msMax)) as DocAnswers[Request["kind"]];
   }
 }
@@ -203,12 +214,7 @@ function* applyBatches(pieces: readonly DocPiece[]): Generator<DocPiece[]> {
  */
 export type DocEdit =
   | { readonly splices: readonly Splice[] }
-  | {
-      readonly base: string;
-      readonly text: string;
-      readonly restores?: Uint8Array;
-      readonly replayed?: readonly Uint8Array[] | undefined;
-    }
+  | (Copy & { readonly replayed?: readonly Uint8Array[] | undefined })
   | { readonly first: string; readonly restores: Uint8Array }
   | { readonly update: Uint8Array };
 
@@ -221,6 +227,7 @@ export type DocRequest =
       readonly updates: readonly { readonly client: number; readonly update: Uint8Array }[];
     }
   | { readonly kind: "text"; readonly doc: string }
+  | { readonly kind: "rivals"; readonly doc: string; readonly format: DataFormat | undefined }
   | { readonly kind: "rewind"; readonly doc: string; readonly updates: number }
   | {
       readonly kind: "state";
@@ -250,6 +257,7 @@ export type DocAnswers = {
   readonly create: Record<string, never>;
   readonly rewind: { readonly undone: number | undefined };
   readonly text: { readonly text: string };
+  readonly rivals: { readonly rivals: readonly RivalLines[] };
   readonly state: DocChanges;
   readonly recent: { readonly recent: RecentChanges | undefined };
   readonly edit: {

@@ -11,7 +11,8 @@ import {
   encodeDocUpdate,
   type YjsId,
 } from "../../../crdt/text.ts";
-import { mergeCopy } from "./merge-copy.ts";
+import { mergeRanges } from "./deletes.ts";
+import { mergeCopy, rivalLinesOf } from "./merge-copy.ts";
 import type { DocAnswers, DocEdit, DocRequest, EditOutcome } from "./worker-client.ts";
 import { type DocApplyResult, YjsText } from "./yjs-text.ts";
 
@@ -49,6 +50,10 @@ export function perform(documents: Copies, request: DocRequest): DocAnswers[DocR
       return { undone: documentOf(request.doc).journal.rewind(request.updates) };
     case "text":
       return { text: documentOf(request.doc).toString() };
+    case "rivals": {
+      const found = rivalLinesOf(documentOf(request.doc), request.format);
+      return { rivals: found.map(({ line, text }) => ({ line, text })) };
+    }
     case "state":
       return documentOf(request.doc).changesSince(request.known, request.past);
     case "recent":
@@ -197,19 +202,4 @@ function withJoinedText({ parts, ...struct }: JoinedStruct): DocStruct {
 
 function sameId(a: YjsId | undefined, b: YjsId | undefined): boolean {
   return a?.client === b?.client && a?.clock === b?.clock;
-}
-
-function mergeRanges(ranges: readonly ClockRange[]): ClockRange[] {
-  const out: ClockRange[] = [];
-  for (const range of ranges.toSorted((a, b) => a.clock - b.clock)) {
-    const last = out.at(-1);
-    const end = last === undefined ? -1 : last.clock + last.length;
-    if (last === undefined || range.clock > end) {
-      out.push(range);
-      continue;
-    }
-    const length = Math.max(end, range.clock + range.length) - last.clock;
-    out[out.length - 1] = { clock: last.clock, length };
-  }
-  return out;
 }

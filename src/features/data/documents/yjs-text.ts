@@ -5,6 +5,7 @@
  */
 import * as Y from "yjs";
 import { CoterieError } from "../../../core/errors.ts";
+import { limits } from "../../../core/limits.ts";
 import {
   clientOfUpdate,
   decodeDocUpdate,
@@ -17,7 +18,10 @@ import { portions, type Splice, splitsSurrogatePair } from "../../../crdt/splice
 import { decodeDeletes, type Deletes, encodeDeletes, isDeleted } from "./deletes.ts";
 import { documentLimits } from "./limits.ts";
 import { type Hunk, splicesOf } from "../../../crdt/diff/hunks.ts";
-import { sharedInsertions, sharedUpdates } from "./shared-text.ts";
+import type { Span } from "../../../crdt/diff/align.ts";
+import { EditRecord } from "./edit-record.ts";
+import { findRivals } from "./rivals.ts";
+import { sharedInsertions, sharedReplacements, sharedUpdates } from "./shared-text.ts";
 import { splitItemsAt } from "../../../crdt/yjs/split-items.ts";
 import { type Clocks, type JournalCursor, TextJournal } from "./text-journal.ts";
 
@@ -48,6 +52,7 @@ export class YjsText {
   readonly #doc = new Y.Doc();
   readonly #text = this.#doc.getText(docRoot);
   readonly journal = new TextJournal(this.#text);
+  readonly record = new EditRecord();
   readonly #updates: Uint8Array[] = [];
   /** Clients with text that could not be applied. Yjs would not apply their later text either. */
   readonly #broken = new Set<number>();
@@ -109,6 +114,7 @@ export class YjsText {
       const decoded = decodeDocUpdate(update, client);
       for (const struct of decoded.structs) this.#splitAtRightOrigin(struct);
       this.#doc.transact((transaction) => splitItemsAt(transaction, bordersOf(decoded)));
+      this.#note(client, update, decoded);
     } catch (error) {
       if (error instanceof CoterieError) return "refused";
       throw error;
@@ -125,6 +131,15 @@ export class YjsText {
     store.pendingStructs = null;
     store.pendingDs = null;
     return "partly";
+  }
+
+  #note(writer: number, update: Uint8Array, decoded = decodeDocUpdate(update, writer)): void {
+    this.journal.onUndo(this.record.add(writer, clientOfUpdate(update) ?? writer, decoded));
+  }
+
+  /** See `rivals.ts`. */
+  findRivals(areLinesRivals: boolean): Span[] {
+    return findRivals(this.#text, this.record, areLinesRivals);
   }
 
   /**
@@ -164,6 +179,7 @@ export class YjsText {
       }, "edit");
     }
     this.#doc.clientID = noClient;
+    for (const update of this.#updates) this.#note(client, update);
     return this.#updates.splice(0);
   }
 
@@ -176,10 +192,10 @@ export class YjsText {
    * Inserts the first text of a document as shared text: members who make a document of the same file before they hear of each
    * other get the text once. Throws `BAD_REQUEST` or `TOO_LARGE`.
    */
-  create(text: string): Uint8Array[] {
+  create(text: string, client = noClient): Uint8Array[] {
     this.#checkSplices([{ at: 0, remove: 0, insert: text }]);
     const updates = sharedUpdates(text);
-    for (const update of updates) Y.applyUpdate(this.#doc, update);
+    this.apply(updates.map((update) => ({ client, update })));
     return updates;
   }
 
@@ -203,6 +219,19 @@ export class YjsText {
     const insertions = sharedInsertions(this.#text, hunks);
     const removals = hunks.map(({ from, to }) => ({ at: from, remove: to - from, insert: "" }));
     return [...this.edit(client, removals.toReversed()), ...this.#applyShared(client, insertions)];
+  }
+
+  /** As `edit` for the ascending hunks of a file. Within the limits it inserts shared text, so that an edit made on two members applies once. */
+  editCopied(client: number, hunks: readonly Hunk[]): Uint8Array[] {
+    const { docSharedInsertionsMax, docSharedClientsMax } = documentLimits;
+    const { length } = hunks.filter(({ insert }) => insert !== "");
+    const hasRoom = this.#doc.store.clients.size < docSharedClientsMax;
+    const isShared = length > 0 && length <= docSharedInsertionsMax && hasRoom;
+    if (isShared) this.#checkSplices(splicesOf(hunks));
+    const updates = isShared ? sharedReplacements(this.#text, hunks) : [];
+    if (!isShared || updates.some((update) => update.length > limits.valueBytesMax))
+      return this.edit(client, splicesOf(hunks));
+    return this.#applyShared(client, updates);
   }
 
   /** Applies what `editShared` has returned in another copy. Returns false if this one lacks text that they refer to, or has their text. */

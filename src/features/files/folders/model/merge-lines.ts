@@ -21,8 +21,8 @@ function merge(base: string, one: string, other: string): string | undefined {
   const [ours, theirs] = [differenceBetween(base, one), differenceBetween(base, other)];
   const [own, foreign] = [changesNotIn(ours, theirs), changesNotIn(theirs, ours)];
   if (areClose(editedLines(base, own), editedLines(base, foreign))) return undefined;
-  const merged = mergeDifferences(base, ours, theirs);
-  return merged?.hasClashes ? undefined : merged?.text;
+  const merged = mergeDifferences(base, ours, theirs, { areLinesRivals: true });
+  return merged?.clashes.length === 0 ? merged.text : undefined;
 }
 
 /** The lines with changes that are not routine. New lines take up no room, and lie between two others. */
