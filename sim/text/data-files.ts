@@ -1,8 +1,9 @@
 /**
  * Two authors edit a table that is written as JSON, CSV or TOML, and a program reads what `doc edit` makes of their files.
  *
- * 1. The result parses, and all its rows have the same columns.
- * 2. Each cell has the one value that was written last, and each row appears once. So two new values of a cell need a refusal.
+ * 1. The result parses, the rows of a CSV have the same columns, and each value is one that an author has.
+ * 2. Each value is in its own cell, so two new values of a cell need a refusal. A merge of text can know that only if values tell their
+ *    rows apart, and if no author adds a column while the other adds or deletes rows.
  * 3. Equal edits, and changes of values in different rows, are not refused.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -47,7 +48,6 @@ const syntaxes = {
         .split("\n")
         .map((line) => line.split(","));
       if (rows.some(({ length }) => length !== head!.length)) throw new Error("columns differ");
-      if (new Set(rows.map(([name]) => name)).size < rows.length) throw new Error("a row is twice");
       const cellsOf = (row: string[]) => row.map((cell, at) => [head![at], cell]).slice(1);
       return Object.fromEntries(rows.map((row) => [row[0], Object.fromEntries(cellsOf(row))]));
     },
@@ -62,18 +62,27 @@ export function simulateDataFile(
   const format = prng.pick(["json", "csv", "toml"] as const);
   const { write, read }: Syntax = syntaxes[format];
   const isApart = prng.chance(0.5);
+  const areDistinct = prng.chance(0.5);
+  let serial = 100;
+  const draw = (): Cell => (areDistinct ? prng.pick([++serial, `n${serial}`]) : prng.pick(cells));
   const base: Table = Object.fromEntries(
-    ["rent", "water", "garden", "phone"].map((name) => [name, drawRow(prng, ["price", "day"])]),
+    ["rent", "water", "garden", "phone"].map((name) => [name, drawRow(draw, ["price", "day"])]),
   );
-  const ann = edited(prng, base, "ann");
-  const bob = prng.chance(0.15) ? ann : edited(prng, base, "bob");
+  const ann = edited(prng, draw, base, "ann");
+  const bob = prng.chance(0.15) ? ann : edited(prng, draw, base, "bob");
   const [before, ...files] = [base, ann, bob].map(write) as [string, string, string];
   const road = `${format} ${isApart ? "apart" : "in turn"}`;
   print?.(`${road}: ${JSON.stringify([before, ...files])}`);
   const merged = exchangeFiles(before, files, { format, isApart });
   const versions = [before, ...files].map((text) => cellsIn(read(text)));
+  const crosses = (one: Table, other: Table): boolean =>
+    Object.keys(Object.values(one)[0]!).length > 2 &&
+    !isDeepStrictEqual(Object.keys(other), Object.keys(base));
+  const hasPlaces = areDistinct && !crosses(ann, bob) && !crosses(bob, ann);
   const fault =
-    merged === undefined ? needlessRefusal(versions) : misreading(versions, () => read(merged));
+    merged === undefined
+      ? needlessRefusal(versions)
+      : misreading(versions, () => read(merged), hasPlaces);
   return {
     result: `${road}: ${merged === undefined ? "refused" : "merged"}`,
     violations:
@@ -81,21 +90,21 @@ export function simulateDataFile(
   };
 }
 
-function drawRow(prng: Prng, columns: readonly string[]): Table[string] {
-  return Object.fromEntries(columns.map((column) => [column, prng.pick(cells)]));
+function drawRow(draw: () => Cell, columns: readonly string[]): Table[string] {
+  return Object.fromEntries(columns.map((column) => [column, draw()]));
 }
 
-function edited(prng: Prng, base: Table, author: string): Table {
+function edited(prng: Prng, draw: () => Cell, base: Table, author: string): Table {
   const rows = Object.entries(structuredClone(base));
   for (const step of range(0, 1 + prng.below(2))) {
     const [at, kind] = [prng.below(rows.length), prng.below(10)];
     const row = rows[at]![1];
     const columns = Object.keys(row);
     if (kind === 0) rows.splice(at, 1);
-    else if (kind === 1) for (const [, each] of rows) each[`${author}${step}`] = prng.pick(cells);
+    else if (kind === 1) for (const [, each] of rows) each[`${author}${step}`] = draw();
     else if (kind < 4)
-      rows.splice(prng.pick([at, rows.length]), 0, [`${author}${step}`, drawRow(prng, columns)]);
-    else row[prng.pick(columns)] = prng.pick(cells);
+      rows.splice(prng.pick([at, rows.length]), 0, [`${author}${step}`, drawRow(draw, columns)]);
+    else row[prng.pick(columns)] = draw();
   }
   return Object.fromEntries(rows);
 }
@@ -106,18 +115,29 @@ type Cells = Map<string, Cell>;
 function cellsIn(table: Table): Cells {
   return new Map(
     Object.entries(table).flatMap(([name, row]) =>
-      Object.entries(row).map(([column, cell]) => [`${name} ${column}`, cell] as const),
+      Object.entries(typeof row === "object" ? row : { "": row }).map(
+        ([column, cell]) => [`${name} ${column}`, cell] as const,
+      ),
     ),
   );
 }
 
-function misreading([base, ann, bob]: Cells[], read: () => Table): string | undefined {
+function misreading(
+  [base, ann, bob]: Cells[],
+  read: () => Table,
+  hasPlaces: boolean,
+): string | undefined {
   let found: Cells;
   try {
     found = cellsIn(read());
   } catch (error) {
     return `it does not parse (${String(error).split("\n")[0]})`;
   }
+  const [unwritten] = new Set(found.values()).difference(
+    new Set([...ann!.values(), ...bob!.values()]),
+  );
+  if (unwritten !== undefined) return `nobody wrote ${JSON.stringify(unwritten)}`;
+  if (!hasPlaces) return undefined;
   for (const place of new Set([base!, ann!, bob!, found].flatMap((each) => [...each.keys()]))) {
     const written = new Set([ann!.get(place), bob!.get(place)]);
     if (written.size > 1) written.delete(base!.get(place));

@@ -37,6 +37,13 @@ export const textPlants: Readonly<Record<string, Plant>> = {
     to: "]",
     found: found(359, /^garbled: (?:doc edit|folder),/),
   },
+  /** Edits that were made apart are written wherever they have met. */
+  "rivals-unnoticed": {
+    file: "src/features/data/documents/rivals.ts",
+    from: "return lines;",
+    to: "return [];",
+    found: found(1, /^(?:garbled: doc edit offline|misread: \w+ apart)/),
+  },
   /** A change in moved text is merged. */
   "moves-unnoticed": {
     file: "src/crdt/merge-text.ts",

@@ -31,6 +31,8 @@ export function textOfMeeting(
   kept: readonly Change[],
 ): string | undefined {
   if (meeting.sides.some(({ length }) => length === 0)) return applyHunks(base, kept, meeting);
+  const [mine, theirs] = meeting.sides.map((changes) => applyHunks(base, changes, meeting));
+  if (mine === theirs && kept.length === meeting.sides[1].length) return theirs;
   const ends = needsAtEnds(base, meeting);
   const needs = new Map([0, 1].flatMap((side) => needsOfInsertions(base, meeting, side)));
   let [text, gap, needed, next] = ["", "", ends.before, meeting.from];

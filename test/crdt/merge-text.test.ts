@@ -61,13 +61,13 @@ describe("merged", () => {
       "the quick dog",
       "the slow dog",
     ],
-    ["insertions at one place", "a b", "a 1 b", "a 2 b", "a 2 1 b"],
+    ["insertions at one place", "a b", "a 1 b", "a 2 b", undefined],
     [
       "a deletion around their insertion",
       "one two three four",
       "one four",
       "one two 2 three four",
-      "one 2 four",
+      undefined,
     ],
     ["an insertion where they deleted", "a\nb\nc\n", "a\nb\nnew\nc\n", "a\n", "a\nnew\n"],
     [
@@ -75,12 +75,17 @@ describe("merged", () => {
       "colour: red",
       "colour: blue",
       "colour: green",
-      "colour: green blue",
+      undefined,
     ],
+    ["a line among deleted ones", "a\nb\nc\nd\n", "a\nb\nnew\nc\nd\n", "a\nd\n", "a\nnew\nd\n"],
+    ["overlapping deletions", "a\nb\nc\nd\ne\n", "a\nd\ne\n", "a\nb\ne\n", "a\ne\n"],
+    ["lines after a last one without a break", "a", "a\nmine", "a\ntheirs", "a\ntheirs\nmine"],
+    ["new lines that include theirs", "a\n", "a\nb\nc\n", "a\nb\n", undefined],
+    ["one new value before an equal field", "a,5,0\nb\n", "a,0,0\nb\n", "a,0,0\nc\n", "a,0,0\nc\n"],
     ["both at the end of the file", "a\n", "a\nmine\n", "a\ntheirs\n", "a\ntheirs\nmine\n"],
     ["a change of theirs before and after mine", "1 2 3", "1 two 3", "0 1 2 3 4", "0 1 two 3 4"],
-    ["two new values of a number", "pay 100", "pay 150", "pay 200", "pay 200 150"],
-    ["two new values of a repeated word", "x a a a", "x b b b", "x c c c", "x c b c b c b"],
+    ["two new values of a number", "pay 100", "pay 150", "pay 200", undefined],
+    ["two new values of a repeated word", "x a a a", "x b b b", "x c c c", undefined],
   ])("%s", (_what, base, mine, current, expected) => {
     expect(merged(base, mine, current)).toBe(expected);
   });

@@ -5,8 +5,6 @@ export type Clash = {
   readonly base: string;
   readonly ann: string;
   readonly bob: string;
-  /** What a document has if Ann's edit is merged after Bob's. */
-  readonly merged: string;
 };
 
 const paragraphs = (...lines: string[]): string => `${lines.join("\n\n")}\n`;
@@ -33,7 +31,6 @@ function rivals([line, old, hers, his]: (typeof rivalValues)[number], places: 1 
     base: text(old, old),
     ann: text(outer, hers),
     bob: text(old, his),
-    merged: text(outer, `${his} ${hers}`),
   };
 }
 
@@ -44,7 +41,6 @@ function unwrapped(name: string, next: string): Clash {
     base: text("The hall is booked.\nThe deposit is due soon."),
     ann: text("The hall is booked. The deposit is due soon."),
     bob: text("The hall is booked."),
-    merged: text("The hall is booked."),
   };
 }
 
@@ -55,7 +51,6 @@ export const clashes: readonly Clash[] = [
     base: "- [ ] call Tim\n- [ ] pay rent\n- [ ] buy milk\n",
     ann: "- [x] call Tim\n- [x] pay rent\n- [x] buy milk\n",
     bob: "- [ ] call Tim\n- [ ] renew passport\n- [ ] buy milk\n",
-    merged: "- [x] call Tim\n- [ ] renew passport\n- [x] pay rent\n- [x] buy milk\n",
   },
   unwrapped("a joined line before a heading", "## Food"),
   unwrapped("a joined line before a blank one", ""),

@@ -1,6 +1,7 @@
 /** What a reader takes for one value or one line survives a merge whole. */
 import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { exchangeFiles } from "../../sim/text/roads.ts";
 import { simulateText } from "../../sim/text/simulation.ts";
 import { editsOfCopy } from "../../src/crdt/copy-edits.ts";
 import { valueChangesBetween } from "../../src/crdt/diff/text-diff.ts";
@@ -11,66 +12,45 @@ import { mergeLines } from "../../src/features/files/folders/model/merge-lines.t
 import { type Edit, merged, rows, tableRow } from "./merged-texts.ts";
 import { clashes } from "./reported-merges.ts";
 
-/** Both orders of client ids, which decide the order of insertions at one place. */
-function mergedOffline(base: string, one: string, other: string): string[] {
-  const documentOfBase = (): YjsText => {
-    const document = new YjsText();
-    document.create(base);
-    return document;
-  };
+/** Both orders of the authors. */
+function mergedOffline(base: string, one: string, other: string): (string | undefined)[] {
   return [
     [one, other],
     [other, one],
-  ].map((texts) => {
-    const all = documentOfBase();
-    for (const [author, text] of texts.entries()) {
-      const client = docClientsMax * (1 + author);
-      all.apply(
-        Array.from(mergeCopy(documentOfBase(), client, { base, text }), (update) => ({
-          client,
-          update,
-        })),
-      );
-    }
-    return all.toString();
-  });
+  ].map((files) => exchangeFiles(base, files, { isApart: true }));
 }
 
-test.each(clashes)(
-  "$name: a folder has a conflict, and a document keeps what was written",
-  (clash) => {
-    const { base, ann, bob } = clash;
-    expect([mergeLines(base, ann, bob), mergeLines(base, bob, ann)]).toEqual([
-      undefined,
-      undefined,
-    ]);
-    expect(merged(base, ann, bob)).toBe(clash.merged);
-  },
-);
+const refused = [undefined, undefined];
+
+test.each(clashes)("$name: a folder and a document both refuse", ({ base, ann, bob }) => {
+  expect([mergeLines(base, ann, bob), mergeLines(base, bob, ann)]).toEqual(refused);
+  expect([merged(base, ann, bob), merged(base, bob, ann)]).toEqual(refused);
+  expect(mergedOffline(base, ann, bob)).toEqual(refused);
+});
 
 describe.each([
-  ["due % at noon", "10 March 2027", "24 March 2027", "10 April 2027", " "],
-  ["am % um acht", "10. März 2027", "24. März 2027", "10. Mai 2027", " "],
-  ["due %.", "March 10, 2027", "March 24, 2027", "April 10, 2027", " "],
-  ["take % daily", "5 mg", "10 mg", "5 g", " "],
-  ["pay % today", "1,250", "1,350", "2,250", " "],
-  ["payer % euros", "1 250,50", "1 250,90", "2 250,50", " "],
-  ["zahle % heute", "4,50", "4,90", "5,50", " "],
-  ["it is % now", "5", "-5", "7", " "],
-  ["pay % today", "1500", "150", "500", " "],
-  ["see % too", "a.org/x?p=1", "a.com/x?p=1", "a.org/x?p=2", " "],
-  ["7,tea,%,3", "4.50", "4.90", "5.50", ","],
-  ['{"id":7,"price":%}', "4.50", "4.90", "5.50", ":"],
-  ["%", "4.50", "4.90", "5.50", "\n"],
-  ["%: hello", "Tim", "Tom", "Tina", ":"],
-  ["会议在%举行。", "3月10日", "3月24日", "4月10日", ""],
-  ["会议在%举行。", "三月十日", "三月十五日", "四月十日", ""],
-  ["我们通知%开会。", "王小明", "李小明", "王小红", ""],
-  ["我们通知%开会。", "张建国", "李建国", "张建华", ""],
-  ["我们%开会。", "明天", "后天", "明年", ""],
-  ["需要%。", "120个", "150个", "120箱", ""],
-  ["これは%です。", "データベース", "データセンター", "ナレッジベース", ""],
-])("in %j, two versions of %s", (line, old, hers, his, separator) => {
+  ["due % at noon", "10 March 2027", "24 March 2027", "10 April 2027"],
+  ["am % um acht", "10. März 2027", "24. März 2027", "10. Mai 2027"],
+  ["due %.", "March 10, 2027", "March 24, 2027", "April 10, 2027"],
+  ["take % daily", "5 mg", "10 mg", "5 g"],
+  ["pay % today", "1,250", "1,350", "2,250"],
+  ["payer % euros", "1 250,50", "1 250,90", "2 250,50"],
+  ["zahle % heute", "4,50", "4,90", "5,50"],
+  ["it is % now", "5", "-5", "7"],
+  ["pay % today", "1500", "150", "500"],
+  ["see % too", "a.org/x?p=1", "a.com/x?p=1", "a.org/x?p=2"],
+  ["7,tea,%,3", "4.50", "4.90", "5.50"],
+  ['{"id":7,"price":%}', "4.50", "4.90", "5.50"],
+  ["%", "4.50", "4.90", "5.50"],
+  ["%: hello", "Tim", "Tom", "Tina"],
+  ["会议在%举行。", "3月10日", "3月24日", "4月10日"],
+  ["会议在%举行。", "三月十日", "三月十五日", "四月十日"],
+  ["我们通知%开会。", "王小明", "李小明", "王小红"],
+  ["我们通知%开会。", "张建国", "李建国", "张建华"],
+  ["我们%开会。", "明天", "后天", "明年"],
+  ["需要%。", "120个", "150个", "120箱"],
+  ["これは%です。", "データベース", "データセンター", "ナレッジベース"],
+])("in %j, two versions of %s", (line, old, hers, his) => {
   const text = (value: string): string => `${line.replace("%", value)}\n`;
 
   test("conflict in a folder, though one is a search and replace", () => {
@@ -79,14 +59,9 @@ describe.each([
     expect(mergeLines(three(old, old), three(hers, hers), three(old, his))).toBeUndefined();
   });
 
-  test("stay side by side in a document", () => {
-    expect(merged(text(old), text(hers), text(his))).toBe(
-      text(his + (line === "%" ? "\n" : " ") + hers),
-    );
-    expect(mergedOffline(text(old), text(hers), text(his))).toEqual([
-      text(hers + separator + his),
-      text(his + separator + hers),
-    ]);
+  test("are refused in a document", () => {
+    expect(merged(text(old), text(hers), text(his))).toBeUndefined();
+    expect(mergedOffline(text(old), text(hers), text(his))).toEqual(refused);
   });
 });
 
@@ -150,7 +125,7 @@ test.each([undefined, { env: {} }])("a browser whose process is %j divides Chine
   }
 });
 
-test("a Node with small ICU never segments, and keeps both versions of a Chinese clause", () => {
+test("a Node with small ICU never segments, and refuses two versions of a Chinese clause", () => {
   const { config } = process;
   const setConfig = (value: object) => void Object.defineProperty(process, "config", { value });
   setConfig({ variables: { icu_small: true } });
@@ -162,8 +137,8 @@ test("a Node with small ICU never segments, and keeps both versions of a Chinese
     "我们明天在办公室见面。",
   ] as const;
   expect(mergeLines(...texts)).toBeUndefined();
-  for (const text of [merged(...texts), ...mergedOffline(...texts)])
-    for (const version of texts.slice(1)) expect(text).toContain(version.slice(0, -1));
+  expect(merged(...texts)).toBeUndefined();
+  expect(mergedOffline(...texts)).toEqual(refused);
   expect(segment).not.toHaveBeenCalled();
 });
 
@@ -185,47 +160,33 @@ test.each([
     ["a", "big", "grey", "dog"],
   ],
 ])("offline edits of %s keep the words apart", (_what, base, one, other, words) => {
-  expect(mergedOffline(base, one, other).map((text) => text.split(/ +/))).toEqual([words, words]);
+  expect(mergedOffline(base, one, other).map((text) => text?.split(/ +/))).toEqual([words, words]);
 });
 
 test.each([
-  ["typing in a deleted line", "a\nb c\n# d\n", "a\nb x c\n# d\n", "a\n# d\n", "a\nx\n# d\n"],
-  ["typing in a deleted first line", "b c\n# d\n", "b x c\n# d\n", "# d\n", "x\n# d\n"],
-  ["a new line between joined ones", "a\nb\n", "a b\n", "a\n# new\nb\n", "a\n# new\nb\n"],
-  ["a blank line between joined ones", "a\nb\n", "a b\n", "a\n\nb\n", "a\n\nb\n"],
-  ["a new paragraph between joined lines", "a\nb\n", "a b\n", "a\n\nnew\nb\n", "a\n\nnew\nb\n"],
+  ["typing in a deleted line", "a\nb c\n# d\n", "a\nb x c\n# d\n", "a\n# d\n"],
+  ["typing in a deleted first line", "b c\n# d\n", "b x c\n# d\n", "# d\n"],
+  ["a new line between joined ones", "a\nb\n", "a b\n", "a\n# new\nb\n"],
+  ["a blank line between joined ones", "a\nb\n", "a b\n", "a\n\nb\n"],
+  ["a new paragraph between joined lines", "a\nb\n", "a b\n", "a\n\nnew\nb\n"],
+  ["a new heading after a joined and deleted line", "a\nb\nc d\n", "a b\nc d\n", "a\n# c d\n"],
+  ["a joined line that became a list item", "a\nb c\n", "a b c\n", "a\n- b c\n"],
+  ["a rival of a word that ends a split line", "a b c\n", "a x\nc\n", "a y c\n"],
   [
-    "a new heading after a joined and deleted line",
-    "a\nb\nc d\n",
-    "a b\nc d\n",
-    "a\n# c d\n",
-    "a\n# c d\n",
-  ],
-  ["a joined line that became a list item", "a\nb c\n", "a b c\n", "a\n- b c\n", "a\n- b c\n"],
-])("%s leaves the other lines whole", (_what, base, one, other, both) => {
-  expect([merged(base, one, other), merged(base, other, one)]).toEqual([both, both]);
-  expect([mergeLines(base, one, other), mergeLines(base, other, one)]).toEqual([
-    undefined,
-    undefined,
-  ]);
-});
-
-test.each([
-  ["a rival of a word that ends a split line", "a b c\n", "a x\nc\n", "a y c\n", "a y x\nc\n"],
-  [
-    "typing in a deleted line, before a changed one",
+    "a change in a deleted line, before a changed one",
     "a\nb c\nd.e\n",
     "a\nx c\nd.e\n",
     "a\nd.f\n",
-    "a\nx\nd.f\n",
   ],
-  [
-    "two changes, one of them in a deleted line",
-    "a 1.\n\n1 b\n",
-    "a 2.\n\n2 b\n",
-    "1 b\n",
-    "2\n2 b\n",
-  ],
+  ["two changes, one of them in a deleted line", "a 1.\n\n1 b\n", "a 2.\n\n2 b\n", "1 b\n"],
+  ["a word that the deletion of a separator would join", "a,b c", "a,x b c", "ab c"],
+  ["one of two overlapping changes", "a b c d\n", "a x d\n", "a b y\n"],
+])("%s is refused", (_what, base, one, other) => {
+  expect([merged(base, one, other), merged(base, other, one)]).toEqual(refused);
+  expect([mergeLines(base, one, other), mergeLines(base, other, one)]).toEqual(refused);
+});
+
+test.each([
   [
     "a blank line and a word before one line",
     "a\n  b\n",
@@ -345,15 +306,6 @@ test("the edits of a copy make exactly that copy", async () => {
     expect(document.toString()).toBe(copy);
   });
   await fc.assert(property, { numRuns: 500 });
-});
-
-test.each([
-  ["a word that the deletion of a separator would join", "a,b c", "a,x b c", "ab c"],
-  ["overlapping changes", "a b c d\n", "a x d\n", "a b y\n"],
-])("%s is no new word", (_what, base, one, other) => {
-  const written = new Set(`${one} ${other}`.split(/[\s,]+/));
-  for (const text of [merged(base, one, other), merged(base, other, one)])
-    expect(text!.split(/[\s,]+/).filter((word) => !written.has(word))).toEqual([]);
 });
 
 test("a folder has a conflict where a search and replace reaches out of deleted text", () => {

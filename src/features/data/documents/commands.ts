@@ -17,8 +17,7 @@ import { openOutputFile } from "../../../cli/output-file.ts";
 import type { Output } from "../../../cli/output.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { erasureCommands } from "../erasure-commands.ts";
-import { listLines, rivalsError, wayOn } from "./conflict-errors.ts";
-import { formatOfNames } from "./data-formats.ts";
+import { getChecked, listLines, rivalsError, wayOn } from "./conflict-errors.ts";
 import { editCommand } from "./edit-command.ts";
 import { refreshCommand } from "./refresh-command.ts";
 import { refusals } from "./refusals.ts";
@@ -104,22 +103,17 @@ async function get(
   key: string,
   { namespace: ns }: NamespaceOptions,
 ): Promise<void> {
-  const query = { check: formatOfNames(key) ?? "text" } as const;
-  const { rivals = [], ...found } = await client.request("GET /v1/doc/{ns}/{key}", {
-    ns,
-    key,
-    query,
-  });
+  const target = { namespace: ns, key, file: fileFor(key) };
+  const { rivals = [], ...found } = await getChecked(client, target);
   if (out.json) return out.printJson(rivals.length > 0 ? { ...found, rivals } : found);
   await printText(out, found.text);
   if (rivals.length === 0) return;
-  const next = wayOn({ namespace: ns, key, file: fileFor(key) });
-  out.note(`${refusals.rivals.message}:${listLines(rivals)}\n${next}`);
+  out.note(`${refusals.rivals.message}:${listLines(rivals)}\n${wayOn(target)}`);
 }
 
-/** A file in the current directory for correcting a document. It has the key's extension, which names the format. */
-function fileFor(key: string): string {
-  return `rivals-${key.replaceAll(/[^\p{L}\p{N}.-]+/gu, "_").slice(-40)}`;
+/** A file in the current directory for correcting a document. It keeps the extension, which names the format. */
+function fileFor(name: string): string {
+  return `rivals-${name.replaceAll(/[^\p{L}\p{N}.-]+/gu, "_").slice(-40)}`;
 }
 
 /** Exactly the text; on a terminal escaped, and with a final newline. */
@@ -133,12 +127,9 @@ async function exportText(
   key: string,
   { namespace: ns, output: file }: NamespaceOptions & { readonly output?: string },
 ): Promise<void> {
-  const query = { check: formatOfNames(file ?? "", key) ?? "text" } as const;
-  const { text, rivals = [] } = await client.request("GET /v1/doc/{ns}/{key}", { ns, key, query });
-  if (rivals.length > 0) {
-    const target = { namespace: ns, key, file: fileFor(file ?? key) };
-    throw rivalsError(target, refusals.rivals.message, rivals);
-  }
+  const target = { namespace: ns, key, file: fileFor(file ?? key) };
+  const { text, rivals = [] } = await getChecked(client, target);
+  if (rivals.length > 0) throw rivalsError(target, refusals.rivals.message, rivals);
   if (file === undefined) return printText(out, text);
   const bytes = Buffer.from(text, "utf8");
   const sink = await openOutputFile(file);

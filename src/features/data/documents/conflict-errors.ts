@@ -1,17 +1,35 @@
-/** The errors of `doc edit` and `doc export` that show the lines of a conflict, and the way on. */
+/** How the commands show the lines of a conflict, and the way on. */
+import type { Static } from "typebox";
 import { escapeText } from "../../../cli/format.ts";
 import { quote } from "../../../cli/next-steps.ts";
+import type { Client } from "../../../client/client.ts";
 import { CoterieError } from "../../../core/errors.ts";
+import { defaultNamespace } from "../../../core/ids.ts";
 import type { Span } from "../../../crdt/diff/align.ts";
 import { growthOf, type Hunk } from "../../../crdt/diff/hunks.ts";
 import { differenceBetween, hunksBetween } from "../../../crdt/diff/text-diff.ts";
 import { withLineFeeds } from "../../../crdt/line-breaks.ts";
 import { linesAround, mergeDifferences } from "../../../crdt/merge-text.ts";
+import { formatOfNames } from "./data-formats.ts";
+import type { DocText } from "./routes.ts";
 import { hasLines, linesOf, refusals, type RivalLines } from "./refusals.ts";
 
 export type Target = { readonly namespace: string; readonly key: string; readonly file: string };
 
-export type CheckedText = { readonly text: string; readonly rivals?: readonly RivalLines[] };
+type CheckedText = { readonly text: string; readonly rivals?: readonly RivalLines[] };
+
+/** Gets a document with its rival lines. A daemon of 0.9.0, which may still run after an upgrade, gives only the text. */
+export async function getChecked(
+  client: Client,
+  { namespace: ns, key, file }: Target,
+): Promise<Static<typeof DocText>> {
+  const query = { check: formatOfNames(file, key) ?? "text" } as const;
+  return client.request("GET /v1/doc/{ns}/{key}", { ns, key, query }).catch((error: unknown) => {
+    if (!(error instanceof CoterieError) || !error.message.includes("unknown query parameter"))
+      throw error;
+    return client.request("GET /v1/doc/{ns}/{key}", { ns, key });
+  });
+}
 
 const shownMax = { lines: 10, units: 200 };
 
@@ -34,7 +52,7 @@ export function listLines(passages: readonly RivalLines[], label = "line"): stri
 /** `flag` comes before the arguments, since `--` must precede one that begins with a dash. */
 function editCommandLine({ namespace, key, file }: Target, flag?: string): string {
   const words = [
-    ...(namespace === "default" ? [] : ["-n", quote(namespace)]),
+    ...(namespace === defaultNamespace ? [] : ["-n", quote(namespace)]),
     ...(flag === undefined ? [] : [flag]),
     ...([key, file].some((each) => each.startsWith("-")) ? ["--"] : []),
     quote(key),

@@ -19,7 +19,7 @@ import { CoterieError } from "../../../core/errors.ts";
 import { decodeTextFile, encodeLike } from "../../../core/text-file.ts";
 import { refuseDataDir } from "../../../host/data-dir/guard.ts";
 import { errnoOf } from "../../../host/files.ts";
-import { type CheckedText, conflictError, rivalsError } from "./conflict-errors.ts";
+import { conflictError, getChecked, rivalsError } from "./conflict-errors.ts";
 import { formatOfNames } from "./data-formats.ts";
 import { documentLimits } from "./limits.ts";
 import { withLineBreaksOf, withLineFeeds } from "../../../crdt/line-breaks.ts";
@@ -151,7 +151,7 @@ async function mergeFileEdits(
 ): Promise<{ text: string; sent: boolean }> {
   const { client, namespace: ns, key, file, replace, withRivals, resolved } = exchange;
   if (mine === undefined) {
-    const { text, rivals = [] } = await checkDocument(exchange).catch((error: unknown) => {
+    const { text, rivals = [] } = await getChecked(client, exchange).catch((error: unknown) => {
       throw noSuchDocument(error, file);
     });
     if (rivals.length > 0 && !withRivals)
@@ -161,13 +161,13 @@ async function mergeFileEdits(
   const base = (replace ? undefined : before) ?? (await initialBase(exchange, mine));
   if (losesText(withLineFeeds(base), mine)) await exchange.keep("document", base);
   const format = formatOfNames(file, key);
-  const rivals: Copy["rivals"] = withRivals ? "take" : resolved || replace ? "resolve" : undefined;
+  const rivals: Copy["rivals"] = withRivals ? "take" : resolved ? "resolve" : undefined;
   const json = { base, text: mine, ...(format && { format }), ...(rivals && { rivals }) } as const;
   const { text, stamp } = await client
     .request("POST /v1/doc/{ns}/{key}/merge", { ns, key, json })
     .catch(async (error: unknown) => {
       if (!(error instanceof CoterieError) || error.code !== "CONFLICT") throw mergeFailure(error);
-      throw conflictError(exchange, error, { base, mine }, await checkDocument(exchange));
+      throw conflictError(exchange, error, { base, mine }, await getChecked(client, exchange));
     });
   return { text, sent: stamp !== null };
 }
@@ -193,11 +193,6 @@ function findDocument({
     if (error instanceof CoterieError && error.code === "NOT_FOUND") return undefined;
     throw error;
   });
-}
-
-function checkDocument({ client, namespace: ns, key, file }: Exchange): Promise<CheckedText> {
-  const query = { check: formatOfNames(file, key) ?? "text" } as const;
-  return client.request("GET /v1/doc/{ns}/{key}", { ns, key, query });
 }
 
 function noSuchDocument(error: unknown, file: string): unknown {

@@ -1,0 +1,230 @@
+/** Members edit files of one document while they are apart. Each member is a document in memory. */
+import { describe, expect, test } from "vitest";
+import { editsOfCopy } from "../../../../src/crdt/copy-edits.ts";
+import { splicesOf } from "../../../../src/crdt/diff/hunks.ts";
+import { docClientsMax } from "../../../../src/crdt/text.ts";
+import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
+import {
+  type Copy,
+  mergeCopy,
+  rivalLinesOf,
+} from "../../../../src/features/data/documents/merge-copy.ts";
+import { refusals } from "../../../../src/features/data/documents/refusals.ts";
+import { YjsText } from "../../../../src/features/data/documents/yjs-text.ts";
+import { rows } from "../../../crdt/merged-texts.ts";
+
+function group(first: string, format?: Copy["format"]) {
+  const log: { client: number; update: Uint8Array }[] = [];
+  const [ann, bob, cat] = [1, 2, 3].map((number) => {
+    const [client, document] = [number * docClientsMax, new YjsText()];
+    document.create(first);
+    let [file, received] = [first, 0];
+    const write = (updates: Iterable<Uint8Array>): void => {
+      for (const update of updates) log.push({ client, update });
+    };
+    return {
+      document,
+      edit(text = file, rivals?: Copy["rivals"]): string {
+        write(mergeCopy(document, client, { base: file, text, format, rivals }));
+        return (file = document.toString());
+      },
+      /** As 0.9.0 edits, or with `editor` as an editor does. */
+      editOwn(text: string, editor = 0): void {
+        const copy = new YjsText();
+        copy.create(first);
+        copy.apply(log.filter((each, at) => at < received || each.client === client));
+        const updates = copy.edit(client + editor, splicesOf(editsOfCopy(copy.toString(), text)));
+        document.apply(updates.map((update) => ({ client, update })));
+        write(updates);
+        file = text;
+      },
+      receive(): void {
+        document.apply(log.slice(received).filter((each) => each.client !== client));
+        received = log.length;
+      },
+      rivals: () => rivalLinesOf(document, format).map(({ line, text }) => `${line}: ${text}`),
+    };
+  });
+  const all = [ann!, bob!, cat!];
+  const meet = (): void => all.forEach((each) => each.receive());
+  return { ann: ann!, bob: bob!, cat: cat!, all, meet, log };
+}
+
+const config = (port: string, debug = "no"): string => `name web\nport ${port}\ndebug ${debug}\n`;
+
+describe("the same edit on two members", () => {
+  test.each([
+    ["a value", config("80"), config("81")],
+    ["a first line", "b\n", "a\nb\n"],
+    ["a last line", "a\n", "a\nb\n"],
+    ["a deletion and two values", "a 1\nb 2\nc 3\nd 4\n", "a 5\nc 3\nd 6\n"],
+    ["a long passage", "a\n", `a\n${"word ".repeat(8_000)}\n`],
+  ])("applies once: %s", (_what, base, text) => {
+    const { ann, bob, all, meet } = group(base);
+    for (const each of [ann, bob]) each.edit(text);
+    meet();
+    expect(all.map((each) => each.edit())).toEqual([text, text, text]);
+  });
+
+  test("applies once beside edits that differ", () => {
+    const { ann, bob, cat, meet } = group(config("80"));
+    ann.edit(config("81", "yes"));
+    bob.edit(config("81").replace("web", "mail"));
+    meet();
+    expect(cat.edit()).toBe(config("81", "yes").replace("web", "mail"));
+  });
+
+  test("applies twice if the second author has seen the first, and again after a deletion", () => {
+    const { ann, bob, cat, meet } = group("a\n");
+    for (const text of ["a\nx\n", "a\n", "a\nx\n", "a\ny\n", "a\nx\n"])
+      expect(ann.edit(text)).toBe(text);
+    meet();
+    bob.edit(`${bob.edit()}x\n`);
+    meet();
+    expect(cat.edit()).toBe("a\nx\nx\n");
+  });
+
+  test("is refused, and takes one client id each, if it has too many insertions", () => {
+    const count = documentLimits.docSharedInsertionsMax + 1;
+    const text = (value: string): string => rows(count, (at) => `row ${at} is ${value}\n`);
+    const { ann, bob, cat, meet, log } = group(text("red"));
+    for (const each of [ann, bob]) each.edit(text("blue"));
+    meet();
+    expect(log).toHaveLength(2);
+    expect(cat.rivals()).toHaveLength(count);
+  });
+});
+
+describe.each(["edit", "editOwn"] as const)("rivals that were written by %s", (how) => {
+  const rivalPorts = (): ReturnType<typeof group> => {
+    const members = group(config("80"));
+    members.ann[how](config("81"));
+    members.bob[how](config("90"));
+    members.meet();
+    return members;
+  };
+
+  test.each([
+    ["two values", "a\nport 80\n", "a\nport 81\n", "a\nport 90\n"],
+    ["two values of one letter", "a\n5\n", "a\n6\n", "a\n7\n"],
+    ["two words at one place", "a\nb c\n", "a\nb x c\n", "a\nb y c\n"],
+    ["a value in a deleted line", "a\nb,1\nc,2\n", "a\nb,5\nc,2\n", "a\nc,2\n"],
+    ["a word in a deleted line", "a\nb c\nd\n", "a\nb x c\nd\n", "a\nd\n"],
+    ["overlapping changes", "a\nb c d e\n", "a\nb x e\n", "a\nb c y\n"],
+    ["new lines that are equal in part", "a\n", "a\nb\n", "a\nb\nc\n"],
+  ])("are found, and resolved for all: %s", (_what, base, hers, his) => {
+    const { ann, bob, cat, all, meet } = group(base);
+    ann[how](hers);
+    bob[how](his);
+    meet();
+    for (const each of all) expect(each.rivals()).toEqual([expect.stringMatching(/^2: /)]);
+    expect(() => cat.edit()).toThrow(refusals.rivals.message);
+    expect(() => cat.edit(undefined, "resolve")).toThrow(refusals.rivals.message);
+    const both = cat.edit(undefined, "take");
+    meet();
+    expect(ann.rivals()).toHaveLength(1);
+    cat.edit(both, "resolve");
+    meet();
+    expect(all.map((each) => each.edit())).toEqual([both, both, both]);
+  });
+
+  test("stop an edit of their line that has not seen them, but no other edit", () => {
+    const { ann, bob, meet } = rivalPorts();
+    expect(() => ann.edit(config("82"))).toThrow(refusals.rivals.message);
+    expect(() => ann.edit(config("82"), "take")).toThrow(refusals.clash.message);
+    const both = ann.edit(config("81", "yes"), "take");
+    ann.edit(both.replace("port", "new\nport"));
+    meet();
+    expect(bob.rivals()).toEqual([expect.stringMatching(/^3: port \d\d \d\d\n$/)]);
+  });
+
+  test("end with a correction in a file, of 0.9.0 too, or in an editor", () => {
+    for (const way of ["file", 0, 1] as const) {
+      const { bob, cat, meet } = rivalPorts();
+      bob.edit(undefined, "take");
+      if (way === "file") bob.edit(config("90"));
+      else bob.editOwn(config("90"), way);
+      meet();
+      expect(cat.edit()).toBe(config("90"));
+    }
+  });
+
+  test.each([
+    ["81", []],
+    ["90", [expect.stringMatching(/^2: port (?:81\nport 90|90\nport 81)\n$/)]],
+  ])("lose no version if two members correct them apart, to 81 and %s", (port, rivals) => {
+    const { ann, bob, cat, meet } = rivalPorts();
+    for (const each of [ann, bob]) each.edit(undefined, "take");
+    ann.edit(config("81"));
+    bob.edit(config(port));
+    meet();
+    expect(cat.rivals()).toEqual(rivals);
+    expect(cat.document.toString()).toContain(`port ${port}\n`);
+  });
+
+  test("are found if one author has changed the value again", () => {
+    const { ann, bob, cat, meet } = group(config("80"));
+    for (const port of ["81", "82"]) ann[how](config(port));
+    bob[how](config("90"));
+    meet();
+    expect(cat.rivals()).toEqual([expect.stringMatching(/82/)]);
+  });
+
+  test("do not include each member's own lines, unless they break a data file", () => {
+    for (const format of [undefined, "csv", "toml"] as const) {
+      const { ann, bob, cat, meet } = group("a,1\n", format);
+      ann[how]("a,1\nb,2\n");
+      bob[how]("a,1\nc,3\n");
+      meet();
+      expect(cat.rivals()).toHaveLength(format === "toml" ? 1 : 0);
+    }
+  });
+});
+
+test("two people who type at one place in editors are no rivals", () => {
+  const { ann, bob, cat, meet } = group('{"port": 80}', "json");
+  ann.editOwn('{"port": 81}', 1);
+  bob.editOwn('{"port": 90}', 1);
+  meet();
+  expect(cat.edit()).toMatch(/81 90|90 81/);
+});
+
+test("deletions on both sides of a word that their author has seen are no rivals", () => {
+  const { ann, bob, cat, meet } = group("one two three four\n");
+  ann.edit("one two and three four\n");
+  meet();
+  bob.edit();
+  bob.edit("one and four\n");
+  meet();
+  expect(cat.edit()).toBe("one and four\n");
+});
+
+test("a new column and a new row are refused, but one author may break a table", () => {
+  const [base, wider, longer] = ["a,1\nb,2\n", "a,1,x\nb,2,y\n", "c,3\na,1\nb,2\n"];
+  const apart = group(base, "csv");
+  apart.ann.edit(wider);
+  apart.bob.edit(longer);
+  apart.meet();
+  for (const each of apart.all) expect(() => each.edit()).toThrow(refusals.invalid.message);
+  expect(apart.cat.edit(undefined, "take")).toBe(`c,3\n${wider}`);
+
+  const { ann, bob, cat, meet } = group(base);
+  ann.edit(wider);
+  meet();
+  expect(() => bob.edit(longer)).toThrow(refusals.clash.message);
+  ann.edit(`${wider}the end\n`);
+  meet();
+  expect(cat.edit()).toBe(`${wider}the end\n`);
+});
+
+test("an update that is taken back leaves no rival", () => {
+  const { ann, bob, log } = group(config("80"));
+  ann.edit(config("81"));
+  ann.document.journal.clear();
+  bob.edit("name web\ndebug no\n");
+  ann.document.apply(log.slice(-1));
+  ann.document.journal.endStep(1);
+  expect(ann.rivals()).toHaveLength(1);
+  ann.document.journal.rewind(1);
+  expect(ann.rivals()).toEqual([]);
+});
