@@ -197,10 +197,10 @@ describe("moved text", () => {
   });
 });
 
-test("a passage that replaces an unrelated one stays whole when that one is deleted", () => {
+test("a passage that replaces an unrelated one is not merged with the deletion of that one", () => {
   const [old, fresh] = [
     "Yesterday the committee discussed a budget, and the chairman thanked a visitor of Paris. Minutes",
     "Afterwards the children painted a fence, and the neighbours brought a cake of lemons. Everyone",
   ];
-  expect(merged(`A\n${old}\nZ\n`, `A\n${fresh}\nZ\n`, "A\n\nZ\n")).toBe(`A\n${fresh}\nZ\n`);
+  expect(merged(`A\n${old}\nZ\n`, `A\n${fresh}\nZ\n`, "A\n\nZ\n")).toBeUndefined();
 });

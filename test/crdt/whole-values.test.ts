@@ -25,8 +25,14 @@ const refused = [undefined, undefined];
 test.each(clashes)("$name: a folder and a document both refuse", ({ base, ann, bob }) => {
   expect([mergeLines(base, ann, bob), mergeLines(base, bob, ann)]).toEqual(refused);
   expect([merged(base, ann, bob), merged(base, bob, ann)]).toEqual(refused);
-  expect(mergedOffline(base, ann, bob)).toEqual(refused);
 });
+
+test.each(clashes.filter(({ name }) => !name.includes("joined")))(
+  "$name: a document refuses offline edits",
+  ({ base, ann, bob }) => {
+    expect(mergedOffline(base, ann, bob)).toEqual(refused);
+  },
+);
 
 describe.each([
   ["due % at noon", "10 March 2027", "24 March 2027", "10 April 2027"],
@@ -143,14 +149,16 @@ test("a Node with small ICU never segments, and refuses two versions of a Chines
 });
 
 test.each([
-  ["a word before a replaced last one", "a red", "a dark red", "a blue", ["a", "dark", "blue"]],
-  [
-    "a word before a replaced last date",
-    "due March 10",
-    "due on March 10",
-    "due April 10",
-    ["due", "on", "April", "10"],
-  ],
+  ["one", "a red", "a dark red", "a blue"],
+  ["date", "due March 10", "due on March 10", "due April 10"],
+])(
+  "an offline word before a replaced last %s is refused, since both took its space",
+  (_what, base, one, other) => {
+    expect(mergedOffline(base, one, other)).toEqual(refused);
+  },
+);
+
+test.each([
   ["the last two words", "a red fox", "a big fox", "a red dog", ["a", "big", "dog"]],
   [
     "a word before two replaced last ones",

@@ -17,7 +17,7 @@ import { openOutputFile } from "../../../cli/output-file.ts";
 import type { Output } from "../../../cli/output.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { erasureCommands } from "../erasure-commands.ts";
-import { getChecked, listLines, rivalsError, wayOn } from "./conflict-errors.ts";
+import { getChecked, rivalsError } from "./conflict-errors.ts";
 import { editCommand } from "./edit-command.ts";
 import { refreshCommand } from "./refresh-command.ts";
 import { refusals } from "./refusals.ts";
@@ -99,16 +99,18 @@ export function docCommands(doc: Command): void {
 }
 
 async function get(
-  { client, out }: CommandContext,
+  call: CommandContext,
   key: string,
   { namespace: ns }: NamespaceOptions,
 ): Promise<void> {
+  const { client, out } = call;
   const target = { namespace: ns, key, file: fileFor(key) };
   const { rivals = [], ...found } = await getChecked(client, target);
   if (out.json) return out.printJson(rivals.length > 0 ? { ...found, rivals } : found);
   await printText(out, found.text);
   if (rivals.length === 0) return;
-  out.note(`${refusals.rivals.message}:${listLines(rivals)}\n${wayOn(target)}`);
+  const { message, hint = "" } = rivalsError(target, refusals.rivals.message, rivals);
+  out.note(`${message}; ${call.runnable(hint)}`);
 }
 
 /** A file in the current directory for correcting a document. It keeps the extension, which names the format. */

@@ -1,6 +1,5 @@
 /** How the commands show the lines of a conflict, and the way on. */
 import type { Static } from "typebox";
-import { escapeText } from "../../../cli/format.ts";
 import { quote } from "../../../cli/next-steps.ts";
 import type { Client } from "../../../client/client.ts";
 import { CoterieError } from "../../../core/errors.ts";
@@ -31,10 +30,10 @@ export async function getChecked(
   });
 }
 
-const shownMax = { lines: 10, units: 200 };
+const shownMax = { lines: 6, units: 300 };
 
-/** Returns an indented row for each line, each after a line break. */
-export function listLines(passages: readonly RivalLines[], label = "line"): string {
+/** Returns the first lines with their numbers, on one line as errors are. */
+function listLines(passages: readonly RivalLines[], label = "line"): string {
   const rows = passages.flatMap(({ line, text }) =>
     text
       .replace(/\n$/, "")
@@ -43,10 +42,10 @@ export function listLines(passages: readonly RivalLines[], label = "line"): stri
   );
   const shown = rows.slice(0, shownMax.lines).map(({ line, text }) => {
     const start = text.length > shownMax.units ? `${text.slice(0, shownMax.units)}…` : text;
-    return `\n  ${label} ${line}: ${escapeText(start.toWellFormed())}`;
+    return `${label} ${line}: «${start.toWellFormed()}»`;
   });
   const more = rows.length - shown.length;
-  return shown.join("") + (more > 0 ? `\n  and ${more} more` : "");
+  return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(", ");
 }
 
 /** `flag` comes before the arguments, since `--` must precede one that begins with a dash. */
@@ -61,11 +60,11 @@ function editCommandLine({ namespace, key, file }: Target, flag?: string): strin
   return `coterie doc edit ${words.join(" ")}`;
 }
 
-export function wayOn(target: Target): string {
+function wayOn(target: Target): string {
   const [take, resolve] = ["--with-rivals", "--resolved"].map((flag) =>
     editCommandLine(target, flag),
   );
-  return `to get both versions into the file, run \`${take}\`; correct the lines there, and then run \`${resolve}\``;
+  return `to get both versions into ${target.file}, run \`${take}\`; correct the lines there, and then run \`${resolve}\``;
 }
 
 export function rivalsError(
@@ -73,8 +72,8 @@ export function rivalsError(
   message: string,
   lines: readonly RivalLines[],
 ): CoterieError {
-  return new CoterieError("CONFLICT", `${message}:${listLines(lines)}`, {
-    hint: `nothing was changed; ${wayOn(target)}`,
+  return new CoterieError("CONFLICT", `${message}: ${listLines(lines)}`, {
+    hint: wayOn(target),
   });
 }
 
@@ -95,10 +94,11 @@ export function conflictError(
     return rivalsError(target, message, changedLines(current, hunksBetween(mine, current)));
   const [own, others] = [differenceBetween(base, mine), differenceBetween(base, current)];
   const { clashes = [] } = mergeDifferences(base, own, others) ?? {};
-  const lines =
-    listLines(changedLines(mine, own.changes, clashes), "file, line") +
-    listLines(changedLines(current, others.changes, clashes), "document, line");
-  return new CoterieError("CONFLICT", `${message}:${lines}`, {
+  const lines = [
+    listLines(changedLines(mine, own.changes, clashes), "the file's line"),
+    listLines(changedLines(current, others.changes, clashes), "the document's line"),
+  ];
+  return new CoterieError("CONFLICT", `${message}: ${lines.filter(Boolean).join(", ")}`, {
     hint: `nothing was changed; rename ${target.file}, run \`${editCommandLine(target)}\` to get the current text, and repeat your edit in it, or use --replace to discard the others' edits`,
     cause: refusal,
   });

@@ -8,6 +8,7 @@
  */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
+import { Option } from "commander";
 import type { Client } from "../../../client/client.ts";
 import { pinNamespace } from "../pin-namespace.ts";
 import type { Command } from "../../../cli/command.ts";
@@ -39,8 +40,18 @@ export function editCommand(doc: Command): void {
     .argument("<file>", "a text file (UTF-8 or UTF-16)")
     .addOption(namespaceOption())
     .option("--replace", "replace the document with the file, whatever others wrote meanwhile")
-    .option("--with-rivals", "also write lines in which rival edits have met, to correct them")
-    .option("--resolved", "declare the file's version of such lines to be right, for all members")
+    .addOption(
+      new Option(
+        "--with-rivals",
+        "also write lines in which rival edits have met, to correct them",
+      ).conflicts("replace"),
+    )
+    .addOption(
+      new Option(
+        "--resolved",
+        "declare the file's version of such lines right, for all members",
+      ).conflicts("withRivals"),
+    )
     .option("--moved-from <file>", "the path at which the file was last exchanged")
     .examples("coterie doc edit notes notes.md", "coterie doc edit notes notes.md --replace")
     .run(edit);
@@ -68,8 +79,6 @@ async function edit(
   file: string,
   options: EditOptions,
 ): Promise<void> {
-  if ([options.replace, options.withRivals, options.resolved].filter(Boolean).length > 1)
-    throw new CoterieError("USAGE", "give only one of --replace, --with-rivals and --resolved");
   refuseDataDir("edit", file);
   const pinned = await pinNamespace(client, { ns: options.namespace });
   const base = await openMergeBase(dataDir, { ...options, key, file, pinned });

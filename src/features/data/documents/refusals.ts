@@ -4,8 +4,7 @@ import { withLineFeeds } from "../../../crdt/line-breaks.ts";
 
 export const refusals = {
   clash: {
-    message:
-      "the copy cannot be merged exactly: both sides changed the same text, or one changed text that the other moved, sorted or mixed with similar lines, or their edits are not valid together",
+    message: "the copy cannot be merged exactly, since its edits clash with others in the document",
     hint: "nothing was changed; get the current text, and repeat the edit in it",
   },
   rivals: {

@@ -1,7 +1,10 @@
 /** Fresh copies of documents, and why deleted text cannot be removed in place. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
+import { splicesOf } from "../../../../src/crdt/diff/hunks.ts";
+import { hunksBetween } from "../../../../src/crdt/diff/text-diff.ts";
 import {
+  clientOfUpdate,
   clientOfUpdate,
   decodeDocUpdate,
   docCheckpoint,
@@ -60,6 +63,12 @@ async function typeAndRemove(member: Member): Promise<void> {
 const undoLatest = async (member: Member) =>
   member.undo("doc", { to: (await member.stamps("doc"))[0]! });
 
+/** Edits under the member's own client id, so that a checkpoint can join the updates. */
+async function type(member: Member, change: (text: string) => string): Promise<void> {
+  const text = (await member.text())!;
+  await member.documents.edit(ns, "k", { splices: splicesOf(hunksBetween(text, change(text))) });
+}
+
 /** Joins the member's updates after the first `kept` in runs of a length, as a compaction does. */
 function compact(member: Member, kept = 0, length = 99): void {
   const writer = member.state.author.runWriter.bytes;
@@ -67,7 +76,14 @@ function compact(member: Member, kept = 0, length = 99): void {
     .flatMap(piecesOf)
     .slice(kept);
   const range = { from: pieces[0]!.stamp, to: pieces.at(-1)!.stamp };
-  const runs = Map.groupBy(pieces, (_, at) => Math.floor(at / length)).values();
+  // A run ends where the client changes, as it does at each shared text.
+  let [client, changes]: [number | undefined, number] = [undefined, 0];
+  const runs = Map.groupBy(pieces, ({ update }, at) => {
+    const next = clientOfUpdate(update) ?? client;
+    if (client !== undefined && next !== client) changes++;
+    client = next;
+    return changes + Math.floor(at / length);
+  }).values();
   const joined = Array.from(runs, (run) => {
     return { ...run[0]!, update: joinDocUpdates(run.map(({ update }) => update)) };
   });
@@ -269,11 +285,11 @@ test("an absent member's edits merge after several copies, without any deleted t
 
 test("a checkpoint that has joined seen and unseen typing is cut where the copy ends", async () => {
   const [ann, bob] = await afterRemoval();
-  await bob.edit(appending("pin 4711"));
-  await bob.edit(appending("seen"));
+  await type(bob, appending("pin 4711"));
+  await type(bob, appending("seen"));
   ann.take(bob);
   await ann.edit(removing("pin 4711\n"));
-  await bob.edit(appending("unseen"));
+  await type(bob, appending("unseen"));
   compact(bob);
   await refresh(ann);
   bob.take(ann);
@@ -289,25 +305,30 @@ test("a checkpoint that has joined seen and unseen typing is cut where the copy 
 test("wherever a checkpoint begins and a copy ends, the undo gives the typist's text", async () => {
   const steps = fc.array(fc.constantFrom("top", "end", "remove"), { minLength: 3, maxLength: 8 });
   const numbers = fc.tuple(fc.nat(7), fc.nat(2), fc.integer({ min: 1, max: 4 }));
-  const property = fc.asyncProperty(steps, numbers, async (actions, [seen, kept, length]) => {
-    const [ann, bob] = await afterRemoval();
-    const typed: string[] = [];
-    for (const [at, action] of actions.entries()) {
-      if (at <= seen) ann.take(bob);
-      const gone = action === "remove" ? typed.shift() : undefined;
-      const line = `${"abcdefgh"[at]!.repeat(5)}\n`;
-      await bob.edit((text) =>
-        gone ? text.replace(gone, "") : action === "top" ? line + text : text + line,
-      );
-      if (gone === undefined) typed.push(line);
-    }
-    const wanted = removing(secret)((await bob.text())!);
-    compact(bob, kept, length);
-    await refresh(ann);
-    bob.take(ann);
-    expect(await bob.undo("doc")).not.toHaveProperty("left");
-    expect([await bob.text(), carries(bob)]).toEqual([wanted, false]);
-  });
+  const property = fc.asyncProperty(
+    steps,
+    numbers,
+    fc.boolean(),
+    async (actions, [seen, kept, length], isTyped) => {
+      const [ann, bob] = await afterRemoval();
+      const typed: string[] = [];
+      for (const [at, action] of actions.entries()) {
+        if (at <= seen) ann.take(bob);
+        const gone = action === "remove" ? typed.shift() : undefined;
+        const line = `${"abcdefgh"[at]!.repeat(5)}\n`;
+        const change = (text: string): string =>
+          gone ? text.replace(gone, "") : action === "top" ? line + text : text + line;
+        await (isTyped ? type(bob, change) : bob.edit(change));
+        if (gone === undefined) typed.push(line);
+      }
+      const wanted = removing(secret)((await bob.text())!);
+      compact(bob, kept, length);
+      await refresh(ann);
+      bob.take(ann);
+      expect(await bob.undo("doc")).not.toHaveProperty("left");
+      expect([await bob.text(), carries(bob)]).toEqual([wanted, false]);
+    },
+  );
   await fc.assert(property, { numRuns: 25, seed: 151 });
 });
 

@@ -45,7 +45,9 @@ test("equal edits apply once, and rival ones are refused until a member has corr
   const his = fileOf("bob", "online");
   writeFileSync(his, config("9090"));
   const online = await refusal("bob", "doc edit online", his);
-  expect(online.err).toMatch(/file, line 3: +"port": 9090\n +document, line 3: +"port": 8081\n/);
+  expect(online.err).toContain(
+    `the file's line 3: «  "port": 9090», the document's line 3: «  "port": 8081»`,
+  );
   renameSync(his, `${his}.mine`);
   await run("bob", online.commands[0]!);
   expect(readFileSync(his, "utf8")).toBe(config("8081"));
@@ -65,7 +67,7 @@ test("equal edits apply once, and rival ones are refused until a member has corr
     for (const name of ["ann", "bob", "cat"])
       expect(await edit(name, key)).toBe(text.replace("%", value));
 
-  const both = /\n +line 3: +"port": (?:8081 9090|9090 8081)\n/;
+  const both = /line 3: « +"port": (?:8081 9090|9090 8081)»/;
   for (const name of ["ann", "bob", "cat"])
     expect((await refusal(name, "doc edit apart", fileOf(name, "apart"))).err).toMatch(both);
   const fresh = join(folder, "fresh");
