@@ -13,7 +13,12 @@ import { formatOfNames } from "./data-formats.ts";
 import type { DocText } from "./routes.ts";
 import { hasLines, linesOf, refusals, type RivalLines } from "./refusals.ts";
 
-export type Target = { readonly namespace: string; readonly key: string; readonly file: string };
+export type Target = {
+  readonly namespace: string;
+  readonly key: string;
+  readonly file: string;
+  readonly movedFrom?: string | undefined;
+};
 
 type CheckedText = { readonly text: string; readonly rivals?: readonly RivalLines[] };
 
@@ -48,11 +53,11 @@ function listLines(passages: readonly RivalLines[], label = "line"): string {
   return [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(", ");
 }
 
-/** `flag` comes before the arguments, since `--` must precede one that begins with a dash. */
-function editCommandLine({ namespace, key, file }: Target, flag?: string): string {
+/** Flags come before the arguments, since `--` must precede one that begins with a dash. */
+function editCommandLine({ namespace, key, file }: Target, ...flags: string[]): string {
   const words = [
     ...(namespace === defaultNamespace ? [] : ["-n", quote(namespace)]),
-    ...(flag === undefined ? [] : [flag]),
+    ...flags,
     ...([key, file].some((each) => each.startsWith("-")) ? ["--"] : []),
     quote(key),
     quote(file),
@@ -61,9 +66,9 @@ function editCommandLine({ namespace, key, file }: Target, flag?: string): strin
 }
 
 function wayOn(target: Target): string {
-  const [take, resolve] = ["--with-rivals", "--resolved"].map((flag) =>
-    editCommandLine(target, flag),
-  );
+  const moved = target.movedFrom === undefined ? [] : ["--moved-from", quote(target.movedFrom)];
+  const take = editCommandLine(target, "--with-rivals", ...moved);
+  const resolve = editCommandLine(target, "--resolved");
   return `to get both versions into ${target.file}, run \`${take}\`; correct the lines there, and then run \`${resolve}\``;
 }
 

@@ -44,8 +44,8 @@ export function* mergeCopy(document: YjsText, client: number, copy: Copy): Gener
   yield* removeReturns(document, client);
   const resolved = copy.rivals === "resolve" ? rivals : rivals.filter(isEdited);
   yield* document.editCopied(client, withRewritten(plain, hunks, resolved));
-  if (hunks.filter(({ insert }) => insert === "").length < 2) return;
-  // Deletions on both sides of an earlier insertion look as if they had not seen it.
+  if (hunks.length === 0) return;
+  // An edit can look like a rival of text that it has seen, as when it deletes on both sides of an insertion.
   const known = new Set(rivals.map((each) => each.text));
   const apparent = rivalLinesOf(document, copy.format).filter((each) => !known.has(each.text));
   yield* document.editCopied(client, withRewritten(merged, [], apparent));
@@ -54,8 +54,11 @@ export function* mergeCopy(document: YjsText, client: number, copy: Copy): Gener
 /** Returns the lines in which edits made apart have met. Positions refer to the text without carriage returns. */
 export function rivalLinesOf(document: YjsText, format?: DataFormat): (Span & RivalLines)[] {
   const text = document.toString();
-  const isBrokenTable = format === "csv" && !isValidAs(format, text);
-  return linesOf(text, document.findRivals(dependsOnOrder(format) || isBrokenTable));
+  const likely =
+    format ?? (text.startsWith("{") && /\}\s*$/.test(text.slice(-9)) ? "json" : undefined);
+  const areLinesRivals =
+    dependsOnOrder(format) || (likely !== undefined && !isValidAs(likely, text));
+  return linesOf(text, document.findRivals(areLinesRivals));
 }
 
 /** In these formats, a line belongs to the table or object that was opened before it. */

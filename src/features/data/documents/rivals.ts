@@ -17,7 +17,6 @@
  */
 import type * as Y from "yjs";
 import type { Span } from "../../../crdt/diff/align.ts";
-import { isLineStart } from "../../../crdt/diff/hunks.ts";
 import { linesAround, repeatsLines } from "../../../crdt/merge-text.ts";
 import type { YjsId } from "../../../crdt/text.ts";
 import { itemsOf, RangeIndex, runOf } from "../../../crdt/yjs/text-runs.ts";
@@ -145,6 +144,8 @@ class Meetings {
     while (first?.isLive === false && first.place > second.originPlace)
       first = this.#previous.get(first);
     if (first === undefined || first.place <= second.originPlace) return [];
+    // Somebody who has changed their border may have joined them on purpose.
+    if ([first.last, second.first].some((id) => this.#deletersOf(id).length > 0)) return [];
     const [left, right] = [this.#textOf(first), this.#textOf(second)];
     const areApart =
       left.endsWith("\n") || right.startsWith("\n")
@@ -169,8 +170,8 @@ class Meetings {
       this.#byEnd.get(from),
     ].flatMap((group = []) => group.filter((each) => others.some((e) => each.edits.includes(e))));
     if (near.length > 0) return replaced ? near.filter(({ isLive }) => isLive) : [];
-    const isWhole = isLineStart(this.#text, from) && isLineStart(this.#text, to);
-    return isWhole ? [] : [insertion];
+    const isChanged = !replaced && this.#deletersOf(insertion.last).length > 0;
+    return isChanged || this.#textOf(insertion).endsWith("\n") ? [] : [insertion];
   }
 
   #haveCommonWriter(one: Insertion, other: Insertion): boolean {

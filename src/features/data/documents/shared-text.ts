@@ -51,9 +51,8 @@ export function sharedReplacements(text: Y.Text, hunks: readonly Hunk[]): Uint8A
   const groups: Hunk[][] = [[]];
   for (const hunk of hunks) {
     const group = groups.at(-1)!;
-    const inserting = group.findLast(({ insert }) => insert !== "");
-    const isNext = hunk.insert !== "" && inserting !== undefined && inserting.to < hunk.to;
-    if (isNext) groups.push([hunk]);
+    const last = hunk.insert === "" ? undefined : group.findLast(({ insert }) => insert !== "");
+    if (last !== undefined && last.to < hunk.to) groups.push([hunk]);
     else group.push(hunk);
   }
   return groups.flatMap((group) => {

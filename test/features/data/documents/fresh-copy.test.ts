@@ -5,7 +5,6 @@ import { splicesOf } from "../../../../src/crdt/diff/hunks.ts";
 import { hunksBetween } from "../../../../src/crdt/diff/text-diff.ts";
 import {
   clientOfUpdate,
-  clientOfUpdate,
   decodeDocUpdate,
   docCheckpoint,
   docKeyRef,

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { editsOfCopy } from "../../../../src/crdt/copy-edits.ts";
 import { splicesOf } from "../../../../src/crdt/diff/hunks.ts";
-import { docClientsMax } from "../../../../src/crdt/text.ts";
+import { clientOfUpdate, docClientsMax } from "../../../../src/crdt/text.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
 import {
   type Copy,
@@ -179,6 +179,33 @@ describe.each(["edit", "editOwn"] as const)("rivals that were written by %s", (h
       expect(cat.rivals()).toHaveLength(format === "toml" ? 1 : 0);
     }
   });
+});
+
+test("members' own lines stay no rivals when somebody joins them in an editor", () => {
+  const { ann, bob, cat, meet } = group("a\n");
+  ann.edit("a\nb\n");
+  bob.edit("a\nc\n");
+  meet();
+  cat.editOwn(cat.edit().replace(/(?<=[bc])\n(?=[bc])/, " "), 1);
+  meet();
+  expect(ann.edit()).toMatch(/^a\n(?:b c|c b)\n$/);
+});
+
+test("two new last members break JSON, which needs no name to be recognized", () => {
+  const json = (rest: string): string => `{\n  "a": 1,\n${rest}}\n`;
+  const { ann, bob, cat, meet } = group(json(""));
+  ann.edit(json('  "b": 2\n'));
+  bob.edit(json('  "c": 3\n'));
+  meet();
+  expect(cat.rivals()).toEqual([expect.stringMatching(/^3: .*\n.*\n$/)]);
+});
+
+test("a document with many client ids gets no more of them", () => {
+  const { ann, log } = group("0\n");
+  for (let client = 10; client < 10 + documentLimits.docSharedClientsMax; client++)
+    ann.document.edit(client * docClientsMax, [{ at: 0, remove: 0, insert: "\n" }]);
+  ann.edit(`${ann.edit()}a\n`);
+  expect(log.map(({ update }) => clientOfUpdate(update))).toEqual([docClientsMax]);
 });
 
 test("two people who type at one place in editors are no rivals", () => {
