@@ -54,5 +54,5 @@ test("the generator's stories merge exactly by every road", () => {
   const outcomes = Array.from({ length: 50 }, (_, seed) => simulateText(seed));
   expect(outcomes.flatMap(({ violations }) => violations)).toEqual([]);
   const results = new Set(outcomes.flatMap(({ happened }) => Object.keys(happened!)));
-  expect([...results].filter((each) => each.endsWith(": merged"))).toHaveLength(5);
+  expect([...results].filter((each) => each.endsWith(": merged"))).toHaveLength(11);
 });
