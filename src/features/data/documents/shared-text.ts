@@ -44,8 +44,8 @@ function deletesOf(removed: readonly IdRange[]): Map<number, ClockRange[]> {
 export function sharedReplacements(text: Y.Text, hunks: readonly Hunk[]): Uint8Array[] {
   const doc = text.doc!;
   const nextId = (id: Y.ID): YjsId | undefined => {
-    const item = Y.getItem(doc.store, id) as Y.Item;
-    return id.clock < item.lastId.clock ? { ...id, clock: id.clock + 1 } : item.right?.id;
+    const item = Y.getItem(doc.store, id);
+    return id.clock < item.lastId.clock ? Y.createID(id.client, id.clock + 1) : item.right?.id;
   };
   // An insertion takes along the deletions up to the next one.
   const groups: Hunk[][] = [[]];
