@@ -42,7 +42,7 @@ export const textPlants: Readonly<Record<string, Plant>> = {
     file: "src/features/data/documents/rivals.ts",
     from: "return lines;",
     to: "return [];",
-    found: found(1, /^(?:garbled: doc edit offline|misread: \w+ apart)/),
+    found: found(201, /^(?:garbled: doc edit offline|misread: \w+ apart)/),
   },
   /** A change in moved text is merged. */
   "moves-unnoticed": {

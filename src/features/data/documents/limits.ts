@@ -45,6 +45,8 @@ export const documentLimits = {
    */
   docSharedInsertionsMax: 100,
   docSharedClientsMax: 5_000,
+  /** The search for rival edits reads so many of the latest insertions, and of the deletions. That keeps a full document readable. */
+  docRecordedRangesMax: 50_000,
   /** One page of the search for deleted text. */
   docScanPageKeysMax: 1_000,
   docScanPageMsMax: 250,

@@ -57,12 +57,18 @@ const keyOf = (id: YjsId | null): string => `${id?.client} ${id?.clock}`;
 
 /** In the order of the text. */
 function insertionsOf(ytext: Y.Text, text: string, { insertions }: EditRecord): Insertion[] {
+  const items = itemsOf(ytext);
+  const writers = new Set(insertions.map(({ client }) => client));
+  const origins = items.flatMap(({ id, origin }) =>
+    writers.has(id.client) && origin ? origin.client : [],
+  );
+  const clients = writers.union(new Set(origins));
   let [place, at] = [0, 0];
   const runs = new RangeIndex(
-    itemsOf(ytext).map((item) => {
-      const run = { ...runOf(item), place, at };
-      place += run.length;
-      at += run.isDeleted ? 0 : run.length;
+    items.flatMap((item) => {
+      const run = clients.has(item.id.client) ? { ...runOf(item), place, at } : [];
+      place += item.length;
+      at += item.deleted ? 0 : item.length;
       return run;
     }),
   );

@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { editsOfCopy } from "../../../../src/crdt/copy-edits.ts";
 import { splicesOf } from "../../../../src/crdt/diff/hunks.ts";
 import { clientOfUpdate, docClientsMax } from "../../../../src/crdt/text.ts";
+import { EditRecord } from "../../../../src/features/data/documents/edit-record.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
 import {
   type Copy,
@@ -206,6 +207,14 @@ test("a document with many client ids gets no more of them", () => {
     ann.document.edit(client * docClientsMax, [{ at: 0, remove: 0, insert: "\n" }]);
   ann.edit(`${ann.edit()}a\n`);
   expect(log.map(({ update }) => clientOfUpdate(update))).toEqual([docClientsMax]);
+});
+
+test("the record of edits keeps only the latest ranges", () => {
+  const [record, max] = [new EditRecord(), documentLimits.docRecordedRangesMax];
+  for (let clock = 0; clock <= 3 * max; clock++)
+    record.add(16, 16, { structs: [], deletes: new Map([[32, [{ clock, length: 1 }]]]) });
+  const { deletions } = record;
+  expect([deletions.length, deletions.at(-1)!.clock]).toEqual([max, 3 * max]);
 });
 
 test("two people who type at one place in editors are no rivals", () => {
