@@ -3,7 +3,7 @@
  * other deleted, there is no merge. A routine change is the exception: a deleted line leaves no indentation or replaced word behind.
  */
 import type { Span } from "./diff/align.ts";
-import { type Change, type Hunk, isLineStart, trimLetters } from "./diff/hunks.ts";
+import { applyHunks, type Change, type Hunk, isLineStart, trimLetters } from "./diff/hunks.ts";
 import { type Difference, differenceBetween } from "./diff/text-diff.ts";
 import { type Meeting, type Side, textOfMeeting } from "./seams.ts";
 
@@ -19,6 +19,8 @@ type MergeOptions = {
   readonly isNew?: boolean;
   /** True if whole lines that both sides insert at one place clash, as do their deletions of the same text. */
   readonly areLinesRivals?: boolean;
+  /** True if my edits were typed in an editor. Insertions at one place then both apply, as they do in Yjs. */
+  readonly isTyped?: boolean;
 };
 
 /** A replacement must remove this many more units than a routine change, or it is a rival version of the same word. */
@@ -54,7 +56,10 @@ export function mergeDifferences(
   let [text, next] = ["", 0];
   for (const meeting of meetingsOf(base, mine.changes, theirs.changes)) {
     const kept = survivorsOf(base, meeting.sides, options.isNew ?? false);
-    const merged = hasRivals(base, kept, options) ? undefined : textOfMeeting(base, meeting, kept);
+    let merged: string | undefined;
+    if (options.isTyped && kept.every(({ from, to }) => from === to))
+      merged = applyHunks(base, kept, meeting);
+    else if (!hasRivals(base, kept, options)) merged = textOfMeeting(base, meeting, kept);
     if (merged === undefined) clashes.push(meeting);
     else text += base.slice(next, meeting.from) + merged;
     next = meeting.to;

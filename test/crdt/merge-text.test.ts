@@ -127,6 +127,11 @@ describe("merged", () => {
   });
 });
 
+test("typed insertions at one place both apply, but two typed values do not", () => {
+  expect(merged("", " world", "hello", { isTyped: true })).toBe("hello world");
+  expect(merged("pay 100", "pay 150", "pay 200", { isTyped: true })).toBeUndefined();
+});
+
 const backwards = (at: number): number => (at * 37) % 60;
 
 describe("moved text", () => {

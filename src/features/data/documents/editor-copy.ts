@@ -207,7 +207,8 @@ export class EditorCopy {
     const isForeign = this.#copy === undefined && this.hasForeignText;
     if (isForeign && mine !== shared) return this.#listeners.onOtherProvider();
     const base = copy.isNew ? "" : earlier;
-    const merged = this.hasUnsent && !isForeign ? mergeTexts(base, mine, shared) : shared;
+    const merged =
+      this.hasUnsent && !isForeign ? mergeTexts(base, mine, shared, { isTyped: true }) : shared;
     if (merged === undefined) {
       this.#copy = undefined;
       this.#base = base;

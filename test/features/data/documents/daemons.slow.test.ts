@@ -69,7 +69,7 @@ test("after the heal both files hold both edits, and a restart changes nothing",
   );
   writeFileSync(
     fileOf(other),
-    `a title\n${base.replace("line 9 of the paper", "line 9 of the other's paper")}`,
+    `a title\n${base.replace("line 9 of the paper", "the other's line 9 of the paper")}`,
   );
   await edit(one);
   await edit(other);
