@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { editsOfCopy } from "../../../../src/crdt/copy-edits.ts";
 import { splicesOf } from "../../../../src/crdt/diff/hunks.ts";
+import type { Splice } from "../../../../src/crdt/splices.ts";
 import { clientOfUpdate, docClientsMax } from "../../../../src/crdt/text.ts";
 import { EditRecord } from "../../../../src/features/data/documents/edit-record.ts";
 import { documentLimits } from "../../../../src/features/data/documents/limits.ts";
@@ -38,6 +39,9 @@ function group(first: string, format?: Copy["format"]) {
         document.apply(updates.map((update) => ({ client, update })));
         write(updates);
         file = text;
+      },
+      type(splices: Splice[]): void {
+        write(document.edit(client + 1, splices));
       },
       receive(): void {
         document.apply(log.slice(received).filter((each) => each.client !== client));
@@ -111,6 +115,9 @@ describe.each(["edit", "editOwn"] as const)("rivals that were written by %s", (h
     ["two words at one place", "a\nb c\n", "a\nb x c\n", "a\nb y c\n"],
     ["a value in a deleted line", "a\nb,1\nc,2\n", "a\nb,5\nc,2\n", "a\nc,2\n"],
     ["a word in a deleted line", "a\nb c\nd\n", "a\nb x c\nd\n", "a\nd\n"],
+    ["an inner word in a deleted line", "a\nb c e f\nd\n", "a\nb x c e f\nd\n", "a\nd\n"],
+    ["two inner words at one place", "a\nb c e f\n", "a\nb x c e f\n", "a\nb y c e f\n"],
+    ["two indentations", "a\nb\n", "a\n  b\n", "a\n\tb\n"],
     ["overlapping changes", "a\nb c d e\n", "a\nb x e\n", "a\nb c y\n"],
     ["new lines that are equal in part", "a\n", "a\nb\n", "a\nb\nc\n"],
   ])("are found, and resolved for all: %s", (_what, base, hers, his) => {
@@ -171,6 +178,26 @@ describe.each(["edit", "editOwn"] as const)("rivals that were written by %s", (h
     expect(cat.rivals()).toEqual([expect.stringMatching(/82/)]);
   });
 
+  test.each([
+    ["a line among deleted ones", "a\nb\nc\nd\n", "a\nb\nx\nc\nd\n", "a\nd\n", /^a\nx\nd\n$/],
+    ["a word after deleted ones", "a b c d e\n", "a b x c d e\n", "a c d e\n", /^a x c d e\n$/],
+    ["lines after a last one without a break", "a", "a\nb", "a\nc", /^a\n(?:b\nc|c\nb)$/],
+  ])("do not include %s", (_what, base, hers, his, both) => {
+    const { ann, bob, cat, meet } = group(base);
+    ann[how](hers);
+    bob[how](his);
+    meet();
+    expect(cat.edit()).toMatch(both);
+  });
+
+  test("end when an editor makes one value of parts of both", () => {
+    const { bob, cat, meet } = rivalPorts();
+    const at = bob.edit(undefined, "take").indexOf("port ") + "port 8".length;
+    bob.type([{ at, remove: 3, insert: "" }]);
+    meet();
+    expect(cat.edit()).toMatch(/port (?:80|91)\n/);
+  });
+
   test("do not include each member's own lines, unless they break a data file", () => {
     for (const format of [undefined, "csv", "toml"] as const) {
       const { ann, bob, cat, meet } = group("a,1\n", format);
@@ -215,6 +242,39 @@ test("the record of edits keeps only the latest ranges", () => {
     record.add(16, 16, { structs: [], deletes: new Map([[32, [{ clock, length: 1 }]]]) });
   const { deletions } = record;
   expect([deletions.length, deletions.at(-1)!.clock]).toEqual([max, 3 * max]);
+});
+
+test.each(["json", "toml"] as const)("new lines at one place are refused in %s", (format) => {
+  const text = (line: string): string =>
+    format === "json"
+      ? `{\n${line && `"${line}": 1,\n`}"z": 0\n}\n`
+      : `${line && `${line} = 1\n`}z = 0\n`;
+  for (const isApart of [true, false]) {
+    const { ann, bob, meet } = group(text(""), format);
+    ann.edit(text("a"));
+    if (isApart) bob.edit(text("b"));
+    meet();
+    expect(() => bob.edit(text("b"))).toThrow(refusals[isApart ? "rivals" : "clash"].message);
+  }
+});
+
+test("a file gets JSON that one member or an editor has broken", () => {
+  const { ann, bob, cat, meet } = group('{"a": 1, "b": 2}', "json");
+  ann.edit('{"a": 5 "b": 2}');
+  meet();
+  expect(cat.edit()).toBe('{"a": 5 "b": 2}');
+  cat.edit('{"a": 6, "b": 2}');
+  meet();
+  bob.editOwn('{"a": 6, "b": 2, "c}', 1);
+  meet();
+  expect(cat.edit()).toBe('{"a": 6, "b": 2, "c}');
+});
+
+test("an update that builds on missing text is no rival", () => {
+  const { ann, cat, log } = group(config("80"));
+  for (const port of ["81", "82"]) ann.edit(config(port));
+  expect(cat.document.apply(log.slice(-1))).toEqual(["partly"]);
+  expect(cat.rivals()).toEqual([]);
 });
 
 test("two people who type at one place in editors are no rivals", () => {
