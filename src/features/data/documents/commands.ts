@@ -15,6 +15,7 @@ import {
 } from "../../../cli/options.ts";
 import { openOutputFile } from "../../../cli/output-file.ts";
 import type { Output } from "../../../cli/output.ts";
+import { outputModeOf } from "../../../cli/secret-output.ts";
 import { type Column, timeColumn } from "../../../cli/table.ts";
 import { erasureCommands } from "../erasure-commands.ts";
 import { getChecked, rivalsError } from "./conflict-errors.ts";
@@ -134,7 +135,7 @@ async function exportText(
   if (rivals.length > 0) throw rivalsError(target, refusals.rivals.message, rivals);
   if (file === undefined) return printText(out, text);
   const bytes = Buffer.from(text, "utf8");
-  const sink = await openOutputFile(file);
+  const sink = await openOutputFile(file, outputModeOf(ns));
   try {
     await sink.write(bytes);
     await sink.finish();

@@ -16,6 +16,7 @@ import type { CommandContext } from "../../../cli/context.ts";
 import { inputFileError, readInput } from "../../../cli/input.ts";
 import { namespaceOption, type NamespaceOptions } from "../../../cli/options.ts";
 import { openOutputFile } from "../../../cli/output-file.ts";
+import { outputModeOf } from "../../../cli/secret-output.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { decodeTextFile, encodeLike } from "../../../core/text-file.ts";
 import { refuseDataDir } from "../../../host/data-dir/guard.ts";
@@ -126,7 +127,7 @@ async function syncFile(exchange: Exchange, base: MergeBase): Promise<SyncResult
       before = mine;
       continue;
     }
-    if (received) await writeText(file, withLineBreaksOf(found ?? "", text));
+    if (received) await writeText(exchange, withLineBreaksOf(found ?? "", text));
     await base.save(text);
     return { key, file, sent, received, length: text.length };
   }
@@ -244,10 +245,10 @@ async function readText(file: string): Promise<string | undefined> {
   }
 }
 
-async function writeText(file: string, text: string): Promise<void> {
+async function writeText({ file, namespace }: Exchange, text: string): Promise<void> {
   const mode = await stat(file).then(
     (found) => found.mode & 0o777,
-    () => undefined, // a new file gets the mode that new files get
+    () => outputModeOf(namespace),
   );
   const bytes = encodeLike((await readBytes(file)) ?? new Uint8Array(), text);
   const sink = await openOutputFile(file, mode);
