@@ -83,7 +83,7 @@ export const sharePlants: Readonly<Record<string, Plant>> = {
   /** One unavailable file fails `share get --partial`. */
   "get-fails-first": {
     file: "src/features/files/shares/dag/extract.ts",
-    from: "this.#missing.set(path, error);",
+    from: "return void this.#missing.set(path, { path, unavailable: error });",
     to: "throw error;",
     found: found(2, /^stalled: a get leaves out/),
   },
