@@ -16,7 +16,11 @@ import { splitsSurrogatePair } from "./splices.ts";
 
 /** Returns ascending hunks, which must be applied in that order. */
 export function editsOfCopy(text: string, copy: string): Hunk[] {
-  const hunks = valueChangesBetween(text, copy);
+  return editsOfChanges(text, valueChangesBetween(text, copy));
+}
+
+/** As `editsOfCopy`, for ascending changes of whole values. */
+export function editsOfChanges(text: string, hunks: readonly Hunk[]): Hunk[] {
   let taken = 0;
   return hunks.flatMap((hunk, at) => {
     const wide = hasWords(text, hunk) ? withSeparator(text, hunk) : hunk;

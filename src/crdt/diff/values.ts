@@ -89,8 +89,12 @@ export class Values {
     segmenter ??= new Intl.Segmenter("und", { granularity: "word" });
     let last = "";
     for (const { index, segment } of segmenter.segment(this.#text.slice(from, to))) {
+      // The dictionary has some names of two characters, such as 张三, and a third may follow them.
+      const startsName =
+        nameCharacter.test(last) || (last.length === 2 && prefixes.includes(last[0]!));
       const isName =
-        nameCharacter.test(last) && (nameCharacter.test(segment) || prefixes.includes(last));
+        startsName &&
+        (nameCharacter.test(segment) || (last.length === 1 && prefixes.includes(last)));
       if (index > 0 && !isName) this.#places[from + index] = places.between;
       last = segment;
     }

@@ -1,11 +1,13 @@
 import { CoterieError } from "../../../core/errors.ts";
-import { editsOfCopy } from "../../../crdt/copy-edits.ts";
+import { editsOfChanges, editsOfCopy } from "../../../crdt/copy-edits.ts";
 import type { Span } from "../../../crdt/diff/align.ts";
 import { applyHunks, type Hunk } from "../../../crdt/diff/hunks.ts";
+import { valueChangesBetween } from "../../../crdt/diff/text-diff.ts";
 import { findReturns, withLineFeeds } from "../../../crdt/line-breaks.ts";
 import { mergeTexts } from "../../../crdt/merge-text.ts";
 import { type DataFormat, dataFormats, isValidAs } from "./data-formats.ts";
 import { hasLines, linesOf, refusals, type RivalLines } from "./refusals.ts";
+import { hasBlendedField, withWholeFields } from "./whole-fields.ts";
 import type { YjsText } from "./yjs-text.ts";
 
 export type Copy = {
@@ -38,7 +40,8 @@ export function* mergeCopy(document: YjsText, client: number, copy: Copy): Gener
   const unseen = rivals.filter((each) => !hasLines(base, each.text));
   if (unseen.length > 0 && copy.rivals !== "take") refuse(refusals.rivals);
   const merged = mergeValidly({ ...copy, base, text }, plain, document);
-  const hunks = editsOfCopy(plain, merged);
+  const changes = withWholeFields(copy.format, plain, valueChangesBetween(plain, merged));
+  const hunks = editsOfChanges(plain, changes);
   const isEdited = (lines: Span): boolean => hunks.some((hunk) => touches(hunk, lines));
   if (unseen.some(isEdited)) refuse(refusals.clash);
   yield* removeReturns(document, client);
@@ -72,6 +75,7 @@ function mergeValidly(copy: Copy, current: string, document: YjsText): string {
   const merged = mergeTexts(base, text, current, { areLinesRivals: dependsOnOrder(format) });
   if (merged === undefined) refuse(refusals.clash);
   if (merged === text) return merged;
+  if (hasBlendedField(format, merged, [text, current])) refuse(refusals.clash);
   const breaks = (each: DataFormat): boolean => isValidAs(each, text) && !isValidAs(each, merged);
   const broken = (format === undefined ? dataFormats : [format]).filter(breaks);
   if (broken.some((each) => isValidAs(each, current))) refuse(refusals.clash);

@@ -244,6 +244,61 @@ test("the record of edits keeps only the latest ranges", () => {
   expect([deletions.length, deletions.at(-1)!.clock]).toEqual([max, 3 * max]);
 });
 
+describe.each([
+  ["json", '{"name": "%", "age": 3}\n'],
+  ["csv", "age,name\n3,%\n"],
+  ["csv", 'name,age\n"%",3\n'],
+  ["toml", "# Ann's\nname = '%'\nage = 3\n"],
+] as const)("a field of several words in %s: %j", (format, template) => {
+  const text = (name: string): string => template.replace("%", name);
+
+  test.each([
+    ["Ann Lee", "Bob Lee", "Ann Wu"],
+    ["Ann", "Ann Lee", "Dr Ann"],
+    ["rm -r build", "rm -r src", "ls -r build"],
+    ["12 Main Street", "12 Main Street North", "Flat 12 Main Street"],
+    ["北京市海淀区", "南京市海淀区", "北京市朝阳区"],
+  ])("is one value: %s", (base, one, other) => {
+    for (const isApart of [true, false]) {
+      const { ann, bob, meet } = group(text(base), format);
+      ann.edit(text(one));
+      if (isApart) bob.edit(text(other));
+      meet();
+      expect(() => bob.edit(text(other))).toThrow(refusals[isApart ? "rivals" : "clash"].message);
+    }
+  });
+
+  test("merges with the same edit, and with one of the next field", () => {
+    const { ann, bob, cat, meet } = group(text("Ann Lee"), format);
+    for (const each of [ann, bob]) each.edit(text("Ann Wu"));
+    cat.edit(text("Ann Lee").replace("3", "4"));
+    meet();
+    expect(ann.edit()).toBe(text("Ann Wu").replace("3", "4"));
+  });
+});
+
+test("two values for one new key of JSON are refused, wherever they were put", () => {
+  const json = (...keys: string[]): string => `{\n${keys.join(",\n")}\n}\n`;
+  const old = ['"a": [{"a": ":"}]', '"b": 2', '"c": 3'];
+  for (const isApart of [true, false]) {
+    const { ann, bob, meet } = group(json(...old), "json");
+    ann.edit(json('"port": 1', ...old));
+    if (isApart) bob.edit(json(...old, '"port": 2'));
+    meet();
+    expect(() => bob.edit(json(...old, '"port": 2'))).toThrow(
+      refusals[isApart ? "invalid" : "clash"].message,
+    );
+  }
+});
+
+test("a name that one member has lengthened and another has changed is refused", () => {
+  const { ann, bob, meet } = group("会议由张三主持。\n");
+  ann.edit("会议由张三丰主持。\n");
+  bob.edit("会议由李三主持。\n");
+  meet();
+  expect(() => ann.edit()).toThrow(refusals.rivals.message);
+});
+
 test.each(["json", "toml"] as const)("new lines at one place are refused in %s", (format) => {
   const text = (line: string): string =>
     format === "json"
