@@ -250,8 +250,14 @@ export async function recoverFromKeepers(
   // One keeper fills the copy, so an interruption must not hide that another is still unread.
   await Promise.all(exchanges.map((each) => each.awaitRecovery()));
   const outcomes = await Promise.all(exchanges.map(recover));
-  if (!outcomes.some(({ isRead }) => isRead) || !scopes.get(policy.id)?.sync.copy.isReady)
-    throw notRecovered(context, policy, exchanges[0]!, outcomes[0]!);
+  if (!outcomes.some(({ isRead }) => isRead) || !scopes.get(policy.id)?.sync.copy.isReady) {
+    // A keeper that was not read may have what an empty one lacks.
+    const at = Math.max(
+      0,
+      outcomes.findIndex(({ failure }) => failure !== undefined),
+    );
+    throw notRecovered(context, policy, exchanges[at]!, outcomes[at]!);
+  }
   const formerWriters = Array.from(recovery.formerWriters, (peer) => memberName(context, peer));
   const read = exchanges.filter((_, at) => outcomes[at]!.isRead);
   const [lostFiles = [], ...others] = await Promise.all(

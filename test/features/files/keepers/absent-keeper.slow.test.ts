@@ -8,10 +8,10 @@ import { soon } from "../../../support/named-daemons.ts";
 import { keptNotes } from "./kept-notes.ts";
 import { onlyLaptop } from "./lost-laptop.ts";
 
-/** Of two keepers, only `nas` has the last work of a lost laptop, and it is off during the recovery. */
-async function recoveredWithoutNas() {
+/** Of two keepers, only `nas` has the last work of a lost laptop. No daemon runs. */
+async function stoppedWithNasAhead() {
   const group = await onlyLaptop({ "plan.bin": "old plan" });
-  const { notesOf, recoverOn, run, start, stop, untilPrints } = group;
+  const { notesOf, run, start, stop, untilPrints } = group;
   const { ticket } = JSON.parse(await run("ann", "--json invite --untrusted")) as {
     ticket: string;
   };
@@ -24,6 +24,12 @@ async function recoveredWithoutNas() {
   write(notesOf("ann"), { "plan.bin": "latest plan", latest: "latest work" });
   await run("ann", "sync --with nas --timeout 60s");
   await Promise.all(["ann", "nas"].map(stop));
+  return group;
+}
+
+async function recoveredWithoutNas() {
+  const group = await stoppedWithNasAhead();
+  const { notesOf, recoverOn, run, start } = group;
   await start("vps");
   const recovery = await recoverOn("new");
   await run("new", "folder join notes", notesOf("new"));
@@ -60,6 +66,16 @@ test("the gap is named until that keeper is read, and its work then arrives", as
   expect(Object.values(tree)).toContain("latest plan");
   expect(await run("new", "folder conflicts")).toMatch(/^notes\tplan.conflict\S+\tcopy\t[^\n]*\n$/);
   expect(await run("new", "keeper verify notes")).toMatch(/intact[^]*intact/);
+}, 240_000);
+
+test("an empty keeper does not hide the one that is off", async () => {
+  const { recoverOn, sealedFiles, start } = await stoppedWithNasAhead();
+  for (const path of sealedFiles()) rmSync(path);
+  await start("vps");
+  const { code, err } = await recoverOn("new");
+  expect(code).not.toBe(0);
+  expect(err).toContain("cannot recover notes from nas");
+  expect(err).not.toContain("backup");
 }, 240_000);
 
 test("a restore names that keeper too, and removing it ends the warning", async () => {
