@@ -1,5 +1,5 @@
 /** The modification times of restored files, on simulated machines. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Machine } from "../../../../sim/folders/machine.ts";
 import { restoreOn } from "../../../../sim/folders/restores.ts";
 import { remove, save } from "../../../../sim/folders/user.ts";
@@ -35,6 +35,18 @@ test.each([
   await all.settle();
   await restoreOn(all.world, all[who], { path });
   expect(all.times()).toEqual([dated, dated, dated]);
+});
+
+test("a restore on a disk that refuses times gives the others the old time", async () => {
+  const { world, ann, bob, carl, settle } = await withScan();
+  mistakes.overwritten(ann);
+  await settle();
+  const refused = vi.spyOn(bob.files, "setMtime").mockImplementation(() => {
+    throw Object.assign(new Error("operation not permitted"), { code: "EPERM" });
+  });
+  await restoreOn(world, bob, { path });
+  expect(refused).toHaveBeenCalled();
+  expect([ann, carl].map(timeOn)).toEqual([dated, dated]);
 });
 
 test("a file that arrived as an update returns with its author's time", async () => {

@@ -205,7 +205,8 @@ export class Applier {
     };
     const isFlushed = change.kind === "put" || change.kind === "mkdir";
     this.#commit(path, intent, placed, { isFlushed, damagedBlocks: task.damage?.found.blocks });
-    if (task.isRestore && placed !== undefined) restores.onWritten(path);
+    if (task.isRestore && placed !== undefined)
+      restores.onWritten(path, change.kind === "put" ? change.mtimeMs : undefined);
     const isSettled =
       !isRacy && !task.isRestore && !task.damage && isSameContent(intent.result, task.winner);
     if (!isSettled || intent.base?.isMerge || restores.has(path)) backlog.add(path);

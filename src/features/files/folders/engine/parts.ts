@@ -94,6 +94,8 @@ export type Task = {
   readonly winner: Content;
   /** `winner` is a past version that the user asked for. It gets published as an edit. */
   readonly isRestore?: boolean;
+  /** The modification time that a restore has given `seen`. A mount that belongs to another user may have refused it. */
+  readonly restoredMs?: number;
   /** Set if `seen` stands for a damaged file. With `repair` and `hold`, `winner` is what that file should have. */
   readonly damage?: { readonly found: Seen; readonly cure: "repair" | "hold" | "replace" };
 };

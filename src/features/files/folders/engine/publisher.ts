@@ -168,7 +168,9 @@ export class Publisher {
     const isMerge = base?.stat === undefined && base?.isMerge === true;
     const edit = {
       content: isDeleted ? deletionOf(path, base?.content ?? absent) : seen.content,
-      mtimeMs: Math.floor(stat?.mtimeMs ?? deletions.waitedSinceMs(path) ?? clock.wallMs()),
+      mtimeMs: Math.floor(
+        task.restoredMs ?? stat?.mtimeMs ?? deletions.waitedSinceMs(path) ?? clock.wallMs(),
+      ),
       isMerge,
       ...(isMerge && { sides: this.#sidesOfMerge(path, base) }),
       start: startOf(state),

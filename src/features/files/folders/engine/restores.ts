@@ -10,7 +10,8 @@ type Wanted = { readonly content: Content; readonly mtimeMs: number | undefined 
 export class Restores {
   readonly #backlog: Backlog;
   readonly #wanted = new Map<string, Wanted>();
-  readonly #written = new Set<string>();
+  /** With the modification time that each was to get. */
+  readonly #written = new Map<string, number | undefined>();
 
   constructor(backlog: Backlog) {
     this.#backlog = backlog;
@@ -29,8 +30,8 @@ export class Restores {
     return this.#written.has(path);
   }
 
-  onWritten(path: string): void {
-    if (this.has(path)) this.#written.add(path);
+  onWritten(path: string, mtimeMs?: number): void {
+    if (this.has(path)) this.#written.set(path, mtimeMs);
   }
 
   /** Also brings back the directories above. A file without a time gets the current one. Returns a function that gives up what is not restored yet. */
@@ -53,7 +54,8 @@ export class Restores {
     if (winner === undefined) return task;
     if (isSameContent(seen.content, winner)) {
       this.#wanted.delete(path);
-      return task;
+      const restoredMs = this.#written.get(path);
+      return restoredMs === undefined ? task : { ...task, restoredMs };
     }
     // A version that replaces one which this disk has never had would be published as its rival.
     if (step === "apply" && base === undefined && task.winner.kind === "file") return task;
