@@ -74,6 +74,7 @@ describe("the data directory", () => {
   test("is refused when it is another user's", async () => {
     needsUnix("modes");
     const root = temporaryFolder();
+    writeFileSync(join(root, "config.toml"), "");
     const getuid = vi.spyOn(process, "getuid").mockReturnValue(statSync(root).uid + 1);
     onTestFinished(() => getuid.mockRestore());
     const error = await codedError(() => prepareDataDir(root), "BAD_DATA_DIR");

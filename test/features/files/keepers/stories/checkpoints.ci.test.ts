@@ -188,7 +188,7 @@ describe("a damaged pack", () => {
       const intact = paths("object");
       await turn(bob);
       await save(bob, { a: text("a") });
-      await save(bob, { b: text("b", 2) });
+      await save(bob, { b: text("b") });
       for (const path of paths("object")) if (!intact.includes(path)) damage(path);
       await turn(ann, 10_000);
       await round(ann);
