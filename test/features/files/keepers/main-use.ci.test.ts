@@ -92,10 +92,12 @@ test("a folder and every data type pass between laptops that never meet", async 
   rmSync(join(ofBob, "gone"));
   for (const name of ["大", "一.md"])
     await untilPrints("bob", `folder history ${join(ofBob, "计划", name)}`, "\tbob\t");
-  const digestOfBob = await handOver("bob", "ann", 3);
+  const exportedByBob = await exportOf("bob");
+  await handOver("bob", "ann", 3);
 
   await expect.poll(() => treeOf(ofAnn), soon).toEqual(treeOf(ofBob));
-  await expect.poll(() => digestOf("ann"), soon).toBe(digestOfBob);
+  // The digests soon differ, since ann takes the field that bob has unset out of her entry.
+  await expect.poll(() => exportOf("ann"), soon).toEqual(exportedByBob);
   expect(await exportOf("ann")).toMatchObject([
     { type: "register", key: "kept", value: "值" },
     { type: "multi", key: "owner", values: [{ value: "bob" }] },

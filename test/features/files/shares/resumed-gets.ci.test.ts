@@ -36,6 +36,9 @@ test(
       return daemon;
     };
     let bob = await startBob(await joining(daemons.get("ann")!));
+    // With room for it, bob would take over the copy once ann counts as failed.
+    await run("bob", "config set files.quota 16MiB");
+    await run("bob", "config reload");
     await untilPrints("bob", "share ls", "film");
 
     const target = join(disk.dataDir, "..", "copy");
