@@ -50,21 +50,18 @@ type OpeningInput = { readonly signal: AbortSignal; readonly onOpen: () => void 
 
 /** Yields `"open"` once the daemon has accepted a stream, from when on nothing is missed, and then its items. */
 export async function* withOpening<Item extends object>(
-  open: (input: OpeningInput) => AsyncIterable<Item>,
+  open: (input: OpeningInput) => AsyncGenerator<Item, void>,
   signal: AbortSignal,
 ): AsyncGenerator<Item | "open", void> {
-  const left = new AbortController();
   let onOpen!: () => void;
   const opened = new Promise<void>((resolve) => void (onOpen = resolve));
-  const stream = open({ signal: AbortSignal.any([signal, left.signal]), onOpen });
-  const items = stream[Symbol.asyncIterator]();
+  const items = open({ signal, onOpen });
   try {
     const first = items.next();
     await Promise.race([opened, first]);
     yield "open";
     for (let item = await first; item.done !== true; item = await items.next()) yield item.value;
   } finally {
-    left.abort(); // The first item may never come, and `return` would wait for it.
-    await items.return?.();
+    await items.return();
   }
 }

@@ -2,6 +2,7 @@
 import type { RouteName } from "../route.ts";
 import { typeTagOf } from "../value-json.ts";
 import { checkArguments, failingGenerator, refusal } from "./check-options.ts";
+import { endWithReader } from "./end-with-reader.ts";
 import { inputOptions, type OptionRow, promisedOptions } from "./option-table.ts";
 import type { RawInput, UntypedClient } from "./request.ts";
 import { type PutOptions, writeInputOf } from "./write-options.ts";
@@ -25,10 +26,16 @@ function checkedStream<Item>(
   open: (route: RouteName, input: RawInput) => AsyncIterable<Item>,
 ): AsyncIterable<Item> {
   try {
-    return open(call[0], checkInput(call));
+    const input = checkInput(call);
+    return endWithReader((signal) => open(call[0], withSignal(input, signal)), input.signal);
   } catch (error) {
     return failingGenerator(error);
   }
+}
+
+/** Keeps inherited properties, which a spread would drop. */
+function withSignal(input: RawInput, signal: AbortSignal): RawInput {
+  return Object.create(input, { signal: { value: signal } }) as RawInput;
 }
 
 function rowOf(route: RouteName): OptionRow {

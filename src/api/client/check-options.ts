@@ -2,6 +2,7 @@
 import { CoterieError } from "../../core/errors.ts";
 import { suggest } from "../../core/suggest.ts";
 import { typeTagOf } from "../value-json.ts";
+import { endWithReader } from "./end-with-reader.ts";
 import type { OptionRow } from "./option-table.ts";
 
 type AnyFunction = (...given: never) => unknown;
@@ -30,7 +31,10 @@ export function checkArguments(name: string, row: OptionRow, given: ArrayLike<un
   }
 }
 
-/** Returns `run` with `checkArguments` before it. An asynchronous function rejects instead of throwing. */
+/**
+ * Returns `run` with `checkArguments` before it. An asynchronous function rejects instead of throwing. An asynchronous generator must take
+ * the option `signal`, which then also aborts when its reader leaves.
+ */
 export function withCheckedArguments<Run extends AnyFunction>(
   name: string,
   row: OptionRow,
@@ -44,6 +48,13 @@ export function withCheckedArguments<Run extends AnyFunction>(
       if (kind === "AsyncFunction") return Promise.reject(error);
       if (kind === "AsyncGeneratorFunction") return failingGenerator(error);
       throw error;
+    }
+    if (kind === "AsyncGeneratorFunction") {
+      const options: { signal?: AbortSignal } = copyOf(given[row.after] ?? {}, row.takes);
+      return endWithReader((signal) => {
+        given[row.after] = { ...options, signal };
+        return Reflect.apply(run, this, given) as AsyncIterable<unknown>;
+      }, options.signal);
     }
     if (row.takes.length > 0 && given.length > row.after)
       given[row.after] = copyOf(given[row.after] ?? {}, row.takes);

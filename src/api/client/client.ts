@@ -67,6 +67,9 @@ export type Output<R> = R extends {
   ? Static<Schema>
   : Uint8Array;
 
+/** `AsyncIterable` comes first, so that the `value` of its iterator's results needs no narrowing. */
+type Stream<Item> = AsyncIterable<Item> & AsyncGenerator<Item, void>;
+
 /**
  * Calls routes by their names: `client.request("GET /v1/kv/{ns}/{key}", { ns: "default", key: "a" })`. Every call rejects
  * with a `CoterieError`: the daemon's own code and message, `NOT_RUNNING` when nothing listens on the socket, `UNKNOWN`
@@ -85,17 +88,17 @@ export interface Client<Routes extends Route> {
   ): Promise<HttpResponse>;
   /**
    * Events or lines as they arrive, while a streamed body goes up. The request opens when the stream is first read, and
-   * closes when the loop is left.
+   * closes when the loop is left or the stream is disposed of.
    */
   stream<Name extends Responding<Routes, "events" | "lines">>(
     name: Name,
     ...input: InputArguments<Named<Routes, Name>>
-  ): AsyncIterable<Output<Named<Routes, Name>>>;
+  ): Stream<Output<Named<Routes, Name>>>;
   /** The same as raw chunks. */
   streamBytes<Name extends Responding<Routes, "lines" | "bytes">>(
     name: Name,
     ...input: InputArguments<Named<Routes, Name>>
-  ): AsyncIterable<Uint8Array>;
+  ): Stream<Uint8Array>;
 }
 
 /** Returns the same client, typed with a plugin's routes. A function that makes them is not called. */
