@@ -18,6 +18,13 @@ export { connect, type ConnectOptions } from "./client/connect.ts";
 export type { FollowEvent, FollowOptions } from "./client/follow.ts";
 export type { FollowLogOptions, LogEvent } from "./client/follow-log.ts";
 export type { MemberEvent, MemberFilter } from "./client/follow-members.ts";
+export type {
+  Answer,
+  Answering,
+  AskOptions,
+  Question,
+  QuestionHandler,
+} from "./client/questions.ts";
 export type { TopicEvent } from "./client/subscribe.ts";
 export type { Lease, LeaseOptions } from "./client/with-lease.ts";
 export type { LoggedValue, ReadLogOptions } from "./client/read-log.ts";

@@ -359,6 +359,7 @@ const replicatesNothing: Readonly<Record<string, string>> = {
   events: "messages are not stored",
   health: "it only asks for verdicts",
   jobs: "inputs and results are the submitter's files",
+  questions: "questions and answers are not stored",
   services: "tunnels store nothing",
   trace: "it only asks about batches",
   transfer: "it moves the blocks of other features",

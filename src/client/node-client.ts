@@ -32,6 +32,14 @@ import { followNamespace, type FollowEvent, type FollowOptions } from "./follow.
 import { type FollowLogOptions, type LogEvent, logSource } from "./follow-log.ts";
 import { type MemberEvent, type MemberFilter, memberSource } from "./follow-members.ts";
 import { messageBody } from "./message-value.ts";
+import {
+  type Answer,
+  type Answering,
+  askMembers,
+  type AskOptions,
+  type QuestionHandler,
+  startAnswering,
+} from "./questions.ts";
 import { type LoggedValue, readLogItems, type ReadLogOptions } from "./read-log.ts";
 import { reconnecting } from "./reconnecting.ts";
 import { type TopicEvent, topicSource } from "./subscribe.ts";
@@ -406,6 +414,32 @@ export class NodeClient {
       options.signal,
       this.#closed,
     );
+  }
+
+  /**
+   * Asks the trusted members that match, including this one. Yields one answer or error for each as it arrives, and ends by the deadline.
+   * Values are as in `publish`, and `Value` is not validated. See `Answer`.
+   */
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The caller names the type.
+  async *ask<Value = unknown, Asked = unknown>(
+    name: string,
+    value: Asked,
+    options: AskOptions = {},
+  ): AsyncGenerator<Answer<Value>, void> {
+    yield* askMembers<Value>(this.#network, name, value, options);
+  }
+
+  /**
+   * Answers the questions of that name with what `handler` returns, until it is stopped. Resolves once questions can arrive. It outlasts
+   * restarts of the daemon. `Asked` is not validated.
+   */
+  async answer<Asked = unknown, Value = unknown>(
+    name: string,
+    handler: QuestionHandler<Asked, Value>,
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<Answering> {
+    const registration = { client: this.#network, nameOf: this.#nameOf, topic: name, handler };
+    return startAnswering(registration, options.signal, this.#closed);
   }
 
   /** The members as this node sees them, including itself and those that are down. */

@@ -64,6 +64,8 @@ const argumentsOf: Record<Method, readonly unknown[]> = {
   followLog: ["k"],
   publish: [1],
   subscribe: [],
+  ask: [1],
+  answer: [() => 1],
   members: [],
   followMembers: [],
   withLease: [() => undefined],

@@ -113,6 +113,8 @@ const nodeSamples: Samples = {
   write: [ns, { delete: [key] }],
   updateRecord: [ns, key, { field: "new" }],
   addToCounter: [ns, key, 1],
+  ask: [key, 1],
+  answer: [key, () => undefined],
   withLease: [key, () => undefined],
 };
 

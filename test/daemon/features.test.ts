@@ -36,7 +36,7 @@ async function expectOnOther(line: string, wanted: string | RegExp): Promise<voi
 }
 
 /** Features that `npm test` runs on real daemons in another file. */
-const testedElsewhere = ["events", "keepers", "public-dht", "schedules", "usage"];
+const testedElsewhere = ["events", "keepers", "public-dht", "questions", "schedules", "usage"];
 /** Those of shares and folders run it. */
 const usedByOthers = ["block transfer"];
 

@@ -150,7 +150,7 @@ const notRun = {
     folder ls, folder status, folder verify, folder conflicts, folder explain, folder pause, folder resume, keeper ls, keeper rm,
     keeper verify, share cat, share serve, share ls, share status, share rm, share unpin, share verify, share gc, share diag,
     event publish, event subscribe, on member-joined, on member-failed, on member-recovered, on member-offline, on member-removed,
-    on member-updated, on health-changed, on event, on folder-changed, on ls, on rm, schedule ls, schedule rm, token ls, token rm,
+    on member-updated, on health-changed, on event, on question, event ask, on folder-changed, on ls, on rm, schedule ls, schedule rm, token ls, token rm,
     jobs show, jobs logs, jobs cancel, jobs rm, jobs why`,
   "writes only to the data directory, or to the members of one namespace": `
     passphrase set, passphrase remove, repair, downgrade, join, leave, network recover, namespace join, namespace deny, namespace drain,

@@ -51,6 +51,8 @@ export const methodOptions = {
   followLog: { after: 2, takes: ["signal", "tail"] },
   publish: { after: 2, takes: callOptions },
   subscribe: { after: 1, takes: ["signal"] },
+  ask: { after: 2, takes: [...callOptions, ...memberFilter] },
+  answer: { after: 2, takes: ["signal"] },
   members: { after: 0, takes: [...callOptions, ...memberFilter] },
   followMembers: { after: 0, takes: ["signal", ...memberFilter] },
   withLease: { after: 2, takes: [...callOptions, "council", "ttlMs", "wait"] },

@@ -6,10 +6,15 @@ import { Semaphore } from "../../core/semaphore.ts";
 import { readJsonFile, writeJsonFile } from "./json-file.ts";
 import { RetriedStart } from "./retried-start.ts";
 
-type CommandFileOptions = {
+type CommandFileOptions<Entry> = {
   readonly path: string;
   /** The property with the commands. */
   readonly list: string;
+  /** Commands that the last release cannot read go in a property of their own, which it ignores. */
+  readonly newer?: {
+    readonly list: string;
+    readonly has: (settings: Omit<Entry, "name">) => boolean;
+  };
   readonly schema: TSchema;
   readonly clock: Clock;
   readonly log: Log;
@@ -24,12 +29,12 @@ type NamedSettings<Entry> = { readonly name: string; readonly settings: Omit<Ent
  * file does not keep the daemon from starting, but it cannot be changed, and is read again until it is valid.
  */
 export class CommandFile<Entry extends { readonly name: string }> {
-  readonly #options: CommandFileOptions;
+  readonly #options: CommandFileOptions<Entry>;
   #loading: RetriedStart | undefined;
   #isSaved = true;
   readonly #changes = new Semaphore(1);
 
-  constructor(options: CommandFileOptions) {
+  constructor(options: CommandFileOptions<Entry>) {
     this.#options = options;
   }
 
@@ -46,11 +51,12 @@ export class CommandFile<Entry extends { readonly name: string }> {
 
   /** Starts each command once, and then calls `onLoaded`. Never rejects. */
   load(start: (entry: Entry) => unknown, onLoaded?: () => void): Promise<void> {
-    const { list, onChange, path, schema } = this.#options;
+    const { list, newer, onChange, path, schema } = this.#options;
     const started = new Set<string>();
     const attempt = async (): Promise<void> => {
       const content = (await readJsonFile(path, schema)) as Record<string, Entry[]> | undefined;
-      for (const entry of content?.[list] ?? []) {
+      const lists = newer ? [list, newer.list] : [list];
+      for (const entry of lists.flatMap((each) => content?.[each] ?? [])) {
         if (!started.has(entry.name)) await start(entry);
         started.add(entry.name);
       }
@@ -76,10 +82,11 @@ export class CommandFile<Entry extends { readonly name: string }> {
   }
 
   async write(commands: Iterable<NamedSettings<Entry>>, version = 1): Promise<void> {
-    const { list, path } = this.#options;
+    const { list, newer, path } = this.#options;
     const entries = Array.from(commands, ({ name, settings }) => ({ name, ...settings }));
+    const lists = Object.groupBy(entries, (entry) => (newer?.has(entry) ? newer.list : list));
     this.#isSaved = false;
-    await writeJsonFile(path, { version, [list]: entries });
+    await writeJsonFile(path, { version, [list]: [], ...lists });
     this.#isSaved = true;
   }
 }

@@ -29,6 +29,8 @@ const untrustedActions: Readonly<Record<RouteName, string>> = {
   "GET /v1/files/{what}/entries": "read shares",
   "POST /v1/files/{what}/get": "read shares",
   "GET /v1/events/{topic}": "receive events",
+  "POST /v1/questions/{topic}": "ask questions",
+  "GET /v1/questions/{topic}": "answer questions",
   "GET /v1/health/members": "ask other members for their health",
   "POST /v1/jobs": "submit jobs",
   "PUT /v1/lending": "run jobs",

@@ -23,6 +23,8 @@ export type CommandToRun = {
   readonly timeoutMs: number;
   /** Called with each line of stdout and stderr, also for what the program leaves running in the background. */
   readonly onLine: (line: string) => void;
+  /** Takes stdout as it is, so that `onLine` gets only stderr. */
+  readonly onOutput?: (chunk: Uint8Array) => void;
   /** Called if processes cannot be killed. The run lasts until they end, so that the next one does not overlap. */
   readonly onSurvivors?: (problem: string) => void;
 };
@@ -39,7 +41,7 @@ const defaultPath = "/usr/bin:/bin";
  */
 export async function runCommand(given: CommandToRun, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
-  const { command, folder: cwd, environment: env, timeoutMs } = given;
+  const { command, folder: cwd, environment: env, timeoutMs, onOutput } = given;
   const [program = ""] = command;
   if (
     !existsSync(cwd) ||
@@ -48,11 +50,14 @@ export async function runCommand(given: CommandToRun, signal: AbortSignal): Prom
     const reason = `it is missing or not executable, or ${cwd} does not exist`;
     throw new CoterieError("INTERNAL", `${program} cannot be started: ${reason}`);
   }
-  const running = superviseWithPipes(command, { cwd, env, mergesOutput: true });
+  const running = superviseWithPipes(command, { cwd, env, mergesOutput: !onOutput });
   const { child, tree } = running;
   child.stdin.end(given.input);
   const outputs = [child.stdout, child.stderr] as Socket[];
-  const outputRead = Promise.all(outputs.map((output) => readLines(output, given.onLine)));
+  const outputRead = Promise.all([
+    onOutput ? readBytes(child.stdout, onOutput) : readLines(child.stdout, given.onLine),
+    readLines(child.stderr, given.onLine),
+  ]);
   const ended = new AbortController();
   try {
     const late = systemClock.sleep(timeoutMs, AbortSignal.any([signal, ended.signal]));
@@ -78,6 +83,10 @@ export async function runCommand(given: CommandToRun, signal: AbortSignal): Prom
 function exitProblem(code: number): string {
   const signal = signalOf(code);
   return signal === undefined ? `exit code ${code}` : `ended by ${signal} (exit code ${code})`;
+}
+
+function readBytes(stream: Readable, onChunk: (chunk: Uint8Array) => void): Promise<unknown> {
+  return new Promise((done) => stream.on("data", onChunk).on("end", done).on("error", done));
 }
 
 async function readLines(stream: Readable, onLine: (line: string) => void): Promise<void> {

@@ -12,6 +12,7 @@ export function eventCommands(event: Command): void {
     emit: "publish",
     listen: "subscribe",
     pub: "publish",
+    query: "ask",
     send: "publish",
     sub: "subscribe",
     watch: "subscribe",

@@ -154,7 +154,7 @@ const MemberNames = Type.Object(
 export type MemberNames = Static<typeof MemberNames>;
 
 /** A member must match all given conditions. */
-const MembersQuery = Type.Object({
+export const MembersQuery = Type.Object({
   name: Type.Optional(
     Type.String({ maxLength: 256, description: "a peer id, or a name in which * is any text" }),
   ),
@@ -315,7 +315,8 @@ export function memberRoutes(context: FeatureContext) {
 type MemberFilter = (member: Member) => boolean;
 
 /** Throws `BAD_REQUEST` for a malformed tag or label. */
-function memberFilter({ name, status, tag = [], label = [] }: MembersQuery): MemberFilter {
+/** @internal */
+export function memberFilter({ name, status, tag = [], label = [] }: MembersQuery): MemberFilter {
   const [hasTags, hasLabels] = [tagFilter(tag), tagFilter(label)];
   return (member) =>
     (name === undefined || name === member.peerId || matchesPattern(member.name, name)) &&

@@ -50,6 +50,7 @@ export function hookCommands(on: Command): void {
     "member-left": "member-offline",
     "member-reap": "member-removed",
     "member-update": "member-updated",
+    query: "question",
     user: "event",
   });
   eventCommand(on, "change", "run a command when keys change")
@@ -71,6 +72,12 @@ export function hookCommands(on: Command): void {
     .option("--topic <topic>", "as in coterie event publish TOPIC")
     .option(...batchOption)
     .examples("coterie on event --topic door -- ./ring.sh");
+  eventCommand(on, "question", "answer questions with the output of a command")
+    .description(
+      "The command gets the question as a line of JSON on stdin, and what it prints on stdout is the answer, of up to 32 KiB. If it fails, the asker gets an error. It runs on this node, in this directory and with this PATH, until `coterie on rm`. A run ends at the asker's deadline, or after --timeout (60s).",
+    )
+    .option("--topic <topic>", "as in coterie event ask TOPIC")
+    .examples("coterie on question --topic load -- uptime");
   eventCommand(on, "folder-changed", "run a command when a folder has settled after changes")
     .option("--folder <name>", "only for this synchronized folder")
     .examples("coterie on folder-changed --folder site -- make");
@@ -114,8 +121,11 @@ async function add(
   { namespace, prefix, type, topic, folder, tag, batch, name }: HookOptions,
 ): Promise<void> {
   const { client, out } = call;
-  if (event === "event" && topic === undefined) {
-    const hint = "for example --topic door, for: coterie event publish door open";
+  if ((event === "event" || event === "question") && topic === undefined) {
+    const hint =
+      event === "event"
+        ? "for example --topic door, for: coterie event publish door open"
+        : "for example --topic load, for: coterie event ask load";
     throw new CoterieError("USAGE", "--topic is missing", { hint });
   }
   const json: HookRequest = {

@@ -158,21 +158,12 @@ export class HookRunner {
   }
 
   async #runCommand(events: readonly string[], signal: AbortSignal): Promise<void> {
-    const { clock, log, paths } = this.#context;
-    const { command, event, folder, path, timeoutMs = hookLimits.timeoutMs } = this.settings;
+    const { clock, log } = this.#context;
     const hook = this.name;
     const beganMs = clock.monotonicMs();
     this.#runs++;
     this.#lastRunAt = clock.wallMs();
-    const given = {
-      command,
-      folder,
-      path,
-      timeoutMs,
-      fields: { hook },
-      input: events.map((text) => `${text}\n`).join(""),
-      environment: { COTERIE_DATA_DIR: paths.root, COTERIE_EVENT: event, COTERIE_HOOK: hook },
-    };
+    const given = commandOf(this.#context, this, events);
     try {
       await this.#commands.run(log, given, signal);
     } finally {
@@ -180,6 +171,23 @@ export class HookRunner {
     }
     log.info("a hook ran", { hook, events: events.length, ms: this.#lastRunMs });
   }
+}
+
+export function commandOf(
+  { paths }: FeatureContext,
+  { name: hook, settings }: Omit<HookDefinition, "position">,
+  events: readonly string[],
+): Parameters<HookCommands["run"]>[1] {
+  const { command, event, folder, path, timeoutMs = hookLimits.timeoutMs } = settings;
+  return {
+    command,
+    folder,
+    path,
+    timeoutMs,
+    fields: { hook },
+    input: events.map((text) => `${text}\n`).join(""),
+    environment: { COTERIE_DATA_DIR: paths.root, COTERIE_EVENT: event, COTERIE_HOOK: hook },
+  };
 }
 
 function positionKey(hook: string): Uint8Array {

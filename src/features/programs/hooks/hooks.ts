@@ -11,6 +11,7 @@ import type { Policy } from "../../../private-namespaces/policy.ts";
 import { CommandFile } from "../../framework/command-file.ts";
 import { apiOf, type FeatureContext } from "../../framework/feature.ts";
 import { feature as folders } from "../../files/folders/index.ts";
+import { topicParam } from "../../network/events/routes.ts";
 import { tagFilter } from "../../network/members/filter.ts";
 import type { ReportedNotice } from "../../safety/notices/notices.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
@@ -18,14 +19,18 @@ import { fileProblems } from "../../framework/reporting.ts";
 import { type HookCommands, HookRunner, readPosition, removePosition } from "./hook-runner.ts";
 import { hookLimits } from "./limits.ts";
 import { obstacleOf } from "./obstacle.ts";
+import { QuestionHook } from "./question-hook.ts";
 import { type Hook, type HookRequest, HookSettings } from "./routes.ts";
 import { openNamespace, refersTo } from "../../framework/namespace-resolver.ts";
 
+const StoredHooks = Type.Array(Type.Object({ ...HookSettings.properties, name: CommandName }), {
+  maxItems: hookLimits.hooksMax,
+});
+
 const HooksFile = Type.Object({
   version: Type.Union([Type.Literal(1), Type.Literal(2)]),
-  hooks: Type.Array(Type.Object({ ...HookSettings.properties, name: CommandName }), {
-    maxItems: hookLimits.hooksMax,
-  }),
+  hooks: StoredHooks,
+  questionHooks: Type.Optional(StoredHooks),
 });
 
 /**
@@ -36,7 +41,7 @@ export class Hooks {
   readonly #context: FeatureContext;
   readonly #file: CommandFile<Static<typeof HooksFile>["hooks"][number]>;
   readonly #commands: HookCommands;
-  readonly #runners = new Map<string, HookRunner>();
+  readonly #runners = new Map<string, HookRunner | QuestionHook>();
 
   constructor(context: FeatureContext, run = runLoggedCommand) {
     this.#context = context;
@@ -44,6 +49,7 @@ export class Hooks {
     this.#file = new CommandFile({
       path: context.paths.hooks,
       list: "hooks",
+      newer: { list: "questionHooks", has: ({ event }) => event === "question" },
       schema: HooksFile,
       clock: context.clock,
       log: context.log,
@@ -92,7 +98,7 @@ export class Hooks {
   notices(): ReportedNotice[] {
     return [...this.#runners.values()].flatMap((runner) => {
       const message = lossOf(runner.view())?.message;
-      return message
+      return message && runner instanceof HookRunner
         ? { name: runner.name, message, dismiss: async () => runner.forgetLoss() }
         : [];
     });
@@ -129,7 +135,7 @@ export class Hooks {
         known !== undefined && isDeepStrictEqual(eventsOf(known.settings), eventsOf(settings));
       await (continues ? known.restart(settings) : known?.stop());
       const runner = continues ? known : this.#start(name, settings, undefined);
-      runner.savePosition();
+      if (runner instanceof HookRunner) runner.savePosition();
       await this.#save();
       return runner.view();
     });
@@ -155,8 +161,13 @@ export class Hooks {
     return this.#file.write([...this.#runners.values()], 2);
   }
 
-  #start(name: string, settings: HookSettings, position: string | undefined): HookRunner {
-    const runner = new HookRunner(this.#context, this.#commands, { name, settings, position });
+  #start(
+    name: string,
+    settings: HookSettings,
+    position: string | undefined,
+  ): HookRunner | QuestionHook {
+    const Runner = settings.event === "question" ? QuestionHook : HookRunner;
+    const runner = new Runner(this.#context, this.#commands, { name, settings, position });
     this.#runners.set(name, runner);
     runner.start();
     return runner;
@@ -227,10 +238,14 @@ function checkSettings(settings: HookSettings): void {
   if (ofChanges && event !== "change") {
     throw new CoterieError("BAD_REQUEST", `${event} has no namespace, prefix or types`);
   }
-  if ((topic !== undefined) !== (event === "event")) {
+  if (event === "question" && settings.batch !== undefined) {
+    throw new CoterieError("BAD_REQUEST", "question has no batch, since each run gives one answer");
+  }
+  if (event === "question" && topic !== undefined) topicParam({ topic });
+  if ((topic !== undefined) !== (event === "event" || event === "question")) {
     throw new CoterieError(
       "BAD_REQUEST",
-      "a topic is required for `event` hooks, and not allowed for others",
+      "a topic is required for `event` and `question` hooks, and not allowed for others",
     );
   }
 }

@@ -4,6 +4,7 @@ import { feature as events } from "../../network/events/index.ts";
 import { apiOf, type Feature, type Gauge } from "../../framework/feature.ts";
 import { feature as folders } from "../../files/folders/index.ts";
 import { feature as notices } from "../../safety/notices/index.ts";
+import { feature as questions } from "../../network/questions/index.ts";
 import { messagesOf } from "../../framework/problem.ts";
 import { checksOf } from "../../framework/reporting.ts";
 import { Hooks } from "./hooks.ts";
@@ -11,7 +12,7 @@ import { hookRoutes } from "./routes.ts";
 
 export const feature: Feature = {
   name: "hooks",
-  needs: [events, folders, notices],
+  needs: [events, folders, notices, questions],
   async start(context) {
     const hooks = new Hooks(context);
     await hooks.start();

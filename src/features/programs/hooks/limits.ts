@@ -2,6 +2,8 @@ export const hookLimits = {
   hooksMax: 64,
   /** Commands that run at the same time, of all hooks. Each hook runs one. */
   runsAtOnceMax: 8,
+  /** Commands that one `question` hook runs at the same time, beside those. */
+  answersAtOnceMax: 4,
   /** Events of one run. */
   batchMax: 1_000,
   timeoutMs: 60_000,

@@ -20,6 +20,7 @@ const HookEvent = Type.Union([
   Type.Literal("member-updated"),
   Type.Literal("health-changed"),
   Type.Literal("event"),
+  Type.Literal("question"),
   Type.Literal("folder-changed"),
 ]);
 export type HookEvent = Static<typeof HookEvent>;
@@ -49,8 +50,8 @@ const settings = {
   ),
 };
 
-/** `namespace`, `prefix` and `types` are for the event `change`, `topic` for `event`, `folderName` for `folder-changed`, and `tags` for
- * the events of members.
+/** `namespace`, `prefix` and `types` are for the event `change`, `topic` for `event` and `question`, `folderName` for `folder-changed`,
+ * and `tags` for the events of members.
  */
 export const HookSettings = Type.Object(settings, {
   title: "HookSettings",
