@@ -21,8 +21,7 @@ export function messageBody(
 ): { type: string; body: Uint8Array | string } {
   const type = valueTypes.bytes;
   if (typeof value === "string") {
-    const isPlain = parseText(requireWellFormed(value)) === value;
-    return { type, body: isPlain ? value : JSON.stringify(value) };
+    return { type, body: isJson(requireWellFormed(value)) ? JSON.stringify(value) : value };
   }
   const { body } = plainValueBody(value, topic);
   if (typeof body === "string") return { type, body };
@@ -39,10 +38,38 @@ export function readMessageValue({ data, dataBase64 = "" }: EventMessage): unkno
   return isMarked ? bytes.slice(bytesMarker.length) : bytes;
 }
 
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Parses JSON unless that would lose something. A bare word, such as the commit `52371e2` or the version `1.10`, is JSON only as
+ * `JSON.stringify` writes it. Objects, arrays and quoted strings may have any layout, as other languages give them.
+ */
 function parseText(text: string): unknown {
   try {
-    return JSON.parse(text);
+    const value: unknown = JSON.parse(text);
+    if (JSON.stringify(value) === text) return value;
+    return /^\s*["[{]/.test(text) && keepsNumbers(text) ? value : text;
   } catch {
     return text;
   }
+}
+
+/** False if parsing would round an integer, or make a number infinite. */
+function keepsNumbers(json: string): boolean {
+  let isExact = true;
+  JSON.parse(json, (_key, value: unknown, context?: { readonly source?: string }) => {
+    if (typeof value !== "number") return value;
+    const source = context?.source ?? "";
+    if (!Number.isFinite(value)) isExact = false;
+    else if (/^-?\d{16,}$/.test(source) && String(value) !== source) isExact = false;
+    return value;
+  });
+  return isExact;
 }

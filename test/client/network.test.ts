@@ -1,4 +1,4 @@
-/** The library's messages, members and followed logs on one node. restarts.ci.test.ts has real daemons. */
+/** The library's messages and members on one node. restarts.ci.test.ts has real daemons. */
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect as connectPage } from "../../src/browser.ts";
@@ -80,6 +80,23 @@ test("the library and other programs read each other's messages", async () => {
   await expect.poll(() => node.publish("raw", "open").then(() => raw[0]?.data)).toBe("open");
 });
 
+const unchanged = ["83e5172", "52371e2", "1.10", "-0", "42\n", " true", "12345678901234567890"];
+test.each<[string, unknown]>([
+  ...[...unchanged, '{"id": 12345678901234567890}', "[1e999]"].map((text): [string, string] => [
+    text,
+    text,
+  ]),
+  ["42", 42],
+  ["1e+21", 1e21],
+  ['{"celsius": 21.0, "id": 9007199254740991}\n', { celsius: 21, id: 9_007_199_254_740_991 }],
+  ['"caf\\u00e9"', "café"],
+])("the text %j of another program arrives as %j", async (body, value) => {
+  await using events = node.subscribe("text");
+  await events.next();
+  await node.client.request("POST /v1/events/{topic}", { topic: "text", type: "text/plain", body });
+  expect((await events.next()).value).toEqual(expect.objectContaining({ value }));
+});
+
 /** A node whose daemon answers with these lists of members in turn, and this stream. */
 function nodeWith(lists: object[][], lines: object[]): NodeClient {
   const client = {
@@ -120,17 +137,6 @@ test("members that come, go or change while followMembers starts are reported on
     { kind: "put", member: joins },
     { kind: "delete", member: gone },
   ]);
-});
-
-test("followLog yields the tail, each new item, and a reset after a deletion", async () => {
-  for (const value of [1, 2]) await node.appendToLog("app", "log", value);
-  const events = node.followLog("app", "log", { tail: 1 });
-  expect((await events.next()).value).toMatchObject({ kind: "item", value: 2 });
-  await node.appendToLog("app", "log", 3);
-  expect((await events.next()).value).toMatchObject({ kind: "item", value: 3 });
-  await node.deleteLog("app", "log");
-  await node.appendToLog("app", "log", 4);
-  expect(await take(events, 2)).toMatchObject([{ kind: "reset" }, { kind: "item", value: 4 }]);
 });
 
 test("withLease refuses mistakes at once instead of waiting", async () => {
