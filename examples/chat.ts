@@ -24,7 +24,7 @@ function show(text: string): void {
 }
 
 async function showMessages(): Promise<void> {
-  const shown = new Set<string>(); // After a restart of the daemon, the last items come again.
+  const shown = new Set<string>(); // After a restart of the daemon, items can come again.
   for await (const event of node.followLog("chat", room, { signal })) {
     if (event.kind !== "item" || shown.has(event.position)) continue;
     shown.add(event.position);

@@ -37,7 +37,8 @@ test("streams name authors, outlive a crash and a restart, and report each gap o
   await codedError(() => ann.subscribe("news").next(), "NOT_RUNNING");
   await start("ann");
   await untilHeard("after the crash");
-  await expect.poll(() => kindsOf(items), soon).toBe("item reset item");
+  await ming.appendToLog("app", "log", "再见");
+  await expect.poll(() => items, soon).toMatchObject([{ value: "你好" }, { value: "再见" }]);
   await expect.poll(() => kindsOf(members), soon).toMatch(/reset put put ready/);
 
   const url = `127.0.0.1:${await freePort()}`;
@@ -53,7 +54,7 @@ test("streams name authors, outlive a crash and a restart, and report each gap o
   const { token } = JSON.parse(await run("ann", "--json token create page --namespace app"));
   const page = connectPage({ url: `http://${url}`, token });
   const seen = record((signal) => page.followLog("app", "log", { signal }));
-  await expect.poll(() => seen, soon).toMatchObject([{ value: "你好", author }]);
+  await expect.poll(() => seen, soon).toMatchObject([{ value: "你好", author }, { author }]);
   expect(seen[0]).not.toHaveProperty("authorName");
 
   await expect.poll(() => kindsOf(others), soon).toMatch(/(reset.*){2}put/);

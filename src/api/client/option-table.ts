@@ -48,7 +48,7 @@ export const methodOptions = {
   deleteLog: { after: 2, takes: callOptions },
   listLogs: { after: 1, takes: list },
   follow: { after: 1, takes: ["signal", "prefix", "types", "values", "cursor"] },
-  followLog: { after: 2, takes: ["signal", "tail"] },
+  followLog: { after: 2, takes: ["signal", "tail", "cursor"] },
   publish: { after: 2, takes: callOptions },
   subscribe: { after: 1, takes: ["signal"] },
   ask: { after: 2, takes: [...callOptions, ...memberFilter] },

@@ -12,10 +12,17 @@ import { limits } from "../../../core/limits.ts";
 import { LineSplitter } from "../../../core/line-splitter.ts";
 import { decodeValue, valueContentTypes, valueFromBody } from "../../../core/value.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
-import { formatPosition, listLogs, logDelete, parsePosition } from "../../../crdt/log.ts";
+import {
+  formatPosition,
+  listLogs,
+  logDelete,
+  logKeyRef,
+  parsePosition,
+} from "../../../crdt/log.ts";
 import { recordProperties } from "../../../crdt/register.ts";
 import type { LogCompactor } from "./compactor.ts";
-import { type FollowedItem, followLog, readTail } from "./follow.ts";
+import { type FollowedItem, followLog, type LogChange, readTail, watchLog } from "./follow.ts";
+import { badLogCursor, cursorPrefix, formatLogCursor, parseLogCursor } from "./log-cursor.ts";
 import { logLimits } from "./limits.ts";
 import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
 import { logAppendAll } from "../../../crdt/log-bulk.ts";
@@ -44,6 +51,25 @@ const TailQuery = Type.Object(
 const FollowQuery = Type.Object(
   { tail: Type.Optional(Type.Integer({ minimum: 0, maximum: limits.listItemsMax })) },
   { additionalProperties: false },
+);
+
+const WatchQuery = Type.Object(
+  {
+    ...FollowQuery.properties,
+    cursor: Type.Optional(Type.String({ maxLength: 256, description: "takes the place of tail" })),
+  },
+  { additionalProperties: false },
+);
+
+const LogChangeView = Type.Object(
+  {
+    item: Type.Optional(LogItemView),
+    deleted: Type.Optional(Type.Boolean({ description: "the earlier items are gone" })),
+    cursor: Type.Optional(
+      Type.String({ description: "resumes after this event; missing until the tail is complete" }),
+    ),
+  },
+  { title: "LogChange" },
 );
 
 export function logRoutes(context: ResolverContext, compactor: LogCompactor) {
@@ -129,7 +155,32 @@ export function logRoutes(context: ResolverContext, compactor: LogCompactor) {
         );
       },
     }),
+    defineRoute("GET /v1/log/{ns}/{key}/watch", {
+      summary: "Stream the items and deletions of a log, from its last items or from a cursor",
+      query: WatchQuery,
+      response: { as: "events", schema: LogChangeView },
+      handle: ({ params, query: { tail = 10, cursor }, signal }) => {
+        const open = openNamespace(context, params);
+        const keyRef = logKeyRef(open.namespace, keyParam(params));
+        const prefix = cursorPrefix(open.state, keyRef);
+        const from = cursor === undefined ? tail : parseLogCursor(open.state, prefix, cursor);
+        return eventStream(watchLog(open, keyRef, from, open.until(signal)), (change) => ({
+          data: changeText(prefix, change),
+        }));
+      },
+    }),
   ];
+}
+
+/** A `LogChangeView` on one line. */
+function changeText(prefix: string, change: LogChange): string {
+  if (change.kind === "removal") throw badLogCursor("values were removed from this node");
+  const properties = [
+    change.kind === "item" && `"item":${itemEvent(change.item).data}`,
+    change.kind === "deletion" && '"deleted":true',
+    change.cursor && `"cursor":"${formatLogCursor(prefix, change.cursor)}"`,
+  ];
+  return `{${properties.filter(Boolean).join(",")}}`;
 }
 
 /** A `LogItemView` on one line, and its position. */

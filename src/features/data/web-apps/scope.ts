@@ -26,6 +26,7 @@ const readingRoutes = [
   "GET /v1/log/{ns}",
   "GET /v1/log/{ns}/{key}",
   "GET /v1/log/{ns}/{key}/follow",
+  "GET /v1/log/{ns}/{key}/watch",
   "GET /v1/room/{ns}/{key}",
   "GET /v1/doc/{ns}",
   "GET /v1/doc/{ns}/{key}",
