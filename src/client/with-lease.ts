@@ -28,9 +28,9 @@ export type LeaseOptions = {
   readonly council?: string;
   /** How long the lease lasts without renewal; 30 seconds by default. */
   readonly ttlMs?: number;
-  /** False rejects at once instead of waiting: with `CONFLICT` if the lease is held. */
+  /** False rejects at once instead of waiting: with `CONFLICT` if the lease is held, or others wait for it. */
   readonly wait?: boolean;
-  /** Limits the wait for the lease, and not the work. By default there is no limit. */
+  /** Limits the wait for the lease, and not the work. By default there is no limit, and 0 tries once. */
   readonly timeoutMs?: number;
   /** Ends the wait, or aborts the work's signal. */
   readonly signal?: AbortSignal;
@@ -50,24 +50,28 @@ export async function runWithLease<Result>(
     throw refusal("withLease", "a ttlMs that is not an integer", "give milliseconds");
   const signal = AbortSignal.any([options.signal ?? [], closed ?? []].flat());
   if (signal.aborted) throw abortError(signal.reason);
-  const requests = leaseRequests(client, { council, name, ttlMs }, clockWithSleep());
+  const waiter = crypto.getRandomValues(new Uint8Array(16)).toHex();
+  const requests = leaseRequests(client, { council, name, ttlMs, waiter }, clockWithSleep());
   const lease = await takeLease(requests, name, { ...options, signal });
 
   const lost = new AbortController();
   const over = new AbortController();
-  const lose = (): void =>
-    lost.abort(new CoterieError("NO_QUORUM", `the lease ${name} could not be renewed`));
+  const lostError = (details?: { readonly cause: unknown }): CoterieError =>
+    new CoterieError("NO_QUORUM", `the lease ${name} could not be renewed`, details);
+  const lose = (): void => lost.abort(lostError());
   let deadlineMs = Infinity;
   const onDeadline = (atMs: number): void => void (deadlineMs = atMs);
   const kept = keepLease({ ...requests, onDeadline }, lease, lose, over.signal);
   const start = async (): Promise<Result> =>
     work({ fence: lease.fence, signal: AbortSignal.any([signal, lost.signal]) });
   const working = start();
-  await Promise.allSettled([working]);
+  const [outcome] = await Promise.allSettled([working]);
   if (requests.nowMs() >= deadlineMs) lose(); // The work has blocked the timers.
   over.abort();
   await kept;
   await releaseOrLetExpire(requests, lease);
+  if (lost.signal.aborted && outcome.status === "rejected" && outcome.reason !== lost.signal.reason)
+    throw lostError({ cause: outcome.reason });
   lost.signal.throwIfAborted();
   return working;
 }
@@ -77,12 +81,14 @@ async function takeLease(
   name: string,
   { wait = true, timeoutMs, signal }: LeaseOptions & { readonly signal: AbortSignal },
 ): Promise<HeldLease> {
-  const deadline = timeoutMs === undefined ? undefined : startDeadline({ signal, timeoutMs });
+  const deadline = timeoutMs ? startDeadline({ signal, timeoutMs }) : undefined;
   const waiting = deadline?.signal ?? signal;
-  let reason = "the daemon does not answer";
+  let reason = "the first request had no answer yet";
+  const lateText = (): string => `did not get the lease ${name} in time: ${reason}`;
   const onWait = (error: Error): void => {
     if (!wait) throw error;
     reason = error.message;
+    if (timeoutMs === 0) throw new CoterieError("TIMEOUT", lateText());
   };
   const taking = waitForLease(requests, onWait, waiting);
   try {
@@ -91,8 +97,8 @@ async function takeLease(
     if (!waiting.aborted) throw error;
     // A request that is under way may still be granted.
     taking.then((lease) => releaseOrLetExpire(requests, lease)).catch(() => undefined);
-    if (signal.aborted) throw abortError(signal.reason);
-    throw new CoterieError("TIMEOUT", `did not get the lease ${name} in time: ${reason}`);
+    if (signal.aborted) throw abortError(signal.reason, lateText());
+    throw new CoterieError("TIMEOUT", lateText());
   } finally {
     deadline?.cancel();
   }

@@ -43,12 +43,16 @@ test("a lease is renewed while the work runs, and released when it ends or throw
     "TIMEOUT",
   );
   expect(late.message).toContain("held by bob");
-  const signal = AbortSignal.timeout(50);
-  await codedError(() => ann.withLease("job", never, { signal }), "ABORTED");
+  const signal = AbortSignal.timeout(2_000);
+  const timedOut = await codedError(() => ann.withLease("job", never, { signal }), "ABORTED");
+  expect(timedOut.message).toContain("held by bob");
+  const tried = await codedError(() => ann.withLease("job", never, { timeoutMs: 0 }), "TIMEOUT");
+  expect(tried.message).toContain("held by bob");
   expect(held.signal.aborted).toBe(false);
   end.abort();
   expect(await held.ended).toBe("stopped");
-  expect(await fenceNow()).toBeGreaterThan(held.fence);
+  expect(await ann.withLease("job", ({ fence }) => fence)).toBeGreaterThan(held.fence);
+  expect(await ann.withLease("job", () => "free", { timeoutMs: 0 })).toBe("free");
 
   const failure = new Error("the work failed");
   const fail = (): never => {
@@ -103,4 +107,45 @@ test("work that ends after a sleep longer than the lease does not count as done"
   await codedError(() => node.withLease("job", sleep, { ttlMs }), "NO_QUORUM").finally(() =>
     vi.restoreAllMocks(),
   );
+});
+
+test("a lost lease keeps the work's error as its cause", async () => {
+  const request = async () => ({ token: "t", fence: 1, ttlMs });
+  const node = new NodeClient({ request } as never);
+  const failure = new Error("the work failed");
+  const sleepAndFail = (): never => {
+    vi.spyOn(Date, "now").mockReturnValue(Date.now() + 2 * ttlMs);
+    throw failure;
+  };
+  const lose = () => node.withLease("job", sleepAndFail, { ttlMs });
+  const { cause } = await codedError(lose, "NO_QUORUM").finally(() => vi.restoreAllMocks());
+  expect(cause).toBe(failure);
+});
+
+test("a holder that asks again at once comes after those that wait, including `lease run`", async () => {
+  const { ann, bob, run } = await startGroup();
+  const fenceOn = (node: NodeClient) => node.withLease("job", ({ fence }) => fence);
+  const requests = vi.spyOn(bob.client, "request");
+  const bobsWaits = (): number =>
+    requests.mock.settledResults.filter(({ value }) => value?.pauseMs !== undefined).length;
+  const end = new AbortController();
+  const held = await hold(ann, { signal: end.signal });
+  const first = fenceOn(bob);
+  await expect.poll(() => bobsWaits(), soon).toBeGreaterThan(0);
+  const command = run("bob", "lease run job --", process.execPath, "-e", "");
+  const before = bobsWaits();
+  await expect.poll(() => bobsWaits(), soon).toBeGreaterThan(before + 2);
+  end.abort();
+  await held.ended;
+  const [firstFence, lastFence] = await Promise.all([first, fenceOn(ann)]);
+  // Each grant and each release takes one version, so the command's turn lies between these two.
+  expect(lastFence - firstFence).toBe(4);
+  await command;
+});
+
+test("a waiter's id is checked", async () => {
+  const { ann } = await startGroup();
+  const input = { council: "main", name: "job", waiter: "a b" };
+  const route = "PUT /v1/councils/{council}/leases/{name}/waiters/{waiter}";
+  await codedError(() => ann.client.request(route, input), "BAD_REQUEST");
 });

@@ -156,10 +156,19 @@ export function startDeadline(options: CallOptions): { signal: AbortSignal; canc
   return { signal, cancel: () => clearTimeout(timer) };
 }
 
-/** The error for what a signal has ended. */
-export function abortError(reason: unknown): CoterieError {
+/** True for the reason of an `AbortSignal.timeout`. */
+export function isTimeout(reason: unknown): boolean {
+  return reason instanceof DOMException && reason.name === "TimeoutError";
+}
+
+/** The error for what a signal has ended. `lateText` explains an `AbortSignal.timeout`, as the error after `timeoutMs` would. */
+export function abortError(
+  reason: unknown,
+  lateText = "the daemon did not answer in time",
+): CoterieError {
   if (reason instanceof CoterieError) return reason;
-  return new CoterieError("ABORTED", "the request was cancelled", { cause: reason });
+  const message = isTimeout(reason) ? lateText : "the request was cancelled";
+  return new CoterieError("ABORTED", message, { cause: reason });
 }
 
 /** The error in the answer to a request that failed. */

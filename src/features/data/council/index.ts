@@ -2,17 +2,20 @@
  * Decisions that need a majority: registers that are linearizable, and leases. A council of one to seven members decides; see
  * docs/internals/coordination.md, "Councils".
  */
+import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { ranks } from "../../../trust/statement.ts";
 import type { Feature } from "../../framework/feature.ts";
+import { memberCalls } from "../../framework/member-calls.ts";
 import { messagesOf } from "../../framework/problem.ts";
 import { CouncilNode } from "./council-node.ts";
 import type { Councils } from "./councils.ts";
 import { directoryInState, directoryNamespace } from "./directory.ts";
+import { LeaseQueues } from "./leases/lease-queues.ts";
 import type { Leases } from "./leases/leases.ts";
 import { Links } from "./links.ts";
 import { LocalVoters } from "./voting/local-voters.ts";
 import { MarkFolder } from "./voting/mark-folder.ts";
-import { councilPurpose } from "./protocol.ts";
+import { councilPurpose, wakeProtocol } from "./protocol.ts";
 import { councilRoutes } from "./routes.ts";
 import { VoteWitness } from "./voting/vote-witness.ts";
 import { councilWipeRisks } from "./wipe-risks.ts";
@@ -38,17 +41,31 @@ export const feature: Feature<CouncilApi> = {
       voters: localVoters,
       isUntrusted: (peer) => admission.roster.isUntrusted(peer),
     });
+    const nameOf = (peer: string): string => members.name(peer) ?? peer;
     const node = new CouncilNode({
       ...context,
       links,
       localVoters,
       directory: directoryInState(context),
       witness: new VoteWitness(context),
-      nameOf: (peer) => members.name(peer) ?? peer,
+      nameOf,
       hasRank: (rank) => admission.roster.hasRank(identity.peer, ranks[rank]),
       isRemoved: (peer) => (admission.roster.standingOf(peer)?.kind ?? "member") !== "member",
     });
     const { councils, health, leases } = node;
+    const stopped = new AbortController();
+    const wakes = memberCalls(context, wakeProtocol);
+    const queues = new LeaseQueues({
+      ...context,
+      leases,
+      nameOf,
+      self: identity.peer,
+      wake: ({ id, peer }) => wakes.call(peer, encodeUtf8(id), stopped.signal),
+    });
+    const stopWaking = wakes.serve(async (_peer, request) => {
+      queues.onWake(decodeUtf8(request));
+      return new Uint8Array();
+    });
     const stopAnswering = net.bulk.on(councilPurpose, links);
     const stopFollowing = context.node.onChange(
       () => node.onDirectoryChanged(),
@@ -59,7 +76,7 @@ export const feature: Feature<CouncilApi> = {
     });
     return {
       api: { councils, leases },
-      routes: councilRoutes(context, councils, leases),
+      routes: councilRoutes(context, councils, leases, queues),
       status: () => ({ count: councils.all().length, problems: messagesOf(health.problems()) }),
       problems: () => health.problems(),
       checks: () => health.checks(),
@@ -75,6 +92,8 @@ export const feature: Feature<CouncilApi> = {
         stopWatching();
         stopFollowing();
         stopAnswering();
+        stopWaking();
+        stopped.abort();
         node.stop();
       },
     };

@@ -34,7 +34,7 @@ export function leaseCommands(lease: Command): void {
   const token = ["--token <token>", "the token printed by coterie lease acquire"] as const;
   add("run", "run a command on one machine at a time")
     .description(
-      "Waits for the lease, at most for --timeout, runs the command, and renews the lease meanwhile. If that is not possible, it ends the command and its child processes before another machine can have the lease, and the exit code is 7. Otherwise it is that of the command. COTERIE_FENCE holds the fencing token: a machine that slept or was paused may still run the command for a moment, so what it writes to should refuse numbers smaller than the largest it has seen.",
+      "Waits its turn for the lease, at most for --timeout, runs the command, and renews the lease meanwhile. If that is not possible, it ends the command and its child processes before another machine can have the lease, and the exit code is 7. Otherwise it is that of the command. COTERIE_FENCE holds the fencing token: a machine that slept or was paused may still run the command for a moment, so what it writes to should refuse numbers smaller than the largest it has seen.",
     )
     .argument("<command...>", "the program and its arguments, after --")
     .option(...ttl, parseDurationOption)
@@ -46,7 +46,7 @@ export function leaseCommands(lease: Command): void {
     .run(run);
   add("acquire", "acquire a lease if it is free")
     .description(
-      "The lease expires unless it is renewed. The exit code is 1 if it is already held.",
+      "The lease expires unless it is renewed. The exit code is 1 if it is already held, or others are waiting for it.",
     )
     .option(...ttl, parseDurationOption)
     .examples("coterie lease acquire migration --ttl 5m --json")
@@ -143,7 +143,8 @@ async function run(
   { council = "main", ttl = councilLimits.leaseMsDefault, wait = true }: LeaseOptions,
 ): Promise<number> {
   await checkProgram(command[0] ?? "", process.cwd(), io.env["PATH"] ?? "");
-  const holder = leaseRequests(client, { council, name, ttlMs: ttl }, msWithSleep);
+  const waiter = crypto.randomUUID();
+  const holder = leaseRequests(client, { council, name, ttlMs: ttl, waiter }, msWithSleep);
   const stopped = stopSignals();
   const { timeout } = options;
   const late = timeout === undefined ? [] : [AbortSignal.timeout(timeout)];

@@ -47,6 +47,18 @@ export const councilLimits = {
   leaseMsMin: 1_000,
   leaseMsDefault: 30_000,
   leaseMsMax: 86_400_000,
+  /** In the queue of one lease, which must fit into a register. Further waiters join as places become free. */
+  waitersMax: 256,
+  /** A waiter that is not woken tries again after this time, since the lease may have expired. */
+  leaseWaitMs: 1_000,
+  /** Calls that wait to be woken, for one lease and on one daemon. Each takes a connection, of which a browser has 6 and the library 64. */
+  wakeable: { perLease: 4, perDaemon: 32 },
+  /** A waiter that is further back pauses this long for each one ahead, up to `leaseWaitMs`. */
+  pausePerWaiterMs: 100,
+  /** A waiter that leaves a free lease alone for this time loses its place. */
+  leaseTurnMs: 3_000,
+  /** How long a grant waits for its waiter's removal from the queue. */
+  dequeueMs: 200,
   /** Councils of a network that are shown. */
   listed: 100,
   /** A value of control characters takes six times its bytes as JSON. */

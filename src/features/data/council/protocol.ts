@@ -5,6 +5,8 @@ import { councilLimits } from "./limits.ts";
 import { Voter, VoterSet } from "./voters.ts";
 
 export const councilPurpose = "/coterie/council/1.0.0";
+/** Tells a member that it may be the turn of its waiter for a lease. The request is the waiter's id. */
+export const wakeProtocol = { purpose: "/coterie/lease-wake/1.0.0", since: "0.10.0" };
 
 const Key = Type.String({ maxLength: councilLimits.keyBytesMax });
 

@@ -45,6 +45,9 @@ export function nextBallot(ballot: Ballot): Ballot {
 /** The register of the council's own voters. Users cannot name it. */
 export const votersKey = "";
 
+/** Of the registers that hold the waiters for a lease. */
+export const queuePrefix = "queue/";
+
 /** Voters of all releases refuse a new register with this message, and the protocol has no error codes. */
 export const fullMessage = (registers: number): string => `the council has ${registers} registers`;
 export const isFullMessage = (text: string): boolean =>
@@ -54,7 +57,7 @@ export const fullAdvice =
   "delete registers with `coterie cas del`, and start all voters: deleted registers and ended leases are freed only while all are on";
 
 /** Throws `BAD_KEY` for a name that voters would refuse. */
-export function registerKey(kind: "key" | "lease", name: string): string {
+export function registerKey(kind: "key" | "lease" | "queue", name: string): string {
   const key = `${kind}/${name}`;
   const bytes = encodeUtf8(key).length;
   if (bytes <= councilLimits.keyBytesMax) return key;

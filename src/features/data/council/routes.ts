@@ -1,4 +1,5 @@
 import { type Static, Type } from "typebox";
+import { Check } from "typebox/schema";
 import { jsonReply } from "../../../api/reply.ts";
 import { defineRoute, listOptions, ListQuery } from "../../../api/route.ts";
 import { Ok } from "../../../api/schema.ts";
@@ -9,6 +10,7 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import type { Council } from "./council.ts";
 import type { Councils } from "./councils.ts";
 import { appendDiscards, discardFilePath } from "./recovery/discard-file.ts";
+import { type LeaseQueues, WaiterId } from "./leases/lease-queues.ts";
 import type { Leases } from "./leases/leases.ts";
 import { councilLimits } from "./limits.ts";
 import {
@@ -109,6 +111,7 @@ const LeaseRequest = Type.Object(
   {
     ttlMs: Type.Optional(TtlMs),
     token: Type.Optional(Type.String({ description: "renews the lease instead" })),
+    waiter: Type.Optional(WaiterId),
   },
   { title: "LeaseRequest", additionalProperties: false },
 );
@@ -122,6 +125,7 @@ export function councilRoutes(
   }: Pick<FeatureContext, "admission" | "clock" | "members" | "paths">,
   councils: Councils,
   leases: Leases,
+  queues: LeaseQueues,
 ) {
   const problemOf = (peer: PeerId, { code, message }: CoterieError): string => {
     if (code !== "UNREACHABLE" && code !== "TIMEOUT") return message;
@@ -281,7 +285,7 @@ export function councilRoutes(
         const { ttlMs: wanted = councilLimits.leaseMsDefault, token: given } = body.value;
         const found = councils.get(council);
         const { fence, token, ttlMs } = await (given === undefined
-          ? leases.acquire(found, name, wanted)
+          ? queues.acquire(found, name, wanted, body.value.waiter)
           : leases.renew(found, name, given, body.value.ttlMs));
         return jsonReply({ name, fence, ttlMs, token });
       },
@@ -291,9 +295,37 @@ export function councilRoutes(
       query: Type.Object({ token: Type.String() }),
       response: { as: "json", schema: Ok },
       handle: async ({ params: { council, name }, query }) => {
-        await leases.release(councils.get(council), name, query.token);
+        await queues.release(councils.get(council), name, query.token);
+        return jsonReply({ ok: true });
+      },
+    }),
+    defineRoute("PUT /v1/councils/{council}/leases/{name}/waiters/{waiter}", {
+      summary: "Queue for a lease, and wait up to a second; then try to acquire it with `waiter`",
+      response: {
+        as: "json",
+        schema: Type.Object({
+          pauseMs: Type.Integer({ description: "how long to pause before that try" }),
+        }),
+      },
+      handle: async ({ params: { council, name, waiter }, signal }) => {
+        const id = checkedWaiter(waiter);
+        return jsonReply({ pauseMs: await queues.wait(councils.get(council), name, id, signal) });
+      },
+    }),
+    defineRoute("DELETE /v1/councils/{council}/leases/{name}/waiters/{waiter}", {
+      summary: "Leave the queue of a lease",
+      response: { as: "json", schema: Ok },
+      handle: async ({ params: { council, name, waiter } }) => {
+        await queues.leave(councils.get(council), name, checkedWaiter(waiter));
         return jsonReply({ ok: true });
       },
     }),
   ];
+}
+
+function checkedWaiter(id: string): string {
+  if (Check(WaiterId, id)) return id;
+  throw new CoterieError("BAD_REQUEST", "the waiter's id is not valid", {
+    hint: "use up to 64 letters, digits, hyphens and underscores",
+  });
 }

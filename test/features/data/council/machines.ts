@@ -8,6 +8,7 @@ import {
   type CouncilRecord,
   currentRecords,
 } from "../../../../src/features/data/council/directory.ts";
+import { LeaseQueues } from "../../../../src/features/data/council/leases/lease-queues.ts";
 import { LocalVoters } from "../../../../src/features/data/council/voting/local-voters.ts";
 import type {
   Answer,
@@ -65,6 +66,7 @@ export class Machine {
   programClock: ProcessClock;
   localVoters!: LocalVoters;
   node!: CouncilNode;
+  queues!: LeaseQueues;
   isUp = false;
   backup: Backup = [];
   wallAheadMs = 0;
@@ -167,6 +169,17 @@ export class Machine {
       nameOf: (peer) => peer,
       hasRank: () => true,
       isRemoved: (peer) => machines.find(peer).isRemoved,
+    });
+    this.queues = new LeaseQueues({
+      clock,
+      log: silentLog,
+      leases: this.node.leases,
+      self: this.peer,
+      nameOf: (peer) => peer,
+      wake: async ({ id, peer }) => {
+        const to = machines.find(peer);
+        if (machines.isConnected(this, to)) to.clock.whenRunning(() => to.queues.onWake(id));
+      },
     });
   }
 

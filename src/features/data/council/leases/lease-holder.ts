@@ -19,6 +19,12 @@ export type LeaseHolderDeps = {
   sleep(delayMs: number, signal: AbortSignal): Promise<void>;
   /** Rejects with `CONFLICT` while another one holds it. */
   acquire(): Promise<Omit<HeldLease, "sinceMs">>;
+  /** Without it, the holder only tries again every second. */
+  readonly queue?: {
+    /** Takes or keeps a place, and waits a while for its turn. Returns how long to pause before the next `acquire`. */
+    wait(signal: AbortSignal): Promise<number>;
+    leave(): Promise<unknown>;
+  };
   /** Rejects with `CONFLICT` if another one has it. */
   renew(token: string): Promise<unknown>;
   /** Gets the time at which the program must be killed: at the start, and after each renewal. */
@@ -38,6 +44,19 @@ export async function waitForLease(
   onWait: (reason: Error) => void,
   signal: AbortSignal,
 ): Promise<HeldLease> {
+  try {
+    return await tryUntilHeld(deps, onWait, signal);
+  } catch (error) {
+    await deps.queue?.leave().catch(() => undefined); // The others pass a waiter that is gone.
+    throw error;
+  }
+}
+
+async function tryUntilHeld(
+  deps: LeaseHolderDeps,
+  onWait: (reason: Error) => void,
+  signal: AbortSignal,
+): Promise<HeldLease> {
   for (;;) {
     const sinceMs = deps.nowMs();
     try {
@@ -49,7 +68,9 @@ export async function waitForLease(
       if (!passingCodes.has(code)) throw error;
       onWait(error as Error);
     }
-    await deps.sleep(retryMs, signal);
+    // A daemon of 0.9.0 has no queue, and a full council no room for one. The next try reports any other failure.
+    const pauseMs = await deps.queue?.wait(signal).catch(() => undefined);
+    await deps.sleep(pauseMs ?? retryMs, signal);
   }
 }
 

@@ -9,6 +9,8 @@ export type LeaseTerms = {
   readonly council: string;
   readonly name: string;
   readonly ttlMs: number;
+  /** A random id for the place in the queue. */
+  readonly waiter: string;
 };
 
 export type LeaseRequests = LeaseHolderDeps & {
@@ -17,22 +19,40 @@ export type LeaseRequests = LeaseHolderDeps & {
 };
 
 const releaseMs = 2_000;
+const waiterPath = "/v1/councils/{council}/leases/{name}/waiters/{waiter}";
 
 export function leaseRequests(
   client: Client,
-  { ttlMs, ...lease }: LeaseTerms,
+  { ttlMs, waiter, ...lease }: LeaseTerms,
   nowMs: () => number,
 ): LeaseRequests {
   const timeoutMs = Math.max(councilLimits.leaseMsMin, ttlMs / 3);
-  const put = (json: { readonly ttlMs: number } | { readonly token: string }) =>
-    client.request("PUT /v1/councils/{council}/leases/{name}", { ...lease, json, timeoutMs });
+  const put = (
+    json: { readonly ttlMs: number; readonly waiter?: string } | { readonly token: string },
+  ) => client.request("PUT /v1/councils/{council}/leases/{name}", { ...lease, json, timeoutMs });
+  // A daemon of 0.9.0 refuses a request that names a waiter.
+  let hasQueues = false;
+  let mayHavePlace = false;
   return {
     nowMs,
     sleep: async (delayMs, signal) => {
       await pause(delayMs, signal); // Its timer keeps the process alive.
       signal.throwIfAborted();
     },
-    acquire: () => put({ ttlMs }),
+    acquire: () => put({ ttlMs, ...(hasQueues && { waiter }) }),
+    queue: {
+      wait: async (signal) => {
+        mayHavePlace = true;
+        hasQueues = false;
+        const { pauseMs } = await client.request(`PUT ${waiterPath}`, { ...lease, waiter, signal });
+        hasQueues = true;
+        return pauseMs;
+      },
+      leave: async () => {
+        if (!mayHavePlace) return;
+        await client.request(`DELETE ${waiterPath}`, { ...lease, waiter, timeoutMs: releaseMs });
+      },
+    },
     renew: (token) => put({ token }),
     release: async (token) => {
       const input = { ...lease, query: { token }, timeoutMs: releaseMs };

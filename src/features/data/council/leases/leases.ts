@@ -24,7 +24,7 @@ export type Lease = {
 
 export const leasePrefix = leaseKey("");
 
-type LeaseCouncil = { readonly proposer: Pick<Proposer, "read" | "change"> };
+export type LeaseCouncil = { readonly proposer: Pick<Proposer, "read" | "change"> };
 
 export type LeaseStatus = {
   readonly name: string;
@@ -33,6 +33,9 @@ export type LeaseStatus = {
   /** Until another one can take it; 0 if it can be taken now. */
   readonly leftMs: number;
 };
+
+/** A lease that can be taken. Once the voters have forgotten it, it has no last change, and has been free for ever. */
+export type FreeLease = { readonly forMs: number; readonly lastChange: string | undefined };
 
 type LeasesDeps = Pick<FeatureContext, "random"> & {
   readonly self: PeerId;
@@ -60,8 +63,13 @@ export class Leases {
     return found.filter((status) => status !== undefined);
   }
 
-  /** Throws `CONFLICT` while another one holds it, and what `Proposer.change` throws. */
-  async acquire({ proposer }: LeaseCouncil, name: string, ttlMs: number): Promise<Lease> {
+  /** Throws `CONFLICT` while another one holds it, and what `onFree` or `Proposer.change` throws. */
+  async acquire(
+    { proposer }: LeaseCouncil,
+    name: string,
+    ttlMs: number,
+    onFree?: (free: FreeLease) => void,
+  ): Promise<Lease> {
     const { nameOf, random, self } = this.#deps;
     const { register, ageMs } = await proposer.read(leaseKey(name));
     const held = parseLease(register.value);
@@ -71,6 +79,9 @@ export class Leases {
       const seconds = Math.ceil(waitMs / 1_000);
       throw new CoterieError("CONFLICT", `${holder}, for ${seconds} s unless it is renewed`);
     }
+    const [lastChange] = register.changes;
+    const heldMs = (held?.ttlMs ?? 0) * councilLimits.leaseMargin;
+    onFree?.({ forMs: lastChange === undefined ? Infinity : ageMs - heldMs, lastChange });
     const lease = { holder: self, token: random.bytes(16).toHex(), ttlMs };
     return this.#write({ proposer }, name, lease.token, ({ value, version }) => {
       const isFree = value === null || version === register.version;

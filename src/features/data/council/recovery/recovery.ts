@@ -9,6 +9,7 @@ import type { Council } from "../council.ts";
 import { refenced } from "../leases/leases.ts";
 import { councilLimits } from "../limits.ts";
 import { batchesOf, keysOf, mapRegisters } from "../proposing/majority.ts";
+import { queuePrefix } from "../register.ts";
 import { type ChoiceRules, choose, copyId, type Discard, type Holding } from "./recovery-choice.ts";
 import { isMajority, type Voter, voterId, votersOf } from "../voters.ts";
 
@@ -169,7 +170,8 @@ async function findSurvivors(
     // A voter that cannot be read is reported as missing.
     const held = await keysOf(council.links, voter.peer, question).catch(() => undefined);
     if (held === undefined) return void missing.push(voter);
-    for (const key of held) keys.add(key);
+    // Waiters that still live join the new council's queues by themselves.
+    for (const key of held) if (!key.startsWith(queuePrefix)) keys.add(key);
     survivors.push({ council, voter, isIntact: status!.error === undefined });
   };
   await Promise.all(

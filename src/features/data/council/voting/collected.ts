@@ -5,7 +5,7 @@
 import { BinaryReader, encodeUtf8 } from "../../../../core/codec.ts";
 import { sha256 } from "../../../../core/identity.ts";
 import { councilLimits } from "../limits.ts";
-import type { Ballot } from "../register.ts";
+import { type Ballot, queuePrefix } from "../register.ts";
 
 /** One row, with the oldest deletion first. */
 export type Collected = readonly (readonly [hash: string, deletedAt: Ballot])[];
@@ -13,7 +13,7 @@ export type Collected = readonly (readonly [hash: string, deletedAt: Ballot])[];
 /** Leases come and go far more often than registers, so they have rows of their own. */
 export function collectedSlot(key: string): { readonly row: string; readonly hash: string } {
   const digest = new BinaryReader(sha256(encodeUtf8(key)));
-  const kind = key.startsWith("lease/") ? "lease" : "key";
+  const kind = key.startsWith("lease/") || key.startsWith(queuePrefix) ? "lease" : "key";
   const row = `collected/1/${kind}/${digest.u16() % councilLimits.collected.rows}`;
   return { row, hash: digest.bytes(12).toHex() };
 }

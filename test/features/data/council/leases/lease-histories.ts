@@ -8,7 +8,7 @@ import {
   type LeaseHolderDeps,
   waitForLease,
 } from "../../../../../src/features/data/council/leases/lease-holder.ts";
-import { Leases } from "../../../../../src/features/data/council/leases/leases.ts";
+import type { LeaseQueues } from "../../../../../src/features/data/council/leases/lease-queues.ts";
 import { CoterieError } from "../../../../../src/core/errors.ts";
 import type { ProcessClock } from "../../../../../sim/engine/virtual-clock.ts";
 import { type Machine, Machines, type PlantedBug } from "../machines.ts";
@@ -77,9 +77,9 @@ class LeaseHistory implements LeaseHistoryResult {
   /** Until the machine loses its power. */
   async #use(machine: Machine): Promise<void> {
     const clock = machine.programClock;
-    const holder = this.#holderOn(machine);
     const { signal } = new AbortController();
     while (!clock.hasEnded) {
+      const holder = this.#holderOn(machine);
       const lease = await waitForLease(holder, () => undefined, signal);
       await this.#runProgram(machine, holder, lease);
     }
@@ -105,7 +105,7 @@ class LeaseHistory implements LeaseHistoryResult {
     this.#running.delete(run);
     if (prng.chance(0.5)) return; // it was killed, and the lease ends by itself
     const { token } = lease;
-    await this.#request(machine, (leases) => leases.release(machine.council, "job", token)).catch(
+    await this.#request(machine, (queues) => queues.release(machine.council, "job", token)).catch(
       () => undefined,
     );
   }
@@ -122,22 +122,39 @@ class LeaseHistory implements LeaseHistoryResult {
   #holderOn(machine: Machine): LeaseHolderDeps {
     const clock = machine.programClock;
     const trusted = machine.trustedClock(clock);
-    const request = <T>(ask: (leases: Leases) => Promise<T>) => this.#request(machine, ask);
+    const request = <T>(ask: (queues: LeaseQueues) => Promise<T>) => this.#request(machine, ask);
+    const id = this.#machines.prng.bytes(8).toHex();
+    // The last machine ignores the queue, as 0.9.0 does.
+    const isQueuing = machine !== this.#machines.all.at(-1);
+    const queue: LeaseHolderDeps["queue"] = {
+      wait: (signal) =>
+        this.#request(machine, (queues) => queues.wait(machine.council, "job", id, signal), ttlMs),
+      leave: () => request((queues) => queues.leave(machine.council, "job", id)),
+    };
     return {
       nowMs: () => trusted.monotonicMs(),
       sleep: (delayMs, signal) => clock.sleep(delayMs, signal),
-      acquire: () => request((leases) => leases.acquire(machine.council, "job", ttlMs)),
-      renew: (token) => request((leases) => leases.renew(machine.council, "job", token)),
+      acquire: () =>
+        request((queues) =>
+          isQueuing
+            ? queues.acquire(machine.council, "job", ttlMs, id)
+            : machine.node.leases.acquire(machine.council, "job", ttlMs),
+        ),
+      ...(isQueuing && { queue }),
+      renew: (token) => request(() => machine.node.leases.renew(machine.council, "job", token)),
     };
   }
 
   /** Asks the machine's daemon, which may end before it answers. */
-  #request<T>(machine: Machine, ask: (leases: Leases) => Promise<T>): Promise<T> {
-    const { peer: self, programClock } = machine;
-    const leases = new Leases({ random: this.#machines.prng, self, nameOf: (peer) => peer });
+  #request<T>(
+    machine: Machine,
+    ask: (queues: LeaseQueues) => Promise<T>,
+    withinMs = ttlMs / 3,
+  ): Promise<T> {
+    const { programClock, queues } = machine;
     return new Promise((resolve, reject) => {
-      programClock.after(ttlMs / 3, () => reject(new CoterieError("TIMEOUT", "no answer")));
-      if (machine.isUp) ask(leases).then(resolve, reject);
+      programClock.after(withinMs, () => reject(new CoterieError("TIMEOUT", "no answer")));
+      if (machine.isUp) ask(queues).then(resolve, reject);
     });
   }
 }
