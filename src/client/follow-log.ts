@@ -74,9 +74,9 @@ export function logSource(
       yield* watch();
     } catch (error) {
       const { code } = toCoterieError(error);
-      if (code !== "BAD_CURSOR" && code !== "NOT_FOUND") throw error;
+      if (code !== "BAD_CURSOR" && code !== "NO_ROUTE") throw error;
       cursor = undefined;
-      if (code === "NOT_FOUND") yield* followItems();
+      if (code === "NO_ROUTE") yield* followItems();
     }
   }
   return { read, isProgress: ({ kind }) => kind === "item" };

@@ -1,8 +1,9 @@
 /** `followLog` on one node. restarts.ci.test.ts has real daemons. */
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { stampOf } from "../../harness/state.ts";
 import type { LogEvent } from "../../src/client/follow-log.ts";
 import { NodeClient } from "../../src/client/node-client.ts";
+import { CoterieError } from "../../src/core/errors.ts";
 import { limits } from "../../src/core/limits.ts";
 import { encodeLogCheckpoint, logKeyRef } from "../../src/crdt/log.ts";
 import { type Fixture, startFixture, until } from "../support/api-server.ts";
@@ -123,4 +124,18 @@ test("a cursor of another log, or a damaged one, gives a reset and the tail", as
   const future = (await cursorAfter(2)).replace(/-\w+/, "-ffffffff");
   for (const cursor of [foreign, future, "", "x"])
     expect(await valuesAfter(cursor, 2)).toEqual(["reset", 1, 2]);
+});
+
+test("a daemon without cursors still gives items, and a deletion with the next one", async () => {
+  fixture.handlers.set("GET /v1/log/{ns}/{key}/watch", () => {
+    throw new CoterieError("NO_ROUTE", "there is no such path in this API");
+  });
+  onTestFinished(() => fixture.handlers.clear());
+  await append(1);
+  await using events = node.followLog(ns, "log");
+  expect((await events.next()).value).toMatchObject({ value: 1 });
+  await node.deleteLog(ns, "log");
+  await append(2);
+  expect((await events.next()).value).toEqual({ kind: "reset" });
+  expect((await events.next()).value).toMatchObject({ value: 2 });
 });
