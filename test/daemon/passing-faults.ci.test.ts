@@ -38,6 +38,7 @@ const stateless = [
   "export",
   "member-health",
   "public-dht",
+  "questions",
   "trace",
   "untrusted",
 ];

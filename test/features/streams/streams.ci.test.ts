@@ -25,7 +25,10 @@ type AnyStep =
   | readonly ["pace", Pace, HookEvent]
   | readonly ["add", HookEvent];
 
-const hookEvents = HookSettings.properties.event.anyOf.map((each) => each.const);
+/** A hook for questions follows no stream. */
+const hookEvents = HookSettings.properties.event.anyOf
+  .map((each) => each.const)
+  .filter((each) => each !== "question");
 const of = fc.constantFrom;
 const name = of(...names);
 const hookEvent = of(...hookEvents);

@@ -109,6 +109,10 @@ function usesOf({ folder, laptops, run, untilPrints }: Pair) {
       await expect.poll(publish, soon).toBe(true);
       await untilFileHas(at("heard"), s);
     },
+    async questions(s: string) {
+      for (const name of ["ann", "bob"]) await run(name, `on question --topic q${s} -- echo ${s}`);
+      expect(await run("ann", `event ask q${s} ${s} --timeout 30s`)).toContain(`bob\t${s}`);
+    },
     async hooks(s: string) {
       await run("bob", "on change --prefix web/ --", ...append, at("seen"));
       await run("ann", `kv put web/port ${s}`);

@@ -110,8 +110,8 @@ test("the commands of the guide do what it says", async () => {
   const blocks = [...guide.matchAll(/^```sh\n(.*?)^```/gms)]
     .map(([, block = ""]) => block)
     .filter((block) => !block.includes("members --watch"));
-  expect(blocks).toHaveLength(5);
-  const [restart, change, alert, look, remove] = blocks as [string, string, string, string, string];
+  expect(blocks).toHaveLength(6);
+  const [restart = "", change = "", alert = "", question = "", look = "", remove = ""] = blocks;
   const config = (): string => read(join(folder, "web.conf"));
   const restarts = (): number => read(called).split("systemctl --user restart web\n").length - 1;
   const hook = async () => (await one.client.request("GET /v1/hooks")).hooks[0]!;
@@ -136,6 +136,8 @@ test("the commands of the guide do what it says", async () => {
   for (const step of ["ls", "get"]) await run(`! FAILING=${step} ./restart-web.sh`);
   expect([config(), restarts()]).toEqual(["port = 81\n", 3]);
   expect(readdirSync(folder).filter((name) => name.startsWith("web.conf"))).toEqual(["web.conf"]);
+  await run(`COTERIE_DATA_DIR='${other.info.dataDir}' ${question.split("\n")[0]}`);
+  await run(`${question}coterie on rm question`);
   await run(alert);
   await other.kill();
   await until(
