@@ -7,6 +7,7 @@ import { connect } from "coterie";
 
 const room = process.argv[2] ?? "lobby";
 const node = await connect();
+const chat = node.namespace<string>("chat");
 const { stdin, stdout } = process;
 const terminal = createInterface({ input: stdin, output: stdout });
 const left = new AbortController();
@@ -25,7 +26,7 @@ function show(text: string): void {
 
 async function showMessages(): Promise<void> {
   const shown = new Set<string>(); // After a restart of the daemon, items can come again.
-  for await (const event of node.followLog("chat", room, { signal })) {
+  for await (const event of chat.followLog(room, { signal })) {
     if (event.kind !== "item" || shown.has(event.position)) continue;
     shown.add(event.position);
     if (typeof event.value === "string") show(`${event.authorName ?? "someone"}: ${event.value}`);
@@ -48,7 +49,7 @@ Promise.all([showMessages(), showMembers()]).catch((error: unknown) => {
 for await (const line of terminal) {
   if (terminal.terminal && !signal.aborted) terminal.prompt();
   if (line.trim() === "") continue;
-  await node.appendToLog("chat", room, line).catch((error: Error) => {
+  await chat.appendToLog(room, line).catch((error: Error) => {
     show(`* could not send "${line}": ${error.message}`);
     process.exitCode = 1;
   });

@@ -19,7 +19,7 @@ server.on("listening", () => console.log(`http://127.0.0.1:${server.address().po
 const node = await connect();
 // After a reset, the old flags apply until the new snapshot is complete.
 let latest = flags;
-for await (const event of node.follow("flags")) {
+for await (const event of node.namespace("flags").follow()) {
   if (event.kind === "put") latest.set(event.key, event.value);
   if (event.kind === "delete") latest.delete(event.key);
   if (event.kind === "reset") latest = new Map();

@@ -9,14 +9,15 @@ import { randomUUID } from "node:crypto";
 import { connect } from "coterie";
 
 const node = await connect();
+const todo = node.namespace("todo");
 const [command, argument] = process.argv.slice(2);
 
 if (command === "add") {
-  await node.put("todo", randomUUID().slice(0, 4), { title: argument, done: false });
+  await todo.put(randomUUID().slice(0, 4), { title: argument, done: false });
 } else if (command === "done") {
-  const item = await node.get("todo", argument);
+  const item = await todo.get(argument);
   if (item === undefined) throw new Error(`there is no ${argument} on the board`);
-  await node.put("todo", argument, { ...item, done: true });
+  await todo.put(argument, { ...item, done: true });
 } else {
   await show();
 }
@@ -24,7 +25,7 @@ if (command === "add") {
 async function show() {
   const board = new Map();
   let isComplete = false;
-  for await (const event of node.follow("todo")) {
+  for await (const event of todo.follow()) {
     if (event.kind === "put") board.set(event.key, event.value);
     if (event.kind === "delete") board.delete(event.key);
     if (event.kind === "reset") board.clear();

@@ -16,7 +16,8 @@ const sha256 = (text) => createHash("sha256").update(text).digest("hex");
 const perform = async (job) => sha256(job);
 
 const node = await connect();
-const { peerId, name } = await node.client.request("GET /v1/id");
+const jobs = node.namespace("jobs");
+const { peerId, name } = await node.status();
 const shared = new Map();
 const alive = new Set();
 let isIdle = false;
@@ -45,29 +46,30 @@ async function work() {
   const next = () => [...shared.keys()].find((key) => key.startsWith("todo/") && isMine(key));
   for (let key = next(); key !== undefined; key = next()) {
     const put = await resultOf(key, shared.get(key));
-    await node.write("jobs", { put, delete: [key] });
+    await jobs.write({ put, delete: [key] });
     shared.delete(key);
   }
   isIdle = true;
 }
 
 async function followMembers() {
-  for await (const { peerId: member, status } of node.client.stream("GET /v1/members/watch")) {
-    if (status === "alive") alive.add(member);
-    else alive.delete(member);
+  for await (const event of node.followMembers({ status: "alive" })) {
+    if (event.kind === "put") alive.add(event.member.peerId);
+    if (event.kind === "delete") alive.delete(event.member.peerId);
+    if (event.kind === "reset") alive.clear();
     await work();
   }
 }
 
 process.once("SIGINT", () => {
-  void node.delete("jobs", `worker/${peerId}`).finally(() => process.exit());
+  void jobs.delete(`worker/${peerId}`).finally(() => process.exit());
 });
 // The key expires, so that others take over from a worker that has crashed on a machine that is still alive.
-const announce = () => node.put("jobs", `worker/${peerId}`, name, { ttlMs: 30_000 });
+const announce = () => jobs.put(`worker/${peerId}`, name, { ttlMs: 30_000 });
 await announce();
 setInterval(() => void announce(), 10_000);
 void followMembers();
-for await (const event of node.follow("jobs")) {
+for await (const event of jobs.follow()) {
   if (event.kind === "put") shared.set(event.key, event.value);
   if (event.kind === "delete") shared.delete(event.key);
   if (event.kind === "reset") shared.clear();

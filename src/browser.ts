@@ -9,8 +9,10 @@ import { CoterieError } from "./core/errors.ts";
 export type { ConnectOptions } from "./api/client/fetch.ts";
 export type { PutOptions, WriteOptions } from "./api/client/write-options.ts";
 export { CoterieError, type ErrorCode } from "./core/errors.ts";
-export type { FollowEvent, FollowOptions } from "./client/follow.ts";
+export type { FollowEvent, FollowOptions, KeyType } from "./client/follow.ts";
 export type { FollowLogOptions, LogEvent } from "./client/follow-log.ts";
+export type { Namespace } from "./client/namespace.ts";
+export type { GetOptions } from "./client/other-type.ts";
 export type { LoggedValue, ReadLogOptions } from "./client/read-log.ts";
 export type { Item, NodeClient, Writes } from "./client/node-client.ts";
 

@@ -15,7 +15,7 @@ export { StoredJson } from "./api/stored-json.ts";
 export { createClient } from "./client/client.ts";
 export type * from "./client/client.ts";
 export { connect, type ConnectOptions } from "./client/connect.ts";
-export type { FollowEvent, FollowOptions } from "./client/follow.ts";
+export type { FollowEvent, FollowOptions, KeyType } from "./client/follow.ts";
 export type { FollowLogOptions, LogEvent } from "./client/follow-log.ts";
 export type { MemberEvent, MemberFilter } from "./client/follow-members.ts";
 export type {
@@ -27,9 +27,13 @@ export type {
 } from "./client/questions.ts";
 export type { TopicEvent } from "./client/subscribe.ts";
 export type { Lease, LeaseOptions } from "./client/with-lease.ts";
+export type { Namespace } from "./client/namespace.ts";
+export type { GetOptions } from "./client/other-type.ts";
 export type { LoggedValue, ReadLogOptions } from "./client/read-log.ts";
 export { errorCodes, exitCodes, type ErrorCode } from "./core/errors.ts";
-export { type Item, NodeClient, type SyncOptions, type Writes } from "./client/node-client.ts";
+export { type InviteOptions, type Item, NodeClient, type Writes } from "./client/node-client.ts";
+export type { CouncilOptions } from "./client/compare-and-swap.ts";
+export type { SyncOptions } from "./client/wait-for-sync.ts";
 export type { SyncProgress } from "./features/safety/sync/schema.ts";
 export type * from "./api/schema.ts";
 

@@ -109,7 +109,7 @@ test("the guide to the library has all of its methods", () => {
   const methods = Object.getOwnPropertyNames(NodeClient.prototype);
   const missing = methods.filter(
     (name) =>
-      name !== "constructor" && !new RegExp(`\`${name}\\((?:ns|topic|name|\\{)`).test(guide),
+      name !== "constructor" && !new RegExp(`\`${name}\\((?:ns|topic|name|\\{|\\))`).test(guide),
   );
   expect(missing).toEqual([]);
 });

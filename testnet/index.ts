@@ -7,10 +7,12 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { checkArguments, checkMethods, refusal } from "../src/api/client/check-options.ts";
 import { functionOptions, testnetOptions } from "../src/api/client/option-table.ts";
+import { abortError, type CallOptions } from "../src/api/client/request.ts";
 import { daemonClient } from "../src/cli/daemon-client.ts";
 import { NodeClient } from "../src/client/node-client.ts";
 import { parseDuration } from "../src/core/units.ts";
 import type { HistoryVerdict, ModelName } from "./judge/checkers/check.ts";
+import { convergeUntilAborted } from "./commands/library/converge.ts";
 import { CrashWatch } from "./commands/library/crash-watch.ts";
 import { DriverClient } from "./commands/library/driver-client.ts";
 import type {
@@ -19,6 +21,7 @@ import type {
   LinkOptions,
   Nodes,
   TestnetOptions,
+  WaitOptions,
 } from "./commands/library/options.ts";
 import { addressOf } from "./lab/netns/namespaces.ts";
 import type { NatKind } from "./lab/netns/nat.ts";
@@ -37,6 +40,9 @@ export type { ConsistencyModel } from "./judge/checkers/transactions/consistency
 export type { NatKind } from "./lab/netns/nat.ts";
 export type { RandomFaultKind } from "./lab/faults/random-faults.ts";
 export { CoterieError } from "../src/core/errors.ts";
+
+/** What a shell exits with if it cannot find a command. */
+const notFoundExitCode = 127;
 
 const script = fileURLToPath(new URL("../bin/coterie.js", import.meta.url));
 
@@ -99,13 +105,16 @@ export class Testnet {
     );
   }
 
-  /** Waits until the running nodes, or those given, agree on all kinds of data. Throws `TIMEOUT` with what differs, by default after `"30s"`. */
-  async converge(
-    options: { readonly nodes?: Nodes; readonly timeout?: string } = {},
-  ): Promise<void> {
-    const { nodes, timeout } = options;
+  /** Waits until the running nodes, or those given, agree on all kinds of data. Throws `TIMEOUT` with what differs, by default after 30 s. */
+  async converge(options: WaitOptions & { readonly nodes?: Nodes } = {}): Promise<void> {
+    const { nodes, signal } = options;
+    const timeoutMs = timeoutMsOf("converge", options);
     const set = nodes === undefined ? [] : [setText(nodes)];
-    return this.#crashes.judge(this.#run("converge", ...set, ...flagsOf({ timeout })));
+    const wait = (ms: number): Promise<void> =>
+      this.#run("converge", ...set, "--timeout", `${ms}ms`);
+    return this.#crashes.judge(
+      signal ? convergeUntilAborted(wait, timeoutMs, signal) : wait(timeoutMs),
+    );
   }
 
   /** Cuts groups of nodes from each other, or one way: `"0-1>2"`. Nodes in two groups are a bridge. */
@@ -175,16 +184,40 @@ export class Testnet {
     return this.#run("clock", setText(nodes), offset);
   }
 
-  /** Runs a shell command in the network of a node, for 30 s at most. Resolves with its whole output, whatever its exit code is. */
+  /** Runs a shell command in the network of a node, by default for 30 s at most. Resolves with its whole output, whatever its exit code is. */
   async exec(
     node: number | string,
     command: string,
-    options: { timeout?: string | undefined } = {},
+    options: WaitOptions = {},
   ): Promise<CommandResult> {
-    const { timeout = "30s" } = options;
+    const { signal } = options;
+    const timeoutMs = timeoutMsOf("exec", options);
     const { index } = this.#node(node);
-    const timeoutMs = parseDuration(timeout, "timeout");
-    return this.#driver.call("exec", index, command, timeoutMs);
+    if (signal?.aborted) throw abortError(signal.reason);
+    const id = crypto.randomUUID();
+    // If the driver has failed, the call of `exec` reports it.
+    const cancel = (): void => void this.#driver.call("cancel", id).catch(() => undefined);
+    signal?.addEventListener("abort", cancel);
+    try {
+      const result = await this.#driver.call("exec", index, command, timeoutMs, id);
+      if (result.code !== notFoundExitCode) return result;
+      const hint =
+        "hint: exec runs a shell command; for one of Coterie, call coterie(node, command)";
+      return { ...result, stderr: `${result.stderr}${hint}\n` };
+    } catch (error) {
+      throw signal?.aborted ? abortError(signal.reason, `"${command}" did not end in time`) : error;
+    } finally {
+      signal?.removeEventListener("abort", cancel);
+    }
+  }
+
+  /** Runs a Coterie command on a node, such as `"kv get k"`, as `exec` does in a scenario. */
+  async coterie(
+    node: number | string,
+    command: string,
+    options: CallOptions = {},
+  ): Promise<CommandResult> {
+    return this.exec(node, `"${process.execPath}" "${script}" ${command}`, options);
   }
 
   /** What the node's program, and its daemon, have printed. */
@@ -233,6 +266,14 @@ export class Testnet {
   #node(node: number | string): NodeRecord {
     return selectedNode(String(node), this.#record());
   }
+}
+
+function timeoutMsOf(method: string, { timeout, timeoutMs }: WaitOptions): number {
+  if (timeoutMs === undefined) return parseDuration(timeout ?? "30s", "timeout");
+  if (timeout !== undefined)
+    throw refusal(method, "both timeout and timeoutMs", "give one of them");
+  if (Number.isFinite(timeoutMs) && timeoutMs > 0) return Math.ceil(timeoutMs);
+  throw refusal(method, "a timeoutMs that is not a positive number", "give milliseconds");
 }
 
 function flagsOf(

@@ -18,7 +18,10 @@ export type FollowLogOptions = {
  * - `item`: new items come as they arrive, which after a partition is not the order of the log. Their `position` sorts like the log.
  * - `reset`: forget all items. The log was deleted, or the node cannot continue from the cursor, and the last `tail` items follow again.
  */
-export type LogEvent = (({ readonly kind: "item" } & LoggedValue) | { readonly kind: "reset" }) & {
+export type LogEvent<T = unknown> = (
+  | ({ readonly kind: "item" } & LoggedValue<T>)
+  | { readonly kind: "reset" }
+) & {
   /** Continues after this event, see `FollowLogOptions`. Missing until the last item of the `tail`. */
   readonly cursor?: string;
 };

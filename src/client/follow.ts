@@ -5,7 +5,7 @@
  * another one, or can no longer tell what was deleted, the cursor is refused, and a new snapshot follows.
  */
 import { adviceFor, refusal } from "../api/client/check-options.ts";
-import { readPlainFields, readPlainValue } from "../api/plain-value.ts";
+import { type Fields, readPlainFields, readPlainValue } from "../api/plain-value.ts";
 import type { Client } from "./client.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
 import type { SnapshotEvent } from "../features/data/kv/snapshot.ts";
@@ -13,11 +13,14 @@ import type { WatchEvent } from "../features/data/kv/watch.ts";
 import { readCounterValue } from "./counter-value.ts";
 import { reconnecting, type Source } from "./reconnecting.ts";
 
-export type FollowOptions = {
+const builtInTypes = ["register", "multi", "record", "counter", "set", "log", "doc"] as const;
+export type KeyType = (typeof builtInTypes)[number];
+
+export type FollowOptions<Type extends KeyType = KeyType> = {
   /** Only keys that begin with it. */
   readonly prefix?: string;
   /** Only keys of these built-in types, such as `["register", "counter"]`. */
-  readonly types?: readonly string[];
+  readonly types?: readonly Type[];
   /** False leaves out what logs and documents hold, which is one more request for each of their events. */
   readonly values?: boolean;
   /** Of the last event of an earlier run: only what changed since, without a snapshot and `ready`. */
@@ -26,18 +29,41 @@ export type FollowOptions = {
   readonly signal?: AbortSignal;
 };
 
-type Key = {
-  /** `register`, `multi`, `record`, `counter`, `set`, `log`, `doc`, or one of a plugin. */
-  readonly type: string;
+type Key<Type> = {
+  /** A plugin's own type arrives with its name, unless `types` is given. */
+  readonly type: Type;
   readonly key: string;
-  /** Of the set `key`; each element has events of its own. */
-  readonly element?: string;
   /** Continues after this event, see `FollowOptions`. Missing until `ready`. */
   readonly cursor?: string;
+} & (Type extends "set"
+  ? {
+      /** Of the set `key`; each element has events of its own. */
+      readonly element: string;
+    }
+  : { readonly element?: undefined });
+
+type Values<T> = {
+  register: T;
+  multi: T[];
+  record: unknown extends T ? Fields : T;
+  counter: number;
+  set: unknown;
+  log: T[] | undefined;
+  doc: string | undefined;
 };
 
-type KeyEvent = Key &
-  ({ readonly kind: "put"; readonly value: unknown } | { readonly kind: "delete" });
+type KeyEvent<T = unknown, Type extends KeyType = KeyType> = {
+  [Each in Type]: Key<Each> &
+    ({ readonly kind: "put"; readonly value: Values<T>[Each] } | { readonly kind: "delete" });
+}[Type];
+
+/** An event before the compiler is told how its value depends on its type. */
+type LooseEvent = {
+  readonly kind: "put" | "delete";
+  readonly type: string;
+  readonly key: string;
+  readonly value?: unknown;
+};
 
 /**
  * - `put`: what a key holds now. `value` is that of a register, that of a counter as `getCounter` returns it, the fields of a record, all
@@ -46,8 +72,8 @@ type KeyEvent = Key &
  * - `ready`: everything was there before this event. From here on, events are changes.
  * - `reset`: forget all keys, since some may have been deleted unnoticed. A new snapshot and another `ready` follow.
  */
-export type FollowEvent =
-  | KeyEvent
+export type FollowEvent<T = unknown, Type extends KeyType = KeyType> =
+  | KeyEvent<T, Type>
   | { readonly kind: "ready"; readonly cursor: string }
   | { readonly kind: "reset" };
 
@@ -63,12 +89,10 @@ export function followNamespace(
   return reconnecting(readerOf, options.signal, closed);
 }
 
-const builtInTypes = ["register", "multi", "record", "counter", "set", "log", "doc"];
-
 /** An unknown type would select nothing, and the namespace would seem empty. */
 function refuseUnknownTypes(types: readonly string[]): void {
   for (const type of types.length === 0 ? [] : types.join(",").split(",")) {
-    if (builtInTypes.includes(type)) continue;
+    if (builtInTypes.includes(type as KeyType)) continue;
     throw refusal("follow", `the type ${JSON.stringify(type)}`, adviceFor(type, builtInTypes));
   }
 }
@@ -113,7 +137,7 @@ class NamespaceReader implements Source<FollowEvent> {
         ...this.#input,
         query,
       })) {
-        const event = await this.#toEvent(change);
+        const event = (await this.#toEvent(change)) as KeyEvent;
         this.#cursor = change.cursor;
         yield { ...event, cursor: change.cursor };
       }
@@ -129,12 +153,12 @@ class NamespaceReader implements Source<FollowEvent> {
     const input = { ...this.#input, query: this.#query };
     for await (const item of this.#client.stream("GET /v1/snapshot/{ns}", input)) {
       if ("cursor" in item) this.#cursor = item.cursor;
-      else yield await this.#toEvent(item);
+      else yield (await this.#toEvent(item)) as KeyEvent;
     }
     if (this.#cursor !== undefined) yield { kind: "ready", cursor: this.#cursor };
   }
 
-  async #toEvent(change: KeyState): Promise<KeyEvent> {
+  async #toEvent(change: KeyState): Promise<LooseEvent> {
     const { type, key, set, element, deleted } = change;
     const name = element === undefined ? { type, key } : { type, key: set ?? key, element };
     if (deleted) return { kind: "delete", ...name };

@@ -18,20 +18,25 @@ import {
   readPlainValue,
 } from "../api/plain-value.ts";
 import { requireProperties, typeTagOf } from "../api/value-json.ts";
-import type { Client, Member } from "./client.ts";
+import type { Client, Member, Status } from "./client.ts";
 import { CoterieError } from "../core/errors.ts";
 import { ifFound } from "../core/if-found.ts";
 import type { KvList } from "../features/data/kv/routes.ts";
 import type { RecordList } from "../features/data/records/routes.ts";
+import type { InviteQuery } from "../features/network/members/invitations.ts";
 import type { MembersQuery } from "../features/network/members/routes.ts";
-import type { SyncProgress, SyncRequest } from "../features/safety/sync/schema.ts";
+import type { SyncProgress } from "../features/safety/sync/schema.ts";
 import { type AuthorNameOf, authorNamesOf } from "./author-name.ts";
+import { type CouncilOptions, readAgreed, swapAgreed } from "./compare-and-swap.ts";
 import { counterStepText, readCounterValue } from "./counter-value.ts";
 import { elementBatches, requireElement } from "./element-batches.ts";
-import { followNamespace, type FollowEvent, type FollowOptions } from "./follow.ts";
+import { followNamespace, type FollowEvent, type FollowOptions, type KeyType } from "./follow.ts";
 import { type FollowLogOptions, type LogEvent, logSource } from "./follow-log.ts";
 import { type MemberEvent, type MemberFilter, memberSource } from "./follow-members.ts";
 import { messageBody } from "./message-value.ts";
+import { bindNamespace, type Namespace } from "./namespace.ts";
+import { type GetOptions, readOfType } from "./other-type.ts";
+import { withProgramHints } from "./program-hints.ts";
 import {
   type Answer,
   type Answering,
@@ -43,28 +48,37 @@ import {
 import { type LoggedValue, readLogItems, type ReadLogOptions } from "./read-log.ts";
 import { reconnecting } from "./reconnecting.ts";
 import { type TopicEvent, topicSource } from "./subscribe.ts";
+import { type SyncOptions, waitForSync } from "./wait-for-sync.ts";
 import { type Lease, type LeaseOptions, runWithLease } from "./with-lease.ts";
 
 /** A key with its value, as `get` returns it. */
-export type Item = {
+export type Item<T = unknown> = {
   readonly key: string;
-  readonly value: unknown;
+  readonly value: T;
   /** When a value with a lifetime expires, in Unix milliseconds. */
   readonly expiresAt?: number;
 };
 
 /** Any object except a collection. An `interface` matches an index signature only if that has `any`. */
-type Shape = Readonly<Record<string, any>> & { readonly [Symbol.iterator]?: never };
+export type Shape = Readonly<Record<string, any>> & { readonly [Symbol.iterator]?: never };
 
-export type Writes = {
+export type Writes<T = unknown> = {
   /** Values by their keys. */
-  readonly put?: Shape;
+  readonly put?: unknown extends T ? Shape : Readonly<Record<string, T>>;
   readonly delete?: readonly string[];
 };
 
-export type SyncOptions = SyncRequest & {
-  readonly signal?: AbortSignal;
-  readonly onProgress?: (progress: SyncProgress) => void;
+export type InviteOptions = CallOptions & {
+  /** How many machines can join; 1 by default. */
+  readonly uses?: number;
+  /** How long the ticket is valid; a day by default. */
+  readonly expiresMs?: number;
+  /** Those who join are admins. */
+  readonly admin?: boolean;
+  /** Those who join relay and store, but cannot write. This is permanent. */
+  readonly untrusted?: boolean;
+  /** Tags of those who join, as `NAME=VALUE`. */
+  readonly tag?: readonly string[];
 };
 
 /**
@@ -72,7 +86,7 @@ export type SyncOptions = SyncRequest & {
  *
  * A value is a string, bytes (a typed array, `ArrayBuffer` or `Blob`, read as `Uint8Array`), or anything else that JSON can express.
  * Others, such as a `Map`, are refused with `BAD_VALUE`, also if they are nested. Any member of the network may have written
- * anything, so values that are read have type `unknown`.
+ * anything, so values that are read have type `unknown`, unless the caller gives a type `T`. That is not validated.
  *
  * An option that a method does not take is refused with `BAD_REQUEST`.
  */
@@ -83,7 +97,9 @@ export class NodeClient {
 
   /** Calls all routes of the node by their names. */
   readonly client: Client;
-  readonly #closed: AbortSignal | undefined;
+  readonly #stopped: AbortSignal | undefined;
+  /** Replaced at each disposal, since a testnet hands one client to many callers. */
+  #disposed = new AbortController();
   /** For the routes beyond namespaces, which the token of a page does not cover. */
   readonly #network: Client;
   readonly #nameOf: AuthorNameOf;
@@ -95,24 +111,44 @@ export class NodeClient {
   constructor(client: Client, closed?: AbortSignal, network: Client = client) {
     if (typeTagOf(closed) === "Object")
       throw refusal("NodeClient", "options", "give them to each method");
-    this.client = client;
-    this.#closed = closed;
-    this.#network = network;
+    this.client = withProgramHints(client);
+    this.#stopped = closed;
+    this.#network = withProgramHints(network);
     this.#nameOf = authorNamesOf(network);
   }
 
-  /** The value of a key; undefined if there is none. */
-  async get(namespace: string, key: string, options: CallOptions = {}): Promise<unknown> {
-    const input = { ...options, ns: namespace, key };
-    const item = await ifFound(this.client.request("GET /v1/kv/{ns}/{key}", input));
-    return item && readPlainValue(item);
+  get #closed(): AbortSignal {
+    return AbortSignal.any([this.#disposed.signal, this.#stopped ?? []].flat());
+  }
+
+  /** Ends the loops that follow or subscribe, and aborts the work of `withLease`. The daemon keeps running. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#disposed.abort();
+    this.#disposed = new AbortController();
+  }
+
+  /** Returns the methods that take a namespace, bound to this one. It sends nothing. */
+  namespace<T = unknown>(name: string): Namespace<T> {
+    return bindNamespace(this, name);
+  }
+
+  /** The value of a key; undefined if there is none. Rejects with `CONFLICT` if only a record, counter or log has the key. */
+  async get<T = unknown>(
+    namespace: string,
+    key: string,
+    options: GetOptions = {},
+  ): Promise<NoInfer<T> | undefined> {
+    const item = await readOfType(key, options, (input) =>
+      this.client.request("GET /v1/kv/{ns}/{key}", { ...input, ns: namespace, key }),
+    );
+    return item && (readPlainValue(item) as T);
   }
 
   /** Resolves once the value is on this node's disk, and on those of `copies` other members. */
-  async put(
+  async put<T = unknown>(
     namespace: string,
     key: string,
-    value: unknown,
+    value: NoInfer<T>,
     options: PutOptions = {},
   ): Promise<void> {
     const content = isBlob(value) ? await readBlob(value) : value;
@@ -129,10 +165,14 @@ export class NodeClient {
   }
 
   /** Writes and deletes up to 128 keys at once: every member sees all of it or nothing. */
-  async write(namespace: string, writes: Writes, options: PutOptions = {}): Promise<void> {
+  async write<T = unknown>(
+    namespace: string,
+    writes: Writes<NoInfer<T>>,
+    options: PutOptions = {},
+  ): Promise<void> {
     requireProperties(writes, "the writes");
     const allOptions = optionsOfWrite(writes, options);
-    const put = writes.put ?? {};
+    const put: Shape = writes.put ?? {};
     if (!Array.isArray(writes.delete ?? []))
       throw refusal("write", "keys to delete that are not in an array", "give delete: [key]");
     requireProperties(put, "the keys to put");
@@ -160,10 +200,11 @@ export class NodeClient {
   async getRecord<T extends Shape = Fields>(
     namespace: string,
     key: string,
-    options: CallOptions = {},
+    options: GetOptions = {},
   ): Promise<T | undefined> {
-    const input = { ...options, ns: namespace, key };
-    const record = await ifFound(this.client.request("GET /v1/record/{ns}/{key}", input));
+    const record = await readOfType(key, options, (input) =>
+      this.client.request("GET /v1/record/{ns}/{key}", { ...input, ns: namespace, key }),
+    );
     return record && (readPlainFields(record.fields) as T);
   }
 
@@ -205,37 +246,45 @@ export class NodeClient {
   }
 
   /** All keys that begin with `prefix`, in order. Records and other types have lists of their own. */
-  async *list(namespace: string, options: ListOptions = {}): AsyncGenerator<Item, void> {
+  async *list<T = unknown>(
+    namespace: string,
+    options: ListOptions = {},
+  ): AsyncGenerator<Item<NoInfer<T>>, void> {
     const items = allItems(options, (input): Promise<KvList> =>
       this.client.request("GET /v1/kv/{ns}", { ...input, ns: namespace }),
     );
     for await (const item of items) {
       const { key, expiresAt } = item;
-      yield { key, value: readPlainValue(item), ...(expiresAt !== undefined && { expiresAt }) };
+      yield {
+        key,
+        value: readPlainValue(item) as T,
+        ...(expiresAt !== undefined && { expiresAt }),
+      };
     }
   }
 
-  /** The value of a counter; undefined if there is none. It is a bigint only beyond `Number.MAX_SAFE_INTEGER`, in either direction. */
-  async getCounter(
+  /** The value of a counter; undefined if there is none. It is a bigint beyond ±`Number.MAX_SAFE_INTEGER`; to expect that, give `bigint` as `N`. */
+  async getCounter<N extends number | bigint = number>(
     namespace: string,
     key: string,
-    options: CallOptions = {},
-  ): Promise<number | bigint | undefined> {
-    const input = { ...options, ns: namespace, key };
-    const counter = await ifFound(this.client.request("GET /v1/counter/{ns}/{key}", input));
-    return counter && readCounterValue(counter.value);
+    options: GetOptions = {},
+  ): Promise<number | NoInfer<N> | undefined> {
+    const counter = await readOfType(key, options, (input) =>
+      this.client.request("GET /v1/counter/{ns}/{key}", { ...input, ns: namespace, key }),
+    );
+    return counter && (readCounterValue(counter.value) as N);
   }
 
   /**
    * Adds an integer, which may be negative, and resolves with the counter's value. Concurrent calls can get the same value. After
    * `UNKNOWN`, `TIMEOUT` or `ABORTED`, a retry may count twice.
    */
-  async addToCounter(
+  async addToCounter<N extends number | bigint = number>(
     namespace: string,
     key: string,
     by: number | bigint = 1,
     options: CallOptions = {},
-  ): Promise<number | bigint> {
+  ): Promise<number | NoInfer<N>> {
     const input = {
       ...options,
       ns: namespace,
@@ -243,7 +292,7 @@ export class NodeClient {
       json: { by: counterStepText(by) },
     };
     const { value } = await this.client.request("POST /v1/counter/{ns}/{key}", input);
-    return readCounterValue(value);
+    return readCounterValue(value) as N;
   }
 
   /** Deletes a counter, together with what others add to it at the same time. */
@@ -256,14 +305,14 @@ export class NodeClient {
   }
 
   /** All counters whose keys begin with `prefix`, in order. */
-  async *listCounters(
+  async *listCounters<N extends number | bigint = number>(
     namespace: string,
     options: ListOptions = {},
-  ): AsyncGenerator<{ readonly key: string; readonly value: number | bigint }, void> {
+  ): AsyncGenerator<{ readonly key: string; readonly value: number | NoInfer<N> }, void> {
     const items = allItems(options, (input) =>
       this.client.request("GET /v1/counter/{ns}", { ...input, ns: namespace }),
     );
-    for await (const { key, value } of items) yield { key, value: readCounterValue(value) };
+    for await (const { key, value } of items) yield { key, value: readCounterValue(value) as N };
   }
 
   /** Adds one string or several. A call that fails may have added some of them, and can be repeated. */
@@ -326,10 +375,10 @@ export class NodeClient {
   }
 
   /** Appends any value that `put` takes. After `UNKNOWN`, `TIMEOUT` or `ABORTED`, a retry may append it twice. */
-  async appendToLog(
+  async appendToLog<T = unknown>(
     namespace: string,
     key: string,
-    value: unknown,
+    value: NoInfer<T>,
     options: CallOptions = {},
   ): Promise<void> {
     const content = isBlob(value) ? await readBlob(value) : value;
@@ -343,12 +392,13 @@ export class NodeClient {
   }
 
   /** All items of a log, or the last `limit`, with the oldest first. A missing log is empty. */
-  async readLog(
+  async readLog<T = unknown>(
     namespace: string,
     key: string,
     options: ReadLogOptions = {},
-  ): Promise<LoggedValue[]> {
-    return readLogItems(this.client, this.#nameOf, { ns: namespace, key }, options);
+  ): Promise<LoggedValue<NoInfer<T>>[]> {
+    const items = await readLogItems(this.client, this.#nameOf, { ns: namespace, key }, options);
+    return items as LoggedValue<T>[];
   }
 
   /** Deletes a log, together with what others append to it at the same time. */
@@ -371,32 +421,38 @@ export class NodeClient {
    * First everything that a namespace holds, then `ready`, then changes as they happen, until the loop is left. It outlasts
    * restarts of the daemon. See `FollowEvent`.
    */
-  async *follow(namespace: string, options: FollowOptions = {}): AsyncGenerator<FollowEvent, void> {
-    yield* followNamespace(this.client, namespace, options, this.#closed);
+  async *follow<T = unknown, Type extends KeyType = KeyType>(
+    namespace: string,
+    options: FollowOptions<Type> = {},
+  ): AsyncGenerator<FollowEvent<NoInfer<T>, NoInfer<Type>>, void> {
+    yield* followNamespace(this.client, namespace, options, this.#closed) as AsyncGenerator<
+      FollowEvent<T, Type>,
+      void
+    >;
   }
 
   /** The last items of a log, then each new one, until the loop is left. It outlasts restarts of the daemon. See `LogEvent`. */
-  async *followLog(
+  async *followLog<T = unknown>(
     namespace: string,
     key: string,
     options: FollowLogOptions = {},
-  ): AsyncGenerator<LogEvent, void> {
+  ): AsyncGenerator<LogEvent<NoInfer<T>>, void> {
     const { signal: given, ...tail } = options;
     const log = { ...tail, ns: namespace, key };
     yield* reconnecting(
       (signal) => logSource(this.client, this.#nameOf, log, signal),
       given,
       this.#closed,
-    );
+    ) as AsyncGenerator<LogEvent<T>, void>;
   }
 
   /**
    * Sends any value that `put` takes, of up to 32 KiB, to those who subscribe to the topic now, also on this node. It arrives at most
    * once, and is not stored. Resolves with the number of neighbours that it was handed to.
    */
-  async publish(
+  async publish<T = unknown>(
     topic: string,
-    value: unknown,
+    value: NoInfer<T>,
     options: CallOptions = {},
   ): Promise<{ readonly peers: number }> {
     const content = isBlob(value) ? await readBlob(value) : value;
@@ -405,15 +461,67 @@ export class NodeClient {
   }
 
   /** First `ready`, then the messages of a topic, until the loop is left. It outlasts restarts of the daemon. See `TopicEvent`. */
-  async *subscribe(
+  async *subscribe<T = unknown>(
     topic: string,
     options: { readonly signal?: AbortSignal } = {},
-  ): AsyncGenerator<TopicEvent, void> {
+  ): AsyncGenerator<TopicEvent<NoInfer<T>>, void> {
     yield* reconnecting(
       (signal) => topicSource(this.#network, this.#nameOf, topic, signal),
       options.signal,
       this.#closed,
-    );
+    ) as AsyncGenerator<TopicEvent<T>, void>;
+  }
+
+  /** The state of this node, with its `peerId` and `name`, and its problems in `verdict`. */
+  async status(options: CallOptions = {}): Promise<Status> {
+    return this.#network.request("GET /v1/status", { ...options, query: { verdict: true } });
+  }
+
+  /** Resolves with a ticket, with which `openNode` or `coterie join` joins this network. Only admins and owners can invite. */
+  async invite(options: InviteOptions = {}): Promise<string> {
+    const { uses, expiresMs, admin, untrusted, tag, ...call } = options;
+    const query = { uses, expiresMs, admin, untrusted, tag } as InviteQuery;
+    return (await this.#network.request("POST /v1/invite", { ...call, query })).ticket;
+  }
+
+  /** Creates a council of members, given by name or peer id. If it exists with these voters, nothing changes. */
+  async createCouncil(
+    name: string,
+    voters: readonly string[],
+    options: CallOptions = {},
+  ): Promise<void> {
+    if (!Array.isArray(voters))
+      throw refusal(
+        "createCouncil",
+        "voters that are not in an array",
+        "call createCouncil(name, [member])",
+      );
+    await this.#network.request("POST /v1/councils/{council}", {
+      ...options,
+      council: name,
+      json: { voters },
+    });
+  }
+
+  /** A linearizable read of a council's register; undefined if it has no value. */
+  async getAgreed<T extends string = string>(
+    name: string,
+    options: CouncilOptions = {},
+  ): Promise<NoInfer<T> | undefined> {
+    return (await readAgreed(this.#network, name, options)) as T | undefined;
+  }
+
+  /**
+   * Writes a council's register if it holds `expected`, and resolves with false otherwise. Undefined stands for no value. After `UNKNOWN`
+   * or `ABORTED`, the change may have taken effect.
+   */
+  async compareAndSwap(
+    name: string,
+    expected: string | undefined,
+    value: string | undefined,
+    options: CouncilOptions = {},
+  ): Promise<boolean> {
+    return swapAgreed(this.#network, name, expected, value, options);
   }
 
   /**
@@ -482,24 +590,7 @@ export class NodeClient {
    * `TIMEOUT`, whose `cause` is the last progress and says who lacks what.
    */
   async sync(options: SyncOptions = {}): Promise<SyncProgress> {
-    const { signal, onProgress, ...json } = options;
-    for await (const progress of this.client.stream("POST /v1/sync", {
-      json,
-      ...(signal && { signal }),
-    })) {
-      onProgress?.(progress);
-      if (progress.outcome === "synced") return progress;
-      if (progress.outcome === "waiting") continue;
-      const open = progress.data.filter(({ phase }) => phase !== "done").map(({ name }) => name);
-      for (const { message, fix } of progress.obstacles ?? []) open.push(`${message} (${fix})`);
-      const verdict = progress.isBlocked
-        ? "not synced, and waiting will not help"
-        : "not synced in time";
-      throw new CoterieError("TIMEOUT", `${verdict}: ${open.join(", ")}`, {
-        cause: progress,
-      });
-    }
-    throw new CoterieError("SHUTTING_DOWN", "the node stopped before the sync ended");
+    return waitForSync(this.client, options);
   }
 }
 

@@ -6,8 +6,8 @@ import type { AuthorNameOf } from "./author-name.ts";
 import type { Client, LogTail } from "./client.ts";
 
 /** An item of a log, as `readLog` returns it. */
-export type LoggedValue = {
-  readonly value: unknown;
+export type LoggedValue<T = unknown> = {
+  readonly value: T;
   /** The peer id of the member that appended it. */
   readonly author: string;
   /** That member's name, which need not be unique. Missing if this node does not know it yet, and in browsers. */

@@ -10,10 +10,10 @@ import { type Source, withOpening } from "./reconnecting.ts";
  * - `gap`: `missed` messages were dropped, because the loop was too slow. Without `missed`, the connection to the daemon was lost, and
  *   another `ready` follows. Messages that never reach this node, as during a partition, leave no gap.
  */
-export type TopicEvent =
+export type TopicEvent<T = unknown> =
   | {
       readonly kind: "message";
-      readonly value: unknown;
+      readonly value: T;
       /** The peer id of the member that published it. */
       readonly author: string;
       /** That member's name, which need not be unique. Missing if this node does not know it yet. */

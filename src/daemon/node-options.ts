@@ -42,7 +42,7 @@ export type NodeOptions = {
 
 export type LogOutput = { readonly isTTY?: boolean; write(text: string): unknown };
 
-/** A running node, with the methods that `connect` gives to other programs. */
+/** A running node, with the methods that `connect` gives to other programs. Disposal stops it. */
 export type OpenNode = NodeClient & {
   readonly info: ReadyInfo;
   /** Writes into the node's log. */

@@ -54,6 +54,13 @@ test.each(types)(
   },
 );
 
+test("an empty kv ls names the types that the namespace has", async () => {
+  await said("set add -n only-sets tags a");
+  expect(await said("kv ls -n only-sets")).toBe("no plain keys, but there are sets");
+  await said("kv put -n only-sets plain 1");
+  expect(await said("kv ls -n only-sets")).toBe("plain");
+});
+
 test("a deletion names what stays under the same name", async () => {
   await said("kv put both 1");
   await said("set add both 1");

@@ -310,7 +310,7 @@ describe("follow", () => {
   });
 
   test("refuses options that are not those of the documentation", async () => {
-    const types = "record" as unknown as string[];
+    const types = "record" as never;
     await expect(collect(node.follow(ns, { types }))).rejects.toMatchObject({
       code: "BAD_REQUEST",
     });

@@ -20,7 +20,7 @@ import { codedError } from "../support/coded-error.ts";
 
 const { NodeClient } = library;
 type NodeClient = library.NodeClient;
-type Method = Exclude<keyof NodeClient, "client">;
+type Method = Exclude<keyof NodeClient & string, "client" | "namespace">;
 
 let fixture: Fixture;
 let node: NodeClient;
@@ -66,13 +66,24 @@ const argumentsOf: Record<Method, readonly unknown[]> = {
   subscribe: [],
   ask: [1],
   answer: [() => 1],
+  status: [],
+  invite: [],
+  createCouncil: [["a"]],
+  getAgreed: [],
+  compareAndSwap: ["a", "b"],
   members: [],
   followMembers: [],
   withLease: [() => undefined],
   sync: [],
 };
-const withoutNamespace: readonly Method[] = ["sync", "members", "followMembers"];
-const methods = Object.keys(methodOptions) as Method[];
+const withoutNamespace: readonly Method[] = [
+  "sync",
+  "status",
+  "invite",
+  "members",
+  "followMembers",
+];
+const methods = Object.keys(methodOptions).filter((name) => name !== "namespace") as Method[];
 
 /** Of a method that yields, only the first item is read. */
 async function callWith(on: NodeClient, method: Method, options: unknown): Promise<void> {
@@ -97,8 +108,8 @@ describe("the table", () => {
 
   test("has every method of a node, and the options of their types", () => {
     const own = Object.getOwnPropertyNames(NodeClient.prototype);
-    expect(own.toSorted()).toEqual([...methods, "constructor"].toSorted());
-    expectTypeOf<Taken<typeof methodOptions>>().toEqualTypeOf<{
+    expect(own.toSorted()).toEqual([...methods, "namespace", "constructor"].toSorted());
+    expectTypeOf<Omit<Taken<typeof methodOptions>, "namespace">>().toEqualTypeOf<{
       [Name in Method]: Last<Parameters<NodeClient[Name]>>;
     }>();
     expectTypeOf<Taken<typeof functionOptions>>().toEqualTypeOf<{
@@ -125,6 +136,7 @@ describe("the table", () => {
       heal: Last<Parameters<Testnet["heal"]>>;
       kill: Last<Parameters<Testnet["kill"]>>;
       exec: Last<Parameters<Testnet["exec"]>>;
+      coterie: Last<Parameters<Testnet["coterie"]>>;
       check: Last<Parameters<Testnet["check"]>> | keyof CheckOptions;
       chaos: Last<Parameters<Testnet["chaos"]>>;
     }>();
@@ -160,6 +172,10 @@ describe("the table", () => {
         sent.push(textOf(given));
         if (method === "withLease" && sent.length === 1)
           throw new library.CoterieError("CONFLICT", "the lease is held");
+        if (/^get(?:Record|Counter)?$/.test(method))
+          throw new library.CoterieError("NOT_FOUND", "no", {
+            hint: "there is a log of this name",
+          });
         const lists = { items: [], members: [], next: null, before: null };
         return { ...lists, fields: {}, value: "1", ttlMs: 30_000 };
       },
@@ -190,7 +206,8 @@ describe("an option without an effect", () => {
       `${name} cannot take the option "signl", and did nothing; did you mean "signal"?`,
     );
     if (name === "sync") return; // It would wait for another member.
-    if (name === "withLease") return; // It needs a council.
+    if (/Lease|Council|Agreed|Swap/.test(name)) return; // It needs a council.
+    if (name === "invite") return; // It needs an address.
     if (name === "followLog") await node.appendToLog(ns, "k", 1);
     for (const options of [{ absent: undefined }, undefined, null])
       await callWith(node, name, options);

@@ -103,9 +103,12 @@ const sharing = (names: string, given: readonly unknown[]): Samples =>
   Object.fromEntries(names.split(" ").map((name) => [name, given]));
 
 const nodeSamples: Samples = {
-  ...sharing("sync stop members followMembers", []),
+  ...sharing("sync stop status invite members followMembers", []),
   ...sharing("drain untilInSync", [0]),
-  ...sharing("list listRecords listCounters listSets listLogs follow subscribe", [ns]),
+  ...sharing(
+    "list listRecords listCounters listSets listLogs follow subscribe namespace getAgreed",
+    [ns],
+  ),
   ...sharing("get delete getRecord deleteRecord getCounter deleteCounter", [ns, key]),
   ...sharing("listElements readLog deleteLog followLog publish", [ns, key]),
   ...sharing("put addToSet appendToLog", [ns, key, "new"]),
@@ -115,6 +118,8 @@ const nodeSamples: Samples = {
   addToCounter: [ns, key, 1],
   ask: [key, 1],
   answer: [key, () => undefined],
+  createCouncil: [key, ["a"]],
+  compareAndSwap: [key, "old", "new"],
   withLease: [key, () => undefined],
 };
 
@@ -124,6 +129,7 @@ const testnetSamples: Samples = {
   ...sharing("partition partitionSilently link", [0, 1]),
   clock: [0, "+1s"],
   exec: [0, "true"],
+  coterie: [0, "id"],
   check: ["set"],
 };
 

@@ -116,7 +116,7 @@ const writers = {
 async function read(key: string): Promise<unknown> {
   const [item] = await nodes.embedded.readLog(ns, key, { limit: 1 });
   if (item !== undefined) return item.value;
-  const record = await nodes.embedded.getRecord(ns, key);
+  const record = await nodes.embedded.getRecord(ns, key, { ignoreOtherTypes: true });
   return record === undefined ? nodes.embedded.get(ns, key) : record["field"];
 }
 

@@ -16,6 +16,7 @@ export const callOptions = ["signal", "timeoutMs"] as const;
 const list = [...callOptions, "prefix"] as const;
 const copied = [...callOptions, "copies"] as const;
 const memberFilter = ["name", "status", "tag", "label"] as const;
+const typed = [...callOptions, "ignoreOtherTypes"] as const;
 const put = [...copied, "ttlMs"] as const;
 
 /** The row of a function that has this many parameters, and no options. */
@@ -25,16 +26,17 @@ export function noOptions(after: number): OptionRow & { readonly takes: readonly
 
 /** The methods of `NodeClient`. */
 export const methodOptions = {
-  get: { after: 2, takes: callOptions },
+  namespace: noOptions(1),
+  get: { after: 2, takes: typed },
   put: { after: 3, takes: put },
   delete: { after: 2, takes: copied },
   write: { after: 2, takes: put },
   list: { after: 1, takes: list },
-  getRecord: { after: 2, takes: callOptions },
+  getRecord: { after: 2, takes: typed },
   updateRecord: { after: 3, takes: copied },
   deleteRecord: { after: 2, takes: copied },
   listRecords: { after: 1, takes: list },
-  getCounter: { after: 2, takes: callOptions },
+  getCounter: { after: 2, takes: typed },
   addToCounter: { after: 3, takes: callOptions },
   deleteCounter: { after: 2, takes: callOptions },
   listCounters: { after: 1, takes: list },
@@ -53,6 +55,11 @@ export const methodOptions = {
   subscribe: { after: 1, takes: ["signal"] },
   ask: { after: 2, takes: [...callOptions, ...memberFilter] },
   answer: { after: 2, takes: ["signal"] },
+  status: { after: 0, takes: callOptions },
+  invite: { after: 0, takes: [...callOptions, "uses", "expiresMs", "admin", "untrusted", "tag"] },
+  createCouncil: { after: 2, takes: callOptions },
+  getAgreed: { after: 1, takes: [...callOptions, "council"] },
+  compareAndSwap: { after: 3, takes: [...callOptions, "council"] },
   members: { after: 0, takes: [...callOptions, ...memberFilter] },
   followMembers: { after: 0, takes: ["signal", ...memberFilter] },
   withLease: { after: 2, takes: [...callOptions, "council", "ttlMs", "wait"] },
@@ -130,7 +137,7 @@ export const testnetOptions = {
   peers: noOptions(1),
   dataDir: noOptions(1),
   client: noOptions(1),
-  converge: { after: 0, takes: ["nodes", "timeout"] },
+  converge: { after: 0, takes: [...callOptions, "nodes", "timeout"] },
   heal: { after: 0, takes: ["all"] },
   kill: { after: 1, takes: ["power"] },
   start: noOptions(1),
@@ -141,7 +148,8 @@ export const testnetOptions = {
   roam: { after: 1, takes: ["nat"] },
   link: { after: 2, takes: ["latency", "jitter", "loss", "rate", "stall", "reset"] },
   clock: noOptions(2),
-  exec: { after: 2, takes: ["timeout"] },
+  exec: { after: 2, takes: [...callOptions, "timeout"] },
+  coterie: { after: 2, takes: callOptions },
   log: noOptions(1),
   check: {
     after: 1,

@@ -3,7 +3,13 @@
  * it writes. An older daemon would ignore a header, and report a success that it has not checked.
  */
 import { CoterieError } from "../../core/errors.ts";
-import { type CallOptions, defaultTimeoutMs, timerMsMax } from "./request.ts";
+import {
+  abortError,
+  type CallOptions,
+  defaultTimeoutMs,
+  isTimeout,
+  timerMsMax,
+} from "./request.ts";
 
 export type WriteOptions = CallOptions & {
   /**
@@ -37,6 +43,11 @@ export async function sendWrite<Result>(
   try {
     return await send(writeInputOf(options));
   } catch (error) {
+    const { copies, signal } = options;
+    if (copies && error instanceof CoterieError && isTimeout(error.cause)) {
+      const late = `the write was not confirmed on ${copies} other ${copies === 1 ? "member" : "members"} in time, and is not undone`;
+      throw abortError(signal?.reason, late);
+    }
     const option = unknownOptionOf(error);
     if (option === undefined) throw error;
     const message = `the running daemon is too old for the option "${option}"; nothing was written`;

@@ -40,6 +40,26 @@ test("faults and timeouts work under fake timers", patient, async () => {
   expect(await net.exec(0, "sleep 600", { timeout: "50ms" })).toMatchObject({ code: null });
 });
 
+test(
+  "converge and exec take timeoutMs and signal, and coterie runs a command",
+  patient,
+  async () => {
+    await using net = await testnet({ nodes: 2 });
+    await net.converge({ signal: AbortSignal.timeout(60_000) });
+    await net.partition([0], [1]);
+    expect(await net.coterie(0, "kv put k v")).toMatchObject({ code: 0 });
+    expect(await net.coterie(0, "kv get k")).toMatchObject({ stdout: "v\n" });
+    expect((await net.exec(0, "kv get k")).stderr).toContain("coterie(node, command)");
+    const timedOut = await codedError(() => net.converge({ timeoutMs: 500 }), "TIMEOUT");
+    const late = () => ({ signal: AbortSignal.timeout(500) });
+    const aborted = await codedError(() => net.converge(late()), "ABORTED");
+    for (const { message } of [timedOut, aborted]) expect(message).toMatch(/^no agreement .*: ./);
+    expect(await net.exec(0, "sleep 600", { timeoutMs: 50 })).toMatchObject({ code: null });
+    await codedError(() => net.exec(0, "sleep 600", { ...late(), timeoutMs: 600_000 }), "ABORTED");
+    await codedError(() => net.converge({ timeoutMs: 5, timeout: "5s" }), "BAD_REQUEST");
+  },
+);
+
 test("exec returns all output, or says that there is too much", patient, async () => {
   await using net = await testnet(idle);
   expect((await net.exec(0, "yes | head -c 3000000")).stdout.length).toBe(3_000_000);

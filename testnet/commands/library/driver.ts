@@ -54,6 +54,7 @@ export async function runDriver({ io }: CommandContext): Promise<void> {
 /** Those that are synchronous also work in a driver that has not started the testnet. */
 export class Operations {
   readonly #call: CommandContext;
+  readonly #commands = new Map<string, AbortController>();
   #started: TemporaryTestnet | undefined;
 
   constructor(call: CommandContext) {
@@ -78,9 +79,22 @@ export class Operations {
     return this.#testnet.run(...words);
   }
 
-  exec(node: number, command: string, timeoutMs: number): Promise<CommandResult> {
-    const place = { dir: this.#testnet.dir, env: this.#call.io.env, node, timeoutMs };
-    return runCommand(command, { ...place, wholeOutputCharsMax: testnetLimits.execCharsMax });
+  async exec(node: number, command: string, timeoutMs: number, id: string): Promise<CommandResult> {
+    const { signal } = this.#commands.getOrInsert(id, new AbortController());
+    const place = { dir: this.#testnet.dir, env: this.#call.io.env, node, timeoutMs, signal };
+    try {
+      return await runCommand(command, {
+        ...place,
+        wholeOutputCharsMax: testnetLimits.execCharsMax,
+      });
+    } finally {
+      this.#commands.delete(id);
+    }
+  }
+
+  /** Kills the command of an `exec`. */
+  cancel(id: string): void {
+    this.#commands.get(id)?.abort();
   }
 
   chaos(options: ChaosOptions): Promise<void> {

@@ -1,4 +1,5 @@
 /** The options of `coterie/testnet`. */
+import type { CallOptions } from "../../../src/api/client/request.ts";
 import type { ModelName } from "../../judge/checkers/check.ts";
 import type { ConsistencyModel } from "../../judge/checkers/transactions/consistency-models.ts";
 import type { RandomFaultKind } from "../../lab/faults/random-faults.ts";
@@ -23,6 +24,11 @@ export type TestnetOptions = {
   readonly allowCrashes?: boolean;
   /** The default for `check` and `chaos`. */
   readonly allowInconclusive?: boolean;
+};
+
+export type WaitOptions = CallOptions & {
+  /** `timeoutMs` as on the command line, such as `"30s"`. */
+  readonly timeout?: string | undefined;
 };
 
 /** A node's number or name, a list of these, or a set such as `"0-2,node-4"` or `"all"`. */

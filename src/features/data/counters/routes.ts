@@ -4,7 +4,6 @@ import { defineRoute, listOptions, type ListOptions, ListQuery } from "../../../
 import { keyParam } from "../../../api/router.ts";
 import { jsonReply } from "../../../api/reply.ts";
 import { PageEnd, Timestamp, WriteResult, WrittenAt } from "../../../api/schema.ts";
-import { CoterieError } from "../../../core/errors.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
 import {
   counterAdd,
@@ -13,6 +12,7 @@ import {
   getCounter,
   listCounters,
 } from "../../../crdt/counter.ts";
+import { missingKey } from "../kv/missing-key.ts";
 import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
 
 const Integer = Type.String({
@@ -60,7 +60,7 @@ export function counterRoutes(context: ResolverContext) {
       handle: ({ params }) => {
         const { namespace, state } = openNamespace(context, params);
         const record = getCounter(state, namespace, keyParam(params));
-        if (record === undefined) throw new CoterieError("NOT_FOUND", "there is no such counter");
+        if (record === undefined) throw missingKey("counter", state, namespace, keyParam(params));
         return jsonReply(counterItem(record));
       },
     }),

@@ -3,7 +3,7 @@ import { valueBody } from "../../../api/client/client.ts";
 import { sendWrite } from "../../../api/client/write-options.ts";
 import { authorColumn, authorNames } from "../../../cli/author-names.ts";
 import type { Command } from "../../../cli/command.ts";
-import { deleteAndReport } from "../../../cli/confirmations.ts";
+import { deleteAndReport, readForNote } from "../../../cli/confirmations.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { checkFileSyntax } from "../../../cli/file-syntax.ts";
 import { bytesAsText, escapeBlock, escapeText, plural, valueText } from "../../../cli/format.ts";
@@ -25,6 +25,7 @@ import { refuseNodeFile } from "../../../host/data-dir/guard.ts";
 import { type DeleteOptions, deletePrefix } from "./delete-prefix.ts";
 import { expiryPrefix } from "./expiry/expiry-text.ts";
 import { historyCommands } from "./history-commands.ts";
+import { otherTypesIn } from "./other-types.ts";
 import { transferCommands } from "./transfer-commands.ts";
 import { typeWords } from "./type-words.ts";
 import { watchCommand } from "./watch-command.ts";
@@ -251,6 +252,20 @@ async function del(
 }
 
 async function ls(call: CommandContext, options: ListingOptions & MultiOptions): Promise<void> {
+  await printKeys(call, options);
+  if (options.multi) return;
+  const { namespace: ns, prefix = "" } = options;
+  const others = await readForNote(call, async () => {
+    const { items } = await requestNames(call.client, ns, { prefix, limit: 1 });
+    return items.length === 0 ? otherTypesIn(call.client, ns, { prefix }) : [];
+  });
+  if (others?.length) call.out.note(`no plain keys, but there are ${others.join(", ")}`);
+}
+
+async function printKeys(
+  call: CommandContext,
+  options: ListingOptions & MultiOptions,
+): Promise<void> {
   const { client } = call;
   const { namespace: ns, long, multi } = options;
   if (multi) {

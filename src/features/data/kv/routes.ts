@@ -22,6 +22,7 @@ import { ExpiresAt, TtlMs } from "./key-schema.ts";
 import { entryLifetime, type LifetimePlace } from "../put-lifetime.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
 import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
+import { missingKey } from "./missing-key.ts";
 import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
 import type { LiveEntry } from "../../../state/storage/live-entries.ts";
@@ -75,7 +76,7 @@ export function registerRoutes(context: ResolverContext, expiry?: Pick<Expiry, "
       handle: ({ params, headers }) => {
         const { namespace, state } = openNamespace(context, params);
         const record = getRegister(state, namespace, keyParam(params));
-        if (record === undefined) throw new CoterieError("NOT_FOUND", "there is no such key");
+        if (record === undefined) throw missingKey("key", state, namespace, keyParam(params));
         if (!accepts(headers.accept, "application/octet-stream"))
           return { kind: "json", text: kvItemText(record) };
         const { kind, bytes } = record.value;

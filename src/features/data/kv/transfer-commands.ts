@@ -15,6 +15,7 @@ import { type Output, ProgressLine } from "../../../cli/output.ts";
 import { CoterieError, isErrorCode, toCoterieError } from "../../../core/errors.ts";
 import { type FileOptions, importFormats } from "./formats/import-options.ts";
 import type { ImportProgress } from "./import/import-progress.ts";
+import { otherTypesIn } from "./other-types.ts";
 
 /** `kv import` and `kv export`. */
 export function transferCommands(kv: Command): void {
@@ -77,32 +78,19 @@ async function exportLines(
   else out.noteOnTerminal(`wrote ${humanBytes(bytes)} of JSON lines to ${file}`);
 }
 
-const otherTypes = {
-  counter: "counters",
-  doc: "documents",
-  log: "logs",
-  multi: "multi-value registers",
-  record: "records",
-  set: "sets",
-} as const;
-
 async function noteOtherTypes(
   { client, out }: CommandContext,
   ns: string,
   selection: { readonly prefix?: string },
 ): Promise<void> {
-  const found: string[] = [];
-  for (const type of Object.keys(otherTypes) as (keyof typeof otherTypes)[]) {
-    const query = { ...selection, limit: 1 };
-    try {
-      const { items } = await client.request(`GET /v1/${type}/{ns}`, { ns, query });
-      if (items.length > 0) found.push(otherTypes[type]);
-    } catch (error) {
-      if (toCoterieError(error).code !== "REFUSED") throw error;
-      return out.note(
-        `warning: this node has lost access to ${ns}; only plain keys of its old copy are exported`,
-      );
-    }
+  let found: string[];
+  try {
+    found = await otherTypesIn(client, ns, selection);
+  } catch (error) {
+    if (toCoterieError(error).code !== "REFUSED") throw error;
+    return out.note(
+      `warning: this node has lost access to ${ns}; only plain keys of its old copy are exported`,
+    );
   }
   if (found.length > 0)
     out.note(`warning: not exported: ${found.join(", ")}; coterie export writes all types`);

@@ -14,3 +14,10 @@ const known: ReadonlyMap<string, TypeWords> = new Map([
 export function typeWords(type: string): TypeWords {
   return known.get(type) ?? { noun: `"${type}" value` };
 }
+
+/** The types that a read of a missing key looks for. */
+export const readableTypes = ["register", "record", "counter", "log"] as const;
+
+export function namesakeHint(type: string): string {
+  return `there is a ${typeWords(type).noun} of this name`;
+}

@@ -10,7 +10,6 @@ import {
   WrittenAt,
   WrittenValue,
 } from "../../../api/schema.ts";
-import { CoterieError } from "../../../core/errors.ts";
 import { timestampMs, timestampText } from "../../../state/hybrid-clock.ts";
 import {
   type FieldsRecord,
@@ -22,6 +21,7 @@ import {
 } from "../../../crdt/record.ts";
 import { copiesWaitMs, writeKeys, WriteQuery } from "../kv/write-keys.ts";
 import { parseChanges, RecordChange } from "./changes.ts";
+import { missingKey } from "../kv/missing-key.ts";
 import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
 
 /** `author`, `stamp` and `writtenAt` are those of the latest change. */
@@ -50,7 +50,7 @@ export function recordRoutes(context: ResolverContext) {
       handle: ({ params }) => {
         const { namespace, state } = openNamespace(context, params);
         const record = getRecord(state, namespace, keyParam(params));
-        if (record === undefined) throw new CoterieError("NOT_FOUND", "there is no such record");
+        if (record === undefined) throw missingKey("record", state, namespace, keyParam(params));
         return { kind: "json", text: recordItemText(record) };
       },
     }),

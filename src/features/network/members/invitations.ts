@@ -52,7 +52,7 @@ const InviteQuery = Type.Object(
   },
   { additionalProperties: false },
 );
-type InviteQuery = Static<typeof InviteQuery>;
+export type InviteQuery = Static<typeof InviteQuery>;
 
 export const InvitationInfo = Type.Object(
   {
