@@ -125,7 +125,7 @@ const programs = [...guide.matchAll(/^```js\n(.*?)^```\n.*?^```text\n(.*?)^```/g
 test("the programs of the guide print what it says", async () => {
   failsUnderWine("has no junctions");
   symlinkSync(root, join(home, "node_modules", "coterie"), "junction");
-  expect(programs).toHaveLength(8);
+  expect(programs).toHaveLength(6);
   for (const [, program = "", output] of programs) {
     const { said, ended } = run(pair.one, node, "--input-type=module", "--eval", program);
     await ended;
