@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { BackupReader, encodeBackup } from "../../src/features/safety/backup/format.ts";
 import { stopRecordBytesMin } from "../../src/host/store/clean-stop.ts";
+import { exitCodes } from "../../src/core/errors.ts";
 import { State } from "../../src/state/state.ts";
 import { rot } from "../../harness/bit-rot.ts";
 import { Prng } from "../engine/prng.ts";
@@ -214,9 +215,11 @@ class BackupStory {
         this.#fail("leaked", "a backup that failed has left a file");
       return result;
     }
-    const restored = await this.#restore(this.#backups().at(-1)!);
+    // A repair has lost data, and the restore of a later backup says so.
+    const isRepaired = await this.#isRepaired();
+    const restored = await this.#restore(this.#backups().at(-1)!, isRepaired);
     if (restored === undefined) this.#fail("trusted", "a new backup cannot be restored");
-    else if (await this.#isRepaired()) {
+    else if (isRepaired) {
       this.findings.count("backups after a repair");
       if (!areKept) this.#fail("spread", "a backup after a repair has displaced the whole one");
     } else if (isEqual(restored, this.#model)) this.findings.count("backups that restored whole");
@@ -289,9 +292,10 @@ class BackupStory {
   }
 
   /** Resolves with the values of the restored node, or with undefined if the restore fails. */
-  async #restore(file: string): Promise<Model | undefined> {
+  async #restore(file: string, mayBePartial = false): Promise<Model | undefined> {
     const node = new RealNode(join(this.#directory, `restored ${this.#restores++}`));
-    if ((await node.attempt("restore", file, ...this.#keys.read)).code !== 0) return undefined;
+    const { code } = await node.attempt("restore", file, ...this.#keys.read);
+    if (code !== 0 && !(mayBePartial && code === exitCodes.partial)) return undefined;
     const tokens = [node, this.node].map(({ dataDir }) => join(dataDir, "tokens.json"));
     if (!fs.readFileSync(tokens[0]!).equals(fs.readFileSync(tokens[1]!)))
       this.#fail("trusted", "a restored node has other tokens");
