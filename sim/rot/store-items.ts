@@ -19,7 +19,7 @@ const register: Kind<unknown> = {
 
 const counter: Kind<number> = {
   empty: 0,
-  read: async (node, ns, key) => Number((await node.getCounter(ns, key)) ?? 0),
+  read: async (node, ns, key) => (await node.getCounter(ns, key)) ?? 0,
   change: (node, ns, key, step) => node.addToCounter(ns, key, step),
   after: (sum, step) => sum + step,
 };

@@ -142,7 +142,7 @@ test("members that come, go or change while followMembers starts are reported on
 test("withLease refuses mistakes at once instead of waiting", async () => {
   const work = (): never => expect.fail("the work must not run");
   const { hint } = await codedError(() => node.withLease("a", work), "NOT_FOUND");
-  expect(hint).toContain("council create main");
+  expect(hint).toContain('createCouncil("main"');
   await codedError(() => node.withLease("a", work, { ttlMs: "5s" as never }), "BAD_REQUEST");
   await codedError(() => node.withLease("a", work, { ttlMs: 5 }), "BAD_REQUEST");
   await codedError(() => node.withLease("a", Promise.resolve() as never), "BAD_REQUEST");

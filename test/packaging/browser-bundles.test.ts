@@ -7,5 +7,9 @@ test("what browsers load uses nothing newer than the browsers that the manual na
   const files = globSync("dist/{web,ui,testnet-ui}/*.js", { cwd: root });
   expect(files.length).toBeGreaterThanOrEqual(4);
   const tooNew = /\.getOrInsert|Symbol\.(?:asyncD|d)ispose|\bTemporal\./;
-  expect(files.filter((file) => tooNew.test(readFileSync(join(root, file), "utf8")))).toEqual([]);
+  // Where the symbol is missing, its definition only adds a property named "undefined".
+  const definitions = /(?:\basync|,)\s*\[Symbol\.asyncDispose\]/g;
+  const codeOf = (file: string) =>
+    readFileSync(join(root, file), "utf8").replaceAll(definitions, "");
+  expect(files.filter((file) => tooNew.test(codeOf(file)))).toEqual([]);
 });
