@@ -3,7 +3,8 @@ import { Socket } from "node:net";
 
 /**
  * Limits the connections that a server accepts. At the limit, the one that has been idle longest makes room, so that clients' pools
- * cannot lock others out. If none is idle, the new one is dropped.
+ * cannot lock others out. If none is idle, the new one is dropped. An upgraded connection is idle from the server's event `idle`
+ * until it reads again, and gets the event `evict` before it is closed.
  */
 export function limitConnections(server: Server, max: number, onDrop: () => void): void {
   /** Each connection, with the response to its latest request until that is sent. */
@@ -26,7 +27,13 @@ export function limitConnections(server: Server, max: number, onDrop: () => void
     // Further bytes mean that a request is arriving, or that the connection was upgraded.
     const idle = answered.keys().find((each) => each.bytesRead === answered.get(each));
     if (idle === undefined) onDrop();
+    idle?.emit("evict");
     close(idle ?? socket);
+  });
+
+  server.on("idle", (socket: Socket) => {
+    answered.delete(socket);
+    if (open.has(socket)) answered.set(socket, socket.bytesRead);
   });
 
   server.on("request", ({ socket }, response) => {

@@ -16,6 +16,9 @@ import { validate } from "./validate.ts";
 
 export type RequestBody = Readable & { readonly headers: IncomingHttpHeaders };
 
+/** A body that has already arrived. */
+export type WholeBody = { readonly headers: IncomingHttpHeaders; readonly bytes: Uint8Array };
+
 export type MemoryReservation = {
   /** Throws `OVERLOADED` when all requests together would hold too much. */
   take(bytes: number): void;
@@ -45,28 +48,32 @@ export function createBodyMemoryLimiter(bytesMax: number): () => MemoryReservati
 
 /** Whatever the row's `BodyOf` says; throws `UNSUPPORTED_TYPE`, `TOO_LARGE`, `OVERLOADED` or `BAD_REQUEST`. */
 export async function readBody(
-  request: RequestBody,
+  request: RequestBody | WholeBody,
   spec: BodySpec | undefined,
   lease: MemoryReservation,
   signal: AbortSignal,
 ): Promise<unknown> {
   if (spec === undefined) return requireNoBody(request);
   const type = checkType(request, spec.as === "json" ? ["application/json"] : spec.types);
-  if (spec.as === "stream") return chunksOf(request, signal);
+  if (spec.as === "stream") return chunksOf(request as RequestBody, signal);
   const bytesMax = spec.bytesMax ?? apiLimits.requestBodyBytesMax;
-  const bytes = await readBytes(request, bytesMax, lease, signal);
+  const bytes =
+    "bytes" in request
+      ? takeBytes(request, bytesMax, lease)
+      : await readBytes(request, bytesMax, lease, signal);
   return spec.as === "json" ? parseBody(bytes, spec) : { type, bytes };
 }
 
-function requireNoBody(request: RequestBody): undefined {
+function requireNoBody(request: RequestBody | WholeBody): undefined {
   const { "content-length": length, "transfer-encoding": encoding } = request.headers;
-  if (encoding === undefined && (length === undefined || length === "0")) return undefined;
+  const isEmpty = "bytes" in request ? request.bytes.length === 0 : (length ?? "0") === "0";
+  if (encoding === undefined && isEmpty) return undefined;
   throw new CoterieError("BAD_REQUEST", "this request takes no body", {
     hint: "its options, if it has any, go in the query",
   });
 }
 
-function checkType(request: RequestBody, allowed: readonly string[]): string {
+function checkType(request: RequestBody | WholeBody, allowed: readonly string[]): string {
   const { "content-type": given = "", "content-encoding": encoding = "identity" } = request.headers;
   const [type = "", ...parameters] = given
     .toLowerCase()
@@ -86,6 +93,12 @@ function checkType(request: RequestBody, allowed: readonly string[]): string {
 function chunksOf(request: RequestBody, signal: AbortSignal): AsyncIterable<Uint8Array> {
   const chunks = { [Symbol.asyncIterator]: () => request.iterator({ destroyOnReturn: false }) };
   return abortable(chunks, signal);
+}
+
+function takeBytes({ bytes }: WholeBody, bytesMax: number, lease: MemoryReservation): Uint8Array {
+  if (bytes.length > bytesMax) throw bodyTooLarge(bytesMax);
+  lease.take(bytes.length);
+  return bytes;
 }
 
 /** By events, since an asynchronous iterator costs more than a small body. */

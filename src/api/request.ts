@@ -5,7 +5,12 @@ import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Log, Metrics } from "../core/ports.ts";
 import { sendError, sendReply } from "./reply.ts";
-import { type MemoryReservation, readBody, type RequestBody } from "./request-body.ts";
+import {
+  type MemoryReservation,
+  readBody,
+  type RequestBody,
+  type WholeBody,
+} from "./request-body.ts";
 import { type Reply } from "./route.ts";
 import { isStreamRoute, isWork } from "./router.ts";
 import type { RouteMatch } from "./router.ts";
@@ -75,12 +80,20 @@ export async function handleRequest(
     respondWithError(exchange, error);
   }
   await closed;
-  shared.log.debug("request", {
-    method: request.method,
-    path: request.url,
-    status: response.statusCode,
-    ms: Math.round(shared.clock.monotonicMs() - startedMs),
-  });
+  const facts = { method: request.method, path: request.url, status: response.statusCode };
+  logRequest(shared, facts, startedMs);
+}
+
+export function logRequest(
+  { clock, log }: ServerContext,
+  {
+    method,
+    path,
+    status,
+  }: { method: string | undefined; path: string | undefined; status: number },
+  startedMs: number,
+): void {
+  log.debug("request", { method, path, status, ms: Math.round(clock.monotonicMs() - startedMs) });
 }
 
 /** Resolves when the answer has left or the connection is gone; the latter aborts the exchange. */
@@ -94,7 +107,7 @@ function waitForClose({ response, abort }: RequestContext): Promise<void> {
   });
 }
 
-function clientDisconnected(): CoterieError {
+export function clientDisconnected(): CoterieError {
   return new CoterieError("ABORTED", "the client closed the connection");
 }
 
@@ -137,16 +150,31 @@ export function admit(shared: ServerContext, { route }: RouteMatch): () => void 
 /** Under a deadline for the whole of it: reading the body, the work, and the client's reading of the answer. */
 async function handlePlainRequest(exchange: RequestContext, match: RouteMatch): Promise<void> {
   const { shared, response, abort } = exchange;
-  const { route, search } = match;
-  const waitMs = search === "" ? 0 : (route.waitMs?.(parseQuery(search, route.query)) ?? 0);
-  const withinMs = limits.requestMsMax + waitMs;
-  const cancel = shared.clock.after(withinMs, () => {
-    abort.abort(new CoterieError("TIMEOUT", `timed out after ${withinMs / 1000} s`));
+  const cancel = startRequestDeadline(shared, match, abort, () => {
     if (response.headersSent) destroyUnreadResponse(exchange);
   });
   response.once("close", cancel);
   const reply = await raceSignal(runHandler(exchange, match, abort.signal), abort.signal);
   await sendReply(response, reply, shared.clock, abort.signal);
+}
+
+/** Returns a function that cancels it. */
+export function startRequestDeadline(
+  { clock }: ServerContext,
+  { route, search }: RouteMatch,
+  abort: AbortController,
+  onLate?: () => void,
+): () => void {
+  const waitMs = search === "" ? 0 : (route.waitMs?.(parseQuery(search, route.query)) ?? 0);
+  const withinMs = limits.requestMsMax + waitMs;
+  return clock.after(withinMs, () => {
+    abort.abort(requestTimeout(withinMs));
+    onLate?.();
+  });
+}
+
+export function requestTimeout(withinMs: number): CoterieError {
+  return new CoterieError("TIMEOUT", `timed out after ${withinMs / 1000} s`);
 }
 
 /** The client has not read its answer in time. */
@@ -164,7 +192,7 @@ async function handleStreamRequest(exchange: RequestContext, match: RouteMatch):
 }
 
 export async function runHandler(
-  exchange: { readonly shared: ServerContext; readonly request: RequestBody },
+  exchange: { readonly shared: ServerContext; readonly request: RequestBody | WholeBody },
   match: RouteMatch,
   signal: AbortSignal,
 ): Promise<Reply> {

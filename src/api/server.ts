@@ -9,6 +9,7 @@ import { settledWithin } from "../core/concurrency.ts";
 import { CoterieError, errorCodes } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import type { Clock, Log, Metrics } from "../core/ports.ts";
+import { CallServer, opensChannel } from "./call-server.ts";
 import type { UntypedClient } from "./client/request.ts";
 import { limitConnections } from "./connection-limit.ts";
 import { withCurlDefaults } from "./curl-defaults.ts";
@@ -79,6 +80,7 @@ export async function startApiServer(options: ApiServerDeps): Promise<ApiServer>
     enableLingeringClose(request, response, clock);
     track(handleRequest(shared, request, response));
   });
+  const channels = serveChannels(server, shared);
   let withdraw = await listenOnPrivateSocket(server, socketPath);
   let made = lstatSync(socketPath);
   return {
@@ -102,10 +104,24 @@ export async function startApiServer(options: ApiServerDeps): Promise<ApiServer>
     async stop() {
       stopping.abort(new CoterieError("SHUTTING_DOWN", "the daemon is stopping"));
       withdraw();
-      await stopServer(server, active, clock);
+      for (const channel of channels) track(channel.end());
+      await stopServer(server, active, channels, clock);
       if (ownsPath()) rmSync(socketPath, { force: true });
     },
   };
+}
+
+/** Returns the call channels that are open at any time. */
+function serveChannels(server: Server, shared: ServerContext): ReadonlySet<CallServer> {
+  const channels = new Set<CallServer>();
+  const shouldUpgradeCallback = (request: IncomingMessage) => opensChannel(shared, request);
+  Object.assign(server, { shouldUpgradeCallback });
+  server.on("upgrade", (_request, socket: Socket, rest) => {
+    const channel = new CallServer(shared, socket, rest, () => server.emit("idle", socket));
+    channels.add(channel);
+    socket.once("evict", () => void channel.end()).once("close", () => channels.delete(channel));
+  });
+  return channels;
 }
 
 /** An HTTP server that closes connections whose head does not arrive in time, and answers malformed requests. */
@@ -165,6 +181,7 @@ function httpParserError(code: string | undefined): CoterieError {
 async function stopServer(
   server: Server,
   active: ReadonlySet<Promise<void>>,
+  channels: ReadonlySet<CallServer>,
   clock: Clock,
 ): Promise<void> {
   const closed = new Promise<void>((resolve) => {
@@ -172,5 +189,6 @@ async function stopServer(
   });
   await settledWithin(clock, apiLimits.controlStopMs, Promise.all(active));
   server.closeAllConnections();
+  for (const channel of channels) channel.destroy();
   await closed;
 }

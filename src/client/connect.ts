@@ -1,7 +1,9 @@
 import { fileURLToPath } from "node:url";
+import { CallChannel } from "../api/client/call-channel.ts";
 import { checkArguments } from "../api/client/check-options.ts";
+import { createClient } from "../api/client/client.ts";
 import { functionOptions } from "../api/client/option-table.ts";
-import { createClient } from "./client.ts";
+import type { Client } from "./client.ts";
 import { controlSocketPath, resolveDataDir } from "../host/data-dir/data-dir.ts";
 import { NodeClient } from "./node-client.ts";
 
@@ -15,7 +17,12 @@ export async function connect(options: ConnectOptions | string | URL = {}): Prom
   const given = optionsOf(options);
   checkArguments("connect", functionOptions.connect, [given, ...[...arguments].slice(1)]);
   const root = resolveDataDir(given?.dataDir, process.env);
-  const client = createClient(() => controlSocketPath(root)); // a daemon that starts again may choose another
+  const currentPath = (): string => controlSocketPath(root); // a daemon that starts again may choose another
+  const client: Client = createClient(
+    currentPath,
+    {},
+    (byHttp) => new CallChannel(currentPath, byHttp),
+  );
   await client.request("GET /v1/id");
   return new NodeClient(client);
 }

@@ -5,9 +5,11 @@
 import { Agent } from "node:http";
 import type { Static, TObject, TSchema } from "typebox";
 import { withCheckedInput } from "./check-input.ts";
-import { fetchResponse } from "./http.ts";
+import type { CallChannel, SendByHttp } from "./call-channel.ts";
+import { fetchResponse, idleConnectionMs } from "./http.ts";
 import {
   type CallOptions,
+  type HttpRequest,
   type HttpResponse,
   type Parse,
   parseJsonResponse,
@@ -121,16 +123,14 @@ export type ClientOptions = {
   readonly onWrite?: () => void;
 };
 
-/** The daemon waits ten minutes, so each abandoned client would otherwise hold a connection for that long. */
-const idleConnectionMs = 5_000;
-
 /**
  * Connections are kept for some seconds between calls; they do not keep a process alive. A path that changes while the client
- * is used is given as a function.
+ * is used is given as a function. With `makeChannel`, `request` uses that channel, which knows none of the settings.
  */
 export function createClient<Routes extends Route>(
   socketPath: string | (() => string),
   settings: ClientOptions = {},
+  makeChannel?: (sendByHttp: SendByHttp) => CallChannel,
 ): Client<Routes> {
   const { exactJson = false, onWarning, onWrite } = settings;
   const currentPath = typeof socketPath === "string" ? () => socketPath : socketPath;
@@ -138,14 +138,15 @@ export function createClient<Routes extends Route>(
   const keeping = new Agent({ keepAlive: true, maxSockets: 64, timeout: idleConnectionMs });
   // the daemon may close a kept connection just when it is used again, and a POST must not be sent twice
   const closing = new Agent({ maxSockets: 64 });
+  const send = (sent: HttpRequest, signal: AbortSignal) => {
+    const agent = sent.method === "POST" ? closing : keeping;
+    return fetchResponse({ socketPath: currentPath(), agent, signal, onWarning, onWrite }, sent);
+  };
+  const channel = makeChannel?.(async (sent, signal) => (await send(sent, signal)).bytes);
   const fetch = async (name: RouteName, input: RawInput, accept?: string) => {
     const { signal, cancel } = startDeadline(input);
-    const agent = name.startsWith("POST ") ? closing : keeping;
     try {
-      return await fetchResponse(
-        { socketPath: currentPath(), agent, signal, onWarning, onWrite },
-        toWholeRequest(name, input, accept),
-      );
+      return await send(toWholeRequest(name, input, accept), signal);
     } finally {
       cancel();
     }
@@ -161,8 +162,9 @@ export function createClient<Routes extends Route>(
       };
     };
   const client: UntypedClient = {
-    request: async (name, input = {}) =>
-      parseJsonResponse((await fetch(name, input)).bytes.toString(), parse),
+    request: (name, input = {}) =>
+      channel?.request(name, input) ??
+      fetch(name, input).then(({ bytes }) => parseJsonResponse(bytes.toString(), parse)),
     requestBytes: (name, input = {}) => fetch(name, input, valueTypes.bytes),
     stream: async function* (name, input = {}) {
       const { streamItems } = await import("./stream.ts");

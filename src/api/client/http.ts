@@ -27,7 +27,13 @@ export type OpenRequest = {
   readonly response: Promise<IncomingMessage>;
 };
 
-const answerBytesMax = 64 * 1024 * 1024;
+export const answerBytesMax = 64 * 1024 * 1024;
+/** The daemon waits ten minutes, so each abandoned client would otherwise hold a connection for that long. */
+export const idleConnectionMs = 5_000;
+
+export function answerTooLarge(): CoterieError {
+  return new CoterieError("TOO_LARGE", "the response is too large");
+}
 
 /** Sends the head; the caller ends the request. The response rejects unless its status is one of success. */
 export function openRequest(connection: Connection, sent: HttpRequest): OpenRequest {
@@ -104,7 +110,7 @@ async function collect(
   let length = 0;
   for await (const piece of chunksOf(response, connection, sent)) {
     length += piece.length;
-    if (length > answerBytesMax) throw new CoterieError("TOO_LARGE", "the response is too large");
+    if (length > answerBytesMax) throw answerTooLarge();
     pieces.push(piece);
   }
   return Buffer.concat(pieces, length);
@@ -130,6 +136,15 @@ function brokenOff(
   sent: HttpRequest,
 ): CoterieError {
   if (signal.aborted) return abortError(signal.reason);
+  return connectionError(cause, socketPath, mayWrite(sent));
+}
+
+/** `isWrite` says that a request which may change something was under way. */
+export function connectionError(
+  cause: unknown,
+  socketPath: string,
+  isWrite: boolean,
+): CoterieError {
   if (cause instanceof CoterieError) return cause;
   const { code, message, syscall } = cause as NodeJS.ErrnoException;
   switch (code) {
@@ -151,7 +166,7 @@ function brokenOff(
         cause,
       });
     default:
-      if (mayWrite(sent) && syscall !== "connect") return lostWriteError(cause);
+      if (isWrite && syscall !== "connect") return lostWriteError(cause);
       return new CoterieError("UNREACHABLE", `lost the connection to the daemon: ${message}`, {
         hint: "find out why with: coterie doctor",
         cause,

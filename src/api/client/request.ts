@@ -141,19 +141,38 @@ export const timerMsMax = 2 ** 31 - 1;
 
 /** A signal that aborts with the caller's, or with `TIMEOUT`. */
 export function startDeadline(options: CallOptions): { signal: AbortSignal; cancel: () => void } {
-  const { timeoutMs = defaultTimeoutMs } = options;
   const late = new AbortController();
-  const giveUp = (): void => {
-    late.abort(
+  const timer = startTimer(options, (reason) => late.abort(reason));
+  if (typeof timer === "object") timer.unref(); // in browsers it is a number
+  const signal = options.signal ? AbortSignal.any([options.signal, late.signal]) : late.signal;
+  return { signal, cancel: () => clearTimeout(timer) };
+}
+
+/** @internal As `startDeadline`, without the cost of a signal. It keeps the process alive until the returned function is called. */
+export function onDeadline(options: CallOptions, giveUp: (reason: unknown) => void): () => void {
+  // Node warns of a leak if many calls listen to the caller's own signal.
+  const signal = options.signal ? AbortSignal.any([options.signal]) : undefined;
+  const timer = startTimer(options, giveUp);
+  const onAbort = (): void => giveUp(signal?.reason);
+  signal?.addEventListener("abort", onAbort);
+  return () => {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", onAbort);
+  };
+}
+
+function startTimer(
+  { timeoutMs = defaultTimeoutMs }: CallOptions,
+  giveUp: (reason: CoterieError) => void,
+): ReturnType<typeof setTimeout> {
+  const onLate = (): void => {
+    giveUp(
       new CoterieError("TIMEOUT", `the daemon did not answer within ${timeoutMs} ms`, {
         hint: "wait longer with --timeout, or find out why with: coterie doctor",
       }),
     );
   };
-  const timer = setTimeout(giveUp, Math.min(timeoutMs, timerMsMax));
-  if (typeof timer === "object") timer.unref(); // in browsers it is a number
-  const signal = options.signal ? AbortSignal.any([options.signal, late.signal]) : late.signal;
-  return { signal, cancel: () => clearTimeout(timer) };
+  return setTimeout(onLate, Math.min(timeoutMs, timerMsMax));
 }
 
 /** True for the reason of an `AbortSignal.timeout`. */
