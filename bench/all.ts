@@ -51,6 +51,7 @@ function reading(name: string, { words }: Step): Step {
 /** These need a quiet machine. */
 const speed: Readonly<Record<string, Step>> = {
   peers: bench("compare writes copies spread file status idle testnet --runs 3"),
+  library: bench("compare library --runs 3"),
   orbitdb: bench("orbitdb"),
   growth: bench("compare forty ten --runs 1"),
   width: bench("width"),

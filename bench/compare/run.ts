@@ -9,6 +9,7 @@ import { folders } from "./parts/folders.ts";
 import { idle, spread, testnet } from "./parts/groups.ts";
 import { growth } from "./parts/growth.ts";
 import { largeStore } from "./parts/large-store.ts";
+import { libraryOptions, prepareLibrary } from "./parts/library/run.ts";
 import { memory } from "./parts/memory.ts";
 import { replication } from "./parts/replication.ts";
 import { besideNode } from "./parts/runtime.ts";
@@ -26,6 +27,7 @@ const { values, positionals } = parseFlags({
     node: { type: "string", default: process.execPath },
     release: { type: "string" },
     ...treeOptions,
+    ...libraryOptions,
   },
 });
 const byDefault = [writes, copies, spread, file, status, idle, testnet, ...folders];
@@ -46,9 +48,11 @@ const all = [
 const chosen =
   positionals.length === 0 ? byDefault : all.filter(({ name }) => positionals.includes(name));
 
-if (chosen.length < positionals.length || !(Number(values.runs) >= 1)) {
+const hasLibrary = positionals.includes("library");
+
+if (chosen.length + Number(hasLibrary) < positionals.length || !(Number(values.runs) >= 1)) {
   process.stderr.write(
-    `usage: npm run bench -- compare [${all.map(({ name }) => name).join(" | ")}]... [--runs N] [--release COMMIT] [--node PATH] [--tree DIR]\n`,
+    `usage: npm run bench -- compare [${all.map(({ name }) => name).join(" | ")} | library]... [--runs N] [--release COMMIT] [--node PATH] [--tree DIR]\n`,
   );
   process.exit(2);
 }
@@ -58,10 +62,12 @@ if (values.release !== undefined) buildRelease(values.release);
 const { tree, systems } = values;
 for (const release of tree === undefined ? [] : recordedReleases())
   if (systems.includes(release)) buildRelease(release);
+const compareLibrary = hasLibrary ? prepareLibrary(values) : undefined;
 const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
 printLoad("before");
 if (tree === undefined) {
-  printHead(values.release);
+  if (chosen.length > 0) printHead(values.release);
   for (const comparison of chosen) await compare(comparison, Number(values.runs), values.release);
 } else await compareTree({ ...values, tree });
+await compareLibrary?.();

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 
 export type PeerOptions = {
-  /** The module that `installOrbitDb` returns. */
+  /** The module that `installPinned` returns. */
   readonly loader: string;
   readonly directory: string;
   readonly value: string;

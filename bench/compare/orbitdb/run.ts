@@ -3,8 +3,8 @@ import { parseFlags, refuse } from "../../../scripts/flags.ts";
 import type { Measure } from "../../support/comparison.ts";
 import { printLoad, requireThat, wholeNumber } from "../../support/measurement.ts";
 import { hasOwnLoopback, withOwnLoopback } from "../../support/own-loopback.ts";
+import { installPinned } from "../../support/pinned-packages.ts";
 import { compare, printHead } from "../../support/side-by-side.ts";
-import { installOrbitDb } from "./install.ts";
 import { coterie, orbitDb, type System } from "./replicas.ts";
 import { healing, spread, writes } from "./workloads.ts";
 
@@ -27,7 +27,7 @@ const names = all.map(({ name }) => name);
 for (const word of positionals)
   if (!names.includes(word)) refuse(`"${word}" is not one of ${names.join(", ")}`);
 
-const loader = installOrbitDb(); // while the registry is in reach
+const loader = installPinned("orbitdb", import.meta.dirname); // while the registry is in reach
 const code = withOwnLoopback();
 if (code !== undefined) process.exit(code);
 requireThat(hasOwnLoopback, "this user may create network namespaces");

@@ -12,7 +12,7 @@ export const etcdAt = (index: number): RequestOptions => ({
 });
 export const base64 = (word: string): string => Buffer.from(word).toString("base64");
 
-const clientUrl = (index: number): string => `http://127.0.0.1:${firstPort + index}`;
+export const clientUrl = (index: number): string => `http://127.0.0.1:${firstPort + index}`;
 const peerUrl = (index: number): string => clientUrl(10 + index);
 
 export function etcdWords(folder: string, index: number): string[] {

@@ -76,7 +76,7 @@ export function splitDaemons(
   };
 }
 
-function memberOf({ info, pid, log }: DaemonProcess): Member {
+export function memberOf({ info, pid, log }: DaemonProcess): Member {
   return {
     id: info.peerId,
     pid,
