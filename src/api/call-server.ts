@@ -1,8 +1,9 @@
-/** The daemon's end of a call channel (see `client/call-frames.ts`). Each call has the limits and the deadline of a request by HTTP. */
+/** The daemon's end of a call channel (see `client/call-frames.ts`). */
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { CoterieError, errorCodes, toCoterieError } from "../core/errors.ts";
+import { CoterieError, toCoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
+import { answerCall, type WholeCall } from "./answer-call.ts";
 import {
   type AnswerHead,
   callBytesMax,
@@ -18,13 +19,10 @@ import {
 import { apiLimits } from "./limits.ts";
 import {
   clientDisconnected,
-  logRequest,
   reportRefusal,
   requestTimeout,
   type ServerContext,
-  startRequestDeadline,
 } from "./request.ts";
-import { answerCall, type WholeCall } from "./whole-call.ts";
 
 /** Any other request stays an ordinary one, and gets an ordinary answer or refusal. */
 export function opensChannel(shared: ServerContext, request: IncomingMessage): boolean {
@@ -118,29 +116,16 @@ export class CallServer {
     const call = id > this.#lastId ? parseCall(head, body) : undefined;
     if (call === undefined) return this.#breakOff();
     this.#lastId = id;
-    if (this.#open.size < apiLimits.openCallsMax) void this.#run(id, call);
+    if (this.#open.size < apiLimits.openCallsMax) this.#run(id, call);
     else this.#refuse(id, new CoterieError("OVERLOADED", "too many calls are open at once"));
   }
 
-  async #run(id: number, call: WholeCall): Promise<void> {
-    const shared = this.#shared;
-    const startedMs = shared.clock.monotonicMs();
+  #run(id: number, call: WholeCall): void {
     const abort = new AbortController();
     this.#open.set(id, abort);
-    let cancel: (() => void) | undefined;
-    let status = 200;
-    try {
-      const body = await answerCall(shared, call, abort.signal, (match) => {
-        cancel = startRequestDeadline(shared, match, abort);
-      });
-      this.#answer(id, body === undefined ? "http" : "", body);
-    } catch (thrown) {
-      const error = toCoterieError(thrown);
-      status = errorCodes[error.code].http;
-      this.#answerError(id, error);
-    }
-    cancel?.();
-    logRequest(shared, { method: call.method, path: call.target, status }, startedMs);
+    answerCall(this.#shared, call, abort)
+      .then((body) => this.#answer(id, body === undefined ? "http" : "", body))
+      .catch((error: unknown) => this.#answerError(id, toCoterieError(error)));
   }
 
   #refuse(id: number, error: CoterieError): void {

@@ -2,7 +2,8 @@
 import { Readable } from "node:stream";
 import { abortable, createYielder, raceSignal } from "../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../core/errors.ts";
-import { Semaphore } from "../core/semaphore.ts";
+import { Semaphores } from "../core/semaphore.ts";
+import { kindOf } from "./client/call-queue.ts";
 import { withCheckedInput } from "./client/check-input.ts";
 import {
   abortError,
@@ -14,10 +15,11 @@ import {
   type UntypedClient,
 } from "./client/request.ts";
 import { itemParser } from "./client/stream.ts";
+import { apiLimits } from "./limits.ts";
 import { valueTypes } from "./plain-value.ts";
-import type { RequestBody } from "./request-body.ts";
+import type { RequestBody, WholeBody } from "./request-body.ts";
 import { admit, reportRefusal, runHandler, type ServerContext } from "./request.ts";
-import type { Reply, RouteName } from "./route.ts";
+import type { Reply, Route, RouteName } from "./route.ts";
 import { isStreamRoute } from "./router.ts";
 
 /** A part of an answer, with the headers of the whole. */
@@ -28,8 +30,8 @@ export function createDirectClient(
   shared: ServerContext,
   track: (request: Promise<unknown>) => void,
 ): UntypedClient {
-  // as the HTTP client does with its sockets, so that a burst waits instead of overloading the node
-  const queue = new Semaphore(64);
+  // As in `CallQueue`, a burst waits instead of overloading the node, and holds up no other kind of call.
+  const queue = new Semaphores<string>(apiLimits.openCallsOfKindMax);
   const fetch = async (name: RouteName, input: RawInput, accept?: string): Promise<Chunk> => {
     const answered = Array.fromAsync(answer(shared, queue, toRequest(name, input, accept), input));
     track(Promise.allSettled([answered]));
@@ -58,7 +60,7 @@ export function createDirectClient(
 
 async function* answer(
   shared: ServerContext,
-  queue: Semaphore,
+  queue: Semaphores<string>,
   sent: HttpRequest,
   input: RawInput,
 ): AsyncGenerator<Chunk> {
@@ -74,10 +76,11 @@ async function* answer(
     : deadline.signal;
   if (left) signal.addEventListener("abort", release); // even if the caller stops iterating
   try {
-    const request = bodyOf(sent, input);
+    const request = bodyOf(sent, input, match.route);
     await shared.clock.sleep(0, signal); // a program that polls in a loop must not starve its node
     const run = (): Promise<Reply> => runHandler({ shared, request }, match, signal);
-    const reply = await raceSignal(left ? run() : queue.run(run, signal), signal);
+    const replied = left ? run() : queue.run(kindOf(match.route.name), run, signal);
+    const reply = await raceSignal(replied, signal);
     deadline.cancel();
     input.onOpen?.();
     yield* chunksOf(shared, reply, signal);
@@ -93,8 +96,14 @@ async function* answer(
 }
 
 /** Bytes are copied in both directions, so that the program and the node never share an array. */
-function bodyOf({ headers, body }: HttpRequest, input: RawInput): RequestBody {
+function bodyOf(
+  { headers, body }: HttpRequest,
+  input: RawInput,
+  route: Route,
+): RequestBody | WholeBody {
   const streamed = streamedBody(input);
+  // Reading a stream takes turns, in which a later call without a body would start first.
+  if (!streamed && route.body?.as !== "stream") return { headers, bytes: Buffer.from(body ?? "") };
   const stream = streamed
     ? Readable.from(streamed).map((chunk: Uint8Array) => Buffer.from(chunk))
     : Readable.from(Buffer.from(body ?? ""));
