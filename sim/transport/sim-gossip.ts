@@ -7,7 +7,7 @@ import { encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
-import type { MessageValidator, PeerId, PubSub, ValidationResult } from "../../src/core/ports.ts";
+import type { GossipReach, MessageValidator, PeerId, PubSub, ValidationResult } from "../../src/core/ports.ts";
 import { netLimits } from "../../src/net/limits.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { SimNet } from "./sim-net.ts";
@@ -49,15 +49,19 @@ export class SimGossip implements PubSub {
     });
   }
 
-  async publish(topic: string, data: Uint8Array, reach: "all" | "mesh" = "all"): Promise<number> {
+  async publish(topic: string, data: Uint8Array, reach: GossipReach = "all"): Promise<number> {
     if (data.length > limits.gossipMessageBytesMax) {
       throw new CoterieError("TOO_LARGE", "a gossip message beyond the limit");
     }
     const message = { topic, data: data.slice(), id: idOf(topic, data) };
     this.#seen.set(message.id, { atMs: this.#net.clock.monotonicMs(), senders: new Set() });
-    const isForAll = reach === "all" && data.length <= limits.gossipFloodBytesMax;
+    const isForAll = reach === "flood" || (reach === "all" && data.length <= limits.gossipFloodBytesMax);
     const peers = isForAll ? this.#subscribers(topic) : [...(this.#meshes.get(topic) ?? [])];
     return this.#send(message, peers);
+  }
+
+  countRecipients(topic: string): number {
+    return this.#subscribers(topic).length;
   }
 
   /** To one neighbour, whatever the rules are; for those who keep none. */

@@ -38,7 +38,11 @@ export function readMessageValue({ data, dataBase64 = "" }: EventMessage): unkno
   return isMarked ? bytes.slice(bytesMarker.length) : bytes;
 }
 
+/** Most plain text fails this test, which is far cheaper than the `SyntaxError` of `JSON.parse`. */
+const mayBeJson = /^\s*(?:["[{]|(?:-?\d[\d.eE+-]*|true|false|null)\s*$)/;
+
 function isJson(text: string): boolean {
+  if (!mayBeJson.test(text)) return false;
   try {
     JSON.parse(text);
     return true;
@@ -52,6 +56,7 @@ function isJson(text: string): boolean {
  * `JSON.stringify` writes it. Objects, arrays and quoted strings may have any layout, as other languages give them.
  */
 function parseText(text: string): unknown {
+  if (!mayBeJson.test(text)) return text;
   try {
     const value: unknown = JSON.parse(text);
     if (JSON.stringify(value) === text) return value;

@@ -447,8 +447,9 @@ export class NodeClient {
   }
 
   /**
-   * Sends any value that `put` takes, of up to 32 KiB, to those who subscribe to the topic now, also on this node. It arrives at most
-   * once, and is not stored. Resolves with the number of neighbours that it was handed to.
+   * Sends any value that `put` takes, of up to 32 KiB, to those who subscribe to the topic now, also on this node. It arrives in order
+   * and at most once, and is not stored. Above the rate limit, the call waits. Resolves, perhaps just before the message leaves, with the
+   * number of neighbours that messages are sent to.
    */
   async publish<T = unknown>(
     topic: string,

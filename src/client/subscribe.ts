@@ -7,8 +7,8 @@ import { type Source, withOpening } from "./reconnecting.ts";
 /**
  * - `ready`: the subscription stands, so messages that are published from now on can arrive.
  * - `message`: a member, perhaps this one, has published `value`.
- * - `gap`: `missed` messages were dropped, because the loop was too slow. Without `missed`, the connection to the daemon was lost, and
- *   another `ready` follows. Messages that never reach this node, as during a partition, leave no gap.
+ * - `gap`: `missed` messages were dropped, because the loop was too slow. Without `missed`, the connection to the daemon was lost, or
+ *   the next message's author has sent some that never reached this node; another `ready` follows.
  */
 export type TopicEvent<T = unknown> =
   | {
@@ -45,6 +45,7 @@ export function topicSource(
         continue;
       }
       const { author, sentAt, missedAfter } = message;
+      if (message.afterLoss) yield* [{ kind: "gap" }, { kind: "ready" }] as const;
       const name = await nameOf(author, { signal });
       yield { kind: "message", value: readMessageValue(message), author, ...name, sentAt };
       if (missedAfter !== undefined) yield { kind: "gap", missed: missedAfter };

@@ -58,6 +58,7 @@ export class TestNet extends SimNet {
     this.pubsub = {
       subscribe: (topic) => gossip.subscribe(topic),
       meshPeers: (topic) => gossip.meshPeers(topic),
+      countRecipients: (topic) => gossip.countRecipients(topic),
       topics: () => gossip.topics(),
       onMessage: (receive) => (this.#receive = receive),
       publish: (topic, data, reach) => {

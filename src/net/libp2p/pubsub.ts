@@ -11,6 +11,7 @@ import QuickLRU from "quick-lru";
 import { CoterieError, toCoterieError } from "../../core/errors.ts";
 import { limits } from "../../core/limits.ts";
 import type {
+  GossipReach,
   MessageValidator,
   Log,
   Metrics,
@@ -67,7 +68,7 @@ export class Libp2pPubSub implements PubSub {
     this.#router.subscribe(topic);
   }
 
-  async publish(topic: string, data: Uint8Array, reach: "all" | "mesh" = "all"): Promise<number> {
+  async publish(topic: string, data: Uint8Array, reach: GossipReach = "all"): Promise<number> {
     if (data.length > limits.gossipMessageBytesMax) {
       throw new CoterieError(
         "TOO_LARGE",
@@ -75,9 +76,9 @@ export class Libp2pPubSub implements PubSub {
       );
     }
     // the router would mark it as seen, and drop each retry as a duplicate
-    if (!this.#canSend(topic)) return 0;
+    if (this.countRecipients(topic) === 0) return 0;
     this.#ticksToHeartbeat = 0;
-    const floodPublish = reach === "all" && data.length <= limits.gossipFloodBytesMax;
+    const floodPublish = reach === "flood" || (reach === "all" && data.length <= limits.gossipFloodBytesMax);
     const options = { floodPublish };
     const { recipients } = await (this.#router as Publisher).publish(topic, data, options);
     this.#metrics.count("gossip.published");
@@ -118,9 +119,11 @@ export class Libp2pPubSub implements PubSub {
   }
 
   /** A peer's subscription can arrive before the stream to it is open. */
-  #canSend(topic: string): boolean {
-    const router = this.#router;
-    return router.getSubscribers(topic).some((peer) => router.streamsOutbound.has(peer.toString()));
+  countRecipients(topic: string): number {
+    const { topics, streamsOutbound } = this.#router;
+    let count = 0;
+    for (const peer of topics.get(topic) ?? []) if (streamsOutbound.has(peer)) count++;
+    return count;
   }
 
   #validate(

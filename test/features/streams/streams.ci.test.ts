@@ -13,7 +13,7 @@ import { HookPrograms, type Pace } from "./hook-programs.ts";
 import { Watchers } from "./watchers.ts";
 
 const limitsBefore = [{ ...eventLimits }, { ...hostLimits }];
-Object.assign(eventLimits, { queueMax: 4 });
+Object.assign(eventLimits, { queuedOverheadBytes: eventLimits.queueBytesMax / 5 });
 Object.assign(hostLimits, { logFollowerRecordsMax: 4 });
 afterAll(() =>
   [eventLimits, hostLimits].forEach((each, at) => Object.assign(each, limitsBefore[at])),

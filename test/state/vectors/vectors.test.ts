@@ -114,7 +114,7 @@ describe("what was encoded then is understood now:", () => {
   test("gossip", () => {
     const bundle = decodeBundleMessage(fromHex(vectors.gossip["bundle message"]!))!;
     expect(verifyBundle(bundle, network).hash.toHex()).toBe(capable.hash.toHex());
-    expect(verifyUserEvent(fromHex(vectors.gossip["event"]!), network, atMs)).toEqual({
+    expect(verifyUserEvent(fromHex(vectors.gossip["event"]!), network, atMs)).toMatchObject({
       event: {
         topic: "news",
         author: alice.identity.peer,

@@ -21,7 +21,7 @@ export function eventCommands(event: Command): void {
     .command("publish")
     .summary("send a message to all current subscribers of a topic")
     .description(
-      "Messages are signed, at most 32 KiB, delivered at most once, and dropped after 60 s. They are not stored: use kv for data that must arrive.",
+      "Messages are signed, at most 32 KiB, delivered in order and at most once, and dropped after 60 s. They are not stored: use kv for data that must arrive.",
     )
     .argument("<topic>", "any text up to 128 bytes")
     .argument("<data>", 'the message; - reads it from stdin; "" sends an empty one')
@@ -57,6 +57,8 @@ async function subscribe(call: CommandContext, topic: string): Promise<void> {
   const { client, out } = call;
   const nameOf = liveAuthorNames(call);
   for await (const message of client.stream("GET /v1/events/{topic}", { topic })) {
+    if (message.afterLoss)
+      out.note(`messages from ${await nameOf(message.author)} may have been lost on the way`);
     if (out.json) await out.printJsonLine(message);
     else await out.printLine(messageLine(message, await nameOf(message.author), out));
     if (message.missedAfter !== undefined)

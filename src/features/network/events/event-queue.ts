@@ -3,8 +3,12 @@ import { BoundedQueue } from "../../../core/bounded-queue.ts";
 import type { UserEvent } from "./event.ts";
 import { eventLimits } from "./limits.ts";
 
-/** `missedAfter` counts the following events that found the queue full. */
-export type QueuedEvent = UserEvent & { readonly missedAfter?: number };
+export type QueuedEvent = UserEvent & {
+  /** Counts the following events that found the queue full. */
+  readonly missedAfter?: number;
+  /** Events of its author, of any topic, never reached this node since the one before it. */
+  readonly afterLoss?: true;
+};
 
 export class EventQueue {
   readonly #events: QueuedEvent[] = [];
@@ -19,15 +23,14 @@ export class EventQueue {
    * Returns false if the queue is full. The loss is then noted on the last event, since no later one may ever come. A full queue is
    * longer than any batch, so that event has not been read yet.
    */
-  put(event: UserEvent): boolean {
-    const { queueMax, queueBytesMax } = eventLimits;
-    if (this.length >= queueMax || this.#bytes + event.data.length > queueBytesMax) {
+  put(event: QueuedEvent): boolean {
+    if (this.#bytes + queuedBytes(event) > eventLimits.queueBytesMax) {
       const last = this.#events.pop()!;
       this.#events.push({ ...last, missedAfter: (last.missedAfter ?? 0) + 1 });
       return false;
     }
     this.#events.push(event);
-    this.#bytes += event.data.length;
+    this.#bytes += queuedBytes(event);
     this.#arrivals.put(true);
     return true;
   }
@@ -39,7 +42,14 @@ export class EventQueue {
     return this.#events.slice(0, max);
   }
 
-  remove(count: number): void {
-    for (const { data } of this.#events.splice(0, count)) this.#bytes -= data.length;
+  /** Returns the removed events, with any loss that was noted since `peek`. */
+  remove(count: number): QueuedEvent[] {
+    const events = this.#events.splice(0, count);
+    for (const event of events) this.#bytes -= queuedBytes(event);
+    return events;
   }
+}
+
+function queuedBytes({ data }: UserEvent): number {
+  return data.length + eventLimits.queuedOverheadBytes;
 }

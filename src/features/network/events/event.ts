@@ -22,6 +22,8 @@ export type UserEvent = {
   readonly data: Uint8Array;
 };
 
+type SaltedEvent = { readonly event: UserEvent; readonly salt: Uint8Array };
+
 const eventTag = domainTag("coterie/event");
 const eventVersion = 1;
 const signatureBytes = 64;
@@ -47,7 +49,7 @@ export function encodeUserEvent(
   event: { readonly topic: string; readonly data: Uint8Array; readonly sentAtMs: number },
   network: Uint8Array,
   identity: Identity,
-  /** 8 random bytes, so that equal events are different messages. */
+  /** 8 bytes that make equal events different messages; see `numberedSalts`. */
   salt: Uint8Array,
 ): Uint8Array {
   const body = new BinaryWriter()
@@ -71,26 +73,26 @@ export function verifyUserEvent(
   bytes: Uint8Array,
   network: Uint8Array,
   wallMs: number,
-): { event: UserEvent } | { result: ValidationResult; reason: string } {
-  let decoded: UserEvent;
+): SaltedEvent | { result: ValidationResult; reason: string } {
+  let decoded: SaltedEvent;
   try {
     decoded = decodeUserEvent(bytes, network);
   } catch (error) {
     return { result: "reject", reason: error instanceof Error ? error.message : "undecodable" };
   }
-  if (Math.abs(wallMs - decoded.sentAtMs) > eventLimits.ageMsMax) {
+  if (Math.abs(wallMs - decoded.event.sentAtMs) > eventLimits.ageMsMax) {
     return { result: "ignore", reason: "too old or from the future" };
   }
-  return { event: decoded };
+  return decoded;
 }
 
-function decodeUserEvent(bytes: Uint8Array, network: Uint8Array): UserEvent {
+function decodeUserEvent(bytes: Uint8Array, network: Uint8Array): SaltedEvent {
   const reader = new BinaryReader(bytes);
   if (reader.u8() !== eventVersion) badFormat("unknown version");
   if (!equals(reader.bytes(hashBytes), network)) badFormat("belongs to another network");
   const author = reader.bytes(authorBytes);
   const sentAtMs = Number(reader.u64());
-  reader.bytes(saltBytes);
+  const salt = reader.bytes(saltBytes);
   const topic = decodeUtf8(reader.prefixed(eventLimits.topicBytesMax));
   if (topic === "") badFormat("no topic");
   const data = reader.prefixed(eventLimits.dataBytesMax);
@@ -102,5 +104,5 @@ function decodeUserEvent(bytes: Uint8Array, network: Uint8Array): UserEvent {
   ) {
     badFormat("wrong signature");
   }
-  return { topic, author: peerIdOf(author), sentAtMs, data };
+  return { event: { topic, author: peerIdOf(author), sentAtMs, data }, salt };
 }

@@ -10,6 +10,6 @@ export const feature: Feature<UserEvents> = {
   name: "events",
   start: (context) => {
     const api = new UserEvents(context);
-    return { api, routes: eventRoutes(api) };
+    return { api, routes: eventRoutes(api), stop: () => api.stop() };
   },
 };

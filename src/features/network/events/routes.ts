@@ -1,5 +1,6 @@
+import { isUtf8 } from "node:buffer";
 import { type Static, Type } from "typebox";
-import { eventStream, jsonReply } from "../../../api/reply.ts";
+import { eventPageStream, jsonReply, type SseEvent } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
 import { decodeUtf8 } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
@@ -18,6 +19,11 @@ export const EventMessage = Type.Object(
     missedAfter: Type.Optional(
       Type.Integer({ description: "how many later messages this reader missed by being too slow" }),
     ),
+    afterLoss: Type.Optional(
+      Type.Literal(true, {
+        description: "earlier messages of the author, perhaps of other topics, never reached this node",
+      }),
+    ),
   },
   { title: "EventMessage" },
 );
@@ -25,7 +31,7 @@ export type EventMessage = Static<typeof EventMessage>;
 
 export const PublishResult = Type.Object(
   {
-    peers: Type.Integer({ minimum: 0, description: "number of peers that the event was sent to" }),
+    peers: Type.Integer({ minimum: 0, description: "number of neighbours that events are sent to now" }),
   },
   { title: "PublishResult" },
 );
@@ -40,18 +46,23 @@ export function eventRoutes(events: UserEvents) {
         bytesMax: eventLimits.dataBytesMax,
       },
       response: { as: "json", schema: PublishResult },
-      handle: async ({ params, body }) =>
-        jsonReply({ peers: await events.publish(topicParam(params), body.bytes) }),
+      handle: async ({ params, body, signal }) =>
+        jsonReply({ peers: await events.publish(topicParam(params), body.bytes, signal) }),
     }),
     defineRoute("GET /v1/events/{topic}", {
       summary: "Subscribe to the events of a topic",
       response: { as: "events", schema: EventMessage },
       handle: ({ params, signal }) =>
-        eventStream(events.subscribe(topicParam(params), signal), (event) => ({
-          data: JSON.stringify(eventMessage(event)),
-        })),
+        eventPageStream(messagePages(events.subscribe(topicParam(params), signal))),
     }),
   ];
+}
+
+async function* messagePages(
+  pages: AsyncIterable<readonly QueuedEvent[]>,
+): AsyncGenerator<SseEvent[], void> {
+  for await (const page of pages)
+    yield page.map((event) => ({ data: JSON.stringify(eventMessage(event)) }));
 }
 
 export function topicParam({ topic }: { readonly topic: string }): string {
@@ -61,11 +72,11 @@ export function topicParam({ topic }: { readonly topic: string }): string {
 }
 
 export function eventMessage(event: QueuedEvent): EventMessage {
-  const { topic, author, sentAtMs, data, missedAfter } = event;
-  const message = { topic, author, sentAt: sentAtMs, ...(missedAfter && { missedAfter }) };
-  try {
-    return { ...message, data: decodeUtf8(data) };
-  } catch {
-    return { ...message, dataBase64: data.toBase64() };
-  }
+  const { topic, author, sentAtMs, data, missedAfter, afterLoss } = event;
+  const message: EventMessage = { topic, author, sentAt: sentAtMs };
+  if (missedAfter) message.missedAfter = missedAfter;
+  if (afterLoss) message.afterLoss = afterLoss;
+  if (isUtf8(data)) message.data = decodeUtf8(data);
+  else message.dataBase64 = data.toBase64();
+  return message;
 }

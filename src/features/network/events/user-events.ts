@@ -1,21 +1,33 @@
-import { CoterieError } from "../../../core/errors.ts";
+import { toCoterieError } from "../../../core/errors.ts";
 import type { PeerId, ValidationResult } from "../../../core/ports.ts";
-import { TokenBucket, TokenBuckets } from "../../../core/token-bucket.ts";
+import { TokenBuckets } from "../../../core/token-bucket.ts";
 import { removedError } from "../../../trust/removed.ts";
 import type { Roster } from "../../../trust/roster.ts";
 import { untrustedError } from "../../../trust/untrusted.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
+import { Audience } from "./audience.ts";
+import { pack, unpack } from "./bundle.ts";
 import { encodeUserEvent, eventsTopic, type UserEvent, verifyUserEvent } from "./event.ts";
 import { EventQueue, type QueuedEvent } from "./event-queue.ts";
 import { eventLimits } from "./limits.ts";
+import { Outbox } from "./outbox.ts";
+import { numberedSalts, Sequencer } from "./sequence.ts";
+
+type Subscriber = {
+  readonly topic: string;
+  readonly queue: EventQueue;
+  readonly onEvent: ((isQueued: boolean) => void) | undefined;
+  /** The authors whose loss of messages it has yet to be told of. */
+  readonly losses: Set<PeerId>;
+};
 
 export class UserEvents {
   readonly #context: EventsContext;
-  readonly #subscribers = new Set<(event: UserEvent) => void>();
-  readonly #published = new TokenBucket({
-    burst: eventLimits.publishBurst,
-    perSecond: eventLimits.publishPerSecond,
-  });
+  readonly #gossipTopic: string;
+  readonly #subscribers = new Set<Subscriber>();
+  readonly #outbox: Outbox;
+  readonly #salts: Generator<Uint8Array, never>;
+  readonly #sequencer: Sequencer<readonly UserEvent[]>;
   readonly #authors = new TokenBuckets({
     burst: eventLimits.authorBurst,
     perSecond: eventLimits.authorPerSecond,
@@ -26,44 +38,49 @@ export class UserEvents {
   });
 
   constructor(context: EventsContext) {
+    const { admission, clock, members, metrics, net, network, node, random } = context;
     this.#context = context;
-    context.node.subscribe(eventsTopic(context.network.id), (data, from) => {
-      return this.#receive(data, from);
+    this.#gossipTopic = eventsTopic(network.id);
+    this.#salts = numberedSalts(clock, random);
+    const audience = new Audience({
+      members,
+      neighbours: () => net.connected(),
+      isTrusted: (peer) => admission.roster.isMember(peer) && !admission.roster.isUntrusted(peer),
     });
+    this.#outbox = new Outbox({
+      clock,
+      mayBundle: () => audience.readsBundles,
+      onAccepted: (event) => this.#deliver(event),
+      send: (events) => this.#send(events),
+    });
+    this.#sequencer = new Sequencer({
+      clock,
+      metrics,
+      deliver: (events) => events.forEach((event) => this.#deliver(event)),
+      onLoss: (author) => this.#subscribers.forEach(({ losses }) => losses.add(author)),
+    });
+    node.subscribe(this.#gossipTopic, (data, from) => this.#receive(data, from));
   }
 
   /**
-   * Resolves with the number of peers that the event was sent to. Subscribers on this node receive it too. Throws `OVERLOADED`
-   * or `REFUSED` for events that others would drop.
+   * Waits until the event is in the next message, and resolves with the number of peers that events are sent to. Subscribers on this
+   * node have it by then. Throws `REFUSED` for events that others would drop.
    */
-  async publish(topic: string, data: Uint8Array): Promise<number> {
-    const { admission, clock, identity, network, node, random } = this.#context;
+  async publish(topic: string, data: Uint8Array, signal?: AbortSignal): Promise<number> {
+    const { admission, identity, node } = this.#context;
     if (admission.roster.standingOf(identity.peer)?.kind === "removed")
       throw removedError("publish events");
     if (admission.roster.isUntrusted(identity.peer)) throw untrustedError("publish events");
-    if (!this.#published.take(clock.monotonicMs())) {
-      const { publishPerSecond } = eventLimits;
-      const message = `a node can publish at most ${publishPerSecond} events a second`;
-      throw new CoterieError("OVERLOADED", message, { hint: "publish fewer, larger events" });
-    }
-    const sentAtMs = clock.wallMs();
-    const salt = random.bytes(8);
-    const bytes = encodeUserEvent({ topic, data, sentAtMs }, network.id, identity, salt);
-    const peers = await node.publish(eventsTopic(network.id), bytes);
-    this.#deliver({ topic, author: identity.peer, sentAtMs, data });
-    return peers;
+    await this.#outbox.add({ topic, author: identity.peer, data }, signal);
+    return node.countRecipients(this.#gossipTopic);
   }
 
-  /** The events of one topic from now on. A slow reader misses those that exceed its queue. */
-  async *subscribe(topic: string, signal: AbortSignal): AsyncGenerator<QueuedEvent, void> {
+  /** The events of one topic from now on, in pages. A slow reader misses those that exceed its queue. */
+  async *subscribe(topic: string, signal: AbortSignal): AsyncGenerator<QueuedEvent[], void> {
     const queue = new EventQueue();
     const stop = this.listen(topic, queue);
     try {
-      for (;;) {
-        const [event] = await queue.peek(1, signal);
-        queue.remove(1);
-        yield event!;
-      }
+      for (;;) yield queue.remove((await queue.peek(eventLimits.pageEventsMax, signal)).length);
     } finally {
       stop();
     }
@@ -74,14 +91,27 @@ export class UserEvents {
    * @internal
    */
   listen(topic: string, queue: EventQueue, onEvent?: (isQueued: boolean) => void): () => void {
-    const receive = (event: UserEvent): void => {
-      if (event.topic !== topic) return;
-      const isQueued = queue.put(event);
-      if (!isQueued) this.#context.metrics.count("events.slow_subscriber");
-      onEvent?.(isQueued);
-    };
-    this.#subscribers.add(receive);
-    return () => this.#subscribers.delete(receive);
+    const subscriber: Subscriber = { topic, queue, onEvent, losses: new Set() };
+    this.#subscribers.add(subscriber);
+    return () => this.#subscribers.delete(subscriber);
+  }
+
+  /** Sends the events that `publish` has accepted. */
+  stop(): Promise<void> {
+    this.#sequencer.flush();
+    return this.#outbox.stop();
+  }
+
+  async #send(events: readonly UserEvent[]): Promise<void> {
+    const { identity, log, metrics, network, node } = this.#context;
+    try {
+      const bytes = encodeUserEvent(pack(events), network.id, identity, this.#salts.next().value);
+      // If large messages went only to the mesh, small ones would overtake them all the time.
+      await node.publish(this.#gossipTopic, bytes, "flood");
+    } catch (error) {
+      metrics.count("events.unsent");
+      log.warn("could not send events", { reason: toCoterieError(error).message });
+    }
   }
 
   #receive(data: Uint8Array, from: PeerId): ValidationResult {
@@ -94,18 +124,28 @@ export class UserEvents {
       if (!admission.roster.isMember(author)) return this.#ignore("no_member");
       if (admission.roster.isUntrusted(author)) return this.#ignore("untrusted");
       if (!this.#authors.take(author, nowMs)) {
-        // an honest node refuses to publish so much
+        // an honest node never sends so much
         return from === author
           ? this.#refuseFlood(from, "author_over_rate")
           : this.#ignore("author_over_rate");
       }
-      this.#deliver(verified.event);
-      return "accept";
+      return this.#accept(verified.event, verified.salt);
     }
     const { result, reason } = verified;
     metrics.count(`events.${result}`);
     log.debug("dropped an event", { from, reason });
     return result;
+  }
+
+  #accept(packed: UserEvent, salt: Uint8Array): ValidationResult {
+    let events: UserEvent[];
+    try {
+      events = unpack(packed);
+    } catch {
+      return this.#ignore("bad_bundle"); // A relay on 0.9.0 cannot tell, so nobody is blamed.
+    }
+    this.#sequencer.add(packed.author, salt, events);
+    return "accept";
   }
 
   #refuseFlood(from: PeerId, counter: string): ValidationResult {
@@ -120,13 +160,23 @@ export class UserEvents {
   }
 
   #deliver(event: UserEvent): void {
-    for (const receive of this.#subscribers) receive(event);
+    let copy: UserEvent | undefined;
+    for (const { topic, queue, onEvent, losses } of this.#subscribers) {
+      if (topic !== event.topic) continue;
+      // A view would keep its whole bundle in memory, beyond the bound of the queue.
+      copy ??= { ...event, data: new Uint8Array(event.data) };
+      const isQueued = queue.put(losses.has(event.author) ? { ...copy, afterLoss: true } : copy);
+      if (isQueued) losses.delete(event.author);
+      else this.#context.metrics.count("events.slow_subscriber");
+      onEvent?.(isQueued);
+    }
   }
 }
 
 type EventsContext = Pick<
   FeatureContext,
-  "clock" | "identity" | "log" | "metrics" | "network" | "node" | "random"
+  "clock" | "identity" | "log" | "members" | "metrics" | "network" | "node" | "random"
 > & {
+  readonly net: Pick<FeatureContext["net"], "connected">;
   readonly admission: { readonly roster: Pick<Roster, "isMember" | "isUntrusted" | "standingOf"> };
 };

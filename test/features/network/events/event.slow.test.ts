@@ -30,6 +30,7 @@ describe("an event", () => {
       .filter((text) => topicProblem(text) === undefined);
     const property = fc.property(topic, fc.uint8Array({ maxLength: 300 }), (name, data) => {
       expect(verifyUserEvent(encoded(name, data), network, nowMs)).toEqual({
+        salt: expect.any(Uint8Array),
         event: { topic: name, author: alice.peer, sentAtMs: nowMs, data },
       });
     });

@@ -55,9 +55,9 @@ test("a failing hook that is added again still gets the messages that were waiti
 });
 
 test("messages beyond the queue are reported to the command and in the status, until that is dismissed", async () => {
-  const { queueMax } = eventLimits;
-  Object.assign(eventLimits, { queueMax: 4 });
-  onTestFinished(() => void Object.assign(eventLimits, { queueMax }));
+  const { queueBytesMax, queuedOverheadBytes } = eventLimits;
+  Object.assign(eventLimits, { queueBytesMax: 4 * (queuedOverheadBytes + 1) });
+  onTestFinished(() => void Object.assign(eventLimits, { queueBytesMax }));
   const scene = await startFailingHook();
   await scene.publish(7);
   await scene.repair(2);
