@@ -159,3 +159,11 @@ test("a page is told that its token covers no topics, members or leases", async 
   ])
     await codedError(call, "REFUSED");
 });
+
+test("messages that never reached the node are a gap, after which the subscription stands", async () => {
+  const message = { topic: "t", author: "ann", sentAt: 1, data: "next", afterLoss: true };
+  const events = nodeWith([[]], [message]).subscribe("t");
+  const kinds = await Array.fromAsync({ length: 4 }, async () => (await events.next()).value?.kind);
+  expect(kinds).toEqual(["ready", "gap", "ready", "message"]);
+  await events.return();
+});

@@ -5,6 +5,8 @@ export const eventLimits = {
   bundleEventsMax: 512,
   /** Events that follow a message within this time wait for each other. */
   lingerMs: 2,
+  /** How long a new member whose release is not known yet keeps events from being bundled. */
+  newcomerMs: 60_000,
   /** Events that are older, or further in the future, are ignored. */
   ageMsMax: 60_000,
   /** How long a message waits for one that it has overtaken, and how many do so, of all authors. */

@@ -43,6 +43,7 @@ export class UserEvents {
     this.#gossipTopic = eventsTopic(network.id);
     this.#salts = numberedSalts(clock, random);
     const audience = new Audience({
+      clock,
       members,
       neighbours: () => net.connected(),
       isTrusted: (peer) => admission.roster.isMember(peer) && !admission.roster.isUntrusted(peer),

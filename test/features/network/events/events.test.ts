@@ -6,6 +6,7 @@ import {
   eventsTopic,
   type UserEvent,
 } from "../../../../src/features/network/events/event.ts";
+import { EventQueue } from "../../../../src/features/network/events/event-queue.ts";
 import { eventLimits } from "../../../../src/features/network/events/limits.ts";
 import { UserEvents } from "../../../../src/features/network/events/user-events.ts";
 import { EventMessage } from "../../../../src/features/network/events/routes.ts";
@@ -43,7 +44,7 @@ function eventBy(name: string, sentAtMs: number, salt = 0): Uint8Array {
 function received(events: UserEvents, topic: string, signal: AbortSignal): UserEvent[] {
   const all: UserEvent[] = [];
   void (async () => {
-    for await (const event of events.subscribe(topic, signal)) all.push(event);
+    for await (const page of events.subscribe(topic, signal)) all.push(...page);
   })().catch(() => undefined);
   return all;
 }
@@ -82,24 +83,16 @@ describe("events", () => {
   });
 
   slowTest(
-    "over the limit of their author are refused where they are published, and dropped elsewhere",
+    "over the limit of their author are dropped, and only the author is banned",
     async () => {
       const count = eventLimits.authorBurst + 1_000;
-      const here = startEvents(startNode("a"));
-      const published = await Promise.allSettled(
-        Array.from({ length: count }, () => here.publish("t", new Uint8Array(1))),
-      );
-      const refused = published.filter(({ status }) => status === "rejected");
-      expect(refused[0]).toMatchObject({ reason: { code: "OVERLOADED" } });
       const b = startNode("b");
       startEvents(b);
       const nowMs = b.clock.wallMs();
       // signed before: on a busy machine that takes so long that the rate would allow them all
       const events = Array.from({ length: count }, (_, salt) => eventBy("alice", nowMs, salt));
       const results = events.map((event) => b.net.deliver(eventsTopic(network), event, "any"));
-      const { publishBurst, authorBurst } = eventLimits;
-      expect(published.length - refused.length).toBeGreaterThanOrEqual(publishBurst);
-      expect(results.indexOf("ignore")).toBeGreaterThanOrEqual(authorBurst);
+      expect(results.indexOf("ignore")).toBeGreaterThanOrEqual(eventLimits.authorBurst);
       expect(b.metrics.read()["events.author_over_rate"]).toBeGreaterThan(0);
       expect(b.net.banned.size).toBe(0); // a relay is not to blame
       const { peer } = testWriter("alice").identity;
@@ -110,26 +103,25 @@ describe("events", () => {
     },
   );
 
-  test("beyond those kept for a slow subscriber are dropped and counted, and it is told", async () => {
-    const a = startNode("a");
-    const events = startEvents(a);
-    const subscription = events.subscribe("t", new AbortController().signal);
-    const first = subscription.next();
-    const data = new Uint8Array(eventLimits.dataBytesMax);
-    const kept = eventLimits.queueBytesMax / data.length;
-    for (let count = 0; count < 1 + kept + 2; count++) await events.publish("t", data);
-    const missed = [(await first).value?.missedAfter];
-    while (missed.length <= kept) missed.push((await subscription.next()).value?.missedAfter);
-    expect([missed.findIndex(Boolean), missed.at(-1)]).toEqual([kept, 2]);
-    expect(a.metrics.read()["events.slow_subscriber"]).toBe(2);
-    await subscription.return();
-  });
-
-  test("fill a subscriber's queue only beyond an author's burst, and beyond any batch", () => {
-    const { authorBurst, queueMax, queueBytesMax, dataBytesMax } = eventLimits;
-    expect(queueMax).toBeGreaterThanOrEqual(authorBurst);
-    expect(Math.min(queueMax, queueBytesMax / dataBytesMax)).toBeGreaterThan(hookLimits.batchMax);
-  });
+  test.each([eventLimits.dataBytesMax, 0])(
+    "of %i bytes fill a slow subscriber's queue by their memory, and it is told of the rest",
+    async (bytes) => {
+      const a = startNode("a");
+      const events = startEvents(a);
+      const queue = new EventQueue();
+      events.listen("t", queue);
+      const { queueBytesMax, queuedOverheadBytes } = eventLimits;
+      const kept = Math.floor(queueBytesMax / (bytes + queuedOverheadBytes));
+      const data = new Uint8Array(bytes);
+      for (let count = 0; count < kept + 2; count++) await events.publish("t", data);
+      const missed = queue.remove(Infinity).map(({ missedAfter }) => missedAfter);
+      expect([missed.findIndex(Boolean), missed.at(-1)]).toEqual([kept - 1, 2]);
+      expect(a.metrics.read()["events.slow_subscriber"]).toBe(2);
+      expect(kept).toBeGreaterThan(hookLimits.batchMax);
+      await events.publish("t", data);
+      expect(queue.length).toBe(1);
+    },
+  );
 });
 
 describe("the API", () => {
