@@ -7,7 +7,13 @@ import { encodeUtf8, BinaryWriter } from "../../src/core/codec.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { sha256 } from "../../src/core/identity.ts";
 import { limits } from "../../src/core/limits.ts";
-import type { GossipReach, MessageValidator, PeerId, PubSub, ValidationResult } from "../../src/core/ports.ts";
+import type {
+  GossipReach,
+  MessageValidator,
+  PeerId,
+  PubSub,
+  ValidationResult,
+} from "../../src/core/ports.ts";
 import { netLimits } from "../../src/net/limits.ts";
 import type { Prng } from "../engine/prng.ts";
 import type { SimNet } from "./sim-net.ts";
@@ -55,7 +61,8 @@ export class SimGossip implements PubSub {
     }
     const message = { topic, data: data.slice(), id: idOf(topic, data) };
     this.#seen.set(message.id, { atMs: this.#net.clock.monotonicMs(), senders: new Set() });
-    const isForAll = reach === "flood" || (reach === "all" && data.length <= limits.gossipFloodBytesMax);
+    const isForAll =
+      reach === "flood" || (reach === "all" && data.length <= limits.gossipFloodBytesMax);
     const peers = isForAll ? this.#subscribers(topic) : [...(this.#meshes.get(topic) ?? [])];
     return this.#send(message, peers);
   }

@@ -163,7 +163,10 @@ test("a page is told that its token covers no topics, members or leases", async 
 test("messages that never reached the node are a gap, after which the subscription stands", async () => {
   const message = { topic: "t", author: "ann", sentAt: 1, data: "next", afterLoss: true };
   const events = nodeWith([[]], [message]).subscribe("t");
-  const kinds = await Array.fromAsync({ length: 4 }, async () => (await events.next()).value?.kind);
-  expect(kinds).toEqual(["ready", "gap", "ready", "message"]);
-  await events.return();
+  expect((await take(events, 4)).map(({ kind }) => kind)).toEqual([
+    "ready",
+    "gap",
+    "ready",
+    "message",
+  ]);
 });

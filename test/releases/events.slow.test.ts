@@ -17,7 +17,12 @@ async function startGroup() {
   const group = await namedDaemons(["cat", "old"], builds);
   const { ticket } = JSON.parse(await group.run("cat", "--json invite")) as { ticket: string };
   const dataDir = join(group.folder, "ann");
-  const settings = { "node.name": "ann", "network.mdns": false };
+  const settings = {
+    "node.name": "ann",
+    "network.listen": "/ip4/127.0.0.1/tcp/0",
+    "network.mdns": false,
+    "network.portMapping": false,
+  };
   const ann = await openNode({ dataDir, ticket, enableFaults: true, settings });
   onTestFinished(() => ann.stop());
   const peerOf = (name: string): string => group.daemons.get(name)!.info.peerId;
@@ -117,7 +122,9 @@ test(`events come in order and once while members stop, crash, upgrade and downg
   };
   const subscribers = [await subscribe("cat"), await subscribe("old")];
   const check = async ({ heard, owed, isNumbered }: (typeof subscribers)[number]) => {
-    await expect.poll(() => violations(heard, { owed, isNumbered: () => isNumbered }), soon).toEqual([]);
+    await expect
+      .poll(() => violations(heard, { owed, isNumbered: () => isNumbered }), soon)
+      .toEqual([]);
   };
   const publish = async (to: typeof subscribers): Promise<void> => {
     const { texts } = await group.publish(1 + prng.below(60));
@@ -134,7 +141,9 @@ test(`events come in order and once while members stop, crash, upgrade and downg
       group.builds[name] = prng.pick([root, buildRelease(lastRelease)]);
       await group.start(name);
     })().finally(() => (isAway = false));
-    await expect.poll(() => publish(subscribers).then(() => isAway), { ...soon, interval: 50 }).toBe(false);
+    await expect
+      .poll(() => publish(subscribers).then(() => isAway), { ...soon, interval: 50 })
+      .toBe(false);
     await returning;
     subscribers.push(await subscribe(name));
   }

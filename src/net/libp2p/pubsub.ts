@@ -78,7 +78,8 @@ export class Libp2pPubSub implements PubSub {
     // the router would mark it as seen, and drop each retry as a duplicate
     if (this.countRecipients(topic) === 0) return 0;
     this.#ticksToHeartbeat = 0;
-    const floodPublish = reach === "flood" || (reach === "all" && data.length <= limits.gossipFloodBytesMax);
+    const floodPublish =
+      reach === "flood" || (reach === "all" && data.length <= limits.gossipFloodBytesMax);
     const options = { floodPublish };
     const { recipients } = await (this.#router as Publisher).publish(topic, data, options);
     this.#metrics.count("gossip.published");

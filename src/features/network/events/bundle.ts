@@ -34,7 +34,7 @@ export function pack(events: readonly UserEvent[]): UserEvent {
 export function unpack(packed: UserEvent): UserEvent[] {
   if (packed.topic !== bundleTopic) return [packed];
   const events: UserEvent[] = [];
-  for (const reader = new BinaryReader(packed.data); reader.remaining > 0; ) {
+  for (const reader = new BinaryReader(packed.data); reader.remaining > 0;) {
     if (events.length === eventLimits.bundleEventsMax) badFormat("too many events in a bundle");
     const sentAtMs = packed.sentAtMs + reader.u16();
     const topic = decodeUtf8(reader.prefixed(eventLimits.topicBytesMax));

@@ -21,7 +21,8 @@ export const EventMessage = Type.Object(
     ),
     afterLoss: Type.Optional(
       Type.Literal(true, {
-        description: "earlier messages of the author, perhaps of other topics, never reached this node",
+        description:
+          "earlier messages of the author, perhaps of other topics, never reached this node",
       }),
     ),
   },
@@ -31,7 +32,10 @@ export type EventMessage = Static<typeof EventMessage>;
 
 export const PublishResult = Type.Object(
   {
-    peers: Type.Integer({ minimum: 0, description: "number of neighbours that events are sent to now" }),
+    peers: Type.Integer({
+      minimum: 0,
+      description: "number of neighbours that events are sent to now",
+    }),
   },
   { title: "PublishResult" },
 );

@@ -10,12 +10,15 @@ import { eventLimits } from "./limits.ts";
 
 /** The salts of this node's messages. */
 export function* numberedSalts(clock: Clock, random: Random): Generator<Uint8Array, never> {
-  for (let lastMs = -Infinity; ; ) {
+  for (let lastMs = -Infinity; ;) {
     const run = random.bytes(4);
     for (let number = 0; number < 2 ** 31; number++) {
       const followsClosely = clock.monotonicMs() - lastMs < eventLimits.holdMs;
       lastMs = clock.monotonicMs();
-      yield new BinaryWriter().bytes(run).u32(2 * number + Number(followsClosely)).finish();
+      yield new BinaryWriter()
+        .bytes(run)
+        .u32(2 * number + Number(followsClosely))
+        .finish();
     }
   }
 }
@@ -33,7 +36,10 @@ type Run<Message> = {
   readonly id: number;
   next: number;
   /** The messages that wait for an earlier one, by their numbers. */
-  readonly held: Map<number, { readonly message: Message; readonly cancel: (() => void) | undefined }>;
+  readonly held: Map<
+    number,
+    { readonly message: Message; readonly cancel: (() => void) | undefined }
+  >;
 };
 
 export class Sequencer<Message> {
@@ -61,8 +67,12 @@ export class Sequencer<Message> {
     }
     if (number < run.next || run.held.has(number)) return metrics.count("events.late");
     const giveUp = (): void => this.#release(run, number);
-    const waits = number > run.next && followsClosely && this.#heldCount < eventLimits.heldMessagesMax;
-    run.held.set(number, { message, cancel: waits ? clock.after(eventLimits.holdMs, giveUp) : undefined });
+    const waits =
+      number > run.next && followsClosely && this.#heldCount < eventLimits.heldMessagesMax;
+    run.held.set(number, {
+      message,
+      cancel: waits ? clock.after(eventLimits.holdMs, giveUp) : undefined,
+    });
     this.#heldCount++;
     if (!waits) giveUp();
   }

@@ -23,7 +23,6 @@ function setLimits(limits: Partial<Record<keyof typeof eventLimits, number>>): v
 
 /** Publishes three events at once, and tells whether any of them shared a message. */
 async function bundles(member: Member): Promise<boolean> {
-
   member.net.published.length = 0;
   await Promise.all(numbers(3).map((text) => member.publish(text)));
   await until(() => member.sent().flat().length === 3);
@@ -179,11 +178,22 @@ describe("a receiver", () => {
     return { topic: "t", author: alice.peer, sentAtMs, data: encodeUtf8(text) };
   };
   /** Hands it the message of Alice with that number, whose text is the number too. */
-  function deliver(to: Member, number: number, given: Partial<UserEvent> & { run?: number; isLone?: true } = {}) {
+  function deliver(
+    to: Member,
+    number: number,
+    given: Partial<UserEvent> & { run?: number; isLone?: true } = {},
+  ) {
     const { run = 1, isLone } = given;
-    const salt = new BinaryWriter().u32(run).u32(2 * number + (isLone ? 0 : 1)).finish();
+    const salt = new BinaryWriter()
+      .u32(run)
+      .u32(2 * number + (isLone ? 0 : 1))
+      .finish();
     const event = { ...eventOf(`${number}`, to.clock.wallMs()), ...given };
-    return to.net.deliver(eventsTopic(network), encodeUserEvent(event, network, alice, salt), alice.peer);
+    return to.net.deliver(
+      eventsTopic(network),
+      encodeUserEvent(event, network, alice, salt),
+      alice.peer,
+    );
   }
   /** With `!` before an event that follows a loss. */
   async function heardBy(member: Member): Promise<string> {
@@ -238,7 +248,9 @@ describe("a receiver", () => {
 
   test("ignores a bundle that is malformed or has too many events, and blames nobody", async () => {
     const a = await startMember("a");
-    const { data: tooMany } = pack(numbers(eventLimits.bundleEventsMax + 1).map((text) => eventOf(text)));
+    const { data: tooMany } = pack(
+      numbers(eventLimits.bundleEventsMax + 1).map((text) => eventOf(text)),
+    );
     for (const data of [tooMany, tooMany.subarray(0, 10)])
       expect(deliver(a, 0, { topic: bundleTopic, data })).toBe("ignore");
     expect([await heardBy(a), a.net.banned.size]).toEqual(["", 0]);

@@ -47,7 +47,10 @@ class Group {
     if (one === other || this.#links.has(linkName(one, other))) return;
     this.#links.set(linkName(one, other), this.#nowMs);
     one.net.connect(other.net);
-    for (const [from, to] of [[one, other], [other, one]] as const) {
+    for (const [from, to] of [
+      [one, other],
+      [other, one],
+    ] as const) {
       const direction = from.net.internet.wires.direction(from.identity.peer, to.identity.peer);
       const [delayMs, jitterMs] = [this.#prng.between(1, 15), this.#prng.between(0, 10)];
       Object.assign(direction, { delayMs, jitterMs, duplicates: 0.05 });
@@ -121,30 +124,36 @@ function linkName(one: Member, other: Member): string {
   return [one.identity.peer, other.identity.peer].toSorted().join(" ");
 }
 
-test.each(seeds)("events come in order, once, and with each gap reported: seed %i", async (seed) => {
-  const { queueBytesMax } = eventLimits;
-  Object.assign(eventLimits, { queueBytesMax: 512 * 1024 });
-  onTestFinished(() => void Object.assign(eventLimits, { queueBytesMax }));
-  const current = await Promise.all(["ann", "bob", "cat", "slow"].map((name) => startMember(name)));
-  const old = await startMember("old", { version: "0.9.0" });
-  const all = [...current, old];
-  const group = new Group(all, new Prng(seed));
-  current[3]!.pauseMs = slowPauseMs;
-  for (const member of all.slice(1)) {
-    group.connect(all[0]!, member);
-    await link(all[0]!, member);
-  }
-  await until(() => all.every(({ members }) => members.all().length === all.length), 120_000);
-  for (const publisher of group.publishers) await group.greet(publisher);
-  for (let step = 0; step < 150; step++) await group.step();
-  await group.finish();
-  for (const member of all) {
-    const owed = group.owed.get(member)!;
-    const heard: (Heard | "restart")[] = [...member.heard];
-    for (const restart of group.restarts) if (restart.member === member) heard.splice(restart.at, 0, "restart");
-    expect(violations(heard, { owed, isNumbered: () => member !== old })).toEqual([]);
-  }
-});
+test.each(seeds)(
+  "events come in order, once, and with each gap reported: seed %i",
+  async (seed) => {
+    const { queueBytesMax } = eventLimits;
+    Object.assign(eventLimits, { queueBytesMax: 512 * 1024 });
+    onTestFinished(() => void Object.assign(eventLimits, { queueBytesMax }));
+    const current = await Promise.all(
+      ["ann", "bob", "cat", "slow"].map((name) => startMember(name)),
+    );
+    const old = await startMember("old", { version: "0.9.0" });
+    const all = [...current, old];
+    const group = new Group(all, new Prng(seed));
+    current[3]!.pauseMs = slowPauseMs;
+    for (const member of all.slice(1)) {
+      group.connect(all[0]!, member);
+      await link(all[0]!, member);
+    }
+    await until(() => all.every(({ members }) => members.all().length === all.length), 120_000);
+    for (const publisher of group.publishers) await group.greet(publisher);
+    for (let step = 0; step < 150; step++) await group.step();
+    await group.finish();
+    for (const member of all) {
+      const owed = group.owed.get(member)!;
+      const heard: (Heard | "restart")[] = [...member.heard];
+      for (const restart of group.restarts)
+        if (restart.member === member) heard.splice(restart.at, 0, "restart");
+      expect(violations(heard, { owed, isNumbered: () => member !== old })).toEqual([]);
+    }
+  },
+);
 
 test.each([
   [["a 0", "a 0"], "a 0 came twice"],

@@ -11,7 +11,10 @@ type Expectations = {
 };
 
 /** What is wrong with all that one subscriber has got. `restart` is where its daemon was gone, which the library reports as a gap. */
-export function violations(heard: readonly (Heard | "restart")[], { owed, isNumbered }: Expectations): string[] {
+export function violations(
+  heard: readonly (Heard | "restart")[],
+  { owed, isNumbered }: Expectations,
+): string[] {
   const found: string[] = [];
   const seen = new Set<string>();
   const latest = new Map<string, { number: number; missed: number }>();

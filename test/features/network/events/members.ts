@@ -94,4 +94,5 @@ export function knows({ members }: Member, { identity: { peer } }: Member): bool
 
 export const textsOf = ({ heard }: Member): string[] => heard.map(({ data }) => data!);
 
-export const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => `${at}`);
+export const numbers = (count: number): string[] =>
+  Array.from({ length: count }, (_, at) => `${at}`);

@@ -12,12 +12,17 @@ test("the events of the command line, of a closed connection and of a disposed n
   const { lingerMs } = eventLimits;
   onTestFinished(() => void Object.assign(eventLimits, { lingerMs }));
   const [, ticket] = (await joining(daemons.get("bob")!)) as [string, string];
+  const settings = {
+    "network.listen": "/ip4/127.0.0.1/tcp/0",
+    "network.mdns": false,
+    "network.portMapping": false,
+  };
   const dataDir = join(folder, "ann");
   await using bob = await connect(join(folder, "bob"));
   await using events = bob.subscribe("t");
   await events.next();
   {
-    await using ann = await openNode({ dataDir, ticket, settings: { "network.mdns": false } });
+    await using ann = await openNode({ dataDir, ticket, settings });
     await expect.poll(() => ann.publish("other", ""), soon).toEqual({ peers: 1 });
     // From here on, only the stop can send a bundle.
     Object.assign(eventLimits, { lingerMs: 3_600_000 });
