@@ -7,7 +7,7 @@ import { mergeClasses, type Entry } from "../src/state/format/entry.ts";
 import type { WriteOptions } from "../src/state/writes/local-writes.ts";
 import type { State } from "../src/state/state.ts";
 import type { Write } from "../src/state/write.ts";
-import { counterAdd, counterDelete } from "../src/crdt/counter.ts";
+import { counterAdd, counterDelete, sharedCounterAdd } from "../src/crdt/counter.ts";
 import { logAppend, logCompact, logDelete } from "../src/crdt/log.ts";
 import { multiValueWrite } from "../src/crdt/multi-value.ts";
 import { recordChange, recordDelete } from "../src/crdt/record.ts";
@@ -115,7 +115,7 @@ export function requestsOf(
     case "remove":
       return one(setRemove(state, namespace, setName, elementOf(operation)));
     case "count":
-      return one(counterAdd(`c${key}`, amountOf(operation)));
+      return one(sharedCounterAdd(`c${key}`, amountOf(operation)));
     case "uncount":
       return one(counterDelete(`c${key}`));
     case "append":

@@ -4,7 +4,7 @@ import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { CoterieError } from "../../src/core/errors.ts";
 import { ifFound } from "../../src/core/if-found.ts";
 import type { Value } from "../../src/core/value.ts";
-import { counterAdd, counterDelete } from "../../src/crdt/counter.ts";
+import { sharedCounterAdd, counterDelete } from "../../src/crdt/counter.ts";
 import { logAppend, logDelete } from "../../src/crdt/log.ts";
 import { getMultiValue, multiValueWrite } from "../../src/crdt/multi-value.ts";
 import { getRecord, recordChange, recordDelete } from "../../src/crdt/record.ts";
@@ -93,7 +93,7 @@ export class Desk {
         register: () => registerEntry(name, text(value)),
         multi: () => multiValueWrite(state, ns, name, text(value)),
         record: () => recordChange(state, ns, name, [{ name: field, value: text(value) }]),
-        counter: () => counterAdd(name, amount ?? amountOfText(value)),
+        counter: () => sharedCounterAdd(name, amount ?? amountOfText(value)),
         set: () => setAdd(state, ns, name, value),
         log: () => logAppend(name, text(value)),
       }[type](),

@@ -7,7 +7,7 @@ import { encodeUtf8, BinaryReader, BinaryWriter } from "../core/codec.ts";
 import { CoterieError } from "../core/errors.ts";
 import { authorBytes, peerIdOf } from "../core/ids.ts";
 import type { PeerId } from "../core/ports.ts";
-import { mergeClasses, decodeEntry } from "../state/format/entry.ts";
+import { mergeClasses, decodeEntry, type Entry } from "../state/format/entry.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
 import type { ReadEntry } from "../state/storage/live-entries.ts";
 import { isLater } from "../state/merge.ts";
@@ -68,6 +68,15 @@ export function counterAdd(key: string, by: bigint): DeferredWrite {
     return { class: mergeClasses.perWriter, type: counterType, key, body, epoch, extensions };
   };
   return counterWrite(key, make);
+}
+
+/** @internal As `counterAdd`, but those of one batch share an entry, so that they need not wait for each other. */
+export function sharedCounterAdd(key: string, by: bigint): DeferredWrite {
+  const amend = (entry: Entry): Entry => {
+    const sums = addSums(decodeCounterSums(entry.body)!, sumsOf(by));
+    return { ...entry, body: encodeCounterSums(sums) };
+  };
+  return { ...counterAdd(key, by), amend };
 }
 
 export function sumsOf(amount: bigint): CounterSums {

@@ -50,9 +50,14 @@ export type DeferredWrite = Omit<KeyRef, "namespace"> & {
   /**
    * Creates the entry from the live ones of the key, which can be iterated repeatedly. Returns undefined if there is nothing
    * to write. Throws a `CoterieError` to refuse. Runs inside the transaction, so it must be fast: a key can have very many
-   * entries.
+   * entries. `earlier` is the last entry of the key that the same batch has made, which is not live yet.
    */
-  readonly make: (live: KeyEntries, at: WriterStamp) => Entry | undefined;
+  readonly make: (live: KeyEntries, at: WriterStamp, earlier?: Entry) => Entry | undefined;
+  /**
+   * @internal Writes of one key that have this share an entry: the first in a batch makes it, and the others amend it instead. The entry
+   * must keep its size. Throws a `CoterieError` to refuse only this write.
+   */
+  readonly amend?: (entry: Entry) => Entry;
   /** Runs inside the transaction if the entry is written, so that rows of a feature are committed together with it. */
   readonly onAccepted?: () => void;
 };
@@ -61,6 +66,17 @@ export type Write = Entry | DeferredWrite;
 
 export function isDeferred(write: Write): write is DeferredWrite {
   return "make" in write;
+}
+
+/** @internal True if a batch can have several such writes of one key. */
+export function allowsDuplicates(write: Write): boolean {
+  if (isDeferred(write) && write.amend !== undefined) return true;
+  return write.class === mergeClasses.appendOnly && !(isDeferred(write) && write.alone === true);
+}
+
+/** @internal */
+export function keyIdOf(write: Write): string {
+  return `${write.class} ${write.type} ${write.key}`;
 }
 
 /** @internal */
@@ -115,16 +131,29 @@ export function resolveWrites(
   const accepted: DeferredWrite[] = [];
   const refused = new Map<number, CoterieError>();
   const read = new Map<Entry, readonly LiveEntry[]>();
+  /** For each key that can occur again, the place of its last entry. */
+  const places = new Map<string, number>();
   let bytes = 0;
   for (const [index, write] of writes.entries()) {
     try {
-      const entry = isDeferred(write) ? makeEntry(store, namespace, write, at, read) : write;
+      const keyId = isDeferred(write) && allowsDuplicates(write) ? keyIdOf(write) : undefined;
+      const place = keyId === undefined ? undefined : places.get(keyId);
+      const earlier = place === undefined ? undefined : entries[place];
+      if (isDeferred(write) && write.amend !== undefined && earlier !== undefined) {
+        entries[place!] = write.amend(earlier);
+        accepted.push(write);
+        continue;
+      }
+      const entry = isDeferred(write)
+        ? makeEntry(store, namespace, write, { at, earlier, read })
+        : write;
       if (entry === undefined) continue;
       // The quota exempts checkpoints, as they normally replace more than they add.
       const charged = hasNewItems(entry, at.stamp) ? { ...entry, range: undefined } : entry;
       budget?.(charged, () => removesContent(store, namespace, write, entry));
       if (isDeferred(write)) bytes += encodeEntry(entry).length;
       if (bytes > deferredBytesMax && entries.length > 0) throw contentionError();
+      if (keyId !== undefined) places.set(keyId, entries.length);
       entries.push(entry);
       if (isDeferred(write)) accepted.push(write);
     } catch (error) {
@@ -159,12 +188,17 @@ function removesContent(
 /** Causal contexts can grow after a write was queued with an estimated size. This keeps the batch within its limit. */
 const deferredBytesMax = limits.batchBytesMax / 2;
 
+type BatchSoFar = {
+  readonly at: WriterStamp;
+  readonly earlier: Entry | undefined;
+  readonly read: Map<Entry, readonly LiveEntry[]>;
+};
+
 function makeEntry(
   store: StoreReader,
   namespace: string,
   write: DeferredWrite,
-  at: WriterStamp,
-  read: Map<Entry, readonly LiveEntry[]>,
+  { at, earlier, read }: BatchSoFar,
 ): Entry | undefined {
   const keyRef = keyRefOf(namespace, write);
   // Writes of the other types need only the first of what may be very many entries.
@@ -176,7 +210,7 @@ function makeEntry(
     select: (filter) => (all?.length === 0 ? [] : liveEntries(store, keyRef, filter)),
     restarts: () => readRestarts(store),
   };
-  const entry = write.make(live, at);
+  const entry = write.make(live, at, earlier);
   if (entry !== undefined && all !== undefined) read.set(entry, all);
   return entry;
 }

@@ -9,7 +9,7 @@ import type { Clock, Metrics, Store } from "../../core/ports.ts";
 import { removedError } from "../../trust/removed.ts";
 import { untrustedError } from "../../trust/untrusted.ts";
 import type { LocalBatch, RollbackPeers } from "../author/author.ts";
-import { mergeClasses, type Entry, entryBytesUpperBound } from "../format/entry.ts";
+import { type Entry, entryBytesUpperBound } from "../format/entry.ts";
 import { EarlySends, type OnSigned } from "./early-sends.ts";
 import { PublishQueue } from "./publish-queue.ts";
 import { PutStream } from "./put-stream.ts";
@@ -18,7 +18,7 @@ import type { State } from "../state.ts";
 import type { KeyRef } from "../storage/tables.ts";
 import { type FlushResult, type QueuedEntry, WriteBatcher } from "./write-queue.ts";
 import { mayUntrustedWrite } from "../untrusted-writes.ts";
-import { isDeferred, type Write, writerKindOf } from "../write.ts";
+import { allowsDuplicates, isDeferred, keyIdOf, type Write, writerKindOf } from "../write.ts";
 
 /** Throws `BAD_NAMESPACE`. */
 function checkNamespace(namespace: string): void {
@@ -320,9 +320,8 @@ function toQueuedEntry(entry: QueuedWrite): QueuedEntry<QueuedWrite> {
   const { write } = entry;
   return {
     entry,
-    keyId: `${write.class} ${write.type} ${write.key}`,
-    allowsDuplicates:
-      write.class === mergeClasses.appendOnly && !(isDeferred(write) && write.alone === true),
+    keyId: keyIdOf(write),
+    allowsDuplicates: allowsDuplicates(write),
     writerKind: writerKindOf(write),
     bytes: isDeferred(write) ? write.bytes : entryBytesUpperBound(write),
   };
@@ -337,8 +336,8 @@ function atomicBatchProblem(queued: readonly QueuedEntry<QueuedWrite>[]): Coteri
     return tooLargeError(`at most ${limits.batchBytesMax} bytes; this one has ${bytes}`);
   }
   const seen = new Set<string>();
-  for (const { keyId, allowsDuplicates, entry } of queued) {
-    if (seen.has(keyId) && !allowsDuplicates) {
+  for (const { keyId, entry } of queued) {
+    if (seen.has(keyId) && !allowsDuplicates(entry.write)) {
       const key = JSON.stringify(entry.write.key);
       return new CoterieError("BAD_REQUEST", `the key ${key} is written twice in one batch`);
     }

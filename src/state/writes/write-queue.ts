@@ -11,7 +11,7 @@ export type QueuedEntry<Entry> = {
   readonly entry: Entry;
   /** Identifies class, type and key. */
   readonly keyId: string;
-  /** True for log items: a batch can have several of one key. */
+  /** True for log items, and for writes that share an entry: a batch can have several of one key. */
   readonly allowsDuplicates: boolean;
   /** @internal A batch has one signature, so all its entries agree in this. */
   readonly writerKind?: string | number;

@@ -6,11 +6,11 @@ import { jsonReply } from "../../../api/reply.ts";
 import { PageEnd, Timestamp, WriteResult, WrittenAt } from "../../../api/schema.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
 import {
-  counterAdd,
   counterDelete,
   type CounterRecord,
   getCounter,
   listCounters,
+  sharedCounterAdd,
 } from "../../../crdt/counter.ts";
 import { missingKey } from "../kv/missing-key.ts";
 import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
@@ -71,7 +71,8 @@ export function counterRoutes(context: ResolverContext) {
       handle: async ({ params, body, signal }) => {
         const { namespace, node, state } = openNamespace(context, params, "write");
         const key = keyParam(params);
-        const stamp = await node.write(namespace, [counterAdd(key, BigInt(body.value.by))], signal);
+        const addition = sharedCounterAdd(key, BigInt(body.value.by));
+        const stamp = await node.write(namespace, [addition], signal);
         const value = getCounter(state, namespace, key)?.value ?? 0n;
         return jsonReply({ key, value: String(value), stamp: timestampText(stamp) });
       },
