@@ -28,7 +28,12 @@ import { type Value, encodeValue } from "../core/value.ts";
 import { mergeClasses, decodeEntry, type TimestampRange } from "../state/format/entry.ts";
 import { originOf } from "../state/format/extensions.ts";
 import { listKeys, type Page, type PageOptions } from "../state/storage/list-keys.ts";
-import type { EntryFilter, LiveEntry, ReadEntry } from "../state/storage/live-entries.ts";
+import {
+  type EntryFilter,
+  lastItemOf,
+  type LiveEntry,
+  type ReadEntry,
+} from "../state/storage/live-entries.ts";
 import type { State } from "../state/state.ts";
 import type { KeyRef } from "../state/storage/tables.ts";
 import {
@@ -72,15 +77,19 @@ export function logAppend(key: string, value: Value): DeferredWrite {
 export function logAppends(key: string, values: readonly Value[]): DeferredWrite[] {
   const keyRef = { class: mergeClasses.appendOnly, type: logType, key };
   const overhead = encodeUtf8(key).length + entryOverheadBytesMax;
-  let batch: { readonly stamp: bigint; readonly epoch: bigint } | undefined;
   return values.map((value) => {
     const body = encodeValue(value);
-    const make: DeferredWrite["make"] = (live, { stamp }) => {
-      if (batch?.stamp !== stamp) batch = { stamp, epoch: epochOf(live) };
-      return { ...keyRef, body, epoch: epochField(batch.epoch) };
+    const make: DeferredWrite["make"] = (live, { writer }, earlier) => {
+      const epoch = earlier ? earlier.epoch : epochField(logEpoch(live, writer));
+      return { ...keyRef, body, epoch };
     };
     return { ...keyRef, bytes: body.length + overhead, make };
   });
+}
+
+function logEpoch(live: KeyEntries, writer: Uint8Array): bigint {
+  const [last] = live.select(lastItemOf(writer));
+  return epochOf(last ? [last] : live);
 }
 
 /** Opens an epoch without items. */
@@ -198,7 +207,7 @@ export function logCompact(
       listsAll(body, range, live, writer),
       "a log's checkpoint lists all the items that it replaces",
     );
-    const epoch = epochField(epochOf(live));
+    const epoch = epochField(logEpoch(live, writer));
     return { class: mergeClasses.appendOnly, type: logType, key, body, epoch, range };
   };
   const keyRef = { class: mergeClasses.appendOnly, type: logType, key };

@@ -295,17 +295,31 @@ function comparableEntries(
   const { class: entryClass, epoch = 0n } = x.entry;
   const concernsWriter =
     entryClass === mergeClasses.perWriter || entryClass === mergeClasses.appendOnly;
-  if (!concernsWriter || liveEpoch(store, keyRef, source) !== epoch) {
+  if (!concernsWriter || liveEpoch(store, keyRef, source, x.writer) !== epoch) {
     return entriesOf(store, keyRef, source);
   }
   if (entryClass === mergeClasses.appendOnly) return comparableLogEntries(store, keyRef, x, source);
   return filteredEntries(store, keyRef, source, { rows: "items", writer: x.writer });
 }
 
-function liveEpoch(store: StoreReader, keyRef: KeyRef, source: EntrySource): bigint | undefined {
-  for (const { encoded } of entriesOf(store, keyRef, source))
-    return decodeEntry(encoded).epoch ?? 0n;
-  return undefined;
+function liveEpoch(
+  store: StoreReader,
+  keyRef: KeyRef,
+  source: EntrySource,
+  writer: Uint8Array,
+): bigint | undefined {
+  const isLog = keyRef.class === mergeClasses.appendOnly;
+  const [last] = isLog ? filteredEntries(store, keyRef, source, lastItemOf(writer)) : [];
+  const [row] = last ? [last] : entriesOf(store, keyRef, source);
+  return row && (decodeEntry(row.encoded).epoch ?? 0n);
+}
+
+/**
+ * @internal Selects the entry of a log that tells its epoch at the least cost. The first one may follow thousands of rows that
+ * checkpoints have removed, and a read steps over each until the store has rewritten them.
+ */
+export function lastItemOf(writer: Uint8Array): EntryFilter {
+  return { rows: "items", writer, reverse: true, limit: 1 };
 }
 
 function* comparableLogEntries(

@@ -181,9 +181,9 @@ function track(
     if (--left === 0) for (const task of tasks) task.outcome = outcome;
   };
   for (const write of writes) {
-    const make: DeferredWrite["make"] = (live, at) => {
+    const make: DeferredWrite["make"] = (live, at, earlier) => {
       try {
-        const entry = write.make(live, at);
+        const entry = write.make(live, at, earlier);
         if (entry !== undefined) outcome = "written";
         return entry;
       } catch (error) {
