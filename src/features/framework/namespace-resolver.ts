@@ -8,7 +8,11 @@ import { quote } from "../../host/platform/shell.ts";
 import { nameWithId, scopeNamespace } from "../../private-namespaces/genesis.ts";
 import type { HeldScope } from "../../private-namespaces/held-scope.ts";
 import type { Policy } from "../../private-namespaces/policy.ts";
-import { checkWritable, type Replication } from "../../state/writes/local-writes.ts";
+import {
+  checkWritable,
+  type Replication,
+  type WriteOptions,
+} from "../../state/writes/local-writes.ts";
 import type { FeatureContext } from "./feature.ts";
 import {
   lost,
@@ -76,6 +80,11 @@ export function openNamespace(
     accessSinceMs,
     until: (signal) => signal,
   };
+}
+
+/** @internal For the writes that programs make in loops. As with puts, only public ones may wait for each other before they leave. */
+export function runOptions({ shownAs }: OpenNamespace): WriteOptions {
+  return { joinsRun: !shownAs.startsWith("@") };
 }
 
 /** Refuses to start a public namespace under the name of a private one that this node uses, since the `@` was probably forgotten. */

@@ -82,6 +82,8 @@ export type WriteOptions = {
   readonly atomic?: boolean;
   /** A single entry of a register, which may be acknowledged before it is signed and listeners are told; see open-batch.ts. */
   readonly isPlainPut?: boolean | undefined;
+  /** @internal In a run of such writes, gossip may wait for the next ones; see publish-queue.ts. */
+  readonly joinsRun?: boolean | undefined;
   /** Gets each write that is on disk. A request that is rejected may be written in part. */
   readonly onWritten?: ((write: Write) => void) | undefined;
   /** Gets the batch of each accepted write before its flush. Do not combine it with `isPlainPut`. */
@@ -103,7 +105,7 @@ export type Replication = {
 type QueuedWrite = { readonly write: Write; readonly request: number } & Pick<
   WriteOptions,
   "onWritten" | "onSigned" | "isPlainPut"
->;
+> & { readonly joinsRun: boolean | undefined };
 
 type PendingWrite = {
   readonly startedMs: number;
@@ -155,7 +157,7 @@ export class LocalWrites {
     namespace: string,
     writes: readonly Write[],
     signal?: AbortSignal,
-    { atomic = false, onWritten, onSigned, isPlainPut }: WriteOptions = {},
+    { atomic = false, onWritten, onSigned, isPlainPut, joinsRun }: WriteOptions = {},
   ): Promise<bigint> {
     if (this.#stopped) return Promise.reject(stoppingError());
     if (signal?.aborted === true) return Promise.reject(abortedError());
@@ -167,7 +169,7 @@ export class LocalWrites {
       return Promise.reject(untrustedWriteError(namespace));
     const id = ++this.#lastRequest;
     const queued = writes.map((write) =>
-      toQueuedEntry({ write, request: id, onWritten, onSigned, isPlainPut }),
+      toQueuedEntry({ write, request: id, onWritten, onSigned, isPlainPut, joinsRun }),
     );
     const problem = atomic ? atomicBatchProblem(queued) : undefined;
     if (problem !== undefined) return Promise.reject(problem);
@@ -247,7 +249,9 @@ export class LocalWrites {
     this.#isFlushing = true;
     const { batches, done, touched } = this.#queue.flush();
     try {
-      const put = this.#queue.isEmpty ? solePutOf(batches) : undefined;
+      const sole = this.#queue.isEmpty ? soleWriteOf(batches) : undefined;
+      const put = sole?.isPlainPut === true && !isDeferred(sole.write) ? sole.write : undefined;
+      const addToRun = sole?.joinsRun === true ? this.#published.joinRun() : undefined;
       const time = this.#deps.writeTime();
       const written = this.#commit(batches, put, time);
       const offers = written.map((batch, at) =>
@@ -268,8 +272,11 @@ export class LocalWrites {
         }
       }
       for (const { id, batch } of done) this.#resolve(id, written[batch]?.stamp ?? 0n);
-      for (const [at, batch] of written.entries())
-        if (batch.entries > 0) this.#published.add(batch, offers[at]!.isDelivered);
+      for (const [at, batch] of written.entries()) {
+        if (batch.entries === 0) continue;
+        if (addToRun !== undefined) addToRun(batch);
+        else this.#published.add(batch, offers[at]!.isDelivered);
+      }
     } catch (error) {
       const reason = toCoterieError(error);
       this.#deps.onCommitResult(reason);
@@ -309,11 +316,10 @@ type QueuedBatches = FlushResult<QueuedWrite>["batches"];
 
 const nothingToPublish = { bundle: new Uint8Array(0), entries: 0, refused: new Map() };
 
-/** Concurrent puts share a signature anyway. */
-function solePutOf(batches: QueuedBatches): Entry | undefined {
+/** Concurrent writes share a signature anyway. */
+function soleWriteOf(batches: QueuedBatches): QueuedWrite | undefined {
   if (batches.length !== 1 || batches[0]!.entries.length !== 1) return undefined;
-  const { write, isPlainPut } = batches[0]!.entries[0]!;
-  return isPlainPut === true && !isDeferred(write) ? write : undefined;
+  return batches[0]!.entries[0];
 }
 
 function toQueuedEntry(entry: QueuedWrite): QueuedEntry<QueuedWrite> {

@@ -1,38 +1,32 @@
-/**
- * Decides which puts join the open batch, closes it in time, and publishes it. Only a run of puts in quick succession opens one. A client
- * that waits for each put to be seen gains nothing from that, so batches of one put double the run that the next needs.
- */
+/** Decides which puts join the open batch, closes it in time, and publishes it. Only a run of puts opens one. */
 import { toCoterieError } from "../../core/errors.ts";
 import type { LocalBatch } from "../author/author.ts";
 import type { Entry } from "../format/entry.ts";
 import { stateLimits } from "../limits.ts";
 import type { LocalWritesDeps, WriteTime } from "./local-writes.ts";
+import { WriteRun } from "./write-run.ts";
 
-const { openBatchMs, putGapMs, putRun } = stateLimits;
+const { openBatchMs, putGapMs } = stateLimits;
 const retryMs = 1_000;
 
 export class PutStream {
   readonly #deps: LocalWritesDeps;
   readonly #unsubscribe: () => void;
-  #run = 0;
-  #runNeeded: number = putRun.min;
-  /** One such batch can be chance. */
-  #wasSingle = false;
-  #repliedMs = -Infinity;
+  readonly #run: WriteRun;
   #opened: WriteTime | undefined;
   #cancelClose: (() => void) | undefined;
 
   constructor(deps: LocalWritesDeps) {
     this.#deps = deps;
+    this.#run = new WriteRun(deps.clock);
     this.#unsubscribe = deps.state.author.onBatchClosed((batch) => void this.#onClosed(batch));
     if (deps.state.openNamespace !== undefined) this.#closeAfter(0);
   }
 
   /** Returns the put's timestamp, or undefined if it needs a batch of its own. Throws errors of the store. */
   add(namespace: string, entry: Entry, time: WriteTime): bigint | undefined {
-    const { clock, state } = this.#deps;
-    this.#run = clock.monotonicMs() - this.#repliedMs <= putGapMs ? this.#run + 1 : 0;
-    if (this.#run < this.#runNeeded) return undefined;
+    const { state } = this.#deps;
+    if (!this.#run.extend()) return undefined;
     const { nowMs, isShared } = this.#opened ?? time;
     if (isShared !== time.isShared || Math.abs(time.nowMs - nowMs) > openBatchMs)
       state.author.closeBatch();
@@ -46,7 +40,7 @@ export class PutStream {
 
   /** Call it after each reply, with false unless that was to a single put. */
   onReplied(wasPut: boolean): void {
-    this.#repliedMs = wasPut ? this.#deps.clock.monotonicMs() : -Infinity;
+    this.#run.onReplied(wasPut);
     if (this.#opened !== undefined) this.#closeAfter(putGapMs);
   }
 
@@ -74,10 +68,7 @@ export class PutStream {
     const { clock, metrics, onCommitResult, publish, recentBatches, state } = this.#deps;
     this.#cancelClose?.();
     this.#opened = undefined;
-    if (batch.entries > 1) this.#runNeeded = putRun.min;
-    else if (this.#wasSingle)
-      [this.#run, this.#runNeeded] = [0, Math.min(2 * this.#runNeeded, putRun.max)];
-    this.#wasSingle = batch.entries === 1;
+    this.#run.onLeft(batch.entries);
     metrics.count("write.sealed");
     recentBatches?.add(batch.bundle, { via: "local", receivedMs: clock.wallMs() });
     try {

@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { startNode } from "../../support/test-node.ts";
+import { sharedCounterAdd } from "../../../src/crdt/counter.ts";
+import { digestOf, meet, startNode, until } from "../../support/test-node.ts";
 import { register } from "../../../harness/state.ts";
 
 test("only a write that follows a crowd waits for others", async () => {
@@ -18,3 +19,23 @@ test("only a write that follows a crowd waits for others", async () => {
   for (const writers of [1, 1, 10, 10, 1, 1]) delays.push(await delayOf(writers));
   expect(delays).toEqual([0, 0, 0, 0, 8, 0]);
 });
+
+test.each([
+  [true, 4],
+  [false, 10],
+])(
+  "with joinsRun: %s, %i of ten writes in a row leave at once, and a stop sends the rest",
+  async (joinsRun, atOnce) => {
+    const [a, b] = [startNode("a"), startNode("b")];
+    await meet(a, b);
+    await until(() => digestOf(a) === digestOf(b));
+    const publish = vi.spyOn(a.net.pubsub, "publish");
+    const sent = (): number =>
+      publish.mock.calls.filter(([topic]) => topic.endsWith("/state")).length;
+    for (let count = 0; count < 10; count++)
+      await a.node.write("default", [sharedCounterAdd("c", 1n)], undefined, { joinsRun });
+    expect(sent()).toBe(atOnce);
+    a.node.stop();
+    expect(sent()).toBe(10);
+  },
+);

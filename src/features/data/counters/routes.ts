@@ -13,7 +13,11 @@ import {
   sharedCounterAdd,
 } from "../../../crdt/counter.ts";
 import { missingKey } from "../kv/missing-key.ts";
-import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
+import {
+  openNamespace,
+  type ResolverContext,
+  runOptions,
+} from "../../framework/namespace-resolver.ts";
 
 const Integer = Type.String({
   pattern: "^-?[0-9]{1,40}$",
@@ -69,10 +73,11 @@ export function counterRoutes(context: ResolverContext) {
       body: { as: "json", schema: CounterAdd },
       response: { as: "json", schema: CounterResult },
       handle: async ({ params, body, signal }) => {
-        const { namespace, node, state } = openNamespace(context, params, "write");
+        const open = openNamespace(context, params, "write");
+        const { namespace, node, state } = open;
         const key = keyParam(params);
         const addition = sharedCounterAdd(key, BigInt(body.value.by));
-        const stamp = await node.write(namespace, [addition], signal);
+        const stamp = await node.write(namespace, [addition], signal, runOptions(open));
         const value = getCounter(state, namespace, key)?.value ?? 0n;
         return jsonReply({ key, value: String(value), stamp: timestampText(stamp) });
       },

@@ -54,7 +54,7 @@ export async function writeKeys(
   { params, query, signal }: WriteRequest,
   { namespace, node }: OpenNamespace,
   writes: readonly Write[],
-  options: Pick<WriteOptions, "atomic" | "isPlainPut"> = {},
+  options: Pick<WriteOptions, "atomic" | "isPlainPut" | "joinsRun"> = {},
 ): Promise<Reply> {
   const { copies } = query;
   const replyOf = (stamp: bigint): Reply =>

@@ -24,7 +24,11 @@ import type { LogCompactor } from "./compactor.ts";
 import { type FollowedItem, followLog, type LogChange, readTail, watchLog } from "./follow.ts";
 import { badLogCursor, cursorPrefix, formatLogCursor, parseLogCursor } from "./log-cursor.ts";
 import { logLimits } from "./limits.ts";
-import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
+import {
+  openNamespace,
+  type ResolverContext,
+  runOptions,
+} from "../../framework/namespace-resolver.ts";
 import { logAppendAll } from "../../../crdt/log-bulk.ts";
 import { deleteInSlices } from "../delete-in-slices.ts";
 
@@ -86,7 +90,7 @@ export function logRoutes(context: ResolverContext, compactor: LogCompactor) {
       items.map((bytes) => valueFromBody(type, bytes)),
     );
     const writes = bulk.map(({ write }) => write);
-    const stamp = await open.node.write(open.namespace, writes, signal);
+    const stamp = await open.node.write(open.namespace, writes, signal, runOptions(open));
     compactor.countAppend(open, key, bulk);
     const lastStamp = writes.at(-1)?.reservesStamp ? stamp - 1n : stamp;
     return jsonReply({ written: items.length, stamp: timestampText(lastStamp) });

@@ -22,7 +22,11 @@ import {
 import { copiesWaitMs, writeKeys, WriteQuery } from "../kv/write-keys.ts";
 import { parseChanges, RecordChange } from "./changes.ts";
 import { missingKey } from "../kv/missing-key.ts";
-import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
+import {
+  openNamespace,
+  type ResolverContext,
+  runOptions,
+} from "../../framework/namespace-resolver.ts";
 
 /** `author`, `stamp` and `writtenAt` are those of the latest change. */
 export const RecordItem = Type.Object(
@@ -69,7 +73,7 @@ export function recordRoutes(context: ResolverContext) {
           keyParam(params),
           parseChanges(body),
         );
-        return writeKeys(context, request, open, [change]);
+        return writeKeys(context, request, open, [change], runOptions(open));
       },
     }),
     defineRoute("DELETE /v1/record/{ns}/{key}", {

@@ -18,7 +18,11 @@ import {
   setRemove,
 } from "../../../crdt/set.ts";
 import { setLimits } from "./limits.ts";
-import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
+import {
+  openNamespace,
+  type ResolverContext,
+  runOptions,
+} from "../../framework/namespace-resolver.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import type { DeferredWrite } from "../../../state/write.ts";
 
@@ -83,7 +87,8 @@ export function setRoutes(context: ResolverContext) {
       body: { as: "json", schema: SetChange },
       response: { as: "json", schema: WriteResult },
       handle: async ({ params, body, signal }) => {
-        const { namespace, node, state, clock } = openNamespace(context, params, "write");
+        const open = openNamespace(context, params, "write");
+        const { namespace, node, state, clock } = open;
         const name = keyParam(params);
         const { add = [], remove = [] } = body.value;
         for (const element of [...add, ...remove]) checkElement(name, element);
@@ -95,7 +100,7 @@ export function setRoutes(context: ResolverContext) {
           await breathe(); // Each has read its element.
         }
         if (writes.length === 0) throw new CoterieError("BAD_REQUEST", "nothing to add or remove");
-        const stamp = await node.write(namespace, writes, signal);
+        const stamp = await node.write(namespace, writes, signal, runOptions(open));
         return jsonReply({ written: writes.length, stamp: timestampText(stamp) });
       },
     }),
