@@ -250,16 +250,14 @@ export class NodeClient {
     namespace: string,
     options: ListOptions = {},
   ): AsyncGenerator<Item<NoInfer<T>>, void> {
-    const items = allItems(options, (input): Promise<KvList> =>
+    const pages = allPages(options, (input): Promise<KvList> =>
       this.client.request("GET /v1/kv/{ns}", { ...input, ns: namespace }),
     );
-    for await (const item of items) {
-      const { key, expiresAt } = item;
-      yield {
-        key,
-        value: readPlainValue(item) as T,
-        ...(expiresAt !== undefined && { expiresAt }),
-      };
+    for await (const items of pages) {
+      for (const item of items) {
+        const [{ key, expiresAt }, value] = [item, readPlainValue(item) as T];
+        yield expiresAt === undefined ? { key, value } : { key, value, expiresAt };
+      }
     }
   }
 
@@ -618,18 +616,28 @@ type PageInput = CallOptions & {
   readonly query: { readonly prefix: string; readonly after?: string };
 };
 
+type PageReader<Listed> = (
+  input: PageInput,
+) => Promise<{ readonly items: Listed[]; readonly next: string | null }>;
+
 /** Yields the items of all pages of a list. */
 async function* allItems<Listed>(
-  { prefix = "", ...options }: ListOptions,
-  readPage: (
-    input: PageInput,
-  ) => Promise<{ readonly items: Listed[]; readonly next: string | null }>,
+  options: ListOptions,
+  readPage: PageReader<Listed>,
 ): AsyncGenerator<Listed, void> {
+  for await (const items of allPages(options, readPage)) yield* items;
+}
+
+/** Each generator that an item passes through costs several promises, so long lists take whole pages. */
+async function* allPages<Listed>(
+  { prefix = "", ...options }: ListOptions,
+  readPage: PageReader<Listed>,
+): AsyncGenerator<Listed[], void> {
   let after: string | undefined;
   do {
     const query = { prefix, ...(after === undefined ? {} : { after }) };
     const { items, next } = await readPage({ ...options, query });
-    yield* items;
+    yield items;
     after = next ?? undefined;
   } while (after !== undefined);
 }

@@ -24,10 +24,14 @@ export function encodeValue(value: Value): Uint8Array {
 
 /** A kind that this version does not know is read as bytes. */
 export function decodeValue(body: Uint8Array): Value {
+  const { kind, bytes } = viewValue(body);
+  return { kind, bytes: bytes.slice() };
+}
+
+/** @internal As `decodeValue`, without a copy. Use it only briefly, since it keeps the body's whole batch in memory. */
+export function viewValue(body: Uint8Array): Value {
   const kind = valueKinds[body[0] ?? 0];
-  return kind === undefined
-    ? { kind: "bytes", bytes: body.slice() }
-    : { kind, bytes: body.slice(1) };
+  return kind === undefined ? { kind: "bytes", bytes: body } : { kind, bytes: body.subarray(1) };
 }
 
 /** A part of a text, from `from` up to `to`, without surrounding white space. */

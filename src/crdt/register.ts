@@ -58,15 +58,16 @@ export function getRegister(
 /** Rows read for one page at most, including those of deleted keys. */
 const rowsPerPageMax = 5_000;
 
-/** Records in key order. */
+/** Records in key order. A caller that only prints them can pass `viewValue`. */
 export function listRegisters(
   state: State,
   namespace: string,
   options: SizedPageOptions,
+  decode = decodeValue,
 ): Page<RegisterRecord> {
   const space = registerKeyRef(namespace, "");
   return listKeys(state, space, { ...options, keysMax: rowsPerPageMax }, (_key, [live]) =>
-    currentRecord(state, live!),
+    currentRecord(state, live!, decode),
   );
 }
 
@@ -93,9 +94,13 @@ export function listRegisterNames(
 }
 
 /** Returns the value of a register's live entry, unless it is deleted or its lifetime has ended. */
-export function currentRecord(state: State, live: Change): RegisterRecord | undefined {
+export function currentRecord(
+  state: State,
+  live: Change,
+  decode = decodeValue,
+): RegisterRecord | undefined {
   const entry = live.decoded ?? decodeEntry(live.encoded);
-  const record = recordOf(entry.key, entry, live);
+  const record = recordOf(entry.key, entry, live, decode);
   const expiresAt = deadlineOf(live.keyRef.namespace, entry, live.stamp);
   if (record === undefined || expiresAt === undefined) return record;
   return expiresAt > state.nowMs() ? { ...record, expiresAt } : undefined;
@@ -112,11 +117,12 @@ export function recordOf(
   key: string,
   entry: Entry,
   { writer, stamp }: { readonly writer: Uint8Array; readonly stamp: bigint },
+  decode = decodeValue,
 ): RegisterRecord | undefined {
   if (entry.body === undefined) return undefined;
   return {
     key,
-    value: decodeValue(entry.body),
+    value: decode(entry.body),
     author: peerIdOf(writer.subarray(0, authorBytes)),
     stamp,
   };
@@ -125,6 +131,6 @@ export function recordOf(
 /** Returns the content, `author`, `stamp` and `writtenAt` as JSON text on one line, without braces. */
 export function recordProperties(record: Omit<RegisterRecord, "key">): string {
   const { author, stamp } = record;
-  const origin = { author, stamp: timestampText(stamp), writtenAt: timestampMs(stamp) };
-  return `${contentProperties(record)},${JSON.stringify(origin).slice(1, -1)}`;
+  const origin = `"author":"${author}","stamp":"${timestampText(stamp)}"`; // Neither needs escapes.
+  return `${contentProperties(record)},${origin},"writtenAt":${timestampMs(stamp)}`;
 }

@@ -99,6 +99,7 @@ export class Layers implements StoreWriter {
     const pages = new PageCursor(
       isUnchecked ? this.#uncheckedPage : this.#stored.page,
       options.limit,
+      options.expectedRows,
     );
     let left = options.limit ?? Infinity;
     while (left > 0 && !unread.isEmpty) {

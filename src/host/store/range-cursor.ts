@@ -46,10 +46,10 @@ export class PageCursor {
   #isLastPage = false;
   #version: object | undefined;
 
-  /** `limit` is that of the whole read. */
-  constructor(readPage: PageReader, limit: number = pageRows.first) {
+  /** `limit` is that of the whole read. For `expectedRows`, see `RangeOptions`. */
+  constructor(readPage: PageReader, limit: number = pageRows.first, expectedRows?: number) {
     this.#readPage = readPage;
-    this.#nextLimit = Math.min(limit, pageRows.max);
+    this.#nextLimit = expectedRows ?? Math.min(limit, pageRows.max);
   }
 
   /** The next row, if any. `version` must be another object whenever the rows that were read ahead may be stale. */

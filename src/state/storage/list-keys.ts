@@ -124,6 +124,9 @@ export type Page<T> = {
 const pageMax = { keys: 1_000, bytes: 512 * 1024 };
 /** Reading on is cheaper than a seek, up to this many deleted keys in a row. */
 const deletionsBeforeSeek = 4;
+/** A page reads the row of the next key, and one more to see that key's end. */
+const rowsAfterPage = 2;
+const expectedRowsMax = 256;
 
 /** Returns a page of the results of `read` for each key, in bytewise order. It returns undefined for deleted keys. */
 export function listKeys<T>(
@@ -159,11 +162,14 @@ type KeyWithEntries = { readonly key: string; readonly live: LiveEntry[] };
 function* scanKeys(
   store: StoreReader,
   space: KeySpace,
-  { prefix, after }: KeyRange,
+  { prefix, after, limit }: PageOptions,
   batches: BatchLogReader,
 ): Generator<KeyWithEntries> {
   const base = basePrefix(space, "items");
-  for (const range = rangeOf(base, { prefix, after }); ;) {
+  // A page that continues another is probably full, whereas a first one often has few keys.
+  const expectedRows =
+    after === undefined ? undefined : Math.min(limit + rowsAfterPage, expectedRowsMax);
+  for (const range = { ...rangeOf(base, { prefix, after }), expectedRows }; ;) {
     let deletions = 0;
     let skipsAfter: string | undefined;
     for (const found of byKey(liveEntriesBetween(store, space, range, batches))) {
@@ -177,6 +183,7 @@ function* scanKeys(
     const [key] = liveKeys(store, space, { prefix, after: skipsAfter });
     if (key === undefined) return;
     range.from = concatBytes(base, encodeUtf8(key));
+    range.expectedRows = undefined;
   }
 }
 

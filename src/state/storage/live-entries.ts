@@ -7,7 +7,7 @@
  * a timestamp, it is enough to check the first that ends at or after it.
  */
 import { BinaryReader, BinaryWriter, concatBytes, decodeUtf8 } from "../../core/codec.ts";
-import type { StoreReader } from "../../core/ports.ts";
+import type { RangeOptions, StoreReader } from "../../core/ports.ts";
 import { BatchLogReader, lastBatchNumber, reportLostEntry } from "./batch-log.ts";
 import type { VerifiedBundle } from "../format/bundle.ts";
 import { decodeEntry, mergeClasses, type TimestampRange } from "../format/entry.ts";
@@ -201,7 +201,7 @@ function* entriesOf(store: StoreReader, keyRef: KeyRef, source: EntrySource): Ge
 export function* liveEntriesBetween(
   store: StoreReader,
   space: Omit<KeyRef, "key">,
-  range: { readonly from: Uint8Array; readonly to: Uint8Array },
+  range: Pick<RangeOptions, "from" | "to" | "expectedRows">,
   batches?: BatchLogReader,
 ): Generator<LiveEntry> {
   const source = new EntrySource(store, undefined, batches);

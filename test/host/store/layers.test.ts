@@ -170,6 +170,7 @@ test.for([
   { rows: 300, range: everything, pages: [4, 16, 64, 128, 128] },
   { rows: 300, range: { ...everything, limit: 1 }, pages: [1] },
   { rows: 300, range: { ...everything, limit: 200 }, pages: [128, 128] },
+  { rows: 300, range: { ...everything, expectedRows: 130 }, pages: [130, 128, 128] },
   { rows: 3, range: everything, pages: [4] },
   { rows: 3, range: { from: everything.to, to: everything.to }, pages: [] },
 ])("a range over $rows rows reads pages of $pages", ({ rows, range, pages }) => {

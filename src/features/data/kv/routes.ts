@@ -7,7 +7,7 @@ import { keyParam } from "../../../api/router.ts";
 import { PageEnd, WriteResult, WrittenValue } from "../../../api/schema.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { limits } from "../../../core/limits.ts";
-import { valueContentTypes, valueFromBody } from "../../../core/value.ts";
+import { valueContentTypes, valueFromBody, viewValue } from "../../../core/value.ts";
 import type { Entry } from "../../../state/format/entry.ts";
 import {
   getRegister,
@@ -119,7 +119,7 @@ export function registerRoutes(context: ResolverContext, expiry?: Pick<Expiry, "
           );
         }
         return listReply(
-          (options) => listRegisters(state, namespace, options),
+          (options) => listRegisters(state, namespace, options, viewValue),
           listOptions(query),
           kvItemText,
           clock,

@@ -3,6 +3,7 @@ import { type Static, Type } from "typebox";
 import { eventPageStream } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
 import { limits } from "../../../core/limits.ts";
+import { viewValue } from "../../../core/value.ts";
 import { mergeClasses } from "../../../state/format/entry.ts";
 import { liveKeys } from "../../../state/storage/list-keys.ts";
 import type { KeyRef } from "../../../state/storage/tables.ts";
@@ -87,7 +88,7 @@ async function* readRegisters(
   let after: string | undefined;
   do {
     const options = { prefix, after, limit: limits.exportPageItems };
-    const page = listRegisters(state, space.namespace, options);
+    const page = listRegisters(state, space.namespace, options, viewValue);
     yield* eventPages(page.items, (record) => ({
       data: `{${keyText({ ...space, key: record.key }, `,${contentProperties(record)}`, shownAs)}}`,
     }));
