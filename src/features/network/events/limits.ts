@@ -5,6 +5,8 @@ export const eventLimits = {
   bundleEventsMax: 512,
   /** Events that follow a message within this time wait for each other. */
   lingerMs: 2,
+  /** The same after a bundle. A message costs every member far more than an event, and at this pace a stream leaves the burst unspent. */
+  streamLingerMs: 10,
   /** How long a new member whose release is not known yet keeps events from being bundled. */
   newcomerMs: 60_000,
   /** Events that are older, or further in the future, are ignored. */

@@ -3,7 +3,8 @@
  *
  * 1. Events are accepted, and leave, in the order of the calls.
  * 2. An event is accepted once it is in the next message, so a crash loses at most one bundle of accepted events.
- * 3. That message leaves when the rate allows it, and it is full or `lingerMs` have passed since the last one.
+ * 3. That message leaves when the rate allows it, and it is full or has lingered since the last one: briefly after a single event, and
+ *    longer after a bundle.
  */
 import { Alarm } from "../../../core/alarm.ts";
 import { CoterieError } from "../../../core/errors.ts";
@@ -36,7 +37,7 @@ export class Outbox {
   readonly #waiters = new Set<Waiter>();
   readonly #accepted: UserEvent[] = [];
   #acceptedBytes = 0;
-  #sentMs = -Infinity;
+  #lingersUntilMs = -Infinity;
   #sent = Promise.resolve();
   #isStopped = false;
 
@@ -75,9 +76,8 @@ export class Outbox {
     for (this.#accept(); this.#accepted.length > 0; this.#accept()) {
       const nowMs = this.#deps.clock.monotonicMs();
       const mayGrow = this.#waiters.size === 0 && this.#deps.mayBundle();
-      const dueMs = this.#sentMs + eventLimits.lingerMs;
       if (!this.#rate.has(nowMs)) return this.#alarm.at(this.#rate.nextMs);
-      if (mayGrow && nowMs < dueMs) return this.#alarm.at(dueMs);
+      if (mayGrow && nowMs < this.#lingersUntilMs) return this.#alarm.at(this.#lingersUntilMs);
       this.#rate.take(nowMs);
       this.#sendNext();
     }
@@ -109,7 +109,8 @@ export class Outbox {
     const events = this.#accepted.splice(0, this.#deps.mayBundle() ? Infinity : 1);
     for (const event of events) this.#acceptedBytes -= bundledBytes(event);
     this.#sent = this.#deps.send(events);
-    this.#sentMs = this.#deps.clock.monotonicMs();
+    const lingerMs = events.length > 1 ? eventLimits.streamLingerMs : eventLimits.lingerMs;
+    this.#lingersUntilMs = this.#deps.clock.monotonicMs() + lingerMs;
   }
 }
 

@@ -37,9 +37,16 @@ describe("publishing", () => {
     expect([a.sent(), textsOf(a).length > 0]).toEqual([[["0"]], true]);
     await until(() => b.heard.length === 4);
     expect(b.heard).toEqual(a.heard);
-    await a.clock.sleep(eventLimits.lingerMs);
+    await a.clock.sleep(eventLimits.streamLingerMs);
     await a.publish("4");
     expect(a.sent()).toEqual([["0"], ["1", "2", "3"], ["4"]]);
+  });
+
+  test("sends a steady stream in bundles, no faster than the limit refills", async () => {
+    const a = await startMember("a");
+    for (const text of numbers(100)) await a.publish(text).then(() => a.clock.sleep(0.5));
+    expect(a.sent().length).toBeLessThanOrEqual(2 + 50 / (1_000 / eventLimits.publishPerSecond));
+    expect(a.sent()[1]!.length).toBeLessThanOrEqual(2 * eventLimits.lingerMs + 1);
   });
 
   test("sends a full bundle at once, whether it is full of events or of bytes", async () => {

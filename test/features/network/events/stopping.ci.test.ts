@@ -9,8 +9,8 @@ import { namedDaemons, soon } from "../../../support/named-daemons.ts";
 
 test("the events of the command line, of a closed connection and of a disposed node all arrive", async () => {
   const { daemons, folder } = await namedDaemons(["bob"]);
-  const { lingerMs } = eventLimits;
-  onTestFinished(() => void Object.assign(eventLimits, { lingerMs }));
+  const limits = { ...eventLimits };
+  onTestFinished(() => void Object.assign(eventLimits, limits));
   const [, ticket] = (await joining(daemons.get("bob")!)) as [string, string];
   const settings = {
     "network.listen": "/ip4/127.0.0.1/tcp/0",
@@ -24,8 +24,9 @@ test("the events of the command line, of a closed connection and of a disposed n
   {
     await using ann = await openNode({ dataDir, ticket, settings });
     await expect.poll(() => ann.publish("other", ""), soon).toEqual({ peers: 1 });
-    // From here on, only the stop can send a bundle.
-    Object.assign(eventLimits, { lingerMs: 3_600_000 });
+    // After one more message, only the stop can send a bundle. This one is too large to share a message.
+    Object.assign(eventLimits, { lingerMs: 3_600_000, streamLingerMs: 3_600_000 });
+    await ann.publish("other", "x".repeat(eventLimits.dataBytesMax));
     const { out } = await runPiped(["--json", "event", "publish", "t", "command"], dataDir);
     expect(JSON.parse(out)).toEqual({ peers: 1 });
     {
