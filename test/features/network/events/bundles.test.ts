@@ -83,7 +83,8 @@ describe("publishing", () => {
     await expect(a.publish("4", left.signal)).rejects.toThrow("gone");
     await last;
     await until(() => a.sent().length === 3);
-    expect([a.sent().flat(), textsOf(a)]).toEqual(Array(2).fill(["0", large("1"), "3"]));
+    for (const texts of [a.sent().flat(), textsOf(a)])
+      expect(texts).toEqual(["0", large("1"), "3"]);
   });
 
   test("sends what it has accepted at a stop, even above the limit, and refuses the rest", async () => {
