@@ -197,12 +197,12 @@ async function consume(
     requireEqual((await events.next()).value?.kind, "ready");
   }
   const read = async (): Promise<void> => {
-    for await (const event of events) count(event, job, tally);
+    for await (const event of events) record(event, job, tally);
   };
   read().catch((error) => tally.fail(error));
 }
 
-function count(event: Event, { call, bytes }: Job, tally: Tally): void {
+function record(event: Event, { call, bytes }: Job, tally: Tally): void {
   if (event.kind === "message" || event.kind === "item")
     tally.add(indexOfValue(event.value, bytes));
   else if (event.kind === "delete") tally.delete(indexOfKey(event.element ?? event.key));

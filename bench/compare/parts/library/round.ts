@@ -16,7 +16,7 @@ export type Figures = {
 
 /** Limits what a round of large values leaves on the disks. */
 const writtenBytesMax = 8 * 2 ** 20;
-const handovers = 7;
+const handovers = 5;
 
 let scopes = 0;
 /** What has been filled on each system, for the rows that only read it. */
@@ -108,7 +108,7 @@ async function handoverMs({ program, consumer }: System, scope: string): Promise
     const name = `${scope}-${index}`;
     await program.ask("acquire", name);
     // The holds differ in length, so that a waiter that polls is not always met at the same moment.
-    const releasing = sleep(200 + 50 * index).then(() => program.ask("release"));
+    const releasing = sleep(200 + 70 * index).then(() => program.ask("release"));
     const [acquiredMs, releasedMs] = await Promise.all([consumer.ask("acquire", name), releasing]);
     requireThat(acquiredMs > releasedMs, "a lease has one holder at a time");
     taken.push(acquiredMs - releasedMs);

@@ -18,7 +18,7 @@ export const libraryOptions = {
   only: { type: "string", default: "" },
   bounded: { type: "boolean", default: false },
   through: { type: "string", default: "connect,openNode" },
-  "round-ms": { type: "string", default: "1500" },
+  "round-ms": { type: "string", default: "1200" },
   rate: { type: "string", default: "0" },
   "sustained-ms": { type: "string", default: "60000" },
 } as const;
@@ -51,7 +51,7 @@ export function prepareLibrary(flags: Flags): () => Promise<void> {
   const isChosen = ({ what, bounds }: Row): boolean =>
     pattern.test(what) && (!flags.bounded || bounds !== undefined);
   const chosen = sections.map((rows) => rows.filter(isChosen)).filter((rows) => rows.length > 0);
-  const isSustained = pattern.test("sustained");
+  const isSustained = !flags.bounded && pattern.test("sustained");
   if (chosen.length === 0 && !isSustained) refuse(`--only ${flags.only} matches no row`);
   const ours = flags.through.split(",").map((name) => ({
     name,
