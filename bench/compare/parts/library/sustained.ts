@@ -39,8 +39,8 @@ export async function sustain(
   const { beganMs, endedMs, calls, refusals } = await publisher!.ask("run", job);
   const sent = calls - refusals;
   const arrivals = await Promise.all(subscribers.map((each) => each.ask("until", "added", sent)));
-  const carried =
-    (1_000 * sent) / (Math.max(endedMs, ...arrivals.map(({ lastAtMs }) => lastAtMs)) - beganMs);
+  const lagsMs = arrivals.map(({ lastAtMs }) => Math.max(0, lastAtMs - endedMs));
+  const carried = (1_000 * sent) / (endedMs + Math.max(...lagsMs) - beganMs);
   const peaks = nodes.map(({ pid }) => peakRssMiBOf(pid));
   const failures = nodes
     .flatMap((node) => memberOf(node).changes())
@@ -54,6 +54,7 @@ export async function sustain(
   ];
   const lines: Line[] = [
     ["Messages a second", [carried], number(perSecond), carried >= rateShareMin * perSecond],
+    ["Lag at the end in ms, by subscriber", lagsMs, "", true],
     none("Refusals", [refusals]),
     none(
       "Missing messages, by subscriber",
