@@ -80,6 +80,12 @@ test("it needs no socket, shares no bytes with the program, and ends its streams
   await expect(node.get("default", "k")).rejects.toMatchObject({ code: "NOT_RUNNING" });
 });
 
+test("its calls start in the order in which they were made, with or without a body", async () => {
+  const node = await open();
+  await Promise.all([node.put("default", "k", "v"), node.delete("default", "k")]);
+  expect(await node.get("default", "k")).toBeUndefined();
+});
+
 slowTest("neither a burst of writes nor aborted streams overload it", async () => {
   const node = await open();
   await Promise.all(
