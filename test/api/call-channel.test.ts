@@ -182,6 +182,23 @@ describe("a call on a channel", () => {
     expect((await Promise.all(puts)).filter((code) => code !== "ok")).toEqual(["ABORTED"]);
   });
 
+  test("releases a lease while many others wait for it", async () => {
+    const { node, hold } = await start();
+    const leaseRoute = "/v1/councils/{council}/leases/{name}";
+    const waiting = hold(`PUT ${leaseRoute}/waiters/{waiter}`);
+    const released = hold(`DELETE ${leaseRoute}`);
+    const lease = { council: "c", name: "n" };
+    const calls = [
+      ...range(apiLimits.openCallsOfKindMax).map((at) =>
+        node.client.request(`PUT ${leaseRoute}/waiters/{waiter}`, { ...lease, waiter: `${at}` }),
+      ),
+      node.client.request(`DELETE ${leaseRoute}`, { ...lease, query: { token: "1" } }),
+    ];
+    await until(() => released.length === 1);
+    for (const call of [...waiting, ...released]) call.answer();
+    await Promise.all(calls);
+  });
+
   test("waits at the limit of all open calls, instead of being refused", async () => {
     const { node, hold } = await start();
     const names = ["kv", "log", "set", "record", "counter"].map(

@@ -102,7 +102,7 @@ test.each([
         expect(stored, name).toBeLessThanOrEqual(acknowledged.length + unknown.length);
       } else {
         const mayBeThere = new Set(unknown);
-        expect(stored, `${name} in order, and once`).toEqual([...new Set(stored)].sort());
+        expect(stored, `${name} in order, and once`).toEqual([...new Set(stored)].toSorted());
         const known = stored.filter((id) => !mayBeThere.has(id));
         expect(known, name).toEqual(acknowledged.toSorted());
       }

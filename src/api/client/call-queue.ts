@@ -5,8 +5,9 @@
  */
 import { apiLimits } from "../limits.ts";
 
-/** The noun of a route's name or path, such as `kv` or `events`. */
+/** The noun of a route's name, such as `kv` or `events`. Waits for a lease are long, and must leave places for its holder. */
 export function kindOf(route: string): string {
+  if (route.endsWith("/waiters/{waiter}")) return "waiters";
   const from = route.indexOf("/v1/") + "/v1/".length;
   const to = route.indexOf("/", from);
   return route.slice(from, to < 0 ? undefined : to);
@@ -33,7 +34,7 @@ export class CallQueue<Call extends QueuedCall> {
 
   /** Puts calls that were taken and released back in their places. */
   putBack(calls: readonly Call[]): void {
-    const all = [...calls, ...this.clear()].sort((a, b) => a.number - b.number);
+    const all = [...calls, ...this.clear()].toSorted((a, b) => a.number - b.number);
     for (const call of all) this.add(call);
   }
 
