@@ -113,7 +113,7 @@ export class NodeClient {
       throw refusal("NodeClient", "options", "give them to each method");
     this.client = withProgramHints(client);
     this.#stopped = closed;
-    this.#network = withProgramHints(network);
+    this.#network = network === client ? this.client : withProgramHints(network);
     this.#nameOf = authorNamesOf(network);
   }
 
