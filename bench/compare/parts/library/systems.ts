@@ -28,7 +28,7 @@ export type System = {
 
 export type Start = (folder: string, stack: AsyncDisposableStack) => Promise<System>;
 
-const replyMsMax = 180_000;
+const replyMsMax = 900_000;
 
 export async function startDriver(
   stack: AsyncDisposableStack,
