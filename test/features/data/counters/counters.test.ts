@@ -59,6 +59,33 @@ describe("a counter", () => {
     expect((await client.request("GET /v1/counter/{ns}/{key}", { ns, key: "c" })).value).toBe("50");
   });
 
+  test("gets back the additions that have shared an entry, once, by an undo of its deletion", async () => {
+    fixture.context.state.history.start({ ageMs: Infinity, bytes: Infinity }, 0);
+    const at = { ns, key: "c" };
+    const name = "POST /v1/counter/{ns}/{key}";
+    const { handle } = fixture.routes.find((route) => route.name === name)!;
+    const addAll = (steps: readonly number[]) => {
+      const arrived = Promise.withResolvers<void>();
+      let left = steps.length;
+      fixture.handlers.set(name, async (request) => {
+        if (--left === 0) arrived.resolve();
+        await arrived.promise;
+        fixture.handlers.delete(name);
+        return handle(request);
+      });
+      return Promise.all(steps.map((by) => client.request(name, { ...at, json: { by } })));
+    };
+    const results = await addAll(Array.from({ length: 10 }, (_, index) => (index % 2 ? -1 : 6)));
+    expect(new Set(results.map(({ stamp }) => stamp)).size).toBe(1);
+    await client.request("DELETE /v1/counter/{ns}/{key}", at);
+    await addAll([1_000, 2_000]);
+    const query = { type: "counter", key: "c" } as const;
+    await client.request("POST /v1/erasures/{ns}/undo", { ns, query });
+    await addAll([10_000, 20_000]);
+    await client.request("POST /v1/erasures/{ns}/undo", { ns, query });
+    expect((await client.request("GET /v1/counter/{ns}/{key}", at)).value).toBe("33025");
+  });
+
   test("of which one addition is refused counts the others of that moment", async () => {
     await client.request("POST /v1/counter/{ns}/{key}", {
       ns,
