@@ -57,6 +57,15 @@ describe("single writes", () => {
     expect(Math.max(...(await delaysOf(repeated(100, 2))))).toBe(openBatchMs);
   });
 
+  test("need a longer run after two have waited alone, until a run has paid off", async () => {
+    const [lengths, waits] = [
+      [5, 5, 5, 12, 5, 5],
+      [1, 1, 0, 4, 1, 1],
+    ];
+    const delays = await delaysOf(lengths.flatMap((length) => [...repeated(length - 1, 1), 100]));
+    expect(lengths.map((length) => delays.splice(0, length).filter(Boolean).length)).toEqual(waits);
+  });
+
   test("rarely wait if the client awaits each one's arrival", async () => {
     const time = new VirtualTime(new Prng(1));
     const clock = new ProcessClock(time, () => 0);
