@@ -54,7 +54,9 @@ describe("publishing", () => {
     const { bundleEventsMax, dataBytesMax } = eventLimits;
     const half = "x".repeat(dataBytesMax / 2 - 8);
     const texts = [...numbers(1 + bundleEventsMax), half, half, "", large(""), ""];
+    const startMs = a.clock.monotonicMs();
     for (const text of texts) await a.publish(text);
+    expect(a.clock.monotonicMs()).toBe(startMs);
     expect(a.sent().map(({ length }) => length)).toEqual([1, bundleEventsMax, 2, 1, 1]);
   });
 
@@ -152,7 +154,9 @@ describe("a member on 0.9.0", () => {
     for (const text of numbers(4)) await a.publish(text);
     a.net.connect(old.net);
     await until(() => old.heard.length === 3);
-    expect(a.sent()).toEqual([["0"], ["1"], ["2"], ["3"]]);
+    // A single event has nothing to wait for.
+    for (const text of ["4", "5"]) await a.publish(text);
+    expect(a.sent()).toEqual(numbers(6).map((text) => [text]));
   });
 
   test("could be a member that has just been admitted elsewhere, until it has been silent for long", async () => {
