@@ -2,6 +2,7 @@
 /** The library: use a running node, or run one in this process. */
 import { checkArguments, checkMethods, withCheckedArguments } from "./api/client/check-options.ts";
 import { functionOptions, noOptions, openNodeOptions } from "./api/client/option-table.ts";
+import { rethrowForProgram } from "./client/program-hints.ts";
 import { CoterieError } from "./core/errors.ts";
 import * as dataDirs from "./host/data-dir/data-dir.ts";
 import type { NodeOptions, OpenNode } from "./daemon/node-options.ts";
@@ -57,7 +58,7 @@ const firstSyncMs = 15_000;
 export async function openNode(options: NodeOptions): Promise<OpenNode> {
   checkArguments("openNode", functionOptions.openNode, arguments);
   const daemon = await import("./daemon/daemon.ts"); // programs that only connect need none of it
-  const node = await daemon.openNode(options);
+  const node = await daemon.openNode(options).catch(rethrowForProgram);
   checkMethods(node, openNodeOptions);
   if (options.ticket !== undefined) await node.untilInSync(firstSyncMs);
   return node;

@@ -13,6 +13,7 @@ const readers: Readonly<Record<(typeof readableTypes)[number], string>> = {
   record: "getRecord",
   counter: "getCounter",
   log: "readLog",
+  set: "listElements",
 };
 
 /** Resolves with undefined for a missing key. Throws `CONFLICT` if only another type has it. */

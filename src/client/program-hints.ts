@@ -8,6 +8,7 @@ const rewordings: readonly (readonly [command: RegExp, method: string])[] = [
   [/`coterie members`|coterie members$/, "members()"],
   [/coterie invite --untrusted$/, "invite({ untrusted: true })"],
   [/--timeout\b/, "timeoutMs"],
+  [/--data-dir\b/, "dataDir"],
 ];
 
 export function withProgramHints(client: Client): Client {

@@ -71,6 +71,15 @@ test("a handle follows only its values, unless other types are selected", async 
   expect(await shop.get("milk")).toEqual(milk);
 });
 
+test("a directory that is in use names the option", async () => {
+  await using node = await open("ann");
+  const { hint } = await codedError(
+    () => openNode({ dataDir: node.info.dataDir }),
+    "ALREADY_RUNNING",
+  );
+  expect(hint).toMatch(/another dataDir$/);
+});
+
 test("a key that is read as the wrong type says so", async () => {
   await using node = await open("ann");
   const shop = node.namespace("shop");
@@ -78,7 +87,14 @@ test("a key that is read as the wrong type says so", async () => {
   await shop.updateRecord("record", { a: 1 });
   await shop.addToCounter("counter");
   await shop.appendToLog("log", 1);
-  const readers = { value: "get", record: "getRecord", counter: "getCounter", log: "readLog" };
+  await shop.addToSet("set", "a");
+  const readers = {
+    value: "get",
+    record: "getRecord",
+    counter: "getCounter",
+    log: "readLog",
+    set: "listElements",
+  };
   for (const method of ["get", "getRecord", "getCounter"] as const) {
     for (const [key, reader] of Object.entries(readers)) {
       if (reader === method) continue;
@@ -91,7 +107,9 @@ test("a key that is read as the wrong type says so", async () => {
   await shop.deleteRecord("record");
   await shop.deleteCounter("counter");
   await shop.deleteLog("log");
-  for (const key of ["record", "counter", "log"]) expect(await shop.get(key)).toBeUndefined();
+  await shop.removeFromSet("set", "a");
+  for (const key of ["record", "counter", "log", "set"])
+    expect(await shop.get(key)).toBeUndefined();
 });
 
 test("a program creates a council as the hint says, and swaps a register", async () => {

@@ -4,6 +4,7 @@ import { getCounter } from "../../../crdt/counter.ts";
 import { listLogs } from "../../../crdt/log.ts";
 import { getRecord } from "../../../crdt/record.ts";
 import { getRegister } from "../../../crdt/register.ts";
+import { listElements } from "../../../crdt/set.ts";
 import { namesakeHint, readableTypes } from "./type-words.ts";
 
 type Place = Parameters<typeof getRegister>;
@@ -14,6 +15,7 @@ const holds: Readonly<Record<(typeof readableTypes)[number], (...place: Place) =
   counter: (state, namespace, key) => getCounter(state, namespace, key) !== undefined,
   log: (state, namespace, key) =>
     listLogs(state, namespace, { prefix: key, limit: 1 }).items[0] === key,
+  set: (...place) => listElements(...place, { prefix: "", limit: 1 }).items.length > 0,
 };
 
 /** Its hint names another type that has the key. The library recognizes that hint. */

@@ -16,8 +16,8 @@ export function typeWords(type: string): TypeWords {
 }
 
 /** The types that a read of a missing key looks for. */
-export const readableTypes = ["register", "record", "counter", "log"] as const;
+export const readableTypes = ["register", "record", "counter", "log", "set"] as const;
 
 export function namesakeHint(type: string): string {
-  return `there is a ${typeWords(type).noun} of this name`;
+  return `there is a ${type === "set" ? type : typeWords(type).noun} of this name`;
 }
