@@ -57,8 +57,6 @@ export const councilLimits = {
   pausePerWaiterMs: 100,
   /** A waiter that leaves a free lease alone for this time loses its place. */
   leaseTurnMs: 3_000,
-  /** How long a grant waits for its waiter's removal from the queue. */
-  dequeueMs: 200,
   /** Councils of a network that are shown. */
   listed: 100,
   /** A value of control characters takes six times its bytes as JSON. */

@@ -9,7 +9,6 @@
 import { type Static, Type } from "typebox";
 import { Check } from "typebox/schema";
 import { setBounded } from "../../../../core/bounded-map.ts";
-import { settledWithin } from "../../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../../core/errors.ts";
 import type { PeerId } from "../../../../core/ports.ts";
 import type { FeatureContext } from "../../../framework/feature.ts";
@@ -42,6 +41,8 @@ export class LeaseQueues {
   readonly #alarms = new Map<string, AbortController>();
   /** Since when each waiter has seen the same turn unused. */
   readonly #unused = new Map<string, { readonly turn: string; readonly sinceMs: number }>();
+  /** By the lease's token. The work starts meanwhile, but a release waits, so that the next try does not find the holder ahead. */
+  readonly #removals = new Map<string, Promise<void>>();
   #sleepers = 0;
 
   constructor(deps: LeaseQueuesDeps) {
@@ -50,7 +51,7 @@ export class LeaseQueues {
 
   /** As `Leases.acquire`, but also throws `CONFLICT` while it is the turn of another waiter than `id`. */
   async acquire(council: LeaseCouncil, name: string, ttlMs: number, id?: string): Promise<Lease> {
-    const { clock, leases, nameOf } = this.#deps;
+    const { leases, nameOf } = this.#deps;
     const queue = await readQueue(council, name);
     const place = queue.waiters.findIndex((waiter) => waiter.id === id);
     const ahead = place < 0 ? queue.waiters : queue.waiters.slice(0, place);
@@ -62,15 +63,16 @@ export class LeaseQueues {
     });
     const done = [...ahead.map((waiter) => waiter.id), ...(id === undefined ? [] : [id])];
     if (done.length > 0) {
-      const removed = this.#orLog(this.#remove(council, name, done));
-      await settledWithin(clock, councilLimits.dequeueMs, removed); // The lease is running already.
+      const removal = this.#orLog(this.#remove(council, name, done));
+      this.#removals.set(lease.token, removal);
+      void removal.then(() => this.#removals.delete(lease.token));
     }
     return lease;
   }
 
   /** As `Leases.release`, and wakes the first waiter. */
   async release(council: LeaseCouncil, name: string, token: string): Promise<void> {
-    await this.#deps.leases.release(council, name, token);
+    await Promise.all([this.#deps.leases.release(council, name, token), this.#removals.get(token)]);
     void this.#orLog(readQueue(council, name).then(({ waiters }) => this.#wakeFirst(waiters)));
   }
 

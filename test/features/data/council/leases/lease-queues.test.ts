@@ -89,14 +89,15 @@ test("a dead waiter costs one turn, even while others keep arriving", async () =
 });
 
 test("a single try passes a waiter only once that has missed its turn", async () => {
-  const { arrive, machines, queueValue, release, take } = await heldLease();
+  const { arrive, machines, owner, queueValue, release, take } = await heldLease();
   await arrive("3", "dead");
   machines.find("3").stop(true);
   await machines.pass(60_000);
   await release();
   expect((await codedError(take, "CONFLICT")).message).toBe("job goes to a waiter on 3 first");
   await machines.pass(leaseTurnMs);
-  await take();
+  const { token } = await take();
+  await machines.finish(owner.queues.release(owner.council, "job", token));
   expect(await queueValue()).toBeNull();
 });
 
