@@ -60,7 +60,11 @@ export function rewriteOf(own: LiveEntry, next: NewEntry): DeferredWrite | undef
   const name = { class: old.class, type: old.type, key: old.key };
   const origin = new BinaryWriter().u64(firstStamp).u8(1).finish();
   const entry = withOrigin(old, origin);
-  const make: DeferredWrite["make"] = ([live]) => (live?.stamp === next.stamp ? entry : undefined);
+  // Further undos or repeated writes may arrive before this one is made.
+  const make: DeferredWrite["make"] = ([live]) => {
+    const liveStamp = live && trueStampOf(decodeEntry(live.encoded));
+    return liveStamp !== undefined && liveStamp < firstStamp ? entry : undefined;
+  };
   return { ...name, bytes: entryBytesUpperBound(entry), make };
 }
 

@@ -438,7 +438,19 @@ describe("a plain key", () => {
       expect(all.map((each) => values(each)[0])).toEqual(all.map(() => writes.at(-1)![1]));
       expect(plan(all[3]!).isUndone).toBeUndefined();
     });
-    await fc.assert(property, { numRuns: 25 });
+    // Two repeats of Ann's write reach Bob before he has repeated his.
+    const twoRepeats = [
+      [
+        [2, "x"],
+        [0, "y"],
+        [1, "x"],
+      ],
+      [
+        [0, 3],
+        [2, 3],
+      ],
+    ];
+    await fc.assert(property, { numRuns: 25, examples: [twoRepeats] });
   });
 
   test("whose repeated write loses to a later one is held like any other", () => {
