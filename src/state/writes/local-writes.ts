@@ -82,7 +82,7 @@ export type WriteOptions = {
   readonly atomic?: boolean;
   /** A single entry of a register, which may be acknowledged before it is signed and listeners are told; see open-batch.ts. */
   readonly isPlainPut?: boolean | undefined;
-  /** @internal In a run of such writes, gossip may wait for the next ones; see publish-queue.ts. */
+  /** In a run of such writes, gossip may wait for the next ones; see publish-queue.ts. */
   readonly joinsRun?: boolean | undefined;
   /** Gets each write that is on disk. A request that is rejected may be written in part. */
   readonly onWritten?: ((write: Write) => void) | undefined;

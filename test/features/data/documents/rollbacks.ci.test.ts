@@ -165,7 +165,7 @@ type Step = typeof steps extends fc.Arbitrary<infer T> ? T : never;
 
 /**
  * Each word is inserted only once, so the final text must have exactly those that nobody deleted, in an order that all have seen. A word
- * is one character and a space.
+ * is one character on a line of its own, since words that meet within a line are rivals (rivals.test.ts).
  */
 async function checkStory(world: World, story: readonly Step[]): Promise<void> {
   const machines = [new Machine("ann", world), new Machine("bob", world)];
@@ -176,7 +176,7 @@ async function checkStory(world: World, story: readonly Step[]): Promise<void> {
   const plan = (text: string, { place, removed, inserted }: Omit<Step, "who" | "kind">): Splice => {
     const at = 2 * (place % (text.length / 2 + 1));
     const gone = text.slice(at, at + 2 * removed);
-    const insert = Array.from({ length: inserted }, () => `${String.fromCodePoint(code++)} `).join(
+    const insert = Array.from({ length: inserted }, () => `${String.fromCodePoint(code++)}\n`).join(
       "",
     );
     for (const word of wordsOf(gone)) expected.delete(word);
@@ -206,11 +206,11 @@ async function checkStory(world: World, story: readonly Step[]): Promise<void> {
 }
 
 function commonPart(text: string, other: string): string {
-  return text.replaceAll(/. /g, (word) => (other.includes(word) ? word : ""));
+  return text.replaceAll(/.\n/g, (word) => (other.includes(word) ? word : ""));
 }
 
 function wordsOf(text: string): string[] {
-  return text.match(/..?/g) ?? [];
+  return text.match(/..?/gs) ?? [];
 }
 
 const numRuns = Number(process.env["ROLLBACK_STORIES"] ?? scaled(50));
