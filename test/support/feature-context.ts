@@ -124,6 +124,7 @@ export async function createFeatureContext({
       reloadConfig: async () => ({ changed: [], needRestart: [] }),
       shutdown: () => undefined,
       restart: async () => undefined,
+      ready: Promise.resolve(),
       waitingFor: () => [],
       features: () => new Map(),
     },

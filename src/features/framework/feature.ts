@@ -164,6 +164,8 @@ export type FeatureContext = {
 
 /** The process around the node. */
 export type DaemonControl = {
+  /** @internal Resolves once the control socket answers. */
+  readonly ready: Promise<void>;
   readonly logs: DaemonLog;
   readonly processStats: () => ProcessStats;
   readonly faultsEnabled: boolean;

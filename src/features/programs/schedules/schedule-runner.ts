@@ -1,4 +1,5 @@
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
+import { raceSignal } from "../../../core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { freeingSpace } from "../../../core/headroom.ts";
 import type { Semaphore } from "../../../core/semaphore.ts";
@@ -137,6 +138,8 @@ export class ScheduleRunner {
 
   async #take(tick: number): Promise<boolean> {
     const { council, withoutMajority } = this.settings;
+    // A missed tick is due at the start, and a command such as `coterie backup` needs this daemon.
+    await raceSignal(this.#context.daemon.ready, this.#stopping.signal);
     if (council === undefined) return true;
     const register = councilRegister(this.#context, council, `schedule/${this.name}`);
     try {

@@ -94,6 +94,20 @@ function expectConsecutive(ticks: readonly string[]): void {
   expect(ticks.map((tick) => Date.parse(tick))).toEqual(ticks.map((_, n) => first + n * everyMs));
 }
 
+test("a tick that is due waits until the daemon answers", async () => {
+  const scene = await startScene();
+  const { context, ticks } = scene;
+  const ready = Promise.withResolvers<void>();
+  Object.assign(context.daemon, { ready: ready.promise });
+  await scene.schedules.put("often", scene.settings(writeTick));
+  const due = context.clock.wallMs() + 4 * everyMs;
+  await until(() => context.clock.wallMs() > due);
+  expect(ticks()).toEqual([]);
+  ready.resolve();
+  await until(() => ticks().length >= 4);
+  expectConsecutive(ticks());
+});
+
 test("each tick runs once, also over restarts, and its key shows where", async () => {
   const scene = await startScene();
   const { context, ticks } = scene;
