@@ -116,7 +116,8 @@ test("after a crash or a restore between grant and roster, a newcomer still refu
   expect((await coterie(["backup", backup], { dataDir: dirs.carl })).code).toBe(0);
   await carl.kill();
   await ann.stop();
-  expect((await coterie(["restore", backup], { dataDir: restored })).code).toBe(0);
+  // The backup lacks the state that had not arrived yet.
+  expect((await coterie(["restore", backup], { dataDir: restored })).code).toBe(5);
   const bob = await gateOnly(dirs.bob);
   for (const dataDir of [dirs.carl, restored]) {
     const again = await open(dataDir);

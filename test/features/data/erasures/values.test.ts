@@ -439,7 +439,7 @@ describe("a plain key", () => {
       expect(plan(all[3]!).isUndone).toBeUndefined();
     });
     // Two repeats of Ann's write reach Bob before he has repeated his.
-    const twoRepeats = [
+    const twoRepeats: [[number, "x" | "y"][], [number, number][]] = [
       [
         [2, "x"],
         [0, "y"],
