@@ -46,8 +46,10 @@ const stories: Record<keyof typeof triedCommands, () => Promise<string[]>> = {
       /^Coterie maintains its own entries here; if you have added others, /,
     );
     const values = { KEY: "k", NAME: "k", ELEMENT: "v", SIZE: "0B" };
-    for (const index of writes.keys()) await follow(`n${index}/live data`, { values });
-    await follow("docs/live data", { values });
+    // There is no room to keep a log or a document for an undo, so their commands ask first.
+    for (const [index, line] of writes.entries())
+      await follow(`n${index}/live data`, { values, flags: line.startsWith("log") ? "--yes" : "" });
+    await follow("docs/live data", { values, flags: "--yes" });
     await follow("default/history", { values });
     for (const [path, name] of [
       ["originals/schema-4/data", "files from before an upgrade"],
