@@ -209,7 +209,7 @@ export class CallChannel {
     return call;
   }
 
-  /** Sends no more calls over the link, and takes back those after `lastStartedId`. */
+  /** Sends no more calls over the link, and requeues those after `lastStartedId`. */
   #retire(link: Link, lastStartedId: number): void {
     if (this.#link === link) this.#link = undefined;
     this.#takeBack(link, (id) => id > lastStartedId);

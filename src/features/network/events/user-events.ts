@@ -143,7 +143,7 @@ export class UserEvents {
     try {
       events = unpack(packed);
     } catch {
-      return this.#ignore("bad_bundle"); // A relay on 0.9.0 cannot tell, so nobody is blamed.
+      return this.#ignore("bad_bundle"); // A 0.9.0 relay cannot validate bundles, so no peer is penalized.
     }
     this.#sequencer.add(packed.author, salt, events);
     return "accept";
