@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { openNode } from "../src/index.ts";
 import { apiPage, type OpenApi } from "./reference/api.ts";
 import { commandPages } from "./reference/commands.ts";
+import { limitsPage } from "./reference/limits.ts";
 import { problemsPage } from "./reference/problems.ts";
 import { settingsPage } from "./reference/settings.ts";
 import { parseFlags } from "./flags.ts";
@@ -14,6 +15,7 @@ export async function referencePages(): Promise<Readonly<Record<string, string>>
   const pages = {
     "api.md": apiPage(await openApiDocument()),
     ...(await commandPages()),
+    "limits.md": limitsPage(),
     "problems.md": problemsPage(),
     "settings.md": settingsPage(),
   };

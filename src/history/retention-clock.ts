@@ -38,7 +38,7 @@ const rowKey = metaKey("retention/1");
 const setBackKey = metaKey("set-back/1");
 /** A clock that is behind by less than twice this takes little from the days of history. */
 const slackMs = 12 * 3_600_000;
-const gapWaitMs = 86_400_000;
+export const gapWaitMs = 86_400_000;
 /** Some systems count sleep as monotonic time, so one interval between two readings adds at most this much to `waitedMs`. */
 const readingMsMax = 1_200_000;
 /** A row that lags only delays expiry. An idle disk should rest, but a laptop's short runs must add up to a day. */

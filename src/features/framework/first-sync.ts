@@ -9,7 +9,7 @@ import { type Problem, published, warning } from "./problem.ts";
 type FirstSyncContext = Pick<FeatureContext, "admission" | "clock" | "net" | "node" | "state">;
 
 /** Both end before a request's deadline, so that its client gets the reason. */
-const waitMsMax = { connected: 25_000, alone: 5_000 };
+export const waitMsMax = { connected: 25_000, alone: 5_000 };
 const pollMs = 20;
 
 /** These writes have the same effect whatever the network has. */

@@ -23,7 +23,7 @@ const format = 1;
 const checksumBytes = 32;
 const timeBytes = 8;
 /** If no uptime was long enough for the background, a start verifies the store. With daily starts, that happens within a week. */
-const validMs = 6 * 86_400_000;
+export const validMs = 6 * 86_400_000;
 /** A smaller database is verified at each start, which takes little time. */
 export const stopRecordBytesMin = 8 * 1024 * 1024;
 

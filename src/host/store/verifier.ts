@@ -13,7 +13,7 @@ import { sizeOf } from "./store-folder.ts";
 import { nodeProgram } from "../platform/node-program.ts";
 import { matchingScript } from "../process/spare-scripts.ts";
 
-const intervalMs = 3 * 86_400_000;
+export const intervalMs = 3 * 86_400_000;
 const afterFailureMs = 3_600_000;
 
 type VerifierDeps = {

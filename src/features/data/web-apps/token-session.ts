@@ -10,7 +10,7 @@ import { boundRoutes } from "./token-binding.ts";
 import type { TokenInfo, Tokens } from "./tokens.ts";
 
 /** Enough for twenty tabs with several followers each. */
-const streamsMax = 128;
+export const streamsMax = 128;
 const requestRate = { burst: 500, perSecond: 100 };
 /** Bytes of request bodies. */
 const uploadRate = { burst: 16 * 2 ** 20, perSecond: 2 ** 20 };

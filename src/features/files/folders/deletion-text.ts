@@ -2,7 +2,7 @@ import { humanAgo } from "../../../cli/format.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import type { FolderOverview } from "./schema.ts";
 
-const shownMs = 7 * 86_400_000;
+export const shownMs = 7 * 86_400_000;
 
 /** Says how to restore the directory that was deleted last, if that was lately. */
 export function deletedDirectoryText(

@@ -25,7 +25,7 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import { requireIssuer } from "./ranks.ts";
 import { grantedTags, parseTags } from "./tags.ts";
 
-const expiresMsDefault = 24 * 3_600_000;
+export const expiresMsDefault = 24 * 3_600_000;
 
 const InviteQuery = Type.Object(
   {

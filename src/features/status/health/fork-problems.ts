@@ -26,7 +26,7 @@ import { type Problem, warning } from "../../framework/problem.ts";
 import type { ReportedNotice } from "../../safety/notices/notices.ts";
 import { forkWarning } from "./status-problems.ts";
 
-const shownForMs = 30 * 86_400_000;
+export const shownForMs = 30 * 86_400_000;
 const namesShownMax = 20;
 /** Every request for the status reads up to this many entries of each store. */
 const entriesReadMax = 1_000;

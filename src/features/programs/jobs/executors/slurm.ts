@@ -33,7 +33,7 @@ export type SlurmExecutorOptions = {
 };
 
 /** A job that has to wait longer may find a faster member. */
-const pendingMsMax = 3_600_000;
+export const pendingMsMax = 3_600_000;
 /** Such a job would also delay others. https://slurm.schedmd.com/job_reason_codes.html */
 export const hopelessReasons =
   /^(?:AccountNotAllowed|BadConstraints|Invalid|JobHeld|MaxMemPerLimit|Partition|QOSMin|QOSNotAllowed)|Per(?:Job|Node)(?:Limit)?$| held$/;

@@ -7,7 +7,7 @@ export type LendWhen = "always" | "plugged-in" | "idle";
 /** The processor is busy if other programs take this part of all cores. */
 const busyPart = 0.25;
 /** The machine counts as idle after so long without that. */
-const calmMs = 30_000;
+export const calmMs = 30_000;
 
 type CpuTimes = { readonly othersMs: number; readonly totalMs: number };
 
