@@ -37,10 +37,10 @@ test("each project runs in exactly one stage of .ci/run all", () => {
   expect(run.toSorted()).toEqual(projects.map(({ name }) => name).toSorted());
 });
 
-test("each part runs on a schedule, and CONTRIBUTING.md says when else", () => {
+test("each part runs on a schedule, and the manual says when else", () => {
   const parts = [...slowParts, ...otherParts];
   expect(wordsIn(".github/workflows/linux.yml", /part:\s+\[([^\]]*)/)).toEqual(parts);
-  for (const part of parts) expect(read("CONTRIBUTING.md")).toContain(`| \`${part}\` |`);
+  for (const part of parts) expect(read("docs/releasing.md")).toContain(`| \`${part}\` |`);
 });
 
 test("each mode of the simulator gets fresh seeds", () => {

@@ -43,7 +43,7 @@ export async function compactDuringAbsence(deps: CompactionDeps): Promise<Record
   const absent = prng.pick(world.machines.filter((machine) => machine !== manager));
   const present = world.machines.filter((machine) => machine !== absent);
   const drawn = prng.pick(absences);
-  // After a collection, nothing identifies a restored file that was not synchronized when it was copied (docs/guarantees.md).
+  // After a collection, nothing identifies a restored file that was not synchronized when it was copied (docs/reference/exact-guarantees.md).
   const isUnsynced = [...absent.running!.engine.problems()].length > 0;
   const restoresFiles = drawn === "directory put back" || drawn === "rolled back";
   const absence = restoresFiles && isUnsynced ? "store put back" : drawn;

@@ -15,7 +15,7 @@ import { liveVersions } from "../../src/features/files/folders/store/versions.ts
 import { chunkBytes, type Machine } from "./machine.ts";
 import { type Tree, treeOf } from "./user.ts";
 
-/** Each is a limit in docs/guarantees.md. */
+/** Each is a limit in docs/reference/exact-guarantees.md. */
 type Exemption =
   | "concurrent"
   | "conflict copy"

@@ -18,7 +18,7 @@ export type Habits = {
   readonly keys: number;
   readonly writeKinds: readonly OperationKind[];
   readonly mishaps: readonly MishapKind[];
-  /** Those before the upgrade. An earlier release vouches across its rollbacks, and an upgrade cannot undo that (docs/guarantees.md). */
+  /** Those before the upgrade. An earlier release vouches across its rollbacks, and an upgrade cannot undo that (docs/reference/exact-guarantees.md). */
   readonly earlierMishaps: readonly Exclude<MishapKind, "rolled back">[];
   /** Before each start, the chances of a mishap and of a clock that stood still. Some groups are lucky, so that calm lives occur too. */
   readonly mishapChance: number;

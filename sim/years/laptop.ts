@@ -234,7 +234,7 @@ function isOfEarlierRelease(row: Rows[number]): boolean {
   return tableOf(row) !== tables.versions && !laterMetadata.some((each) => name.startsWith(each));
 }
 
-/** A repair cannot keep an admission if both its batch and its row of the keys table are damaged (docs/guarantees.md). */
+/** A repair cannot keep an admission if both its batch and its row of the keys table are damaged (docs/reference/exact-guarantees.md). */
 function withoutSecondCopies(damaged: Rows): Rows {
   const losesStatement = damaged.some(
     (row) =>

@@ -44,7 +44,7 @@ export class PrivateNamespace {
     await policies.write([{ ...ruleFor(subject, access), scope: this.#id }]);
   }
 
-  /** True for a reader that may have no signed deletion which a writer would accept (docs/guarantees.md). */
+  /** True for a reader that may have no signed deletion which a writer would accept (docs/reference/exact-guarantees.md). */
   cannotProve(laptop: Laptop, deletions: readonly Written[]): boolean {
     const held = heldBy(laptop.node)!;
     if (held.access === "write") return false;

@@ -7,7 +7,7 @@
  *     Ann's node keeps the items that it had, until they expire
  *     Bob's node gets the deletion, finds no mark of his item in it (marks.ts), and holds the erasure until he restores or dismisses it
  *
- * Design: docs/internals/state.md, "Erasures".
+ * Design: docs/internals/history.md, "Erasures".
  */
 import { equals } from "uint8arrays/equals";
 import { authorBytes, isBookkeeping, peerIdOf, systemNamespaces } from "../core/ids.ts";

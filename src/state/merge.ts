@@ -1,7 +1,7 @@
 /**
  * Decides which entries of a key supersede which. In each class this is a strict partial order, so all nodes have the same
  * live entries, whatever order they receive them in and whatever malicious writers write. Equal timestamps are ordered by
- * hash. Design: docs/internals/state.md.
+ * hash. Design: docs/internals/merging.md.
  */
 import { bytesKey, compareBytes } from "../core/codec.ts";
 import { equals } from "uint8arrays/equals";

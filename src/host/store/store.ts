@@ -1,6 +1,6 @@
 /**
  * The port `Store` on disk. A transaction changes a memtable and appends one record to its journal, which is all that a flush has to
- * write. Full memtables go to SQLite in another thread. Design: docs/internals/state.md, "The store".
+ * write. Full memtables go to SQLite in another thread. Design: docs/internals/store.md.
  *
  * A full or read-only disk aborts the transaction, and the next one tries again. After damage, a failed flush or the loss of a file the
  * store has failed: `onFailure` is called once, and from then on all reads and writes throw.

@@ -1,4 +1,4 @@
-/** Decides when a store returns its free pages to the file system. Design: docs/internals/state.md, "Releasing space". */
+/** Decides when a store returns its free pages to the file system. Design: docs/internals/store.md, "Releasing space". */
 import { statfsSync } from "node:fs";
 import { backoffDelayMs } from "../../core/backoff.ts";
 import { CoterieError } from "../../core/errors.ts";

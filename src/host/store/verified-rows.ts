@@ -1,6 +1,6 @@
 /**
  * Reads the database so that a row is absent only if it was never there or was removed. `Database.page` checks the rows around a gap,
- * and `RowTree` the pages that hold them. Design: docs/internals/state.md, "Verified absence".
+ * and `RowTree` the pages that hold them. Design: docs/internals/store.md, "Verified absence".
  */
 import { bytesKey, concatBytes } from "../../core/codec.ts";
 import { systemClock } from "../system.ts";

@@ -1,7 +1,7 @@
 /**
  * The *open batch* has puts that are in the store but not signed yet. They share one timestamp, and become one signed batch when it is
  * *closed*. Nothing else changes the state in between, so a start that finds their rows signs the batch that the crash prevented. See
- * docs/internals/state.md.
+ * docs/internals/writing.md.
  */
 import {
   BinaryReader,

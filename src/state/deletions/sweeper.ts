@@ -1,6 +1,6 @@
 /**
  * Removes the entries that a new epoch of a long log or document has hidden, a slice per turn of the event loop. A first pass surveys them
- * for the history. Design: docs/internals/state.md, "Sweeps".
+ * for the history. Design: docs/internals/merging.md, "Sweeps".
  */
 import { CoterieError } from "../../core/errors.ts";
 import type { Clock, Store, StoreWriter } from "../../core/ports.ts";

@@ -1,5 +1,5 @@
 /**
- * Holds the seal against the table in docs/internals/state.md, "Corruption and repair". A model follows stops, crashes, other programs
+ * Holds the seal against the table in docs/internals/store.md, "Corruption and repair". A model follows stops, crashes, other programs
  * and the clock, and says for each start whether it has to verify the store.
  */
 import { createHash } from "node:crypto";

@@ -1,6 +1,6 @@
 /**
  * Serves streams over WebSockets. Browsers open six HTTP connections to a host, across all tabs, so six followers would leave none for
- * writes. Each socket carries one GET, which passes through the HTTP server like any other. Layout: docs/internals/features.md.
+ * writes. Each socket carries one GET, which passes through the HTTP server like any other. Layout: docs/reference/formats/wire.md.
  */
 import { type IncomingMessage, request as httpRequest, type Server } from "node:http";
 import { type Duplex, duplexPair, pipeline } from "node:stream";

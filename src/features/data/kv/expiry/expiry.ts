@@ -1,7 +1,7 @@
 /**
  * Deletes values whose lifetime has ended. The author does so at the deadline. The other members
  * step in one after another, and only while the oldest overdue value stays undeleted, so that
- * usually one of them writes. Design: docs/internals/state.md, "Lifetimes".
+ * usually one of them writes. Design: docs/internals/merging.md, "Lifetimes".
  */
 import { settledWithin } from "../../../../core/concurrency.ts";
 import { toCoterieError } from "../../../../core/errors.ts";
