@@ -104,12 +104,12 @@ test("every command that the pages show exists, with its options", async () => {
   }
 });
 
-test("the guide to the library has all of its methods", () => {
-  const guide = readFileSync(join(root, "docs/guides/library.md"), "utf8");
+test("the reference of the library has all of its methods", () => {
+  const page = readFileSync(join(root, "docs/reference/library.md"), "utf8");
   const methods = Object.getOwnPropertyNames(NodeClient.prototype);
   const missing = methods.filter(
     (name) =>
-      name !== "constructor" && !new RegExp(`\`${name}\\((?:ns|topic|name|\\{|\\))`).test(guide),
+      name !== "constructor" && !new RegExp(`\`${name}\\((?:ns|topic|name|\\{|\\))`).test(page),
   );
   expect(missing).toEqual([]);
 });

@@ -230,7 +230,7 @@ test("the README has under 1,000 words", () => {
   expect(readFileSync(join(root, "README.md"), "utf8").split(/\s+/).length).toBeLessThan(1_000);
 });
 
-slowTest.each(["docs/guides/state.md", "docs/guides/shares.md"])(
+slowTest.each(["docs/guides/state.md", "docs/guides/undo.md", "docs/guides/shares.md"])(
   "every command in %s works on a running node",
   async (page) => {
     const blocks = blocksOf(readFileSync(join(root, page), "utf8"));

@@ -208,6 +208,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
       "Patterns in an ignore file",
       `${count(folderLimits.patternsMax)}, with ${count(folderLimits.wildcardCharsMax)} characters in those with wildcards`,
     ],
+    ["Ignore file", size(folderLimits.ruleTextCharsMax)],
     ["All `.gitignore` files of a folder", size(folderLimits.gitignoreCharsMax)],
   ],
   Keepers: [

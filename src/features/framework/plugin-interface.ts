@@ -1,4 +1,4 @@
-/** What a plugin gets and gives (docs/guides/plugins.md). It is small, since a release keeps whatever it has offered. */
+/** What a plugin gets and gives (docs/reference/plugins.md). It is small, since a release keeps whatever it has offered. */
 import type { Route } from "../../api/route.ts";
 import type { Config } from "../../config/config.ts";
 import type { Clock, Log, Metrics, PeerId } from "../../core/ports.ts";
