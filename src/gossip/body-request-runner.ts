@@ -26,8 +26,8 @@ export class BodyRequestRunner {
   readonly #cache = new MessageCache();
   readonly #outboundStreams: OutboundStreams;
   readonly #inboundStreams = new Set<FrameChannel>();
-  /** Callers of `request`, by the key of the body. */
-  readonly #callers = new Map<string, (result: Uint8Array | MissingBody) => void>();
+  /** The results that callers of `request` wait for, by the key of the body. */
+  readonly #results = new Map<string, PromiseWithResolvers<Uint8Array | MissingBody>>();
   #cancelTick: (() => void) | undefined;
   #stopped = false;
   #bytesIn = 0;
@@ -57,8 +57,8 @@ export class BodyRequestRunner {
     const reason = new CoterieError("SHUTTING_DOWN", "the daemon is stopping");
     this.#outboundStreams.abortAll(reason);
     for (const channel of this.#inboundStreams) channel.abort(reason);
-    for (const resolve of this.#callers.values()) resolve("refused");
-    this.#callers.clear();
+    for (const { resolve } of this.#results.values()) resolve("refused");
+    this.#results.clear();
   }
 
   /** Bytes of body responses received and sent. */
@@ -76,14 +76,17 @@ export class BodyRequestRunner {
 
   request(wanted: WantedBody): Promise<Uint8Array | MissingBody> {
     const { clock, metrics } = this.#deps;
+    const key = bytesKey(wanted.hash);
+    const pending = this.#results.get(key);
+    if (pending !== undefined) return pending.promise; // Another batch has the same body.
     if (this.#stopped || !this.#requests.request(wanted, clock.monotonicMs())) {
       metrics.count("gossip.body_requests_refused");
       return Promise.resolve("refused");
     }
-    const { promise, resolve } = Promise.withResolvers<Uint8Array | MissingBody>();
-    this.#callers.set(bytesKey(wanted.hash), resolve);
+    const result = Promise.withResolvers<Uint8Array | MissingBody>();
+    this.#results.set(key, result);
     this.#tick();
-    return promise;
+    return result.promise;
   }
 
   onPeerLost(peer: PeerId): void {
@@ -104,8 +107,8 @@ export class BodyRequestRunner {
         return;
       case "done":
         if (effect.body === undefined) metrics.count("gossip.body_requests_failed");
-        this.#callers.get(effect.key)?.(effect.body ?? "unsent");
-        this.#callers.delete(effect.key);
+        this.#results.get(effect.key)?.resolve(effect.body ?? "unsent");
+        this.#results.delete(effect.key);
         return;
       case "penalize":
         penalize(effect.peer, { code: effect.error.code, reason: effect.error.message });

@@ -1,6 +1,7 @@
 /**
  * Bodies of recent batches, kept for peers that request them while the IHAVE message spreads. Bounded in bytes and number;
- * the oldest go first. Each peer gets a body once, which bounds what a peer can make this node send.
+ * the oldest go first. Each peer gets a body once for each batch that has it, which bounds what a peer can make this node send.
+ * Batches have equal bodies if, for example, the same file is imported into two namespaces.
  */
 import type { PeerId } from "../core/ports.ts";
 import { gossipLimits } from "./limits.ts";
@@ -8,7 +9,9 @@ import { gossipLimits } from "./limits.ts";
 type CachedBody = {
   readonly body: Uint8Array;
   readonly expiresMs: number;
-  readonly sentTo: Set<PeerId>;
+  readonly batches: number;
+  /** How often the body was sent to each peer. */
+  readonly sentTo: Map<PeerId, number>;
 };
 
 export class MessageCache {
@@ -21,9 +24,11 @@ export class MessageCache {
 
   put(key: string, body: Uint8Array, nowMs: number): void {
     this.expire(nowMs);
-    if (this.#bodies.has(key) || body.length > gossipLimits.messageCacheBytesMax) return;
+    if (body.length > gossipLimits.messageCacheBytesMax) return;
+    const { batches = 0, sentTo = new Map<PeerId, number>() } = this.#bodies.get(key) ?? {};
+    this.#delete(key); // The map stays in the order of expiry.
     const expiresMs = nowMs + gossipLimits.messageCacheMs;
-    this.#bodies.set(key, { body, expiresMs, sentTo: new Set() });
+    this.#bodies.set(key, { body, expiresMs, batches: batches + 1, sentTo });
     this.#bytes += body.length;
     for (const oldest of this.#bodies.keys()) {
       const fits =
@@ -34,12 +39,13 @@ export class MessageCache {
     }
   }
 
-  /** Returns undefined if the body is not cached, or was sent to this peer before. */
+  /** Returns undefined if the body is not cached, or if this peer has had it for each batch. */
   takeFor(peer: PeerId, key: string, nowMs: number): Uint8Array | undefined {
     this.expire(nowMs);
     const cached = this.#bodies.get(key);
-    if (cached === undefined || cached.sentTo.has(peer)) return undefined;
-    cached.sentTo.add(peer);
+    const sent = cached?.sentTo.get(peer) ?? 0;
+    if (cached === undefined || sent >= cached.batches) return undefined;
+    cached.sentTo.set(peer, sent + 1);
     return cached.body;
   }
 

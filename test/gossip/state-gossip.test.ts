@@ -98,6 +98,23 @@ describe("a large batch", () => {
     expect(b.node.pullTraffic().bytesIn).toBeGreaterThan(200_000);
   });
 
+  test("arrives by gossip although earlier and concurrent ones have the same entries", async () => {
+    const nodes = ["a", "b", "c"].map((name) => startNode(name));
+    for (const [index, node] of nodes.slice(1).entries()) await meet(nodes[index]!, node);
+    await until(() => nodes[1]!.net.gossip.meshPeers(topic).length === 2);
+    const entries = [register("k", "v".repeat(2_000))];
+    for (const namespaces of [["first"], ["second"], ["third", "fourth"], ["fifth"]]) {
+      await Promise.all(namespaces.map((namespace) => nodes[0]!.node.write(namespace, entries)));
+      await until(() => nodes.every((node) => digestOf(node) === digestOf(nodes[0]!)));
+    }
+    for (const { metrics } of nodes)
+      expect(Object.keys(metrics.read()).filter((name) => name.includes("body_requests"))).toEqual(
+        [],
+      );
+    for (const { node } of nodes.slice(1))
+      expect(node.pullTraffic().bytesIn).toBeGreaterThan(4 * 2_000);
+  });
+
   test("of a kibibyte or less travels in the message", async () => {
     const [a, b] = [startNode("a"), startNode("b")];
     await meet(a, b);
