@@ -124,16 +124,25 @@ export class StateGossip {
     from: PeerId,
     sources: () => readonly PeerId[],
   ): ValidationResult | Promise<ValidationResult> {
-    const prune = (result: ValidationResult): ValidationResult => {
-      if (result !== "accept") return result;
-      const { author, stamp } = peekBundle(bundle)!;
-      if (peerIdOf(author) !== from || !this.#pruner.isRedundant(from, timestampMs(stamp), sources))
-        return result;
-      this.#deps.metrics.count("gossip.relays_pruned");
-      return "ignore";
-    };
+    const prune = (result: ValidationResult): ValidationResult =>
+      this.#prune(result, bundle, from, sources);
     const result = this.#receiver.receive(bundle, from);
     return typeof result === "string" ? prune(result) : result.then(prune);
+  }
+
+  /** Keeps gossipsub from relaying an accepted batch, or its announcement, to peers that get it anyway. */
+  #prune(
+    result: ValidationResult,
+    bundle: Uint8Array,
+    from: PeerId,
+    sources: () => readonly PeerId[],
+  ): ValidationResult {
+    if (result !== "accept") return result;
+    const { author, stamp } = peekBundle(bundle)!;
+    if (peerIdOf(author) !== from || !this.#pruner.isRedundant(from, timestampMs(stamp), sources))
+      return result;
+    this.#deps.metrics.count("gossip.relays_pruned");
+    return "ignore";
   }
 
   #onIHave(
@@ -209,6 +218,6 @@ export class StateGossip {
     }
     const result = this.#receiver.validate(bundle, from);
     if (result === "accept") this.#bodyRequests.cacheBody(hash, body);
-    return result;
+    return this.#prune(result, bundle, from, sources);
   }
 }

@@ -115,6 +115,20 @@ describe("a large batch", () => {
       expect(node.pullTraffic().bytesIn).toBeGreaterThan(4 * 2_000);
   });
 
+  test("in a stream is not announced again to peers that have it from its author", async () => {
+    const nodes = ["a", "b", "c"].map((name) => startNode(name));
+    for (const [index, node] of nodes.entries()) await meet(nodes.at(index - 1)!, node);
+    await until(() => nodes.every(({ net }) => net.gossip.meshPeers(topic).length === 2));
+    for (let count = 1; count <= 12; count++) {
+      await nodes[0]!.node.write("default", [register(`k ${count}`, "v".repeat(2_000))]);
+      await until(() => nodes.every((node) => node.state.valueCount("default") === count));
+    }
+    for (const { metrics, node } of nodes.slice(1)) {
+      expect(metrics.read()["gossip.relays_pruned"]).toBeGreaterThan(0);
+      expect(node.pullTraffic().bytesIn).toBeGreaterThan(12 * 2_000);
+    }
+  });
+
   test("of a kibibyte or less travels in the message", async () => {
     const [a, b] = [startNode("a"), startNode("b")];
     await meet(a, b);
