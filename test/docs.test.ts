@@ -50,15 +50,18 @@ test("the source files that pages and comments name exist", () => {
   expect(missing).toEqual([]);
 });
 
-test.each([
-  "README.md",
-  "docs/performance.md",
-  "docs/internals/scale.md",
-  "test/README.md",
-  "bench/scale/README.md",
-])("%s does not mix the figures of several versions", (page) => {
-  const versions = readFileSync(join(root, page), "utf8").match(/(?<![\d.])0\.\d+\.\d+/g);
-  expect([...new Set(versions)].slice(1)).toEqual([]);
+test.each(["README.md", "docs/internals/scale.md", "test/README.md", "bench/scale/README.md"])(
+  "%s does not mix the figures of several versions",
+  (page) => {
+    const versions = readFileSync(join(root, page), "utf8").match(/(?<![\d.])0\.\d+\.\d+/g);
+    expect([...new Set(versions)].slice(1)).toEqual([]);
+  },
+);
+
+test("each section of figures in docs/performance.md names one release", () => {
+  const sections = readFileSync(join(root, "docs/performance.md"), "utf8").split(/^## /m).slice(1);
+  for (const section of sections.filter((each) => !each.startsWith("Limits to expect")))
+    expect(new Set(section.match(/(?<![\d.])0\.\d+\.\d+/g)).size, section).toBe(1);
 });
 
 /** The anchors that GitHub gives to the headings of a page. */
