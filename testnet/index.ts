@@ -269,6 +269,8 @@ export class Testnet {
 }
 
 function timeoutMsOf(method: string, { timeout, timeoutMs }: WaitOptions): number {
+  if (typeof timeout === "number")
+    throw refusal(method, "a number as timeout", 'give timeoutMs, or a time such as "5s"');
   if (timeoutMs === undefined) return parseDuration(timeout ?? "30s", "timeout");
   if (timeout !== undefined)
     throw refusal(method, "both timeout and timeoutMs", "give one of them");

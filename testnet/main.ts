@@ -3,16 +3,17 @@ import type { Command } from "../src/cli/command.ts";
 import { choiceOption, countTo } from "../src/cli/options.ts";
 import { chaosCommand } from "./commands/chaos.ts";
 import { checkCommand } from "./commands/check.ts";
+import { demoCommand } from "./commands/demo.ts";
 import { exec } from "./commands/exec.ts";
 import { list } from "./commands/list.ts";
 import { logs } from "./commands/logs.ts";
+import { nodesOption } from "./commands/nodes-option.ts";
 import { run } from "./commands/run.ts";
 import { allowInconclusiveHelp } from "./run/scenario/summary.ts";
 import { strictHelp } from "./run/scenario/warnings.ts";
 import { down } from "./run/steps/start-stop.ts";
 import { testCommand } from "./commands/test.ts";
-import { up } from "./run/steps/up.ts";
-import { nodesMax } from "./lab/processes/launch.ts";
+import { defaultNodes, up } from "./run/steps/up.ts";
 import { runDriver } from "./commands/library/driver.ts";
 import { runReaper } from "./lab/processes/reaper.ts";
 import { runForwarder } from "./lab/loopback/forwarder.ts";
@@ -34,6 +35,7 @@ export function testnetCommands(testnet: Command): void {
       "Each node first knows only node 0. A set of nodes is written 3, node-3, 0-4, 0,2,4 or all.",
     )
     .examples(
+      "coterie testnet",
       "coterie testnet up -n 10",
       "coterie testnet exec 0 -- kv put hello world",
       "coterie testnet partition 0-4 5-9",
@@ -42,10 +44,11 @@ export function testnetCommands(testnet: Command): void {
       "coterie testnet run docs/scenarios/partition-and-heal.toml",
       "coterie testnet down",
     );
+  demoCommand(testnet);
   testnet
     .command("up")
     .summary("start a network of daemons and wait until they have found each other")
-    .option("-n <n>", "how many nodes (5)", countTo(nodesMax))
+    .addOption(nodesOption(`how many nodes (${defaultNodes})`))
     .option(
       "--connections <n>",
       "how many connections each node wants (automatic by default)",
@@ -136,7 +139,7 @@ export function testnetCommands(testnet: Command): void {
   testnet.command("switch", { hidden: true }).run(runSwitch);
   testnet
     .command("forwarder", { hidden: true })
-    .option("-n <n>", "how many nodes", countTo(nodesMax))
+    .addOption(nodesOption("how many nodes"))
     .run(runForwarder);
   testnet
     .command("down")

@@ -98,6 +98,15 @@ export class Command extends Commander {
     addVerbAliases(this);
   }
 
+  /** @internal Adds the subcommand that runs if none is named. A mistyped subcommand is still refused. */
+  defaultCommand(name: string): Command {
+    this.hook("preSubcommand", () => {
+      const [word = name] = this.args;
+      if (!word.startsWith("-") && !findSubcommand(this, word)) this.#refuseCommand(word);
+    });
+    return this.command(name, { isDefault: true });
+  }
+
   examples(...examples: readonly string[]): this {
     this.#examples = examples;
     return this;
@@ -159,7 +168,13 @@ export class Command extends Commander {
     return this.#ancestors().some((command) => command.ignoresClosedOutput);
   }
 
-  #refuseCommand(word: string, names = this.commands.map((command) => command.name())): never {
+  get #visibleNames(): string[] {
+    return this.createHelp()
+      .visibleCommands(this)
+      .map((command) => command.name());
+  }
+
+  #refuseCommand(word: string, names = this.#visibleNames): never {
     const related = relatedVerbs.find((words) => words.includes(word));
     const known = related?.find((one) => names.includes(one));
     const meant = this.#synonymOf(word) ?? known ?? suggest(word, names);
@@ -199,8 +214,8 @@ export class Command extends Commander {
   override help(context?: HelpContext | ((text: string) => string)): never {
     const isMissing = typeof context === "object" && context.error;
     if (!isMissing || this.parent === null) return super.help();
-    const names = this.commands.map((command) => command.name());
-    return this.#refuse(`"${this.path}" needs a command: ${names.join(", ")}`);
+    const message = `"${this.path}" needs a command: ${this.#visibleNames.join(", ")}`;
+    throw new CoterieError("USAGE", message, { hint: this.#seeHelp });
   }
 
   override helpInformation(context?: HelpContext): string {
@@ -220,10 +235,9 @@ export class Command extends Commander {
 
   /** Returns paragraphs that name all subcommands, and say how to learn more. */
   #commandIndex(): string[] {
-    const help = this.createHelp();
-    const names = help.visibleCommands(this).map((command) => command.name());
+    const list = `Commands: ${this.#visibleNames.join(", ")}`;
     return [
-      help.boxWrap(`Commands: ${names.join(", ")}`, 78).replaceAll("\n", "\n  "),
+      this.createHelp().boxWrap(list, 78).replaceAll("\n", "\n  "),
       'Run "coterie help COMMAND" for one of them, or "coterie help --all" for all.',
     ];
   }

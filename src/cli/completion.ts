@@ -82,8 +82,11 @@ export async function complete(root: Command, words: readonly string[]): Promise
 }
 
 /** Returns at most one word for each subcommand, so that its aliases do not crowd the list. */
-function subcommandWords({ commands }: Command, start: string): string[] {
-  return commands.flatMap(
-    (each) => [each.name(), ...each.aliases()].find((word) => word.startsWith(start)) ?? [],
-  );
+function subcommandWords(group: Command, start: string): string[] {
+  return group
+    .createHelp()
+    .visibleCommands(group)
+    .flatMap(
+      (each) => [each.name(), ...each.aliases()].find((word) => word.startsWith(start)) ?? [],
+    );
 }

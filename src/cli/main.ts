@@ -75,7 +75,7 @@ export function createProgram({ groups, synonyms }: CommandList, io: Io): Comman
       "coterie kv put hello world      # write a key; kv get reads it anywhere",
       "coterie folder add ~/notes      # keep a directory in sync",
       "coterie status                  # see who is connected and in sync",
-      "coterie testnet up              # try five nodes on this machine",
+      "coterie testnet                 # try five nodes on this machine",
       "coterie testnet partition-test  # watch a network split and heal",
     )
     .synonyms(synonyms)

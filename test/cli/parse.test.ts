@@ -201,11 +201,46 @@ describe("the commands", () => {
     }
   });
 
+  test("of testnets take a number of nodes as both -n and --nodes", async () => {
+    const counting = all.filter(
+      ({ path, options }) =>
+        path.startsWith("testnet ") &&
+        options.some(({ flags, description }) =>
+          /^-n\b|--node|how many nodes/m.test(`${flags}\n${description}`),
+        ),
+    );
+    expect(counting.length).toBeGreaterThan(4);
+    for (const { path } of counting) {
+      for (const flag of ["-n", "--nodes"])
+        expect(await accepted(...path.split(" "), flag, "7")).toMatchObject({
+          path,
+          options: { nodes: 7 },
+        });
+    }
+  });
+
+  test("are all listed where one is missing, except the hidden ones", () => {
+    for (const group of new Set(all.map(({ parent }) => parent as Command))) {
+      if (group.parent === null) continue;
+      const names = group.commands
+        .filter((each) => each.summary() !== "")
+        .map((each) => each.name());
+      const message = `"${group.path}" needs a command: ${names.join(", ")}`;
+      expect(() => group.help({ error: true })).toThrow(expect.objectContaining({ message }));
+    }
+  });
+
   test("mean the same by one option name or letter everywhere", () => {
     const letters = new Map<string, string>();
     // Published exercises dictate the letters of this command.
     const own = all.filter(({ path }) => path !== "maelstrom test");
-    for (const { short, long } of own.flatMap((command) => command.options)) {
+    const options = own.flatMap((command) =>
+      // Testnet commands take no namespace, and their -n is the number of nodes.
+      command.options.filter(
+        ({ long }) => !(command.path.startsWith("testnet ") && long === "--nodes"),
+      ),
+    );
+    for (const { short, long } of options) {
       if (short === undefined || long === undefined) continue;
       expect(letters.get(short) ?? long, short).toBe(long);
       letters.set(short, long);

@@ -162,7 +162,7 @@ const notRun = {
     testnet up, testnet ls, testnet status, testnet partition, testnet heal, testnet link, testnet clock, testnet kill, testnet start,
     testnet pause, testnet resume, testnet sleep, testnet wake, testnet roam, testnet converge, testnet ui, testnet test, testnet chaos,
     testnet partition-test, testnet soak, testnet check, testnet exec, testnet logs, testnet run, testnet driver, testnet reaper,
-    testnet router, testnet switch, testnet forwarder, testnet down, maelstrom test, maelstrom serve`,
+    testnet router, testnet switch, testnet forwarder, testnet down, testnet demo, maelstrom test, maelstrom serve`,
 };
 
 async function pathsOf(command: Command): Promise<string[]> {

@@ -23,7 +23,7 @@ import {
   workloadNames,
   workloads,
 } from "../run/maelstrom/workloads/workloads.ts";
-import { nodesMax } from "../lab/processes/launch.ts";
+import { nodesOption } from "./nodes-option.ts";
 import { type NetKind, netKinds } from "../lab/netns/namespaces.ts";
 import { type RandomFaultKind, faultKindsHelp, seedMax } from "../lab/faults/random-faults.ts";
 import type { ProgramTest } from "../run/scenario/random-scenario.ts";
@@ -52,7 +52,7 @@ export function testCommand(testnet: Command): void {
       `the program speaks Maelstrom's protocol, and the tester is its client: ${workloadNames.join(", ")}`,
       parseWorkload,
     )
-    .option("-n <n>", "how many nodes (3)", countTo(nodesMax))
+    .addOption(nodesOption("how many nodes (3)"))
     .option(
       "--always <command>",
       "must exit with 0 at all times, even in an outage; may be repeated",
@@ -131,7 +131,7 @@ const maelstromFlags =
 type TestOptions = {
   readonly program?: string;
   readonly maelstrom?: WorkloadName;
-  readonly n?: number;
+  readonly nodes?: number;
   readonly always?: readonly string[];
   readonly eventually?: readonly string[];
   readonly model?: ModelName;
@@ -158,10 +158,10 @@ type TestOptions = {
 };
 
 /** Maelstrom's programs keep nothing on disk, so by default none is killed. */
-function faultKindsOf({ faults, rate, maelstrom, n }: TestOptions): readonly RandomFaultKind[] {
+function faultKindsOf({ faults, rate, maelstrom, nodes }: TestOptions): readonly RandomFaultKind[] {
   if (rate === 0) return [];
   if (faults !== undefined || maelstrom === undefined) return faults ?? possibleFaultKinds;
-  return n === 1 ? [] : possibleFaultKinds.filter((kind) => kind !== "kill");
+  return nodes === 1 ? [] : possibleFaultKinds.filter((kind) => kind !== "kill");
 }
 
 function wantsFaults(options: TestOptions): boolean {
@@ -239,7 +239,7 @@ function refuseModelOptions(options: TestOptions): void {
 /** What is the same for all seeds. */
 function programTest(options: TestOptions): ProgramTest {
   const {
-    n: nodes = 3,
+    nodes = 3,
     always = [],
     eventually = [],
     model,

@@ -57,6 +57,15 @@ test(
     expect(await net.exec(0, "sleep 600", { timeoutMs: 50 })).toMatchObject({ code: null });
     await codedError(() => net.exec(0, "sleep 600", { ...late(), timeoutMs: 600_000 }), "ABORTED");
     await codedError(() => net.converge({ timeoutMs: 5, timeout: "5s" }), "BAD_REQUEST");
+
+    const number = 1_000 as never; // JavaScript allows a number in place of a time.
+    const { hint } = await codedError(() => net.converge({ timeout: number }), "BAD_REQUEST");
+    expect(hint).toContain("timeoutMs");
+    await codedError(() => net.chaos({ for: number }), "USAGE");
+    expect(await codedError(() => net.link(0, 1, { latency: number }), "USAGE")).toMatchObject({
+      message: 'the option latency cannot be "1000"',
+      hint: expect.stringContaining("It must be a time"),
+    });
   },
 );
 

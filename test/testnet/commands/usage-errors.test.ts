@@ -20,6 +20,11 @@ describe("wrong usage is named, with what was meant:", () => {
   test.each([
     [["prtition"], 'unknown command "testnet prtition"; did you mean "testnet partition"?'],
     [["fly"], 'unknown command "testnet fly"; see: coterie help testnet'],
+    [["upp", "--program", "x"], 'unknown command "testnet upp"; did you mean "testnet up"?'],
+    [["reapr"], 'unknown command "testnet reapr"; see: coterie help testnet'],
+    [[""], "unknown command"],
+    [["-n", "3", "up"], "too many arguments"],
+    [["--node", "3"], `unknown option '--node'; did you mean "--nodes"?`],
     [["status", "--frob"], "unknown option '--frob'; see: coterie help testnet status"],
     ...[
       ["--always true --independent", "--independent needs a model"],
@@ -168,7 +173,7 @@ test("help names every verb there is, and no other", async () => {
   const [, list = ""] = out.split("Commands:");
   const verbs = [...list.matchAll(/^ {2}([\w-]+)(?=[ |]|$)/gm)].map(([, verb]) => verb);
   expect(verbs.filter((verb) => verb !== "coterie")).toEqual(
-    "up ls status partition heal link clock kill start pause resume sleep wake roam converge ui test chaos partition-test soak check exec logs run down".split(
+    "demo up ls status partition heal link clock kill start pause resume sleep wake roam converge ui test chaos partition-test soak check exec logs run down".split(
       " ",
     ),
   );

@@ -28,7 +28,8 @@ export async function runChaos(
   options: ChaosOptions,
 ): Promise<void> {
   const { seed = randomSeed(), rate: perMinute = 30, model } = options;
-  const forMs = parseDuration(options.for ?? "30s", "for");
+  const time: unknown = options.for ?? "30s"; // A caller in JavaScript may give a number.
+  const forMs = parseDuration(String(time), "for");
   const { nodes, program } = readRecord(dir).record;
   const test = {
     nodes: nodes.length,

@@ -32,6 +32,8 @@ export type Request = {
 
 export type Reply = { readonly id: number; readonly result?: unknown; readonly error?: ErrorBody };
 
+const invalidFlag = /^option '--([\w-]+) <\w+>' argument '(.*)' is invalid\. (.+)/s;
+
 /** Serves requests until stdin ends. The testnet ends with this process at the latest. */
 export async function runDriver({ io }: CommandContext): Promise<void> {
   const operations = new Operations(new CommandContext(io, { json: true }));
@@ -76,7 +78,9 @@ export class Operations {
   }
 
   run(words: readonly string[]): Promise<void> {
-    return this.#testnet.run(...words);
+    return this.#testnet.run(...words).catch((error: unknown) => {
+      throw inLibraryTerms(error);
+    });
   }
 
   async exec(node: number, command: string, timeoutMs: number, id: string): Promise<CommandResult> {
@@ -128,4 +132,11 @@ export class Operations {
     if (this.#started === undefined) throw new Error("the driver has no testnet");
     return this.#started;
   }
+}
+
+/** The caller of a method gave an option, and has typed no flag. */
+function inLibraryTerms(error: unknown): unknown {
+  const [, name, value, hint] = invalidFlag.exec(toCoterieError(error).message) ?? [];
+  if (hint === undefined) return error;
+  return new CoterieError("USAGE", `the option ${name} cannot be "${value}"`, { hint });
 }

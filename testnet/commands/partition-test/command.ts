@@ -30,6 +30,7 @@ import type { StepResult } from "../../run/scenario/recorder.ts";
 import { printText, printUntried, untriedIn } from "../../run/scenario/summary.ts";
 import { down } from "../../run/steps/start-stop.ts";
 import { noteKept, temporaryTestnetDir } from "../../run/steps/temporary-testnet.ts";
+import { nodesOption } from "../nodes-option.ts";
 import { type PartitionKind, partitionKinds } from "./partitions.ts";
 import {
   distinctFindings,
@@ -56,7 +57,7 @@ export function partitionTestCommand(testnet: Command): void {
       "It uses a testnet of its own, which is removed afterwards unless --keep is given. The exit code is 0 only if writes were acknowledged in each partition, none of them was lost, no daemon crashed, nothing deleted came back, all nodes converged, and gossip works after the last heal.",
     )
     .option("--rounds <n>", "how many partitions (20)", countTo(100_000))
-    .option("--nodes <n>", "how many nodes, from 4 (5)", countTo(nodesMax))
+    .addOption(nodesOption("how many nodes, from 4 (5)"))
     .option("--kinds <list>", `kinds of partitions (${partitionKinds.join(",")})`, parseKinds)
     .option(
       "--split <sizes>",

@@ -24,7 +24,6 @@ import {
 import { randomSeed, seedMax } from "../../lab/faults/random-faults.ts";
 import type { Schedule } from "../../lab/faults/reduce-faults.ts";
 import { runInterruptibly } from "../../lab/processes/interruptible.ts";
-import { nodesMax } from "../../lab/processes/launch.ts";
 import type { ProcessIdentity } from "../../lab/record/schema.ts";
 import { readRecord } from "../../lab/record/testnet.ts";
 import {
@@ -39,6 +38,7 @@ import {
   testDaemons,
 } from "../../run/scenario/daemon-test.ts";
 import { temporaryTestnetDir } from "../../run/steps/temporary-testnet.ts";
+import { nodesOption } from "../nodes-option.ts";
 import { soakFaults } from "./faults.ts";
 import { failures, reportText, resultOf, writeReport } from "./report.ts";
 
@@ -53,7 +53,7 @@ export function soakCommand(testnet: Command): void {
       "It uses a testnet of its own, which is removed afterwards. The exit code is 0 only if no acknowledged write was lost, nothing deleted came back, all nodes agreed at the end, no memory, disk space or file descriptor leaked, no process was left, and there were as many faults as wanted. Every node must take writes before and after the faults, and none may crash. Outages and power failures restart all nodes, so leaks are not checked with them.",
     )
     .option("--for <time>", "how long to inject faults (1h)", parseDurationOption)
-    .option("--nodes <n>", "how many nodes (8)", countTo(nodesMax))
+    .addOption(nodesOption("how many nodes (8)"))
     .option("--faults-per-hour <n>", "faults per hour (1000)", countTo(100_000))
     .option(
       "--writes-per-second <n>",

@@ -25,7 +25,7 @@ const drawsPerPort = 20;
 /** Prints what the record says of it, without the process, and runs until its starter dies or it is killed. */
 export async function runForwarder(
   { out }: CommandContext,
-  { dir, n: count = 0 }: { readonly dir: string; readonly n?: number },
+  { dir, nodes: count = 0 }: { readonly dir: string; readonly nodes?: number },
 ): Promise<void> {
   const programs = await findProgramPorts(count);
   const forwards = programs.flatMap((port, to) =>

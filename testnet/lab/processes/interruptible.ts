@@ -2,6 +2,8 @@
 import { convertProcessSignalToExitCode } from "node:util";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+/** One Ctrl-C arrives twice under `npm run`: from the terminal, and forwarded by npm. */
+const echoMs = 200;
 
 /**
  * The first signal aborts the work and gives the exit code of a process that died of it; a second one ends us at
@@ -17,8 +19,9 @@ export async function runInterruptibly(
     const listener = (): void => {
       by ??= name;
       interrupted.abort();
+      setTimeout(() => process.off(name, listener), echoMs).unref();
     };
-    process.once(name, listener);
+    process.on(name, listener);
     listeners.defer(() => void process.off(name, listener));
   }
   try {

@@ -1,6 +1,7 @@
 /**
  * The reaper kills a testnet's processes when its folder is deleted. Without the record no command
  * could find them again, so the reaper keeps a copy in memory. After `down` it finds none, and exits.
+ * It also removes a testnet whose owner has ended.
  */
 import { randomUUID } from "node:crypto";
 import { type FSWatcher, watch } from "node:fs";
@@ -9,8 +10,15 @@ import type { CommandContext } from "../../../src/cli/context.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import { isWindows } from "../../../src/host/platform/os.ts";
 import { isRunning, killProcess } from "../../../src/host/process/process-tree.ts";
+import { forgetIfGone } from "../record/registry.ts";
 import type { TestnetRecord } from "../record/schema.ts";
-import { changeRecord, readRecord, recordPath } from "../record/testnet.ts";
+import {
+  changeRecord,
+  findRecord,
+  readRecord,
+  recordPath,
+  removeFiles,
+} from "../record/testnet.ts";
 import { startInBackground } from "../background-process.ts";
 import { processesOf } from "./nodes.ts";
 
@@ -32,19 +40,29 @@ export async function ensureReaper({ io, out }: CommandContext, dir: string): Pr
 }
 
 export async function runReaper(
-  { out }: CommandContext,
+  { io, out }: CommandContext,
   options: { readonly dir: string },
 ): Promise<void> {
   const { dir, record } = readRecord(options.dir);
   process.chdir(parse(dir).root); // Windows cannot delete a process's working folder
   await out.printLine("ready");
-  const { nodes, netns, forwarder } = await lastRecord(dir, record);
+  const last = await lastRecord(dir, record);
+  const { nodes, netns, forwarder } = last;
   const all = [...nodes.flatMap(processesOf), forwarder?.process, netns?.switch, netns?.holder];
   // A graceful stop could write into a new testnet at the same path.
-  await Promise.all(all.filter((each) => each !== undefined).map(killProcess));
+  const killed = await Promise.all(all.filter((each) => each !== undefined).map(killProcess));
+  const left = findRecord(dir);
+  if (left === undefined || left.id !== last.id || !isAbandoned(left)) return;
+  if (killed.every(Boolean)) removeFiles(dir, left);
+  forgetIfGone(io.env, dir);
 }
 
-/** Follows the record until the testnet has failed, is gone, or has been replaced by another. */
+/** A testnet that failed to start keeps its logs. */
+export function isAbandoned({ owner, phase }: TestnetRecord): boolean {
+  return owner !== undefined && phase !== "failed" && !isRunning(owner);
+}
+
+/** Follows the record until the testnet has failed, is abandoned, is gone, or has been replaced by another. */
 async function lastRecord(dir: string, first: TestnetRecord): Promise<TestnetRecord> {
   let last = first;
   for (;;) {
@@ -53,6 +71,7 @@ async function lastRecord(dir: string, first: TestnetRecord): Promise<TestnetRec
       const { record } = readRecord(dir);
       if (record.id !== first.id || record.phase === "failed") return last;
       last = record;
+      if (isAbandoned(record)) return last;
     } catch (error) {
       // Commands report a record that is only unreadable, and the user can repair it.
       if (toCoterieError(error).code === "NOT_FOUND") return last;

@@ -109,6 +109,8 @@ export const TestnetRecord = Type.Object({
   /** Lets the reaper tell its testnet from a later one in the same folder. */
   id: Type.Optional(Type.String()),
   reaper: Type.Optional(ProcessIdentity),
+  /** When this process has ended, the reaper removes the testnet. */
+  owner: Type.Optional(ProcessIdentity),
   /** `starting` until `up` has let its daemons go. `failed`: only logs are left, and the next `up` removes them. */
   phase: Type.Enum(["starting", "up", "failed"]),
   nodes: Type.Array(NodeRecord, { minItems: 1, maxItems: 254 }),

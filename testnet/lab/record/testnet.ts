@@ -20,6 +20,7 @@ import { quote } from "../../../src/cli/next-steps.ts";
 import { CoterieError, toCoterieError } from "../../../src/core/errors.ts";
 import { refuseDataDir } from "../../../src/host/data-dir/guard.ts";
 import { refuseNodeAt } from "../../../src/host/data-dir/secret-paths.ts";
+import { hideFromGit, isOwnGitignore } from "./git-ignore.ts";
 import {
   firstPartPath,
   historyFileName,
@@ -112,7 +113,10 @@ function freshFolder(folder: string): string {
   try {
     mkdirSync(folder, { recursive: true });
     dir = realpathSync(folder);
-    found = readdirSync(dir).filter((name) => !remains.test(name) && !keptHistory.test(name));
+    found = readdirSync(dir).filter(
+      (name) => !remains.test(name) && !keptHistory.test(name) && !isOwnGitignore(dir, name),
+    );
+    if (found.length === 0) hideFromGit(dir);
   } catch (error) {
     throw folderUnusable("use", folder, error);
   }
@@ -140,6 +144,16 @@ export function isRecorded(dir: string): boolean {
   return existsSync(recordPath(dir));
 }
 
+/** As `readRecord`, but undefined where there is no testnet. */
+export function findRecord(folder: string): TestnetRecord | undefined {
+  try {
+    return readRecord(folder).record;
+  } catch (error) {
+    if (toCoterieError(error).code === "NOT_FOUND") return undefined;
+    throw error;
+  }
+}
+
 /** Throws `NOT_FOUND` where there is no testnet, `BAD_DATA_DIR` for a record that cannot be trusted. */
 export function readRecord(folder: string): { dir: string; record: TestnetRecord } {
   let dir: string;
@@ -151,7 +165,7 @@ export function readRecord(folder: string): { dir: string; record: TestnetRecord
     if ((error as NodeJS.ErrnoException).code !== "ENOENT")
       throw folderUnusable("read", folder, error);
     throw new CoterieError("NOT_FOUND", `there is no testnet in ${resolve(folder)}`, {
-      hint: "start one with: coterie testnet up -n 5; or name its folder with --dir",
+      hint: "start one with: coterie testnet up -n 5; or give --dir a directory from: coterie testnet ls",
     });
   }
   if (text === lastValid?.text && dir === lastValid.dir)
@@ -231,7 +245,9 @@ export function removeFiles(dir: string, record: TestnetRecord): void {
       rmSync(path, { recursive: true, force: true, maxRetries: 5 });
     }
   }
-  for (const name of readdirSync(dir)) {
+  const names = readdirSync(dir);
+  const hasHistories = names.some((name) => keptHistory.test(name));
+  for (const name of names) {
     const isOurs = [
       historyFileName,
       journalFileName,
@@ -240,7 +256,8 @@ export function removeFiles(dir: string, record: TestnetRecord): void {
       appliedLinksFileName,
       routerSocketName,
     ].includes(name);
-    if (isOurs || remains.test(name)) rmSync(join(dir, name));
+    const isSpent = !hasHistories && isOwnGitignore(dir, name);
+    if (isOurs || isSpent || remains.test(name)) rmSync(join(dir, name));
   }
   rmSync(recordPath(dir));
   if (readdirSync(dir).length === 0) rmdirSync(dir);

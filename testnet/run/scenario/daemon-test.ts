@@ -1,5 +1,5 @@
 /** Runs a generated scenario that tests Coterie's own daemons: the common part of `partition-test`, `chaos` and `soak`. */
-import { accessSync, constants, mkdirSync, mkdtempSync } from "node:fs";
+import { accessSync, constants, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Option } from "commander";
@@ -12,6 +12,7 @@ import { refuseDataDir } from "../../../src/host/data-dir/guard.ts";
 import { type DataKind, dataKinds } from "../../judge/model/load.ts";
 import { faultCommandText, type ScheduledFault } from "../../lab/faults/random-faults.ts";
 import type { Schedule } from "../../lab/faults/reduce-faults.ts";
+import { makeReportDir } from "../../lab/record/git-ignore.ts";
 import { type ProgramTestOptions, type TestedProgram, testProgram } from "./program-test.ts";
 import { findFailure, type ScenarioReport, type StepResult } from "./recorder.ts";
 import { inconclusiveError } from "./summary.ts";
@@ -41,7 +42,7 @@ export function reportDir(given: string | undefined, usual: string): string {
   const dir = given ?? usual;
   try {
     refuseDataDir("write", dir);
-    mkdirSync(dir, { recursive: true });
+    makeReportDir(dir);
     accessSync(dir, constants.W_OK);
     return dir;
   } catch (error) {

@@ -60,11 +60,20 @@ export async function runScenario(
   options: ScenarioOptions,
 ): Promise<ScenarioReport> {
   const { dir, signal, isUp = false, keep = isUp } = options;
-  const { nodes: n, net, daemon, clocks, program, timeLimitMs } = scenario;
+  const { nodes, net, daemon, clocks, program, timeLimitMs } = scenario;
   const maelstrom = scenario.maelstrom && { ...scenario.maelstrom, timeLimitMs };
   const startedAt = performance.now();
   const parts = { ...(net !== undefined && { net }), ...(program !== undefined && { program }) };
-  const wanted = { dir, n, daemon, clocks, maelstrom, wait: false, isTemporary: !keep, ...parts };
+  const wanted = {
+    dir,
+    nodes,
+    daemon,
+    clocks,
+    maelstrom,
+    wait: false,
+    isTemporary: !keep,
+    ...parts,
+  };
   const config = scenario.writes.workload === "fixed" ? smallHistories : "";
   const code = isUp ? exitCodes.ok : await up(silent(call), { ...wanted, config });
   if (code !== exitCodes.ok) {

@@ -1,8 +1,9 @@
 /** Writes the report of a scenario: a page for people, its picture, JUnit XML for CI, and JSON. */
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { CoterieError, toCoterieError } from "../../../src/core/errors.ts";
 import { copyFileNow } from "../../../src/host/disk/copy-file.ts";
+import { makeReportDir } from "../../lab/record/git-ignore.ts";
 import { timeInName } from "../../lab/record/history-file.ts";
 import { type Activity, activityOf } from "./activity.ts";
 import { element, escapeXml } from "./picture/svg.ts";
@@ -49,7 +50,7 @@ export function writeReport(dir: string, report: ScenarioReport): ReportPaths {
     svg: `${name}.svg`,
   };
   try {
-    mkdirSync(dir, { recursive: true });
+    makeReportDir(dir);
     writeFileSync(paths.html, reportPage(report, dir));
     writeFileSync(paths.svg, timelineSvg(report));
     writeFileSync(paths.junit, junitXml(report));

@@ -41,7 +41,7 @@ export class TemporaryTestnet extends LiveTestnet {
       "program" | "daemon" | "clocks" | "net" | "nat" | "config" | "sparse"
     > = {},
   ): Promise<void> {
-    const options = { dir: this.dir, n: nodes, wait: true, isTemporary: true, ...parts };
+    const options = { dir: this.dir, nodes, wait: true, isTemporary: true, ...parts };
     const code = await up(silent(this.#call), options);
     checkExitCode(code, ["up"]);
   }

@@ -46,11 +46,11 @@ import {
   removeFiles,
 } from "../../lab/record/testnet.ts";
 import { processesOf } from "../../lab/processes/nodes.ts";
-import type { Program, TestnetRecord } from "../../lab/record/schema.ts";
+import type { ProcessIdentity, Program, TestnetRecord } from "../../lab/record/schema.ts";
 
 export type UpOptions = {
   readonly dir: string;
-  readonly n?: number;
+  readonly nodes?: number;
   readonly connections?: number;
   /** Sets `network.sparse`. */
   readonly sparse?: boolean;
@@ -68,9 +68,13 @@ export type UpOptions = {
   readonly clocks?: boolean;
   /** The testnet ends with this process at the latest, and `testnet ls` omits it. */
   readonly isTemporary?: boolean;
+  /** The testnet ends with this process at the latest, even if other commands use its directory. */
+  readonly owner?: ProcessIdentity | undefined;
   readonly wait: boolean;
   readonly timeout?: number;
 };
+
+export const defaultNodes = 5;
 
 /** The connections that a sparse node is sure to have. */
 const ringNeighbours = 2;
@@ -81,12 +85,15 @@ function readyMs(count: number): number {
 }
 
 export async function up(call: CommandContext, options: UpOptions): Promise<number> {
-  const { n: count = 5, connections = options.sparse ? ringNeighbours : undefined } = options;
+  const { nodes: count = defaultNodes, connections = options.sparse ? ringNeighbours : undefined } =
+    options;
   const { wait, timeout: timeoutMs = fullMembershipMs(count) } = options;
   const startedAt = performance.now();
   removeFailedTestnet(options.dir);
   const { dir, holder } = await createTestnet(call, count, options);
   if (options.isTemporary) ownTestnet(dir, call.io.script);
+  const { owner } = options;
+  if (owner !== undefined) changeRecord(dir, (record) => ({ ...record, owner }));
   return runInterruptibly(async (signal) => {
     const { script: launcher, env } = call.io;
     const launches = new DaemonLauncher({ dir, launcher, env, readyMs: readyMs(count), signal });

@@ -26,7 +26,7 @@ test("what is recorded of a node is read back", () => {
     { index: 0, name: "node-0", dataDir: join(dir, "node-0"), process: null },
     { index: 1, process: { pid: 1234, startedAt: "99" }, peerId: "12D3KooW" },
   ]);
-  expect(readdirSync(dir)).toEqual(["testnet.json", "testnet.lock"]);
+  expect(readdirSync(dir)).toEqual([".gitignore", "testnet.json", "testnet.lock"]);
 });
 
 slowTest("commands that run at the same time do not undo each other's changes", async () => {

@@ -110,5 +110,5 @@ test("a command that is killed while it changes the record has made no other fil
     files = readdirSync(dir);
     return record;
   });
-  expect(files.toSorted()).toEqual(["testnet.json", "testnet.lock"]);
+  expect(files.toSorted()).toEqual([".gitignore", "testnet.json", "testnet.lock"]);
 });

@@ -16,6 +16,7 @@ import { copyFileNow } from "../../../../src/host/disk/copy-file.ts";
 import { refuseDataDir } from "../../../../src/host/data-dir/guard.ts";
 import { limitLogFile, logFileBytesMax } from "../../../../src/host/observability/log-file.ts";
 import { logPath } from "../../../lab/processes/launch.ts";
+import { makeReportDir } from "../../../lab/record/git-ignore.ts";
 import {
   firstPartPath,
   historyPath,
@@ -69,6 +70,7 @@ function createRun(
 ): RunFiles {
   const runs = join(folder, runsFolderName);
   refuseDataDir("write", runs); // It may be inside a node of this run.
+  makeReportDir(folder);
   mkdirSync(runs, { recursive: true });
   const name = basename(report.file, ".toml") + (isReduced ? "-reduced" : "");
   const dir = join(runs, `${timeInName(new Date())}-${name}-${randomUUID().slice(0, 6)}`);
