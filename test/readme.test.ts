@@ -1,5 +1,5 @@
 /**
- * Runs every command of README.md and the introductory guides as written, in a folder and with data directories of its own.
+ * Runs every command and program of README.md and the introductory guides as written, in a folder and with data directories of its own.
  * Only these things are different: `coterie` is the program of this checkout, placeholders get real values, the npm scripts are run
  * by what they stand for, and traffic stays on this machine.
  */
@@ -29,6 +29,13 @@ function blocksOf(markdown: string): string[][] {
   );
 }
 
+/** The command that `npm run NAME` stands for. */
+const scriptOf = (name: string): string =>
+  (scripts[name] ?? expect.fail(`There is no script ${name}`)).replace(
+    "node bin/coterie.js",
+    "npx coterie",
+  );
+
 /** These change the user's system. Their own tests run them with another home. */
 const systemCommands = ["npx coterie autostart on"];
 
@@ -38,7 +45,6 @@ const endless: readonly { readonly begins: string; readonly nudge?: string }[] =
   { begins: "npx coterie event subscribe news", nudge: "npx coterie event publish news extra" },
   { begins: "npx coterie logs --follow" },
   { begins: "npx coterie status --watch" },
-  { begins: "npx coterie testnet ui" },
 ];
 
 class Reader {
@@ -60,9 +66,18 @@ class Reader {
   }
 
   async readBlock(commands: readonly string[]): Promise<void> {
-    if (commands.some((command) => command.startsWith("ln -s"))) return this.#link(commands);
+    if (commands.some((command) => command.includes("ln -s"))) return this.#link(commands);
     this.#machine = commands.some((command) => /--join|folder join/.test(command)) ? 2 : 1;
     for (const command of commands) await this.#read(command.replace(/^coterie /, "npx coterie "));
+  }
+
+  /** Runs a TypeScript program until it prints what its comment says. */
+  async readProgram(text: string): Promise<void> {
+    const [, output = ""] = /\/\/ (.+)/.exec(text) ?? expect.fail("The program names no output");
+    mkdirSync(join(this.#folder, "node_modules"));
+    symlinkSync(root, join(this.#folder, "node_modules/coterie"), "junction");
+    writeFileSync(join(this.#folder, "program.mts"), text);
+    await this.#untilItSays("exec node program.mts", `${output}\n`);
   }
 
   /** Runs the block that puts `coterie` on the PATH in one shell, as if in a checkout. */
@@ -80,6 +95,10 @@ class Reader {
       expect(scripts["start"]).toBe("node bin/coterie.js up");
       await this.#up("npx coterie up");
       await this.#stopDaemons();
+    } else if (command === "npm run testnet") {
+      await this.#untilItSays(scriptOf("testnet"), "http://");
+    } else if (command === "npm run partition") {
+      await this.#read(scriptOf("partition"));
     } else if (command.startsWith("npx coterie up --detach")) {
       await this.#upDetached(command);
     } else if (command.startsWith("npx coterie up")) {
@@ -87,7 +106,7 @@ class Reader {
     } else if (systemCommands.includes(command)) {
       return;
     } else if (endless.some(({ begins }) => command.startsWith(begins))) {
-      await this.#untilItSaysSomething(command);
+      await this.#untilItSays(command, "\n");
     } else if (command.includes("partition-test")) {
       await this.#toItsEnd(bySuite(`${command} --for 1s --writes 20 --data public`, command));
     } else if (command.startsWith("npx coterie ") || command.startsWith("mkdir ")) {
@@ -146,15 +165,6 @@ class Reader {
   }
 
   async #toItsEnd(command: string): Promise<void> {
-    if (command.startsWith("npx coterie testnet partition ")) {
-      // people are slower than this test
-      await this.#exitsWell("npx coterie testnet converge --dir ./my-testnet");
-    }
-    if (command.startsWith("npx coterie testnet up")) {
-      onTestFinished(
-        async () => void (await this.#run("npx coterie testnet down --dir ./my-testnet")),
-      );
-    }
     const wantsOthers = this.#machine === 2 && command.startsWith("npx coterie kv get");
     if (wantsOthers) {
       await until(`${command} finds it`, async () => (await this.#run(command)).code === 0);
@@ -195,34 +205,38 @@ class Reader {
     return { code, out, err };
   }
 
-  async #untilItSaysSomething(command: string): Promise<void> {
+  /** Ends the command with Ctrl-C once it has printed the text. */
+  async #untilItSays(command: string, text: string): Promise<void> {
     const nudge = endless.find(({ begins }) => command.startsWith(begins))?.nudge;
     const child = this.#start(command);
     const ended = once(child, "close");
     let said = "";
     child.stdout.on("data", (chunk: Buffer) => void (said += chunk.toString()));
     try {
-      await until(`${command} says something`, async () => {
+      await until(`${command} says ${JSON.stringify(text)}`, async () => {
         if (nudge !== undefined) await this.#exitsWell(nudge);
-        return said !== "" || child.exitCode !== null;
+        return said.includes(text) || child.exitCode !== null;
       });
-      expect(said, command).not.toBe("");
+      expect(said, command).toContain(text);
     } finally {
-      child.kill("SIGTERM");
+      child.kill("SIGINT");
       await ended;
     }
   }
 }
 
 test.each(bySuite(["README.md"], ["README.md", "docs/get-started.md"]))(
-  "every command in %s works",
+  "every command and program in %s works",
   async (page) => {
-    const blocks = blocksOf(readFileSync(join(root, page), "utf8"));
+    const markdown = readFileSync(join(root, page), "utf8");
+    const blocks = blocksOf(markdown);
     expect(blocks.flat().length).toBeGreaterThan(10);
     const reader = new Reader();
-    // `npm test` takes the same steps in run/steps/partition.test.ts
-    const quick = blocks.filter(([first]) => !first?.includes("./my-testnet"));
+    // Five more daemons are too slow for `npm test`.
+    const quick = blocks.filter(([first]) => first !== "npm run testnet");
     for (const block of bySuite(quick, blocks)) await reader.readBlock(block);
+    for (const [, text = ""] of markdown.matchAll(/^```ts\n(.*?)^```/gms))
+      await reader.readProgram(text);
   },
 );
 

@@ -91,7 +91,11 @@ test("the usual idioms compile, mistakes do not, and the guide's application run
   symlinkSync(join(root, "node_modules/@types"), join(cwd, "node_modules/@types"));
   const guide = readFileSync(join(root, "docs/guides/library.md"), "utf8");
   const [, application = ""] = /^```ts\n(import \{ openNode \}.*?)^```/ms.exec(guide) ?? [];
-  const files = ["idioms.mts", "application.mts", "chat.mts", "chat-test.mts"];
+  const readme = readFileSync(join(root, "README.md"), "utf8");
+  const [, shop = ""] =
+    /^```ts\n(.*?)^```/ms.exec(readme) ?? expect.fail("The README has no program");
+  writeFileSync(join(cwd, "shop.mts"), shop);
+  const files = ["idioms.mts", "shop.mts", "application.mts", "chat.mts", "chat-test.mts"];
   writeFileSync(join(cwd, "idioms.mts"), idioms);
   writeFileSync(join(cwd, "application.mts"), application);
   for (const name of ["chat", "chat-test"])
