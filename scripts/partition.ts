@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 
-const short = ["--rounds", "1", "--nodes", "4", "--for", "2s", "--writes", "50"];
+const short = ["--rounds", "1", "--split", "2-2", "--for", "2s", "--writes", "50"];
 const launcher = join(import.meta.dirname, "../bin/coterie.js");
 const given = process.argv.slice(2);
 

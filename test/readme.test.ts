@@ -98,7 +98,9 @@ class Reader {
     } else if (command === "npm run testnet") {
       await this.#untilItSays(scriptOf("testnet"), "http://");
     } else if (command === "npm run partition") {
-      await this.#read(scriptOf("partition"));
+      const script = scriptOf("partition").replace(/^node (.+)/, `exec node '${root}/$1'`);
+      const quick = "--rounds 1 --nodes 4 --for 1s --writes 20 --data public";
+      expect(await this.#exitsWell(bySuite(`${script} ${quick}`, script))).toContain("1 round,");
     } else if (command.startsWith("npx coterie up --detach")) {
       await this.#upDetached(command);
     } else if (command.startsWith("npx coterie up")) {
@@ -107,8 +109,6 @@ class Reader {
       return;
     } else if (endless.some(({ begins }) => command.startsWith(begins))) {
       await this.#untilItSays(command, "\n");
-    } else if (command.includes("partition-test")) {
-      await this.#toItsEnd(bySuite(`${command} --for 1s --writes 20 --data public`, command));
     } else if (command.startsWith("npx coterie ") || command.startsWith("mkdir ")) {
       await this.#toItsEnd(command);
     } else {
