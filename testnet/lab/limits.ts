@@ -19,4 +19,11 @@ export const testnetLimits = {
   answerMsMax: 5_000,
   /** Differences in a text; JSON has all. */
   remarksShownMax: 8,
+  /** The evidence for a verdict names this many keys or files of each namespace or folder, and this many of their values. */
+  evidenceKeysMax: 8,
+  evidenceGroupsMax: 6,
+  evidenceValueCharsMax: 80,
+  /** The rest of a longer set or log, and a larger file, are compared by their hash. */
+  evidenceReadBytesMax: 1024 * 1024,
+  evidenceMsMax: 15_000,
 } as const;

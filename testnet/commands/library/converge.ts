@@ -11,7 +11,9 @@ export async function convergeUntilAborted(
   signal: AbortSignal,
 ): Promise<void> {
   if (signal.aborted) throw abortError(signal.reason, "no agreement in time");
-  for (let leftMs = timeoutMs; ; leftMs -= roundMs) {
+  // A round that fails also takes the time to find what differs.
+  const deadline = performance.now() + timeoutMs;
+  for (let leftMs = timeoutMs; ; leftMs = Math.max(1, Math.ceil(deadline - performance.now()))) {
     const failure = await wait(Math.min(leftMs, roundMs)).catch(toCoterieError);
     if (!failure) return;
     if (failure.code !== "TIMEOUT") throw failure;

@@ -5,7 +5,6 @@
 import { hash } from "node:crypto";
 import type { DataCopies, Lack } from "../../../src/features/safety/sync/schema.ts";
 import { dataTitle, lackText } from "../../../src/features/safety/sync/text.ts";
-import { digestGroupText } from "../checkers/convergence.ts";
 import { formatNodeSet } from "../../lab/record/node-set.ts";
 import type { NamespaceCopy, NodeData } from "./node-data.ts";
 
@@ -22,7 +21,7 @@ export type Comparison = {
 
 type Copy = NamespaceCopy & { readonly node: NodeData };
 
-const publicState = "public state";
+export const publicState = "public state";
 
 export function compare(nodes: readonly NodeData[]): Comparison {
   const parts = [
@@ -78,11 +77,12 @@ function byDigest<T extends { readonly digest: string | null }>(all: readonly T[
 }
 
 function comparePublic(nodes: readonly NodeData[]): Partial<Comparison> {
-  const groups = byDigest(nodes).map((same) =>
-    digestGroupText({ ...same[0]!, nodes: same.map(({ index }) => index) }),
-  );
-  const differences = groups.length > 1 ? [{ data: publicState, text: groups.join(", ") }] : [];
-  return { compared: [publicState], differences };
+  const groups = byDigest(nodes).map((same) => formatNodeSet(same.map(({ index }) => index)));
+  return { compared: [publicState], differences: differentCopies(publicState, groups) };
+}
+
+function differentCopies(data: string, groups: readonly string[]): Remark[] {
+  return groups.length > 1 ? [{ data, text: `${groups.join(" | ")} have different copies` }] : [];
 }
 
 function compareCopies(all: readonly Copy[]): Comparison {
@@ -96,8 +96,7 @@ function compareCopies(all: readonly Copy[]): Comparison {
   const groups = byDigest(copies).map(who);
   return {
     compared: copies.length > 1 ? [data] : [],
-    differences:
-      groups.length > 1 ? [{ data, text: `${groups.join(" | ")} have different copies` }] : [],
+    differences: differentCopies(data, groups),
     unchecked: [
       ...(denied.length > 0 ? [{ data, text: `${who(denied)} lost access` }] : []),
       ...(copies.length === 1 ? [{ data, text: `only node ${who(copies)} has a copy` }] : []),

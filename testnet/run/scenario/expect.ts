@@ -3,7 +3,8 @@ import type { Client } from "../../../src/client/client.ts";
 import { toCoterieError } from "../../../src/core/errors.ts";
 import { disagreementsText, waitForMemberStatus } from "../../judge/checkers/convergence.ts";
 import { type WaitOptions, waitUntil } from "../../../src/host/wait.ts";
-import { formatNodeSet } from "../../lab/record/node-set.ts";
+import { differenceLines } from "../../judge/evidence/differences.ts";
+import { evidenceText, nothing, quoted } from "../../judge/evidence/evidence.ts";
 import { checkGossip } from "../../judge/traffic/gossip-check.ts";
 import { verdictLines, waitForVerdict } from "../../judge/verdict/verdict.ts";
 import type { CheckResult } from "./check-result.ts";
@@ -51,9 +52,12 @@ const plainChecks: Readonly<
 
 async function checkConvergence({ on }: CheckTarget, wait: WaitOptions): Promise<CheckResult> {
   const verdict = await waitForVerdict(on, wait);
+  if (!verdict.agree) {
+    const seen = (await differenceLines(on, verdict, wait.signal)).join(";\n  ");
+    return { ok: false, code: "TIMEOUT", seen };
+  }
   const [first, ...rest] = verdictLines(verdict);
-  const seen = [`${first}${afterText(verdict.tookMs)}`, ...rest].join("; ");
-  return verdict.agree ? { ok: true, seen } : { ok: false, code: "TIMEOUT", seen };
+  return { ok: true, seen: [`${first}${afterText(verdict.tookMs)}`, ...rest].join("; ") };
 }
 
 async function checkMembers(
@@ -105,10 +109,10 @@ const valueReaders: Readonly<
 
 async function readValue(client: Client, { type, key, value }: ValueExpectation): Promise<string> {
   try {
-    return `"${await valueReaders[type](client, key, value ?? "")}"`;
+    return quoted(await valueReaders[type](client, key, value ?? ""));
   } catch (error) {
     const { code } = toCoterieError(error);
-    return code === "NOT_FOUND" ? "nothing" : `no answer (${code})`;
+    return code === "NOT_FOUND" ? nothing : `no answer (${code})`;
   }
 }
 
@@ -118,19 +122,16 @@ async function checkValue(
   wait: WaitOptions,
 ): Promise<CheckResult> {
   const startedAt = performance.now();
-  const wanted = expectation.missing ? "nothing" : `"${expectation.value}"`;
+  const expected = expectation.missing ? nothing : quoted(expectation.value!);
   let answers: string[] = [];
   const ok = await waitUntil(
     async () => {
       answers = await Promise.all(on.map(({ client }) => readValue(client, expectation)));
-      return answers.every((answer) => answer === wanted);
+      return answers.every((answer) => answer === expected);
     },
     { everyMs: valuePollMs, ...wait },
   );
-  const groups = Map.groupBy(on.keys(), (at) => answers[at] ?? "");
-  const texts = [...groups].map(([value, at]) => {
-    const nodes = at.map((index) => on[index]!.node.index);
-    return `${formatNodeSet(nodes)} ${nodes.length === 1 ? "shows" : "show"} ${value}`;
-  });
-  return { ok, seen: `${texts.join("; ")}${ok ? afterText(performance.now() - startedAt) : ""}` };
+  const held = on.map(({ node }, at) => ({ node: node.index, value: answers[at]! }));
+  const after = ok ? afterText(performance.now() - startedAt) : "";
+  return { ok, seen: `${evidenceText({ expected, held })}${after}` };
 }

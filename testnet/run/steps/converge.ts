@@ -8,8 +8,9 @@ import { checkHasDaemons } from "../../lab/processes/program.ts";
 import { formatNodeSet } from "../../lab/record/node-set.ts";
 import type { NodeRecord, TestnetRecord } from "../../lab/record/schema.ts";
 import { commandFor, openTestnet } from "../../lab/record/testnet.ts";
+import { differenceLines } from "../../judge/evidence/differences.ts";
 import type { Remark } from "../../judge/verdict/compare.ts";
-import { uncheckedLines, verdictLines, waitForVerdict } from "../../judge/verdict/verdict.ts";
+import { uncheckedLines, waitForVerdict } from "../../judge/verdict/verdict.ts";
 
 type ConvergeOptions = { readonly dir: string; readonly timeout?: number };
 
@@ -30,7 +31,8 @@ export async function converge(
     const verdict = await waitForVerdict(live, { timeoutMs, signal });
     if (!verdict.agree) {
       if (set === undefined) checkNoCrash(dir);
-      const message = `no agreement within ${timeoutMs / 1_000} s: ${escapeText(verdictLines(verdict).join("; "))}`;
+      const lines = await differenceLines(live, verdict, signal);
+      const message = `no agreement within ${timeoutMs / 1_000} s: ${lines.join(";\n  ")}`;
       throw new CoterieError("TIMEOUT", message, {
         hint: `is the network partitioned? see: ${commandFor(dir, "status")}`,
       });

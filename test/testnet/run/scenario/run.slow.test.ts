@@ -146,7 +146,7 @@ test("what does not hold is named by line and by what was seen", patient, async 
   const { error } = JSON.parse(outcome.err) as { error: { code: string; message: string } };
   expect(error.code).toBe("SCENARIO_FAILED");
   expect(error.message).toMatch(
-    /short\.toml:7: expect register colour = red within 0\.3 s: 0 shows "blue"$/,
+    /short\.toml:7: expect register colour = red within 0\.3 s: expected "red", but node 0 has "blue"$/,
   );
   expect(report.steps.map(({ ok }) => ok)).toEqual([true, true, false]);
   expect(page).toContain("Failed: ");

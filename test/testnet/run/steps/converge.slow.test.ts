@@ -29,6 +29,49 @@ async function coterie(node: number, words: string): Promise<void> {
   expect(code, stderr).toBe(0);
 }
 
+async function failure(): Promise<string> {
+  return net.converge(once).then(
+    () => "the nodes agree",
+    (error: Error) => error.message,
+  );
+}
+
+test("a failure names a key of each type, with the value of each side", patient, async () => {
+  await net.client(0).put("shop", "same", "everywhere");
+  await settle();
+  await net.partition(0);
+  const { client } = net.client(0);
+  const target = { ns: "shop", key: "键" };
+  const bytes = { type: "application/octet-stream", body: Uint8Array.of(0, 0xff) };
+  await client.request("PUT /v1/kv/{ns}/{key}", { ...target, ...bytes });
+  await client.request("PUT /v1/multi/{ns}/{key}", { ...target, ...bytes });
+  await client.request("POST /v1/log/{ns}/{key}", { ...target, ...bytes });
+  await client.request("PATCH /v1/record/{ns}/{key}", { ...target, json: { set: { n: [1] } } });
+  await client.request("POST /v1/counter/{ns}/{key}", { ...target, json: { by: "5" } });
+  await client.request("POST /v1/set/{ns}/{key}", { ...target, json: { add: ["a", "b"] } });
+  await client.request("POST /v1/doc/{ns}/{key}/edit", {
+    ...target,
+    json: { edits: [[0, 0, "<b>\u001b你好\u2028"]] },
+  });
+  await net.client(0).put("shop", "键2", "longer key");
+  const message = await failure();
+  for (const [type, value] of Object.entries({
+    register: "0x00ff",
+    multi: "[0x00ff]",
+    log: "[0x00ff]",
+    record: '{"n": [1]}',
+    counter: "5",
+    set: '["a", "b"]',
+    doc: String.raw`"<b>\u001b你好\u{2028}"`,
+  }))
+    expect(message).toContain(`${type} "键" in shop: nodes 1-2 have nothing, node 0 has ${value}`);
+  expect(message).not.toMatch(/same|digest|more/);
+
+  for (let key = 0; key < 20; key++) await net.client(1).put("shop", `k${key}`, "v");
+  expect(await failure()).toMatch(/^(.*\n){9} {2}and (at least )?\d+ more in public state$/);
+  await settle();
+});
+
 test("nodes with different values in a private namespace do not agree", patient, async () => {
   await coterie(0, "namespace create @pay --write node-1");
   await settle();
@@ -39,7 +82,9 @@ test("nodes with different values in a private namespace do not agree", patient,
   await net.client(1).put("@pay", "rate", "2");
 
   const difference = "@pay: 0 | 1 have different copies";
-  await expect(net.converge(once)).rejects.toThrow(difference);
+  await expect(net.converge(once)).rejects.toThrow(
+    `${difference};\n  register "rate" in @pay: node 0 has "1", node 1 has "2"`,
+  );
   expect((await runMain(["status", "--dir", dir])).err).toContain(difference);
   const { value: view } = await watchTestnet(dir, AbortSignal.abort()).next();
   expect(summarize(view).text).toContain("their data differs");
@@ -114,7 +159,13 @@ test("a file counts as soon as it is written, even in a paused folder", patient,
 
   await net.partition(0);
   writeFileSync(join(a, "cut.txt"), "two");
-  await expect(net.converge(once)).rejects.toThrow("folder notes: ");
+  mkdirSync(join(a, ".git"));
+  writeFileSync(join(a, ".git", "HEAD"), "never copied");
+  writeFileSync(join(a, "first.txt"), Uint8Array.of(0xff, 0));
+  const message = await failure();
+  expect(message).toContain('file "cut.txt" in folder notes: node 0 has "two", node 1 has nothing');
+  expect(message).toMatch(/"first.txt" .*node 0 has 2 bytes with SHA-256 \w+, node 1 has "one"/);
+  expect(message).not.toContain("HEAD");
   await settle();
 
   await coterie(1, "folder pause notes");

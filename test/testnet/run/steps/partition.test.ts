@@ -68,7 +68,7 @@ test(
     }
     const cut = await testnet.run("converge", "--timeout", "200ms");
     expect(cut).toMatchObject({ code: 4, out: "" });
-    expect(cut.err).toMatch(/no agreement .*(?:0-2 have .*3-5 have|3-5 have .*0-2 have)/);
+    expect(cut.err).toMatch(/no agreement .*: nodes 0-2 have "\w+", nodes 3-5 have nothing/);
 
     await testnet.json("kill", "5");
     await testnet.json("start", "5");
