@@ -38,7 +38,7 @@ import {
 import { parseScenario } from "../run/scenario/parse.ts";
 import { isCheck, type StepResult } from "../run/scenario/recorder.ts";
 import { runScenario } from "../run/scenario/run-scenario.ts";
-import { untriedIn } from "../run/scenario/summary.ts";
+import { untriedIn, untriedLines } from "../run/scenario/summary.ts";
 
 const usualReportDir = "./coterie-report";
 
@@ -125,7 +125,7 @@ async function chaos(
         call.runnable(`faults may remain; see them with: ${commandFor(dir, "status")}`),
       );
     signal.throwIfAborted();
-    await printResult(call, tested, { dir, seed, faults });
+    await printResult(call, tested, { dir, seed, faults, kinds });
     await conclude(call, tested, (failure) => {
       return { code: failure.code ?? "PARTIAL", message: failureText(failure) };
     });
@@ -140,7 +140,8 @@ async function printStep(call: CommandContext, dir: string, step: StepResult): P
     if (code !== undefined) call.out.noteUnlessJson(`this failed: ${escapeText(seen)}`);
   } else if (isCheck(step)) {
     const verdict = inconclusive ? "inconclusive" : ok ? "ok" : "FAILED";
-    await printLine(call, `# ${verdict}: ${text}${seen && `: ${escapeText(seen)}`}`);
+    for (const line of `${verdict}: ${text}${seen && `: ${seen}`}`.split("\n"))
+      await printLine(call, `# ${escapeText(line)}`);
   }
 }
 
@@ -151,6 +152,7 @@ async function printResult(
     readonly dir: string;
     readonly seed: number;
     readonly faults: readonly ScheduledFault[];
+    readonly kinds: readonly RandomFaultKind[] | undefined;
   },
 ): Promise<void> {
   const faults = injectedIn(report).map(({ line, error }, at) => {
@@ -186,11 +188,12 @@ async function printResult(
   const failed = faults.filter(({ error }) => error !== null).length;
   for (const line of [
     `${plural(faults.length, "fault")}, ${failed} of them failed`,
-    `faults not tried: ${untried.join(", ") || "none"}`,
+    ...untriedLines(untried, drawn.kinds),
     operationsText(counts),
     `acknowledged writes by type ${countsText(report.writes)}`,
     `by kind of data ${countsText(data)}`,
     ...(page === undefined ? [] : [`report: ${page}`]),
+    ...(report.ok && report.inconclusive === undefined ? ["all checks held"] : []),
   ])
     await printLine(call, `# ${line}`);
 }

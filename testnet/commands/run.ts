@@ -10,10 +10,11 @@ import { testnetLimits } from "../lab/limits.ts";
 import { runInterruptibly } from "../lab/processes/interruptible.ts";
 import { summarizeCuts } from "../run/scenario/cuts.ts";
 import { parseScenario, type Scenario } from "../run/scenario/parse.ts";
-import { findFailure, isCheck, type ScenarioReport } from "../run/scenario/recorder.ts";
+import { findFailure, type ScenarioReport } from "../run/scenario/recorder.ts";
 import { runScenario } from "../run/scenario/run-scenario.ts";
 import {
   headline,
+  heldText,
   inconclusiveError,
   operationsText,
   printCuts,
@@ -22,10 +23,7 @@ import {
   printIdleFaults,
   printLogEnds,
   printText,
-  printUntried,
   printWarnings,
-  untriedIn,
-  warningCountText,
 } from "../run/scenario/summary.ts";
 import { notYetText, stepText } from "../run/scenario/timeline.ts";
 import { figuresOf, keepFailure, writeReport } from "../run/scenario/write-report.ts";
@@ -102,6 +100,7 @@ function runOnce(
     keep,
     settles: !keep, // A testnet that is kept stays as it failed.
     keepFiles: () => ({ folder, scenario: source }),
+    verdictOf: (report) => (report.ok ? heldText(report) : undefined),
     onUp: (ms) => {
       isUp = true;
       const text = `${title}: ${plural(nodes, "node")} up after ${(ms / 1_000).toFixed(1)} s`;
@@ -141,21 +140,13 @@ async function reportResult(
   const paths = writeReport(folder, report);
   const cuts = summarizeCuts(report.faults, report.nodes);
   if (call.out.json) await call.out.printJson({ ...figuresOf(report), cuts, paths });
-  const expected = report.steps.filter(isCheck);
-  const held = expected.filter(({ ok, inconclusive }) => ok && !inconclusive).length;
   const { file, inconclusive } = report;
   if (!signal.aborted) await printLogEnds(call, report);
-  // The recording does not tell all kinds of faults apart, and the steps do not show those of chaos.
-  if (!report.steps.some(({ text }) => text.startsWith("chaos")))
-    await printUntried(call, untriedIn(report));
   if (report.ok) await printCuts(call, cuts);
   await printIdleFaults(call, report.steps);
   await printFiles(call, report.files);
   const doubt = inconclusive === undefined ? "" : `; inconclusive: ${headline(inconclusive)}`;
-  await printText(
-    call,
-    `${held} of ${plural(expected.length, "check")} held${warningCountText(report.steps)}${doubt}; see ${paths.html}`,
-  );
+  await printText(call, `${heldText(report)}${doubt}; see ${paths.html}`);
   signal.throwIfAborted();
   const failed = findFailure(report.steps);
   if (failed === undefined) return exitCodes.ok;

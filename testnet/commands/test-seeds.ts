@@ -29,9 +29,9 @@ import {
   printIdleFaults,
   printLogEnds,
   printText,
-  printUntried,
   printWarnings,
   untriedIn,
+  untriedLines,
   warningCountText,
 } from "../run/scenario/summary.ts";
 import { notYetText, stepText } from "../run/scenario/timeline.ts";
@@ -44,8 +44,8 @@ export const runsMax = 10_000;
 type SeedsOptions = Pick<ProgramTestOptions, "forMs" | "repeat" | "jobs"> & {
   readonly program: ProgramTest;
   readonly faultsOf: (seed: number) => ScheduledFault[];
-  /** A user who asked for no faults needs no list of those that were not tried. */
-  readonly wantsFaults: boolean;
+  /** The kinds that the user has named. */
+  readonly askedFaults?: readonly string[] | undefined;
   /** The first seed; random if undefined. */
   readonly seed: number | undefined;
   readonly runs: number;
@@ -167,13 +167,13 @@ async function testSeed(
 async function reportResult(
   call: CommandContext,
   tested: readonly TestedSeed[],
-  { report: folder, wantsFaults, program }: SeedsOptions,
+  { report: folder, askedFaults, program }: SeedsOptions,
   signal: AbortSignal,
 ): Promise<number> {
   const untried = (tested[0]?.untried ?? []).filter((kind) =>
     tested.every((each) => each.untried.includes(kind)),
   );
-  if (wantsFaults) await printUntried(call, untried);
+  for (const line of untriedLines(untried, askedFaults)) await printText(call, line);
   const steps = tested.flatMap((each) => each.steps);
   await printIdleFaults(call, steps);
   const runs = tested.map(({ seed, ok, page, gossip, activity, writeCounts, faults, files }) => {

@@ -220,7 +220,7 @@ async function test(call: CommandContext, options: TestOptions): Promise<number>
   return testSeeds(call, {
     program,
     faultsOf,
-    wantsFaults: wantsFaults(options),
+    askedFaults: options.faults,
     forMs,
     seed: options.seed,
     runs,

@@ -15,7 +15,12 @@ import { parseScenario } from "../../run/scenario/parse.ts";
 import { randomScenario } from "../../run/scenario/random-scenario.ts";
 import { findFailure } from "../../run/scenario/recorder.ts";
 import { runInTestnet } from "../../run/scenario/run-scenario.ts";
-import { idleFaultsText, operationsText, untriedIn } from "../../run/scenario/summary.ts";
+import {
+  idleFaultsText,
+  operationsText,
+  untriedIn,
+  untriedLines,
+} from "../../run/scenario/summary.ts";
 import { otherWarningsOf, warningText } from "../../run/scenario/warnings.ts";
 import { writeFatesText } from "../../run/scenario/write-fates.ts";
 import type { ChaosOptions } from "./options.ts";
@@ -53,8 +58,8 @@ export async function runChaos(
   const scenario = parseScenario(`seed ${seed}`, randomScenario(test, faults, forMs));
   const signal = new AbortController().signal;
   const report = await runInTestnet(call, scenario, { dir, signal });
-  const untried = untriedIn(report).join(", ") || "none";
-  call.out.note(`seed ${seed}: ${operationsText(report)}; faults not tried: ${untried}`);
+  const untried = untriedLines(untriedIn(report), options.faults === undefined ? [] : kinds);
+  call.out.note([`seed ${seed}: ${operationsText(report)}`, ...untried].join("; "));
   const { steps, writeCounts } = report;
   const idle = idleFaultsText(steps);
   if (idle !== undefined) call.out.note(idle);

@@ -150,7 +150,6 @@ function test(
       eventually: [],
       model: undefined,
     },
-    wantsFaults: nemesis.length > 0,
     faultsOf: (seed) =>
       nemesisFaults({ seed, nodes, kinds, forMs, intervalMs: 1_000 * nemesisInterval }),
     forMs,

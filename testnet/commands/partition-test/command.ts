@@ -8,6 +8,7 @@ import { type CommandContext, silent } from "../../../src/cli/context.ts";
 import { humanCount, plural } from "../../../src/cli/format.ts";
 import { countTo, parseDurationOption } from "../../../src/cli/options.ts";
 import { CoterieError, exitCodes } from "../../../src/core/errors.ts";
+import { distinctFindings } from "../../judge/model/losses.ts";
 import { type DataKind, dataKinds, tally } from "../../judge/model/load.ts";
 import { dataOption } from "../../judge/model/spaces.ts";
 import { randomSeed, seedMax } from "../../lab/faults/random-faults.ts";
@@ -26,21 +27,20 @@ import {
   testDaemons,
   type TestedDaemons,
 } from "../../run/scenario/daemon-test.ts";
-import type { StepResult } from "../../run/scenario/recorder.ts";
-import { printText, printUntried, untriedIn } from "../../run/scenario/summary.ts";
+import { findFailure, type StepResult } from "../../run/scenario/recorder.ts";
+import { printText, untriedIn, untriedLines } from "../../run/scenario/summary.ts";
 import { down } from "../../run/steps/start-stop.ts";
 import { noteKept, temporaryTestnetDir } from "../../run/steps/temporary-testnet.ts";
 import { nodesOption } from "../nodes-option.ts";
 import { type PartitionKind, partitionKinds } from "./partitions.ts";
 import {
-  distinctFindings,
-  passedText,
   type Round,
   roundOf,
   roundText,
   stoppedText,
   summarize,
   tableText,
+  verdictText,
 } from "./report.ts";
 import { drawRounds, roundSteps } from "./rounds.ts";
 
@@ -137,6 +137,7 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
         const begun = report.steps.filter(({ text }) => text === "load prepare").length;
         return faultsOf(plans.slice(0, begun)).length;
       },
+      verdictOf: verdictText,
       first: { dir, keep },
       shrink: options.shrink,
       signal,
@@ -153,13 +154,15 @@ async function partitionTest(call: CommandContext, options: PartitionTestOptions
     if (signal.aborted) out.noteUnlessJson(`interrupted: ${stoppedText(rounds.length)}`);
     const tested = await running;
     signal.throwIfAborted();
-    await printResult(call, tested, rounds, { seed, nodes, ...(keep && { dir }) });
+    await printResult(call, tested, rounds, { seed, nodes, ...(keep && { dir }) }, options.kinds);
+    const verdict = verdictText(tested.report);
     await conclude(call, tested, (failure) => ({
       code: failure.observed?.lost?.length ? "PARTIAL" : (failure.code ?? "SCENARIO_FAILED"),
-      message: `failed: ${stoppedText(rounds.length)}: ${failureText(failure)}`,
+      message: out.json
+        ? `failed: ${stoppedText(rounds.length)}: ${failureText(failure)}`
+        : verdict,
     }));
-    const { inconclusive } = tested.report;
-    out.noteUnlessJson(inconclusive ? `inconclusive: ${inconclusive}` : passedText(rounds, nodes));
+    out.noteUnlessJson(verdict);
     return exitCodes.ok;
   });
 }
@@ -177,6 +180,7 @@ async function printResult(
   { report, page }: TestedDaemons,
   rounds: readonly Round[],
   head: object,
+  asked: readonly PartitionKind[] | undefined,
 ): Promise<void> {
   const { out } = call;
   const { acknowledged, unanswered } = tally(rounds);
@@ -187,7 +191,9 @@ async function printResult(
     await out.printLine(
       `${plural(rounds.length, "round")}, ${plural(acknowledged, "write")} acknowledged, ${humanCount(unanswered)} unanswered`,
     );
-    await printUntried(call, untried);
+    for (const line of untriedLines(untried, asked)) await printText(call, line);
+    const failure = findFailure(report.steps);
+    if (failure !== undefined && !failure.inconclusive) await printText(call, failureText(failure));
     return out.printLine(`report: ${page}`);
   }
   const withOldName = ({ kind, ...rest }: { readonly kind: PartitionKind }): object => {

@@ -2,11 +2,15 @@
 import { plural } from "../../../src/cli/format.ts";
 import { type Column, fitColumns, noPaint, tableLines } from "../../../src/cli/table.ts";
 import { percentile } from "../../../src/core/percentile.ts";
-import { type Finding, findingText } from "../../judge/model/check-history.ts";
+import { distinctFindings } from "../../judge/model/losses.ts";
+import type { Finding } from "../../judge/model/check-history.ts";
 import { countsText } from "../../judge/model/load.ts";
 import { observedIn } from "../../run/scenario/check-result.ts";
-import type { NodeLosses, RoundWrites } from "../../run/scenario/load.ts";
-import type { StepResult } from "../../run/scenario/recorder.ts";
+import { failureText, writesOf } from "../../run/scenario/daemon-test.ts";
+import { healsOf } from "../../run/scenario/heals.ts";
+import type { RoundWrites } from "../../run/scenario/load.ts";
+import { findFailure, type ScenarioReport, type StepResult } from "../../run/scenario/recorder.ts";
+import { headline } from "../../run/scenario/summary.ts";
 import type { PartitionKind } from "./partitions.ts";
 import type { RoundPlan } from "./rounds.ts";
 
@@ -35,7 +39,8 @@ export function roundOf(
   const at = steps.findIndex(({ observed }) => observed?.healing !== undefined);
   const heal = steps[at - 1]!;
   const sinceMs = steps[at]!.fromMs - heal.fromMs;
-  const difference = healing.difference ?? (last.ok || last === steps[at] ? undefined : last.seen);
+  const difference =
+    healing.difference ?? (last.ok || last === steps[at] ? undefined : headline(last.seen));
   const ifEqual = (ms: number): number | null => (difference === undefined ? sinceMs + ms : null);
   const times = {
     equalMs: ifEqual(healing.equalMs),
@@ -44,12 +49,6 @@ export function roundOf(
     digestsMs: sinceMs + healing.digestsMs,
   };
   return { kind, words, outage, ...times, difference, ...writes, findings: distinctFindings(lost) };
-}
-
-/** Nodes that agree have the same findings. */
-export function distinctFindings(lost: readonly NodeLosses[]): Finding[] {
-  const all = lost.flatMap(({ losses }) => losses);
-  return [...new Map(all.map((finding) => [findingText(finding), finding])).values()];
 }
 
 export type SummaryRow = {
@@ -127,15 +126,31 @@ export function roundText(at: number, round: Round): string {
   const silent = words.includes("--silent") ? ", silent" : "";
   const head = `${at}  ${kind} partition (nodes ${sides})${silent}${inside}: ${took}; `;
   const counts = `${acknowledged} writes acknowledged (${countsText(round.data)}), ${unanswered} unanswered, ${subjects} items checked`;
-  const findings = round.findings.slice(0, 10).map((finding) => `\n   ${findingText(finding)}`);
-  return `${head}${counts}${findings.join("")}`;
+  return `${head}${counts}`;
 }
 
-export function passedText(rounds: readonly Pick<Round, "allEqualMs">[], nodes: number): string {
-  const worstMs = rounds.reduce((worst, { allEqualMs }) => Math.max(worst, allEqualMs!), 0);
+/** The last sentence of the terminal, and the banner of the report. */
+export function verdictText(report: ScenarioReport): string {
+  const { steps, nodes, inconclusive } = report;
+  if (inconclusive !== undefined) return `inconclusive: ${inconclusive}`;
+  const failure = findFailure(steps);
+  if (failure !== undefined) {
+    const rounds = steps.filter(({ observed }) => observed?.healing !== undefined).length;
+    return `failed: ${stoppedText(rounds)}: ${headline(failureText(failure))}`;
+  }
+  const times = healsOf(steps).map(({ tookMs }) => tookMs);
+  return passedText(times, nodes, writesOf(report).unanswered);
+}
+
+export function passedText(healMs: readonly number[], nodes: number, unanswered: number): string {
+  const worstMs = healMs.reduce((worst, ms) => Math.max(worst, ms), 0);
   const seconds = (Math.ceil(worstMs / 100) / 10).toFixed(1);
-  const healed = rounds.length === 1 ? "the partition" : "each partition";
-  return `passed: no acknowledged write was lost, and the ${nodes} nodes agreed on all data within ${seconds} s after ${healed} healed`;
+  const healed = healMs.length === 1 ? "the partition" : "each partition";
+  const open =
+    unanswered === 0
+      ? ""
+      : `; ${plural(unanswered, "unanswered write")} may or may not have taken effect`;
+  return `passed: no acknowledged write was lost, and the ${nodes} nodes agreed on all data within ${seconds} s after ${healed} healed${open}`;
 }
 
 export function stoppedText(rounds: number): string {

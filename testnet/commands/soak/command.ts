@@ -133,14 +133,14 @@ async function soak(call: CommandContext, options: SoakOptions): Promise<number>
       leftProcesses: leftProcesses(dir, daemons),
     };
     const failed = failures(result, report.steps);
-    const text = reportText(result, failed);
+    const text = reportText(result, failed, options.faults);
     writeReport(folder, result, text, report.logs);
     if (out.json) {
       const { samples: _samples, ...summary } = result;
       await out.printJson({ ...summary, failures: failed, report: resolve(folder), page });
     } else {
-      await out.printWrapped(text);
       await out.printLine(`plots: ${resolve(folder, "soak.svg")}\nreport: ${page}`);
+      await out.printWrapped(text);
     }
     const message = failed.join("; ");
     if (failed.length > 0 && tested.failed === undefined)

@@ -7,7 +7,6 @@ import {
   type OperationCounts,
 } from "../../judge/checkers/inconclusive.ts";
 import type { Finding } from "../../judge/model/check-history.ts";
-import { findingText } from "../../judge/model/check-history.ts";
 import { type CountsByKind, countsText } from "../../judge/model/load.ts";
 import type { Growth, Sample } from "../../judge/usage/samples.ts";
 import { observedIn } from "../../run/scenario/check-result.ts";
@@ -18,7 +17,7 @@ import {
   writesOf,
 } from "../../run/scenario/daemon-test.ts";
 import type { ScenarioReport, StepResult } from "../../run/scenario/recorder.ts";
-import { untriedIn } from "../../run/scenario/summary.ts";
+import { untriedIn, untriedLines } from "../../run/scenario/summary.ts";
 import { plotPage, type PlotPanel, type PlotPoint } from "./plot.ts";
 
 export type SoakResult = {
@@ -89,7 +88,11 @@ export function failures(result: SoakResult, steps: readonly StepResult[]): stri
   ];
 }
 
-export function reportText(result: SoakResult, wrong: readonly string[]): string {
+export function reportText(
+  result: SoakResult,
+  wrong: readonly string[],
+  asked?: readonly string[],
+): string {
   const { seed, nodes, forMs, faults, acknowledged, unanswered, agreedMs, growth } = result;
   const failed = faults.filter(({ error }) => error !== null).length;
   const byVerb = Object.entries(Object.groupBy(faults, ({ line }) => line.split(" ", 1)[0] ?? ""));
@@ -99,19 +102,20 @@ export function reportText(result: SoakResult, wrong: readonly string[]): string
     return `  node ${node}  ${what.padEnd(16)} ${before} -> ${after} ${unit} (at most ${most})  ${verdict}`;
   });
   const otherwise =
-    result.inconclusive === null ? "passed" : `inconclusive: ${result.inconclusive}`;
+    result.inconclusive === null
+      ? "passed: all checks held"
+      : `inconclusive: ${result.inconclusive}`;
   return [
     `soak of ${nodes} nodes for ${Math.round(forMs / 1_000)} s, seed ${seed}`,
     `${faults.length} faults (${verbs}), ${failed} of them failed: ${perHour(result)} an hour`,
     `${acknowledged} acknowledged writes (${countsText(result.data)}), ${unanswered} unanswered, ${plural(result.findings.length, "finding")}`,
     operationsText(result.counts),
-    `faults not tried: ${result.untried.join(", ")}`,
+    ...untriedLines(result.untried, asked),
     agreedMs === null ? "no agreement at the end" : `agreement after ${Math.round(agreedMs)} ms`,
     rows.length === 0
       ? "leaks were not checked: no node ran long enough"
       : "medians of the second and the last quarter, for nodes that ran throughout:",
     ...rows,
-    ...[...new Set(result.findings.map(findingText))].slice(0, 20),
     wrong.length === 0 ? otherwise : `FAILED: ${wrong.join("; ")}`,
   ].join("\n");
 }

@@ -11,7 +11,7 @@ import { testnetLimits } from "../../lab/limits.ts";
 import type { LiveNode } from "../../lab/processes/nodes.ts";
 import { commonFolders, publicState } from "../verdict/compare.ts";
 import type { NodeData } from "../verdict/node-data.ts";
-import { remarkLines, type Verdict } from "../verdict/verdict.ts";
+import { readVerdict, remarkLines, type Verdict } from "../verdict/verdict.ts";
 import { evidenceText, quoted } from "./evidence.ts";
 import { pathsIn, readFileContent } from "./files.ts";
 import { type KeyName, readKey, readKeyDigests } from "./keys.ts";
@@ -51,6 +51,15 @@ export async function differenceLines(
   );
   interrupted?.throwIfAborted();
   return [...remarkLines(differences).map(escapeText), ...found.flat()];
+}
+
+/** As `differenceLines`, for a caller that has no verdict. Empty if the daemons report no difference. */
+export async function currentDifferenceLines(
+  nodes: readonly LiveNode[],
+  signal?: AbortSignal,
+): Promise<string[]> {
+  const options = { timeoutMs: testnetLimits.answerMsMax, ...(signal && { signal }) };
+  return differenceLines(nodes, await readVerdict(nodes, options), signal);
 }
 
 async function evidenceLines(set: DataSet): Promise<string[]> {

@@ -1,20 +1,33 @@
-/** Reads keys of every data type from a daemon's export. */
+/** Reads keys of every data type from a daemon's export (docs/reference/formats/export.md). */
 import { createHash, hash } from "node:crypto";
 import { isoTime } from "../../../src/cli/format.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { decodeUtf8 } from "../../../src/core/codec.ts";
 import { LineSplitter } from "../../../src/core/line-splitter.ts";
-import type { Value } from "../../../src/core/value.ts";
-import { type Item, parseLine } from "../../../src/features/data/export/format.ts";
-import type { ItemType, SelectionQuery } from "../../../src/features/data/export/selection.ts";
 import { testnetLimits } from "../../lab/limits.ts";
 import { nothing, quoted } from "./evidence.ts";
 
-export type KeyName = { readonly namespace: string; readonly type: ItemType; readonly key: string };
+export type KeyName = { readonly namespace: string; readonly type: string; readonly key: string };
+
+type Value = {
+  readonly value?: unknown;
+  readonly valueBase64?: string;
+  readonly valueJson?: string;
+};
+
+/** Which properties a line has depends on its type. The header and the end have none of them. */
+type Line = Partial<KeyName> &
+  Value & {
+    readonly expiresAt?: unknown;
+    readonly values?: readonly Value[];
+    readonly fields?: Readonly<Record<string, Value>>;
+    readonly element?: string;
+    readonly text?: string;
+  };
 
 async function* exportedLines(
   client: Client,
-  query: SelectionQuery,
+  query: { namespaces?: string; types?: string; prefix?: string },
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const splitter = new LineSplitter(Infinity);
@@ -31,7 +44,7 @@ export async function readKeyDigests(
   const digests = new Map<string, string>();
   const query = namespace === undefined ? {} : { namespaces: namespace };
   for await (const line of exportedLines(client, query, signal)) {
-    const item = JSON.parse(line) as Partial<KeyName>;
+    const item = JSON.parse(line) as Line;
     if (item.namespace === undefined) continue; // It is the header or the end.
     if (namespace === undefined && item.namespace.startsWith("@")) continue;
     const name = JSON.stringify({ namespace: item.namespace, type: item.type, key: item.key });
@@ -53,12 +66,12 @@ export async function readKey(
   let chars = 0;
   let omitted = 0;
   for await (const line of exportedLines(client, query, signal)) {
-    const parsed = parseLine(line);
-    if (parsed.kind !== "item") continue;
+    const item = JSON.parse(line, keepDigits) as Line;
+    if (item.key === undefined) continue;
     // The key sorts before all others with this prefix, except that a set's elements follow a separator.
-    if (parsed.item.key !== key && type !== "set") break;
-    if (parsed.item.key !== key) continue;
-    const part = itemText(parsed.item);
+    if (item.key !== key && type !== "set") break;
+    if (item.key !== key) continue;
+    const part = itemText(item);
     if (chars < testnetLimits.evidenceReadBytesMax) parts.push(part);
     else {
       rest.update(part);
@@ -71,26 +84,24 @@ export async function readKey(
   return type === "set" || type === "log" ? `[${parts.join(", ")}]` : parts[0]!;
 }
 
-function itemText(item: Item): string {
-  switch (item.type) {
-    case "register":
-      return `${valueText(item.value)}${item.expiresAt ? ` until ${isoTime(item.expiresAt)}` : ""}`;
-    case "multi":
-      return `[${item.values.map(valueText).join(", ")}]`;
-    case "record":
-      return `{${item.fields.map(({ name, value }) => `${quoted(name)}: ${valueText(value)}`).join(", ")}}`;
-    case "counter":
-      return String(item.value);
-    case "set":
-      return quoted(item.element);
-    case "doc":
-      return quoted(item.text);
-    default:
-      return valueText(item.value);
-  }
+/** Large integers would otherwise be rounded, and different ones could look equal. */
+function keepDigits(_key: string, value: unknown, { source }: { source?: string } = {}): unknown {
+  return typeof value === "number" ? JSON.rawJSON(source!) : value;
 }
 
-function valueText({ kind, bytes }: Value): string {
-  if (kind === "text") return quoted(decodeUtf8(bytes));
-  return kind === "json" ? decodeUtf8(bytes) : `0x${bytes.toHex()}`;
+function itemText(item: Line): string {
+  const { type, values, fields, element, text, expiresAt } = item;
+  if (type === "counter") return item.value as string;
+  if (values !== undefined) return `[${values.map(valueText).join(", ")}]`;
+  if (fields !== undefined) {
+    const all = Object.entries(fields).map(([name, each]) => `${quoted(name)}: ${valueText(each)}`);
+    return `{${all.join(", ")}}`;
+  }
+  const until = expiresAt ? ` until ${isoTime(Number(JSON.stringify(expiresAt)))}` : "";
+  return `${valueText({ value: element ?? text, ...item })}${until}`;
+}
+
+function valueText({ value, valueBase64, valueJson }: Value): string {
+  if (valueBase64 !== undefined) return `0x${Uint8Array.fromBase64(valueBase64).toHex()}`;
+  return valueJson === undefined ? JSON.stringify(value) : `the JSON ${valueJson}`;
 }

@@ -4,6 +4,7 @@
  * several results, because writes may or may not have seen each other, each of them is accepted.
  *
  *   register  the value of a write that no other acknowledged write had seen
+ *   record    each field as a register
  *   multi     every value that no other write can have seen; none that an acknowledged write had seen
  *   set       an element is present if no removal had seen one of its additions; absent if removals had seen all of them
  *   counter   the sum of the increments; an interval if some may not have happened
@@ -11,7 +12,9 @@
  *
  * Deleting a counter, log or document removes what the deletion had seen, and nothing written concurrently.
  */
+import { plural } from "../../../src/cli/format.ts";
 import { CoterieError } from "../../../src/core/errors.ts";
+import { nothing, quoted } from "../evidence/evidence.ts";
 import type { SnapshotContent } from "./snapshot.ts";
 import { couldSee, type History, type RecordedOp } from "./history.ts";
 
@@ -20,11 +23,27 @@ export type Finding = {
   readonly kind: "lost" | "resurrected" | "wrong";
   readonly subject: string;
   readonly what: string;
+  /** Phrases for `evidenceText`. Both are absent if the finding is about an error. */
+  readonly expected?: string;
+  readonly held?: string;
+  /** The namespace or folder. */
+  readonly place?: string;
+  /** What else helps to find the cause. */
+  readonly note?: string;
 };
+
+export function findingOf(
+  kind: Finding["kind"],
+  subject: string,
+  expected: string,
+  held: string,
+): Finding {
+  return { kind, subject, what: `${held} instead of ${expected}`, expected, held };
+}
 
 type SubjectType = keyof SnapshotContent | "file";
 
-/** Names what a write changes: a key of one type, and for sets the element. */
+/** Names what a write changes: a key of one type, and the element of a set or the field of a record. */
 export function subjectOf(type: SubjectType, key: string, element = ""): string {
   return [type, key, element].join("\u0000");
 }
@@ -69,10 +88,12 @@ function checkError({ node, subject, error }: RecordedOp): Finding[] {
 function checkSubject(history: History, subject: string, content: SnapshotContent): Finding[] {
   const { type, key, element } = parseSubject(subject);
   const ops = history.on(subject);
-  const found = (kind: Finding["kind"], what: string): Finding => ({ kind, subject, what });
+  const found: CreateFinding = (kind, expected, held) => findingOf(kind, subject, expected, held);
   switch (type) {
     case "register":
       return checkRegister(ops, content.register.get(key)?.value, found);
+    case "record":
+      return checkRegister(ops, content.record.get(key)?.get(element), found);
     case "multi":
       return checkMultiValue(ops, content.multi.get(key) ?? [], found);
     case "set":
@@ -86,7 +107,20 @@ function checkSubject(history: History, subject: string, content: SnapshotConten
   }
 }
 
-type CreateFinding = (kind: Finding["kind"], what: string) => Finding;
+type CreateFinding = (kind: Finding["kind"], expected: string, held: string) => Finding;
+
+const choicesMax = 2;
+
+function writeText({ id, node, deletes }: RecordedOp): string {
+  return deletes ? `a deletion by node ${node}` : `${quoted(id)} from node ${node}`;
+}
+
+/** Any of these writes may have been the last. */
+function choicesText(last: readonly RecordedOp[]): string {
+  const choices = last.toSorted((a, b) => Number(b.acked) - Number(a.acked)).map(writeText);
+  const rest = choices.splice(choicesMax);
+  return [...choices, ...(rest.length > 0 ? [`${rest.length} more`] : [])].join(" or ");
+}
 
 /** Known to an acknowledged write, and so replaced or taken away. */
 function overwritten(ops: readonly RecordedOp[]): Set<RecordedOp> {
@@ -102,13 +136,13 @@ function checkRegister(
   const last = ops.filter((op) => !gone.has(op));
   if (value === undefined) {
     const mayBeAbsent = last.some(({ deletes }) => deletes) || !ops.some(({ acked }) => acked);
-    return mayBeAbsent ? [] : [found("lost", "it is not there")];
+    return mayBeAbsent ? [] : [found("lost", choicesText(last), nothing)];
   }
   const shown = ops.find(({ id, deletes }) => id === value && !deletes);
-  if (shown === undefined) return [found("wrong", `${value} was never written`)];
+  if (shown === undefined) return [found("wrong", choicesText(last), quoted(value))];
   if (!gone.has(shown)) return [];
   const deleted = ops.some((op) => op.acked && op.deletes && op.knows.has(shown));
-  return [found(deleted ? "resurrected" : "lost", `${value} is there, which was replaced`)];
+  return [found(deleted ? "resurrected" : "lost", choicesText(last), quoted(value))];
 }
 
 function checkMultiValue(
@@ -123,15 +157,16 @@ function checkMultiValue(
   );
   const last = ops.filter((op) => !gone.has(op));
   const mayBeAbsent = last.some(({ deletes }) => deletes) || !ops.some(({ acked }) => acked);
+  const held = values.length === 0 ? nothing : `[${values.map(quoted).join(", ")}]`;
   return [
     ...values.flatMap((value, at) => {
       const op = shown[at];
-      if (op === undefined) return [found("wrong", `${value} was never written`)];
-      return gone.has(op) ? [found("resurrected", `${value} is back`)] : [];
+      if (op === undefined) return [found("wrong", `no ${quoted(value)}`, held)];
+      return gone.has(op) ? [found("resurrected", `no ${quoted(value)}`, held)] : [];
     }),
-    ...missing.map(({ id }) => found("lost", `${id} is not there`)),
+    ...missing.map((op) => found("lost", writeText(op), held)),
     ...(values.length === 0 && !mayBeAbsent && missing.length === 0
-      ? [found("lost", "no value is left")]
+      ? [found("lost", choicesText(last), held)]
       : []),
   ];
 }
@@ -145,10 +180,12 @@ function checkSetElement(
   const additions = ops.filter(({ deletes }) => !deletes);
   const removals = ops.filter(({ deletes }) => deletes);
   if (there) {
-    return additions.some((op) => !gone.has(op)) ? [] : [found("resurrected", "it was removed")];
+    if (additions.some((op) => !gone.has(op))) return [];
+    return [found("resurrected", "its removal", "the element")];
   }
   const stays = additions.find((op) => op.acked && !removals.some((one) => couldSee(one, op)));
-  return stays === undefined ? [] : [found("lost", `added by ${stays.id}, never removed since`)];
+  if (stays === undefined) return [];
+  return [found("lost", `the element from node ${stays.node}`, "no such element")];
 }
 
 type Presence = "in" | "out" | "either";
@@ -179,8 +216,8 @@ function checkCounter(ops: readonly RecordedOp[], value: bigint, found: CreateFi
     if (presence === "in" || (presence === "either" && op.by > 0)) most += op.by;
   }
   const range = least === most ? `${least}` : `${least} to ${most}`;
-  if (value < least) return [found("lost", `${value} instead of ${range}`)];
-  return value > most ? [found("resurrected", `${value} instead of ${range}`)] : [];
+  if (value < least) return [found("lost", range, `${value}`)];
+  return value > most ? [found("resurrected", range, `${value}`)] : [];
 }
 
 function checkItems(
@@ -192,16 +229,20 @@ function checkItems(
   for (const id of shown) count.set(id, (count.get(id) ?? 0) + 1);
   const items = ops.filter(({ deletes, removes }) => !deletes && removes === undefined);
   const ids = new Set(items.map(({ id }) => id));
+  const among = plural(shown.length, "item");
+  const unwanted = (kind: Finding["kind"], id: string): Finding[] => [
+    found(kind, `no ${quoted(id)}`, `it among ${among}`),
+  ];
   return [
-    ...[...count.keys()].flatMap((id) =>
-      ids.has(id) ? [] : [found("wrong", `${id} was never written`)],
-    ),
+    ...[...count.keys()].flatMap((id) => (ids.has(id) ? [] : unwanted("wrong", id))),
     ...items.flatMap((op) => {
       const times = count.get(op.id) ?? 0;
       const presence = presenceOf(op, ops);
-      if (times === 0) return presence === "in" ? [found("lost", `${op.id} is not there`)] : [];
-      if (times > 1) return [found("wrong", `${op.id} is there ${times} times`)];
-      return presence === "out" ? [found("resurrected", `${op.id} was deleted`)] : [];
+      if (times === 0 && presence !== "in") return [];
+      if (times === 0)
+        return [found("lost", writeText(op), shown.length > 0 ? `${among} without it` : nothing)];
+      if (times > 1) return [found("wrong", `${writeText(op)} once`, `it ${times} times`)];
+      return presence === "out" ? unwanted("resurrected", op.id) : [];
     }),
   ];
 }
@@ -218,7 +259,9 @@ function checkLog(
     const [at, before] = [place.get(op.id), last.get(op.node)];
     if (at === undefined || !op.acked) continue;
     if (before !== undefined && op.knows.has(before) && at < place.get(before.id)!) {
-      misplaced.push(found("wrong", `${op.id} is out of order`));
+      misplaced.push(
+        found("wrong", `${writeText(op)} after ${quoted(before.id)}`, "the reverse order"),
+      );
     }
     last.set(op.node, op);
   }
@@ -238,12 +281,15 @@ function unwrittenSubjects(history: History, content: SnapshotContent): Finding[
     ...[...content.set].flatMap(([name, all]) =>
       [...all].map((one) => subjectOf("set", name, one)),
     ),
+    ...[...content.record].flatMap(([key, fields]) =>
+      [...fields.keys()].map((field) => subjectOf("record", key, field)),
+    ),
     ...[...content.log.keys()].map((key) => subjectOf("log", key)),
     ...[...content.doc.keys()].map((key) => subjectOf("doc", key)),
   ];
   return shown
     .filter((subject) => history.on(subject).length === 0)
-    .map((subject) => ({ kind: "wrong", subject, what: "it was never written" }));
+    .map((subject) => findingOf("wrong", subject, nothing, "a value that nobody wrote"));
 }
 
 /** All of one write; of two writes of one stamp, drawn on two sides of a cut, each key may show another. */
@@ -252,6 +298,8 @@ function checkAtomicGroup(keys: readonly string[], { register }: SnapshotContent
   if (shown.every((one) => one === undefined)) return [];
   const one = shown.find((each) => each !== undefined);
   const together = shown.every((each) => each?.stamp === one?.stamp);
-  const what = `half of an atomic write: ${shown.map((each) => each?.value ?? "-").join(", ")}`;
-  return together ? [] : [{ kind: "wrong", subject: subjectOf("register", keys[0] ?? ""), what }];
+  if (together) return [];
+  const held = shown.map((each) => (each === undefined ? nothing : quoted(each.value)));
+  const expected = `one atomic write to ${keys.length} keys`;
+  return [findingOf("wrong", subjectOf("register", keys[0] ?? ""), expected, held.join(" and "))];
 }

@@ -3,7 +3,8 @@ import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { valueBody } from "../../../src/api/client/client.ts";
 import type { LiveNode, LiveTestnet } from "../../lab/processes/nodes.ts";
-import { type Finding, subjectOf } from "./check-history.ts";
+import { nothing, quoted } from "../evidence/evidence.ts";
+import { type Finding, findingOf, subjectOf } from "./check-history.ts";
 import { readFiles } from "./folder-user.ts";
 import {
   type Cells,
@@ -58,6 +59,10 @@ export function withFixedData(space: Space): Space {
 /** A write without an answer may take effect at any later time. */
 type Expected = { last: string | undefined; readonly unanswered: Set<string | undefined> };
 
+function valueText(value: string | undefined): string {
+  return value === undefined ? nothing : quoted(value);
+}
+
 class FixedLoad implements Load {
   readonly kind: DataKind;
   acknowledged = 0;
@@ -100,8 +105,9 @@ class FixedLoad implements Load {
       const [value, expected] = [found.get(name), this.#expected.get(name)];
       if (value === expected?.last || expected?.unanswered.has(value)) return [];
       const kind = expected === undefined ? "wrong" : expected.last ? "lost" : "resurrected";
-      const what = `${value ?? "nothing"} instead of ${expected?.last ?? "nothing"}, in ${this.kind} data`;
-      return [{ kind, subject: subjectOf(this.#cells.type, name), what }];
+      const subject = subjectOf(this.#cells.type, name);
+      const finding = findingOf(kind, subject, valueText(expected?.last), valueText(value));
+      return [{ ...finding, place: `${this.kind} data` }];
     });
     return { text: JSON.stringify([...found]), findings };
   }

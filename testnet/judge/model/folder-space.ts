@@ -109,7 +109,8 @@ class FolderLoad implements Load {
       const versions = await this.#versionsText(live, parseSubject(finding.subject).key).catch(
         (error: unknown) => `unknown (${toCoterieError(error).message})`,
       );
-      findings.push({ ...finding, what: `${finding.what}; versions: ${versions}` });
+      const note = [finding.note ?? [], `versions: ${versions || "none"}`].flat().join("; ");
+      findings.push({ ...finding, place: `folder ${this.#name}`, note });
     }
     return { text: JSON.stringify([...files]), findings };
   }

@@ -6,7 +6,8 @@ import { hash } from "node:crypto";
 import fs from "node:fs";
 import { dirname, join } from "node:path";
 import { errnoOf, ifPresent } from "../../../src/host/files.ts";
-import { type Finding, subjectOf } from "./check-history.ts";
+import { quoted } from "../evidence/evidence.ts";
+import { type Finding, findingOf, subjectOf } from "./check-history.ts";
 
 const lines = 9;
 const lineBytes = 8;
@@ -62,24 +63,23 @@ export class FolderUser {
 
   check(files: ReadonlyMap<string, string>): Finding[] {
     const present = new Set(files.values().flatMap(tokensOf));
-    const found = (kind: Finding["kind"], path: string, what: string): Finding => ({
-      kind,
-      subject: subjectOf("file", path),
-      what,
-    });
     const lost = [...this.#wanted]
       .filter(([token]) => !present.has(token))
-      .map(([token, { path, when }]) =>
-        found("lost", path, `no file has ${token}, written ${when}`),
-      );
+      .map(([token, { path, when }]) => {
+        const expected = `the line ${quoted(token)}`;
+        const finding = findingOf("lost", subjectOf("file", path), expected, "it in no file");
+        return { ...finding, note: `written ${when}` };
+      });
     const others = [...files].flatMap(([path, text]) => {
+      const found = (kind: Finding["kind"], expected: string): Finding =>
+        findingOf(kind, subjectOf("file", path), expected, quoted(text));
       if (text.length !== lines * lineBytes || tokensOf(text).length !== lines) {
-        return found("wrong", path, `nobody wrote ${JSON.stringify(text)}`);
+        return found("wrong", `${lines} lines that were written`);
       }
       const { when } = this.#dead.get(`${path} ${text}`) ?? {};
       return when === undefined || isUneditedCopy(path, text)
         ? []
-        : found("resurrected", path, `it was edited or removed ${when}`);
+        : { ...found("resurrected", "a later version or none"), note: `edited or removed ${when}` };
     });
     return [...lost, ...others];
   }

@@ -80,11 +80,7 @@ export class KeyLoad implements Load {
     const { namespace, prefix } = this.#options;
     const { content, text } = await takeSnapshot(client, namespace, prefix);
     const findings = checkHistory(this.#history, content, this.#writers.groups);
-    if (this.kind === "public") return { text, findings };
-    return {
-      text,
-      findings: findings.map((each) => ({ ...each, what: `${each.what}, in ${namespace}` })),
-    };
+    return { text, findings: findings.map((each) => ({ ...each, place: namespace })) };
   }
 }
 

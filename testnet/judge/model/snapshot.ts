@@ -6,6 +6,8 @@ export type SnapshotContent = {
   /** Value and stamp. */
   readonly register: ReadonlyMap<string, { readonly value: string; readonly stamp: string }>;
   readonly multi: ReadonlyMap<string, readonly string[]>;
+  /** The values by field. */
+  readonly record: ReadonlyMap<string, ReadonlyMap<string, string>>;
   readonly counter: ReadonlyMap<string, bigint>;
   readonly set: ReadonlyMap<string, ReadonlySet<string>>;
   /** Items in order. */
@@ -14,7 +16,15 @@ export type SnapshotContent = {
 };
 
 export type DataType = keyof SnapshotContent;
-export const dataTypes: readonly DataType[] = ["register", "counter", "set", "multi", "log", "doc"];
+export const dataTypes: readonly DataType[] = [
+  "register",
+  "counter",
+  "set",
+  "multi",
+  "log",
+  "doc",
+  "record",
+];
 
 export type Snapshot = {
   readonly content: SnapshotContent;
@@ -79,6 +89,9 @@ export async function takeSnapshot(
   const multis = await pages((after) =>
     client.request("GET /v1/multi/{ns}", { ns: namespace, query: of(after), ...options }),
   );
+  const records = await pages((after) =>
+    client.request("GET /v1/record/{ns}", { ns: namespace, query: of(after), ...options }),
+  );
   const counters = await pages((after) =>
     client.request("GET /v1/counter/{ns}", { ns: namespace, query: of(after), ...options }),
   );
@@ -114,12 +127,18 @@ export async function takeSnapshot(
       multi: new Map(
         multis.map(({ key, values }) => [key, values.map(({ value }) => String(value))]),
       ),
+      record: new Map(
+        records.map(({ key, fields }) => [
+          key,
+          new Map(Object.entries(fields).map(([name, { value }]) => [name, String(value)])),
+        ]),
+      ),
       counter: new Map(counters.map(({ key, value }) => [key, BigInt(value)])),
       set: new Map(sets.map(([name, found]) => [name, new Set(found.map((one) => one.element))])),
       log: new Map(logs.map(([name, items]) => [name, items.map(({ value }) => String(value))])),
       doc: new Map(texts),
     },
-    text: JSON.stringify({ registers, multis, counters, sets, logs, texts }),
+    text: JSON.stringify({ registers, multis, records, counters, sets, logs, texts }),
   };
 }
 

@@ -4,6 +4,7 @@ import { splitList } from "../../../src/cli/options.ts";
 import { CoterieError, toCoterieError } from "../../../src/core/errors.ts";
 import { type WaitOptions, waitUntil } from "../../../src/host/wait.ts";
 import { digestGroupText, digestPollMs, waitForConvergence } from "../checkers/convergence.ts";
+import { currentDifferenceLines } from "../evidence/differences.ts";
 import type { LiveNode, LiveTestnet } from "../../lab/processes/nodes.ts";
 import { keyCells } from "./fixed-load.ts";
 import { openFolderSpace } from "./folder-space.ts";
@@ -100,8 +101,7 @@ export async function requireAgreement(
     signal,
   });
   if (difference === undefined) return;
-  throw new CoterieError(
-    "TIMEOUT",
-    `no agreement within ${settleTimeoutMs / 1_000} s, without any fault (${difference})`,
-  );
+  const headline = `no agreement within ${settleTimeoutMs / 1_000} s, without any fault (${difference})`;
+  const lines = await currentDifferenceLines(nodes, signal);
+  throw new CoterieError("TIMEOUT", [headline, ...lines].join(";\n  "));
 }

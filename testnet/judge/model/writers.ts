@@ -61,6 +61,7 @@ export class Writers {
           { type: "multi", weight: 4, run: (turn) => this.#changeMultiValue(turn, true) },
           { type: "set", weight: 10, run: (turn) => this.#changeSet(turn, false) },
           { type: "set", weight: 6, run: (turn) => this.#changeSet(turn, true) },
+          { type: "record", weight: 6, run: (turn) => this.#setField(turn) },
           { type: "counter", weight: 10, run: (turn) => this.#count(turn, this.#sharedName()) },
           { type: "log", weight: 10, run: (turn) => this.#append(turn, this.#sharedName()) },
           { type: "doc", weight: 6, run: (turn) => this.#insertWord(turn, this.#sharedName()) },
@@ -196,6 +197,20 @@ export class Writers {
     const json = deletes ? { remove: [element] } : { add: [element] };
     await this.#record(turn, subjectOf("set", key, element), { deletes }, () =>
       turn.client.request("POST /v1/set/{ns}/{key}", { ns, key, json, ...turn.options }),
+    );
+  }
+
+  async #setField(turn: Turn): Promise<void> {
+    const { namespace: ns } = this.#options;
+    const key = this.#key("shared", this.#below(2));
+    const field = `f${this.#below(elements)}`;
+    await this.#record(turn, subjectOf("record", key, field), {}, ({ id }) =>
+      turn.client.request("PATCH /v1/record/{ns}/{key}", {
+        ns,
+        key,
+        json: { set: { [field]: id } },
+        ...turn.options,
+      }),
     );
   }
 

@@ -2,34 +2,15 @@
 import { formatNodeSet } from "../../lab/record/node-set.ts";
 import type { Lane, StateSpan } from "./recorder.ts";
 
-/**
- * While nodes write, each new state lives shorter than it takes to look at all of them. Then nodes agree if they, or others between
- * them, were seen in the same state within this time.
- */
-const slotMs = 1_500;
+/** The nodes are asked within this time of each other, which is less than the time between two questions. */
+const togetherMs = 100;
 
-type Sighting = { readonly node: number; readonly digest: string; readonly slot: number };
-
-function slotOf(ms: number): number {
-  return Math.floor(ms / slotMs);
-}
+type NodeSpan = StateSpan & { readonly node: number };
 
 const stateOf = ({ version, digest }: StateSpan): string | null => version ?? digest;
 
 /** Sets the group of each stretch with a digest, and splits it where the group changes. */
 export function groupByDigest(lanes: readonly Lane[]): Lane[] {
-  const sightings = lanes.flatMap(({ node, stretches }) =>
-    stretches.flatMap((stretch): Sighting[] => {
-      const { fromMs, toMs } = stretch;
-      const digest = stateOf(stretch);
-      if (digest === null) return [];
-      const first = slotOf(fromMs);
-      const count = slotOf(toMs) - first + 1;
-      return Array.from({ length: count }, (_, at) => ({ node, digest, slot: first + at }));
-    }),
-  );
-  const slots = Map.groupBy(sightings, ({ slot }) => slot);
-  const groups = new Map([...slots].map(([slot, seen]) => [slot, groupsAmong(seen)]));
   const spans = lanes.flatMap(({ node, stretches }) =>
     stretches.map((each) => ({ ...each, node })),
   );
@@ -37,10 +18,12 @@ export function groupByDigest(lanes: readonly Lane[]): Lane[] {
   return lanes.map(({ node, stretches }) => ({
     node,
     stretches: stretches.flatMap((stretch) => {
-      const { digest, fromMs, toMs } = stretch;
-      if (digest === null) return [stretch];
-      if (toMs - fromMs >= slotMs) return splitByGroup(stretch, holders.get(stateOf(stretch))!);
-      return [{ ...stretch, group: groupText(groups.get(slotOf(fromMs))!.get(node)!) }];
+      if (stretch.digest === null) return [stretch];
+      const alike = holders.get(stateOf(stretch))!;
+      return splitAtChanges(stretch, alike).map((part) => {
+        const group = groupAt((part.fromMs + part.toMs) / 2, node, alike, lanes.length);
+        return { ...part, group: formatNodeSet(group.toSorted((a, b) => a - b)) };
+      });
     }),
   }));
 }
@@ -57,32 +40,22 @@ export function coarsen({ node, stretches }: Lane, count: number): Lane {
   return { node, stretches: kept };
 }
 
-function groupText(nodes: Iterable<number>): string {
-  return formatNodeSet([...new Set(nodes)].toSorted((a, b) => a - b));
-}
-
-/** A node that stays as it is no longer agrees with one that has moved on. No part is shorter than a slot. */
-function splitByGroup(
-  stretch: StateSpan,
-  alike: readonly (StateSpan & { readonly node: number })[],
-): StateSpan[] {
+/** A node that stays as it is no longer agrees with one that has moved on. */
+function splitAtChanges(stretch: StateSpan, alike: readonly NodeSpan[]): StateSpan[] {
   const starts = [stretch.fromMs];
-  for (const ms of alike.flatMap(({ fromMs, toMs }) => [fromMs, toMs]).toSorted((a, b) => a - b))
-    if (ms >= starts.at(-1)! + slotMs && ms <= stretch.toMs - slotMs) starts.push(ms);
-  return starts.map((fromMs, at) => {
-    const toMs = starts[at + 1] ?? stretch.toMs;
-    const middleMs = (fromMs + toMs) / 2;
-    const present = alike.filter((each) => each.fromMs <= middleMs && middleMs < each.toMs);
-    return { ...stretch, fromMs, toMs, group: groupText(present.map(({ node }) => node)) };
-  });
+  const changes = alike.flatMap(({ fromMs, toMs, seenMs = toMs }) => [fromMs, seenMs, toMs]);
+  for (const ms of changes.toSorted((a, b) => a - b))
+    if (ms >= starts.at(-1)! + togetherMs && ms <= stretch.toMs - togetherMs) starts.push(ms);
+  return starts.map((fromMs, at) => ({ ...stretch, fromMs, toMs: starts[at + 1] ?? stretch.toMs }));
 }
 
-/** The group of each node: all that were seen in one of its states, and those that were seen in one of theirs. */
-function groupsAmong(seen: readonly Sighting[]): ReadonlyMap<number, ReadonlySet<number>> {
-  const groups = new Map<number, ReadonlySet<number>>();
-  for (const same of Map.groupBy(seen, ({ digest }) => digest).values()) {
-    const merged = new Set(same.flatMap(({ node }) => [node, ...(groups.get(node) ?? [])]));
-    for (const node of merged) groups.set(node, merged);
-  }
-  return groups;
+/**
+ * Some of the nodes are a group only if each showed the state both before and after that time. A single answer may be outdated, and would
+ * put the slower nodes of two sides of a partition into one group.
+ */
+function groupAt(ms: number, node: number, alike: readonly NodeSpan[], count: number): number[] {
+  const present = alike.filter(({ fromMs, toMs }) => fromMs <= ms && ms < toMs);
+  const certain = present.filter(({ toMs, seenMs = toMs }) => ms <= seenMs);
+  const group = (present.length === count ? present : certain).map((each) => each.node);
+  return group.includes(node) ? group : [node];
 }

@@ -1,9 +1,10 @@
 /** What a step of a scenario has found. */
 import type { ErrorCode } from "../../../src/core/errors.ts";
 import type { MemberStatusResult } from "../../judge/checkers/convergence.ts";
+import type { NodeLosses } from "../../judge/model/losses.ts";
 import type { Growth } from "../../judge/usage/samples.ts";
 import type { ResourceUsage } from "../steps/status-report.ts";
-import type { NodeLosses, RoundWrites } from "./load.ts";
+import type { RoundWrites } from "./load.ts";
 
 /** The figures behind `seen`. Each kind of step has fields of its own. */
 export type Observed = {

@@ -137,7 +137,7 @@ export function writesOf({ load }: ScenarioReport): Writes {
 
 export type DaemonTest = Pick<
   ProgramTestOptions,
-  "scenarioOf" | "signal" | "onStep" | "first" | "countBegun"
+  "scenarioOf" | "signal" | "onStep" | "first" | "countBegun" | "verdictOf"
 > &
   Schedule & { readonly dir: string; readonly name: string; readonly shrink: boolean | undefined };
 

@@ -1,7 +1,8 @@
 /** The expectations about a scenario's own writes, and about what they have cost the daemons. */
 import { plural } from "../../../src/cli/format.ts";
 import { type WaitOptions, waitUntil } from "../../../src/host/wait.ts";
-import { findingText } from "../../judge/model/check-history.ts";
+import { currentDifferenceLines } from "../../judge/evidence/differences.ts";
+import { lossText, type NodeLosses } from "../../judge/model/losses.ts";
 import { tally, type View } from "../../judge/model/load.ts";
 import { waitForAgreement } from "../../judge/model/spaces.ts";
 import { checkAll, type Workload } from "../../judge/model/workload.ts";
@@ -11,11 +12,10 @@ import type { LiveNode } from "../../lab/processes/nodes.ts";
 import type { NodeRecord } from "../../lab/record/schema.ts";
 import { findLeaks, readResourceUsage, type ResourceUsage } from "../steps/status-report.ts";
 import { type CheckResult, inconclusive } from "./check-result.ts";
-import type { NodeLosses, ScenarioLoad } from "./load.ts";
+import type { ScenarioLoad } from "./load.ts";
 
 /** Looking for losses reads everything. */
 const lossesPollMs = 500;
-const examplesMax = 3;
 
 export type CheckTarget = {
   /** Nodes that are looked at. */
@@ -56,12 +56,16 @@ export async function checkHealed({ on, load }: CheckTarget, wait: Wait): Promis
     .filter(({ losses }) => losses.length > 0);
   const observed = { healing, lost };
   if (difference !== undefined) {
-    const seen = [`no agreement (${difference})`, ...(lost.length > 0 ? [lossText(lost)] : [])];
-    return { ok: false, code: "TIMEOUT", seen: seen.join("; "), observed };
+    const lines = [
+      `no agreement (${difference})`,
+      ...(await currentDifferenceLines(on, wait.signal)),
+    ];
+    if (lost.length > 0) lines.push(lossText(lost, indexesOf(on)));
+    return { ok: false, code: "TIMEOUT", seen: lines.join(";\n  "), observed };
   }
-  if (lost.length > 0) return { ok: false, code: "PARTIAL", seen: lossText(lost), observed };
-  const seen = `all data equal after ${Math.round(healing.allEqualMs)} ms, and nothing lost`;
-  return { ok: true, seen, observed };
+  if (lost.length > 0)
+    return { ok: false, code: "PARTIAL", seen: lossText(lost, indexesOf(on)), observed };
+  return { ok: true, seen: "all data equal, and nothing lost", observed };
 }
 
 type EqualViews = {
@@ -101,16 +105,19 @@ export async function checkNoLosses({ on, load }: CheckTarget, wait: Wait): Prom
   };
   const ok = await waitUntil(isWhole, { everyMs: lossesPollMs, ...wait });
   const all = `${plural(tally(load.workloads).acknowledged, "acknowledged write")} on ${plural(on.length, "node")}`;
-  if (!ok) return { ok, code: "PARTIAL", seen: `of ${all}, ${lossText(lost)}`, observed: { lost } };
+  if (!ok)
+    return {
+      ok,
+      code: "PARTIAL",
+      seen: `of ${all}, ${lossText(lost, indexesOf(on))}`,
+      observed: { lost },
+    };
   const doubt = load.whyUnproven();
   return doubt === undefined ? { ok, seen: `all ${all}` } : inconclusive(doubt);
 }
 
-function lossText(lost: readonly NodeLosses[]): string {
-  const texts = lost.flatMap(({ node, losses }) =>
-    losses.map((loss) => `node ${node}: ${findingText(loss)}`),
-  );
-  return `${texts.length} lost or wrong: ${texts.slice(0, examplesMax).join("; ")}`;
+function indexesOf(nodes: readonly LiveNode[]): number[] {
+  return nodes.map(({ node }) => node.index);
 }
 
 /** It waits, since connections that have ended give their descriptors back only after a while. */

@@ -1,5 +1,4 @@
 /** The writes of a scenario: one workload for each kind of data. */
-import type { Finding } from "../../judge/model/check-history.ts";
 import { withFixedData } from "../../judge/model/fixed-load.ts";
 import { countByKind, type CountsByKind, dataKinds, tally } from "../../judge/model/load.ts";
 import { reachabilityOf } from "../../judge/model/sides.ts";
@@ -14,8 +13,6 @@ import type { Scenario } from "./parse.ts";
 import { expects } from "./recovery-step.ts";
 
 const sampleMs = 5_000;
-
-export type NodeLosses = { readonly node: number; readonly losses: readonly Finding[] };
 
 /** The writes since `load = "prepare"`. `whileCut` is the part of `data` that came after `load = "start"`. */
 export type RoundWrites = {

@@ -81,6 +81,8 @@ export type StepAction =
       readonly exit: number;
       /** What it is to print; null for anything. */
       readonly output: string | null;
+      /** The step names `exit` or `output`. */
+      readonly isAssertion: boolean;
     }
   | { readonly kind: "write"; readonly type: DataType | "all"; readonly count: number }
   | {
@@ -460,9 +462,10 @@ const actionParsers: Readonly<Record<string, ActionParser>> = {
     const text = table.text("exec") ?? "";
     const words = table.take("exec", () => shellWords(text));
     if (words.length === 0) table.fail("exec needs a command such as kv put colour blue", "exec");
-    const exit = table.count("exit", 0, 255) ?? 0;
+    const exit = table.count("exit", 0, 255);
     const output = table.text("output") ?? null;
-    return { action: { kind: "exec", words, exit, output }, text };
+    const isAssertion = exit !== undefined || output !== null;
+    return { action: { kind: "exec", words, exit: exit ?? 0, output, isAssertion }, text };
   },
   write: (table) => {
     const type = table.choice("write", [...dataTypes, "all"]) ?? "all";

@@ -29,6 +29,7 @@ export type ProgramTestOptions = Schedule & {
   readonly countBegun?: (report: ScenarioReport) => number;
   /** The testnet of the first run, if it is not a temporary one. */
   readonly first?: Pick<ScenarioOptions, "dir" | "keep" | "isUp"> | undefined;
+  readonly verdictOf?: ScenarioOptions["verdictOf"];
   /** Of the whole reduction, and of its run without faults. */
   readonly limits?: { readonly shrinkMsMax: number; readonly controlMsMax: number };
   /** Runs of the reduced test. With 0, a failure is not reduced. */
@@ -268,14 +269,14 @@ async function runSchedule(
     readonly dir?: string;
   },
 ): Promise<ScenarioReport> {
-  const { file, signal } = options;
+  const { file, signal, verdictOf } = options;
   signal.throwIfAborted();
   const scenario = parseScenario(file, options.scenarioOf(schedule));
   // the runs of a reduction use the same file system as the first one
   const power = options.faults.some(({ command }) => command.options["power"] === true);
   const dir = listeners.dir ?? temporaryTestnetDir({ power });
   try {
-    return await runScenario(call, scenario, { dir, signal, ...listeners });
+    return await runScenario(call, scenario, { dir, signal, verdictOf, ...listeners });
   } finally {
     // one that was refused before it began
     if (existsSync(dir) && readdirSync(dir).length === 0) rmdirSync(dir);

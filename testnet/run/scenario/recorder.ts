@@ -34,6 +34,8 @@ export type LaneState = "answers" | "runs" | "silent" | "paused" | "stopped";
 export type StateSpan = {
   readonly fromMs: number;
   readonly toMs: number;
+  /** When the node was last asked and still showed it, if that was before `toMs`. */
+  readonly seenMs?: number;
   readonly state: LaneState;
   /** Null unless it answers. */
   readonly digest: string | null;
@@ -70,6 +72,8 @@ export type StepResult = Pick<CheckResult, "code" | "observed"> & {
   readonly ok: boolean;
   /** What was seen, in words. */
   readonly seen: string;
+  /** The step is a check, although others of its kind only act. */
+  readonly isAssertion?: true;
   /** The step saw too little to hold. It is `ok` only if the scenario allows that. */
   readonly inconclusive?: true;
   /** See `CheckResult`. */
@@ -77,8 +81,14 @@ export type StepResult = Pick<CheckResult, "code" | "observed"> & {
 };
 
 /** True for steps that say something about the network or the program, and not only do something. */
-export function isCheck({ kind }: Pick<StepResult, "kind">): boolean {
-  return ["expect", "run", "model", "program", "recovery", "finish", "availability"].includes(kind);
+export function isCheck({ kind, isAssertion }: StepResult): boolean {
+  const kinds = ["expect", "run", "model", "program", "recovery", "finish", "availability"];
+  return isAssertion ?? kinds.includes(kind);
+}
+
+/** The checks of the summary, the page and JUnit. A step that has failed counts too. */
+export function checksOf(steps: readonly StepResult[]): StepResult[] {
+  return steps.filter((step) => isCheck(step) || !step.ok);
 }
 
 /** What failed, if anything. If a program has ended, that explains what else did. */
@@ -108,6 +118,8 @@ export type ScenarioReport = Omit<Recording, "historySizes"> & {
   readonly ok: boolean;
   /** Why the run proves nothing, although no check was contradicted. */
   readonly inconclusive?: string;
+  /** The command's last sentence, if it has one of its own. */
+  readonly verdict?: string;
   readonly nodes: number;
   readonly net: NetKind;
   /** The time of day from which all other times count. */
@@ -364,6 +376,7 @@ function hasSameState(a: ShownState, b: ShownState): boolean {
 function closeSpans(stretches: readonly StateSpan[], endMs: number): StateSpan[] {
   return stretches.map((stretch, at) => ({
     ...stretch,
+    seenMs: stretch.toMs,
     toMs: stretches[at + 1]?.fromMs ?? endMs,
   }));
 }

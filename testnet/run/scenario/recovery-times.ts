@@ -1,6 +1,7 @@
 /** Measures how long the system took to work again after each fault had ended. */
 import { formatNodeSet } from "../../lab/record/node-set.ts";
 import { groupByNode } from "./activity.ts";
+import { healsOf } from "./heals.ts";
 import type { OperationSpan } from "./operations.ts";
 import type { FaultSpan, Lane, ScenarioReport } from "./recorder.ts";
 
@@ -16,7 +17,7 @@ export type RecoveryTime = FaultSpan & {
 /** Under a long load, the nodes may not agree until all faults have ended. */
 const othersMax = 20;
 
-type Run = Pick<ScenarioReport, "faults" | "lanes" | "operations">;
+type Run = Pick<ScenarioReport, "faults" | "lanes" | "operations" | "steps">;
 
 type Criterion = {
   readonly text: string;
@@ -47,13 +48,24 @@ export function recoveryTimes(run: Run): RecoveryTime[] {
   const criterion = recoveryCriterion(run);
   if (criterion === undefined) return [];
   const endMs = run.lanes[0]?.stretches.at(-1)?.toMs ?? Infinity;
+  const heals = run.operations.length === 0 ? healsOf(run.steps) : [];
   return run.faults.map((fault): RecoveryTime => {
     if (fault.toMs >= endMs) return { ...fault, state: "ongoing", recoveryMs: null, during: [] };
-    const atMs = Math.max(fault.toMs, criterion.metAt(fault));
+    const seenMs = Math.max(fault.toMs, criterion.metAt(fault));
+    // A check has timed this heal more exactly than the lanes can.
+    const heal = heals.find(
+      ({ fromMs, tookMs }) => fault.toMs <= fromMs + tookMs && fromMs <= seenMs,
+    );
+    const atMs = heal === undefined ? seenMs : Math.round(heal.fromMs + heal.tookMs);
     const others = run.faults.filter(({ fromMs, toMs }) => toMs > fault.toMs && fromMs < atMs);
     const during = [...new Set(others.slice(0, othersMax).map(({ label }) => label))];
     if (atMs === Infinity) return { ...fault, state: "not-seen", recoveryMs: null, during };
-    return { ...fault, state: "recovered", recoveryMs: atMs - fault.toMs, during };
+    return {
+      ...fault,
+      state: "recovered",
+      recoveryMs: atMs - Math.min(fault.toMs, heal?.fromMs ?? Infinity),
+      during,
+    };
   });
 }
 

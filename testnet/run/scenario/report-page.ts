@@ -29,7 +29,15 @@ const style = `
   .inconclusive, .warning { color: #7d4e00; background: #fff8e1; }
   table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
   th, td { text-align: left; padding: 0.2rem 2rem 0.2rem 0; border-bottom: 1px solid #d8dee4; }
-  td:not(:first-child, :last-child) { white-space: nowrap; }`;
+  td:not(:first-child, :last-child) { white-space: nowrap; }
+  h1, p, .verdict { overflow-wrap: anywhere; } .wide { overflow-x: auto; } .wide > svg { min-width: 900px; }
+  @media (max-width: 930px) {
+    .wide:has(svg)::before { content: "Scroll sideways to see all of it."; color: #57606a; font-size: 13px; }
+  }
+  @media (max-width: 700px) {
+    table { font-size: 13px; } th, td { padding-right: 0.6rem; } ol { padding-left: 1.5rem; }
+    td:not(:first-child, :last-child) { white-space: normal; } .verdict pre { max-height: none; }
+  }`;
 
 /** A longer diagram is split, so that the names of its columns stay in sight. */
 const messagesPerPicture = 30;
@@ -47,7 +55,7 @@ export function reportPage(report: ScenarioReport, folder = "."): string {
     facts(
       `${basename(file)}, ${plural(nodes, "node")}, ${seconds(tookMs)}${startedAt === undefined ? "" : ` from ${startedAt}`}`,
     ),
-    verdict(report),
+    verdictBanner(report),
     ...otherWarningsOf(steps).map((warning) => banner("warning", "Warning", warning)),
     ...[idleFaultsText(steps), gossip && gossipText(gossip)].flatMap((text) =>
       text ? text.split("\n").map(facts) : [],
@@ -56,10 +64,10 @@ export function reportPage(report: ScenarioReport, folder = "."): string {
     ...writesSection(report),
     ...messagesSection(report),
     element("h2", {}, "Timeline"),
-    timelineSvg(report),
+    wide(timelineSvg(report)),
     ...(moment === undefined
       ? []
-      : [element("h2", {}, "Around the failure"), timelineSvg(report, moment)]),
+      : [element("h2", {}, "Around the failure"), wide(timelineSvg(report, moment))]),
     element("h2", {}, "Checks"),
     element("ol", {}, checks.join("")),
     ...timesSection(report),
@@ -81,7 +89,7 @@ export function messagesPage({ title, messages, faults }: ScenarioReport): strin
   return page(`Messages of ${title}`, [
     element("h1", {}, escapeXml(`Messages of ${title}`)),
     facts(`${drawnText(first.length)} Time runs downwards. Hover over a message to read it.`),
-    ...Array.from(pictures.values(), (part) => messagesSvg(part, faults)),
+    ...Array.from(pictures.values(), (part) => wide(messagesSvg(part, faults))),
   ]);
 }
 
@@ -94,15 +102,17 @@ function drawnText(count: number): string {
 }
 
 function page(title: string, body: readonly string[]): string {
-  const head = `<meta charset="utf-8"><title>${escapeXml(title)}</title><style>${style}</style>`;
+  const head = `<meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1"><title>${escapeXml(title)}</title><style>${style}</style>`;
   return `<!doctype html>\n<html lang="en"><head>${head}</head><body>\n${body.join("\n")}\n</body></html>\n`;
 }
 
-function verdict({ ok, inconclusive, steps }: ScenarioReport): string {
+function verdictBanner({ ok, inconclusive, steps, verdict }: ScenarioReport): string {
   if (inconclusive !== undefined) return banner("inconclusive", "Inconclusive", inconclusive);
-  if (ok) return banner("passed", "All checks held", "");
+  if (ok) return banner("passed", verdict ?? "All checks held", "");
   const failure = findFailure(steps);
-  return banner("failed", failure ? `Failed: ${failure.text}` : "Failed", failure?.seen ?? "");
+  if (verdict === undefined)
+    return banner("failed", failure ? `Failed: ${failure.text}` : "Failed", failure?.seen ?? "");
+  return banner("failed", verdict, failure?.seen.split("\n").slice(1).join("\n") ?? "");
 }
 
 function banner(kind: string, headline: string, details: string): string {
@@ -177,7 +187,7 @@ function firstMessagesSection(
   return [
     element("h2", {}, "First messages"),
     element("p", { class: "facts" }, `Hover over a message to read it.${more}`),
-    messagesSvg(shown, faults),
+    wide(messagesSvg(shown, faults)),
   ];
 }
 
@@ -188,7 +198,7 @@ function messagesSection({ messages, faults }: ScenarioReport): string[] {
     facts(
       "The first messages after each operation that is named above, or else the last of the run. Hover over one to read it.",
     ),
-    messagesSvg(messages.aroundFailure, faults),
+    wide(messagesSvg(messages.aroundFailure, faults)),
   ];
 }
 
@@ -235,7 +245,14 @@ function facts(text: string): string {
 }
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  return element("table", {}, tableRow("th", head), ...rows.map((row) => tableRow("td", row)));
+  return wide(
+    element("table", {}, tableRow("th", head), ...rows.map((row) => tableRow("td", row))),
+  );
+}
+
+/** On a narrow screen, the content scrolls sideways instead of shrinking or widening the page. */
+function wide(content: string): string {
+  return element("div", { class: "wide", tabindex: 0 }, content);
 }
 
 function tableRow(tag: "th" | "td", cells: readonly string[]): string {
@@ -262,7 +279,8 @@ const aroundStepMs = 500;
 function failureSpan({ steps, operations, tookMs }: ScenarioReport): Span | undefined {
   const wrong = operations.filter(({ isWrong }) => isWrong);
   const failed = findFailure(steps);
-  if (failed === undefined) return undefined;
+  // A write is lost some time before the check that finds it.
+  if (failed === undefined || failed.observed?.lost !== undefined) return undefined;
   // an operation that never ends says nothing of when it went wrong
   const times = wrong.length > 0 ? wrong.map(({ fromMs }) => fromMs) : [failed.toMs];
   const aroundMs = wrong.length > 0 ? aroundOperationsMs : aroundStepMs;

@@ -47,6 +47,8 @@ export type ScenarioOptions = {
   readonly settles?: boolean;
   /** Says where the files of the run are kept, if at all. */
   readonly keepFiles?: (report: ScenarioReport) => KeepOptions | undefined;
+  /** Words the command's last sentence, which the report then repeats. */
+  readonly verdictOf?: ((report: ScenarioReport) => string | undefined) | undefined;
   readonly onUp?: (tookMs: number) => Promise<void>;
   readonly onDone?: ((result: StepResult) => Promise<void>) | undefined;
   /** A check of `eventually` does not hold yet. */
@@ -93,6 +95,8 @@ export async function runScenario(
     const upMs = Math.round(performance.now() - startedAt);
     await options.onUp?.(upMs);
     report = await runInTestnet(call, scenario, { ...options, upMs });
+    const verdict = options.verdictOf?.(report);
+    if (verdict !== undefined) report = { ...report, verdict };
   } finally {
     if (keep) keepFiles();
     else await down(silent(call), { dir, hurry: signal, onStopped: keepFiles });

@@ -1,13 +1,10 @@
 /** Runs the steps of a scenario one after the other, until one fails. */
-import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
 import type { CommandContext } from "../../../src/cli/context.ts";
 import { raceSignal } from "../../../src/core/concurrency.ts";
 import { CoterieError, toCoterieError } from "../../../src/core/errors.ts";
 import { isHistoryError } from "../../judge/checkers/history.ts";
 import { daemonCrashText } from "../../lab/processes/crashes.ts";
-import { nodeEnvironment } from "../../lab/processes/launch.ts";
 import { callRouter } from "../../lab/processes/router-control.ts";
 import { checkRouter, routerCheck } from "./router-check.ts";
 import { checkAvailability } from "./maelstrom-verdict.ts";
@@ -21,6 +18,7 @@ import { growingHistoryCheck, programCheck, type RepeatedCheck, runAlways } from
 import { runEventually } from "./eventually.ts";
 import { Evidence } from "./evidence.ts";
 import { type CheckResult, inconclusive } from "./check-result.ts";
+import { runExec } from "./exec-step.ts";
 import { checkExpectation } from "./expect.ts";
 import { ScenarioLoad } from "./load.ts";
 import { findLeader, namesLeader, withLeader } from "./leader.ts";
@@ -31,10 +29,6 @@ import { skippedText, Timetable } from "./timetable.ts";
 import { runUserCheck } from "./user-check.ts";
 import { failOnWarnings } from "./warnings.ts";
 import { watchRecovery } from "./watch-recovery.ts";
-
-const outputBytesMax = 1024 * 1024;
-
-const runFile = promisify(execFile);
 
 /** What steps leave for those after them. */
 export class ScenarioContext {
@@ -95,7 +89,8 @@ const actionRunners: {
 } = {
   testnet: (action, doing) =>
     (namesLeader(action.words) ? runAtLeader : runTestnetCommand)(action, doing),
-  exec: runExec,
+  exec: (action, { on, context, ...limits }) =>
+    runExec(action, context.nodes(on ?? [0]), context.call.io, limits),
   write: runWrites,
   load: changeLoad,
   wait: async ({ ms, sinceLoad }, { context: { load, timetable }, signal }) => {
@@ -208,41 +203,6 @@ async function runTestnetCommand(
   if (!isPowerFailure(words)) return { ok: true, seen: "" };
   const { lost } = JSON.parse(printed) as { readonly lost: readonly PowerLoss[] };
   return { ok: true, seen: lossLines(context.dir, lost)[0]! };
-}
-
-type ProcessResult = {
-  readonly code: number | string | null;
-  readonly stdout: string;
-  readonly stderr: string;
-};
-
-async function runExec(
-  { words, exit, output }: ActionOf<"exec">,
-  { on, withinMs, context, signal }: StepContext,
-): Promise<CheckResult> {
-  const { script, env: environment } = context.call.io;
-  const ends = await Promise.all(
-    context.nodes(on ?? [0]).map(async ({ node }): Promise<CheckResult> => {
-      const env = nodeEnvironment(environment, node.dataDir);
-      const options = { env, signal, timeout: withinMs, maxBuffer: outputBytesMax };
-      const ended = await runFile(process.execPath, [script, ...words], {
-        ...options,
-        killSignal: "SIGKILL",
-      }).then(
-        ({ stdout, stderr }): ProcessResult => ({ code: 0, stdout, stderr }),
-        (error: unknown): ProcessResult => {
-          signal.throwIfAborted();
-          return error as ProcessResult;
-        },
-      );
-      const { code, stdout, stderr } = ended;
-      const said = (code === 0 ? stdout : stderr).trimEnd();
-      const seen = `node ${node.index}: exit code ${code ?? "none (timed out)"}: ${said}`;
-      return { ok: code === exit && (output === null || output === stdout.trimEnd()), seen };
-    }),
-  );
-  const wrong = ends.filter(({ ok }) => !ok);
-  return { ok: wrong.length === 0, seen: wrong.map(({ seen }) => seen).join("; ") };
 }
 
 /** The nodes take turns; each makes one write at a time. */
@@ -386,6 +346,11 @@ async function reportDaemonCrash(
   return reportStep(step, Promise.resolve({ ok: false, seen }), options);
 }
 
+function isAssertion(action: StepAction): boolean {
+  if (action.kind === "exec") return action.isAssertion;
+  return action.kind === "testnet" && ["converge", "chaos"].includes(action.words[0]!);
+}
+
 function isEventual({ action }: Step): boolean {
   return "eventually" in action && action.eventually;
 }
@@ -451,6 +416,7 @@ async function reportStep(
     toMs: now(),
     ok: checked.ok || isExcused,
     seen: checked.seen,
+    ...(isAssertion(action) && { isAssertion: true }),
     ...(code && { code }),
     ...(observed && { observed }),
     ...(warnings.length > 0 && { warnings }),

@@ -17,6 +17,7 @@ import { formatNodeSet } from "../../lab/record/node-set.ts";
 import { type CutSummary, cutsText } from "./cuts.ts";
 import { shellWords } from "./parse.ts";
 import {
+  checksOf,
   type FaultSpan,
   findFailure,
   type RunFiles,
@@ -142,8 +143,17 @@ export async function printCuts(call: CommandContext, cuts: CutSummary): Promise
   if (text !== undefined) await printText(call, text);
 }
 
-export async function printUntried(call: CommandContext, kinds: readonly string[]): Promise<void> {
-  if (kinds.length > 0) await printText(call, `faults not tried: ${kinds.join(", ")}`);
+/** Names only the untried faults that the user has asked for. The JSON has all of them. */
+export function untriedLines(untried: readonly string[], asked: readonly string[] = []): string[] {
+  const kinds = untried.filter((kind) => asked.includes(kind) || asked.includes("all"));
+  return kinds.length === 0 ? [] : [`faults not tried: ${kinds.join(", ")}`];
+}
+
+/** `2 of 3 checks held`. */
+export function heldText({ steps }: ScenarioReport): string {
+  const checks = checksOf(steps);
+  const held = checks.filter(({ ok, inconclusive }) => ok && !inconclusive).length;
+  return `${held} of ${plural(checks.length, "check")} held${warningCountText(steps)}`;
 }
 
 /** Prints the ends of the logs if only they can explain the result. Equal ones are shown once. */
@@ -164,7 +174,7 @@ export async function printLogEnds(call: CommandContext, report: ScenarioReport)
 
 /** What a one-line error repeats of a result that has been printed whole. */
 export function headline(seen: string): string {
-  return seen.replace(/:?\r?\n.*/s, "");
+  return seen.replace(/[:;]?\r?\n.*/s, "");
 }
 
 export function inconclusiveError(what: string, reason: string, page?: string): CoterieError {

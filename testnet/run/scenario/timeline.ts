@@ -1,8 +1,9 @@
 /** Draws what happened in a scenario, with time from left to right. */
 import type { FaultKind } from "../../lab/faults/active-faults.ts";
 import { type Bar, bars } from "./picture/bars.ts";
-import { lanes } from "./picture/lanes.ts";
-import { legend, marks, marksOf } from "./picture/marks.ts";
+import { laneLegend, lanes } from "./picture/lanes.ts";
+import { legend, type LegendItem } from "./picture/legend.ts";
+import { markLegend, marks, marksOf } from "./picture/marks.ts";
 import { operations } from "./picture/operations.ts";
 import { plots } from "./picture/plots.ts";
 import {
@@ -19,7 +20,7 @@ import { isCheck, type ScenarioReport, type StepResult } from "./recorder.ts";
 
 const faultColours: Readonly<Record<FaultKind, string>> = {
   partition: "#f4a896",
-  link: "#f6cf7f",
+  link: "#f3b6d6",
   clock: "#a8d5ba",
   kill: "#c3b5d8",
   pause: "#d6cbb3",
@@ -27,6 +28,15 @@ const faultColours: Readonly<Record<FaultKind, string>> = {
 };
 const writeColour = "#a9cbe8";
 const contradictionColour = "#f08088";
+const preparationColour = "#cfe8e4";
+const barLegend: readonly LegendItem[] = [
+  ...Object.entries(faultColours).map(([kind, colour]) => {
+    return { label: kind === "ended" ? "ended by itself" : kind, colour };
+  }),
+  { label: "preparation", colour: preparationColour },
+  { label: "writes", colour: writeColour },
+  { label: "cited operation", colour: contradictionColour },
+];
 const axisPx = 30;
 const marginPx = 8;
 
@@ -54,13 +64,15 @@ export function timelineSvg(report: TimelineReport, span?: Span): string {
   const markRows = marks(found, scale, 0).heightPx;
   const parts = [faults, writes, marks(found, scale, markRows + heightOf(plot)), ...plot];
   const bottom = marginPx + heightOf(parts);
-  const height = bottom + axisPx + legend().heightPx + marginPx;
+  const items = [...laneLegend(report.lanes), ...barLegend, ...markLegend];
+  const key = legend(items, parts.map(({ svg }) => svg).join(""));
+  const height = bottom + axisPx + key.heightPx + marginPx;
   return svgDocument(report, height, [
     axis(scale, marginPx, bottom),
     // marks are drawn over the lanes
     stackParts(plot, bottom - heightOf(plot)),
     stackParts(parts.slice(0, 3), marginPx),
-    stackParts([legend()], bottom + axisPx),
+    stackParts([key], bottom + axisPx),
   ]);
 }
 
@@ -81,6 +93,10 @@ function contradictionBars(report: TimelineReport): Bar[] {
 function writeBars({ steps, tookMs }: TimelineReport): Bar[] {
   return steps.flatMap(({ kind, text: label, fromMs, toMs }, at): Bar[] => {
     if (kind === "write") return [{ label, colour: writeColour, fromMs, toMs }];
+    if (kind === "expect" && /^expect (gossip|writable)/.test(label))
+      return [{ label: "probes", colour: writeColour, fromMs, toMs }];
+    if (kind === "load" && label === "load prepare")
+      return [{ label: "preparation", colour: preparationColour, fromMs, toMs }];
     if (kind !== "load" || label !== "load start") return [];
     const stop = steps.slice(at).find((step) => step.text === "load stop");
     return [{ label: "load", colour: writeColour, fromMs, toMs: stop?.toMs ?? tookMs }];

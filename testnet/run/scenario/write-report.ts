@@ -7,7 +7,7 @@ import { makeReportDir } from "../../lab/record/git-ignore.ts";
 import { timeInName } from "../../lab/record/history-file.ts";
 import { type Activity, activityOf } from "./activity.ts";
 import { element, escapeXml } from "./picture/svg.ts";
-import { type FaultSpan, isCheck, type ScenarioReport } from "./recorder.ts";
+import { checksOf, type FaultSpan, type ScenarioReport } from "./recorder.ts";
 import { type RecoveryTime, recoveryTimes } from "./recovery-times.ts";
 import { reportPage } from "./report-page.ts";
 import { timeAfter } from "./time-of-day.ts";
@@ -98,12 +98,16 @@ export function figuresOf(report: ScenarioReport): Figures {
 
 /** In the schema that Jenkins, GitLab and others read. */
 export function junitXml({ title, file, tookMs, steps }: ScenarioReport): string {
-  const cases = steps.filter((step) => isCheck(step) || !step.ok);
+  const cases = checksOf(steps);
   const failures = cases.filter(({ ok }) => !ok).length;
   const elements = cases.map(({ text, line, seen, ok, fromMs, toMs }) => {
     const time = ((toMs - fromMs) / 1_000).toFixed(3);
-    const failure = ok ? [] : [element("failure", { message: seen }, escapeXml(seen))];
-    return element("testcase", { classname: title, name: text, file, line, time }, ...failure);
+    const outcome = element(
+      ok ? "system-out" : "failure",
+      ok ? {} : { message: seen },
+      escapeXml(seen),
+    );
+    return element("testcase", { classname: title, name: text, file, line, time }, outcome);
   });
   const time = (tookMs / 1_000).toFixed(3);
   const suite = { name: title, tests: cases.length, failures, errors: 0, time };

@@ -7,15 +7,25 @@ import { start } from "../../start-command.ts";
 
 const words = "partition-test --split 1-1 --for 1s --writes 10 --data public,private".split(" ");
 
-test("the round, the table and the last sentence give the same time", patient, async () => {
-  const { code, said } = await start([...words, "--rounds", "1"]).ended;
-  const ms = Number(/all data equal after (\d+) ms/.exec(said)?.[1]);
-  expect(said).toMatch(new RegExp(` 1 +${ms} +${ms} `));
-  const seconds = Number(/^passed: .* within ([\d.]+) s/m.exec(said)?.[1]);
-  expect(Math.abs(1_000 * seconds - ms)).toBeLessThan(101);
-  expect(said).not.toContain("unknown");
-  expect(code).toBe(0);
-});
+test(
+  "the round, the table, the last sentence and the report give the same time",
+  patient,
+  async () => {
+    const run = start([...words, "--rounds", "1", "--seed", "1"]);
+    const { code, said, last } = await run.ended;
+    const ms = Number(/all data equal after (\d+) ms/.exec(said)?.[1]);
+    expect(said).toMatch(new RegExp(` 1 +${ms} +${ms} `));
+    const seconds = Number(/^passed: .* within ([\d.]+) s/m.exec(said)?.[1]);
+    expect(Math.abs(1_000 * seconds - ms)).toBeLessThan(101);
+    expect(said).not.toMatch(/unknown|not tried/);
+    const name = join(run.cwd, "coterie-report", "partition-test-1");
+    expect(readFileSync(`${name}.html`, "utf8")).toContain(`<strong>${last}</strong>`);
+    expect(JSON.parse(readFileSync(`${name}.json`, "utf8")).recoveries).toMatchObject([
+      { recoveryMs: ms },
+    ]);
+    expect(code).toBe(0);
+  },
+);
 
 test(
   "after Ctrl-C, the last sentence says how far the test got, and the report remains",

@@ -21,6 +21,9 @@ test.each(partitionKinds)("%s can be drawn for any number of nodes from four", (
 });
 
 test("a pass names the slowest round, and never rounds its time down", () => {
-  const rounds = [{ allEqualMs: 900 }, { allEqualMs: 25_419 }];
-  expect(passedText(rounds, 4)).toContain("within 25.5 s after each");
+  expect(passedText([900, 25_419], 4, 0)).toMatch(/within 25.5 s after each partition healed$/);
+});
+
+test("a pass admits the writes about which it says nothing", () => {
+  expect(passedText([900], 4, 3)).toContain("3 unanswered writes may or may not have taken effect");
 });

@@ -11,6 +11,7 @@ import { checkHistory, subjectOf } from "../../../../testnet/judge/model/check-h
 const empty: SnapshotContent = {
   register: new Map(),
   multi: new Map(),
+  record: new Map(),
   counter: new Map(),
   set: new Map(),
   log: new Map(),

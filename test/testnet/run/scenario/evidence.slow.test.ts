@@ -38,7 +38,7 @@ test("clients without a server are inconclusive, also in the replay", patient, a
   ).ended;
   expect(last).toMatch(/seed 1 is inconclusive: no operation succeeded .*seed-1\.html$/);
   expect(said).toContain("log of nodes 0-2:\n  refused");
-  expect(said).toContain("faults not tried: partition, ");
+  expect(said).toContain("faults not tried: partition\n");
   expect(code).toBe(1);
   const replay = await start(["run", `${seed}.toml`]).ended;
   expect(replay.last).toContain("is inconclusive: no operation succeeded");

@@ -33,7 +33,7 @@ test(
   async () => {
     const { code, said, last } = await runWithLeader("./missing");
     expect(last).toMatch(/is inconclusive: the leader is unknown: its command exited with 127/);
-    expect(said).toContain("faults not tried: partition");
+    expect(said).not.toContain("the leader was");
     expect(code).toBe(1);
   },
 );

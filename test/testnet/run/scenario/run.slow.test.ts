@@ -1,5 +1,6 @@
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { stringify } from "smol-toml";
 import { expect, test } from "vitest";
 import { parseScenario } from "../../../../testnet/run/scenario/parse.ts";
 import type { ScenarioReport } from "../../../../testnet/run/scenario/recorder.ts";
@@ -7,6 +8,7 @@ import { codedError } from "../../../support/coded-error.ts";
 import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { patient, Testnet } from "../../../support/testnet.ts";
 import { runMain } from "../../run-command.ts";
+import { start } from "../../start-command.ts";
 import { slowTest } from "../../../../harness/suite.ts";
 
 const examples = join(import.meta.dirname, "../../../../docs/scenarios");
@@ -151,4 +153,28 @@ test("what does not hold is named by line and by what was seen", patient, async 
   expect(report.steps.map(({ ok }) => ok)).toEqual([true, true, false]);
   expect(page).toContain("Failed: ");
   expect(existsSync(testnet.dir)).toBe(false);
+});
+
+test("each assertion of a step is a check, and says what it expected", patient, async () => {
+  const step = [
+    { exec: "kv put k v" },
+    { testnet: "converge" },
+    { exec: "kv get k", output: "v", on: "all" },
+    { exec: "kv get other", exit: 1 },
+    { exec: "kv get k", output: "<w>", on: "all" },
+  ];
+  const file = join(temporaryFolder(), "checks.toml");
+  writeFileSync(file, stringify({ nodes: 2, step }));
+  const run = start(["run", file]);
+  const { code, said, last } = await run.ended;
+  expect(said).toContain("3 of 4 checks held");
+  expect(said).not.toContain("not tried");
+  expect(last).toContain(
+    'kv get k on 0-1: expected exit code 0 and the output "<w>", but nodes 0-1 have exit code 0 and the output "v"',
+  );
+  expect(code).toBe(1);
+  const junit = readFileSync(join(run.cwd, "coterie-report", "checks.xml"), "utf8");
+  expect(junit).toContain('tests="4" failures="1"');
+  expect(junit).toContain("node 0 has exit code 1");
+  expect(junit).toContain("expected exit code 0 and the output &quot;&lt;w&gt;&quot;");
 });

@@ -82,15 +82,53 @@ test("nodes that agree share a colour, and a node that does not answer is grey",
   expect(new Set([all, pair, silent]).size).toBe(3);
 });
 
-test("under writes, nodes agree that were seen in the same states shortly after each other", () => {
-  const lanes = groupByDigest([
-    lane(0, 250, "a", "b", "c", "d"),
-    lane(1, 250, "x", "a", "y", "z"),
-    lane(2, 250, "z", "u", "v", "w"),
-    lane(3, 250, "r", "s", "t", "q"),
+test("nodes are in one group only while they were seen in the same state", () => {
+  const groupsOf = (...all: Lane[]) =>
+    groupByDigest(all).map(({ stretches }) => stretches.map(({ group }) => group).join(" "));
+  expect(groupsOf(lane(0, 250, "a", "b"), lane(1, 250, "x", "a"), lane(2, 250, "a", "y"))).toEqual([
+    "0,2 0",
+    "1 1",
+    "0,2 2",
   ]);
-  const groups = lanes.map(({ stretches }) => new Set(stretches.map(({ group }) => group)));
-  expect(groups).toEqual([["0-2"], ["0-2"], ["0-2"], ["3"]].map((group) => new Set(group)));
+  // After a cut, nodes 1 and 2 were slow to answer again.
+  const [stale, next] = lane(0, 2_000, "a", "b").stretches;
+  const slow = (node: number): Lane => ({
+    node,
+    stretches: [
+      { ...stale!, seenMs: 1_000 },
+      { ...next!, digest: `side of ${node}` },
+    ],
+  });
+  expect(groupsOf(lane(0, 1_000, "a", "c", "d", "e"), slow(1), slow(2))).toEqual([
+    "0-2 0 0 0",
+    "0-2 1 1",
+    "0-2 2 2",
+  ]);
+});
+
+test("the preparation is drawn, and the legend has each colour once and no other", () => {
+  // Each pair of 14 nodes agrees, which makes more groups than there are colours.
+  const pairs = Array.from({ length: 14 }, (_, node) =>
+    lane(node, 3_000, "a", `${node >> 1}`, null),
+  );
+  const kinds = ["partition", "link", "clock", "kill", "pause", "ended"] as const;
+  const load = { ...report.steps[0]!, kind: "load" };
+  const picture = timelineSvg({
+    ...report,
+    lanes: groupByDigest(pairs),
+    faults: kinds.map((kind) => ({ ...cut(kind, 0, 100), kind })),
+    steps: [...report.steps, { ...load, text: "load prepare" }, { ...load, text: "load start" }],
+  });
+  expect(picture).toContain("<title>preparation, 0 s to 0.5 s</title>");
+  const [drawn = [], explained = []] = picture
+    .split('class="legend"')
+    .map((part) =>
+      Array.from(part.matchAll(/<(?:rect|circle)[^>]* fill="(#\w+)"/g), ([, fill]) => fill),
+    );
+  // The plots have a legend of their own.
+  const ofPlots = ["#7cc08f", "#3b2f7a"];
+  expect(new Set(drawn).difference(new Set(ofPlots))).toEqual(new Set(explained));
+  expect(explained).toHaveLength(new Set(explained).size);
 });
 
 test("a node that stays as it is stops agreeing with one whose private data moves on", () => {

@@ -53,8 +53,10 @@ test("a failure names a key of each type, with the value of each side", patient,
     ...target,
     json: { edits: [[0, 0, "<b>\u001b你好\u2028"]] },
   });
-  await net.client(0).put("shop", "键2", "longer key");
+  const large = { type: "application/json", body: Buffer.from("9007199254740993") };
+  await client.request("PUT /v1/kv/{ns}/{key}", { ...target, key: "键2", ...large });
   const message = await failure();
+  expect(message).toContain("node 0 has 9007199254740993");
   for (const [type, value] of Object.entries({
     register: "0x00ff",
     multi: "[0x00ff]",

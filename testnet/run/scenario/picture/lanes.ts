@@ -1,9 +1,10 @@
 /** A lane for each node, in the colour of the group that it belongs to at the time. */
+import { formatNodeSet } from "../../../lab/record/node-set.ts";
 import type { Lane, StateSpan } from "../recorder.ts";
+import type { LegendItem } from "./legend.ts";
 import {
   caption,
   element,
-  faintInk,
   inkOn,
   type PicturePart,
   type Scale,
@@ -14,12 +15,12 @@ import {
   title,
 } from "./svg.ts";
 
-/** Told apart by most eyes, also next to each other. The first is for all nodes together. */
-const palette = ["#4e79a7", "#f28e2b", "#59a14f", "#b07aa1", "#edc948", "#76b7b2", "#ff9da7"];
-/** Of a node whose state no other had, as under writes, and of groups that were rare. */
+const allColour = "#4e79a7";
+/** For the groups that lasted longest. Most eyes tell them apart, also next to each other. */
+const palette = ["#f28e2b", "#59a14f", "#b07aa1", "#9c755f"];
+const otherGroupColour = "#76b7b2";
 const aloneColour = "#dbe3ee";
-const silentColour = "#d0d3d8";
-export const legendColours = { together: palette.slice(0, 3), alone: aloneColour, silentColour };
+const silentColour = "#b6bbc2";
 const laneGapPx = 10;
 
 /** Lower for many nodes: fifty of them fit on a page. */
@@ -30,16 +31,34 @@ function lanePx(count: number): number {
 
 /** By group: the one of all nodes, and then those that were there for longest. */
 function coloursOf(all: readonly Lane[]): ReadonlyMap<string, string> {
-  const together = all.length === 1 ? "0" : `0-${all.length - 1}`;
-  const lasted = new Map<string, number>([[together, Infinity]]);
+  const together = formatNodeSet(all.map(({ node }) => node));
+  const lasted = new Map<string, number>();
   for (const { group, fromMs, toMs } of all.flatMap(({ stretches }) => stretches)) {
-    if (group === null) continue;
+    if (group === null || group === together || /^\d+$/.test(group)) continue;
     lasted.set(group, (lasted.get(group) ?? 0) + toMs - fromMs);
   }
-  const longest = [...lasted.keys()]
-    .filter((group) => group === together || !/^\d+$/.test(group))
-    .toSorted((a, b) => lasted.get(b)! - lasted.get(a)!);
-  return new Map(longest.slice(0, palette.length).map((group, at) => [group, palette[at]!]));
+  const longest = [...lasted.keys()].toSorted((a, b) => lasted.get(b)! - lasted.get(a)!);
+  const colours = longest.map((group, at) => [group, palette[at] ?? otherGroupColour] as const);
+  return new Map([[together, allColour], ...colours]);
+}
+
+/** Says what each colour of these lanes means. */
+export function laneLegend(all: readonly Lane[]): LegendItem[] {
+  const isProgram = all.some(({ stretches }) => stretches.some(({ state }) => state === "runs"));
+  const verb = isProgram ? "are connected" : "agree";
+  const groups = [...coloursOf(all)].filter(([, colour]) => colour !== otherGroupColour);
+  return [
+    ...groups.map(([group, colour]) => ({
+      label: `${colour === allColour ? "all nodes" : `nodes ${group}`} ${verb}`,
+      colour,
+    })),
+    { label: `other groups ${verb}`, colour: otherGroupColour },
+    {
+      label: isProgram ? "cut off" : "differs from all others, or is changing",
+      colour: aloneColour,
+    },
+    { label: "not running or answering", colour: silentColour },
+  ];
 }
 
 /** What is drawn as one: a node that stays in its group, through any number of states. */
@@ -84,13 +103,14 @@ function drawStay(
   const width = scale.x(toMs) - x;
   if (width <= 0) return "";
   const fill = group === null ? silentColour : (colours.get(group) ?? aloneColour);
-  const label = group === null ? state : group === String(node) ? "alone" : group;
+  const alone = state === "runs" ? "alone" : "differs";
+  const label = fill === aloneColour ? alone : (group ?? state);
   const relation = state === "runs" ? "connected with" : "same state as";
-  const what = group === null || label === "alone" ? label : `${relation} ${group}`;
+  const what = group === null || label === alone ? label : `${relation} ${group}`;
   const shown = title(`node ${node}, ${seconds(fromMs)} to ${seconds(toMs)}: ${what}`);
   const box = element("rect", { x, y, width, height: height - 2, fill }, shown);
   if (height < 16 || textWidth(label, smallPx) + 12 > width) return box;
-  const colour = group === null ? faintInk : inkOn(fill);
+  const colour = inkOn(fill);
   const at = { x: x + 6, y: y + height / 2 + 3, "font-size": smallPx, fill: colour };
   return box + text(label, { ...at, "pointer-events": "none" });
 }

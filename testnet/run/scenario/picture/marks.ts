@@ -1,7 +1,7 @@
-/** Numbered marks for checks, with a list that says what was seen, and the legend. */
-import { isCheck, type StepResult } from "../recorder.ts";
+/** Numbered marks for checks, and the colours of outcomes. */
+import { checksOf, type StepResult } from "../recorder.ts";
 import { packRows } from "./bars.ts";
-import { legendColours } from "./lanes.ts";
+import type { LegendItem } from "./legend.ts";
 import {
   caption,
   element,
@@ -12,7 +12,6 @@ import {
   type Scale,
   smallPx,
   text,
-  textWidth,
   title,
 } from "./svg.ts";
 
@@ -29,8 +28,7 @@ export type Mark = StepResult & { readonly number: number };
 
 /** Expectations, and whatever failed, as they were decided. */
 export function marksOf(steps: readonly StepResult[]): Mark[] {
-  return steps
-    .filter((step) => isCheck(step) || !step.ok)
+  return checksOf(steps)
     .toSorted((a, b) => a.toMs - b.toMs)
     .map((step, at) => ({ ...step, number: at + 1 }));
 }
@@ -88,40 +86,10 @@ export function markText({ text: what, line, seen }: StepResult): string {
   return seen === "" ? `line ${line}: ${what}` : `line ${line}: ${what}: ${seen}`;
 }
 
-const sidePx = 12;
-const legendGapPx = 22;
-
-type LegendItem = {
-  readonly label: string;
-  readonly colours: readonly string[];
-  readonly round?: true;
-};
-
-const legendItems: readonly LegendItem[] = [
-  { label: "nodes that agree or are connected", colours: legendColours.together },
-  { label: "alone, or writes are spreading", colours: [legendColours.alone] },
-  { label: "not running or answering", colours: [legendColours.silentColour] },
-  { label: "outcome unknown", colours: [outcomeColours.unknown] },
-  { label: "check held", colours: [okColour], round: true },
-  { label: "failed or contradictory", colours: [failedColour] },
+export const markLegend: readonly LegendItem[] = [
+  { label: "operation succeeded", colour: outcomeColours.ok },
+  { label: "operation failed", colour: outcomeColours.fail },
+  { label: "outcome unknown", colour: outcomeColours.unknown },
+  { label: "check held", colour: okColour, round: true },
+  { label: "failed or contradictory", colour: failedColour },
 ];
-
-export function legend(): PicturePart {
-  let x = leftPx;
-  const drawn = legendItems.map(({ label, colours, round }) => {
-    const boxes = colours.map((fill, at) =>
-      element("rect", {
-        x: x + at * sidePx,
-        y: 0,
-        width: sidePx,
-        height: sidePx,
-        rx: round === true ? sidePx / 2 : 0,
-        fill,
-      }),
-    );
-    const textX = x + colours.length * sidePx + 5;
-    x = textX + textWidth(label, smallPx) + legendGapPx;
-    return boxes.join("") + text(label, { x: textX, y: 10, "font-size": smallPx, fill: faintInk });
-  });
-  return { heightPx: sidePx, svg: drawn.join("") };
-}
