@@ -5,6 +5,7 @@ import { root } from "../../harness/daemon-process.ts";
 import { buildRelease, lastRelease } from "../../harness/releases/build.ts";
 import { Prng } from "../../sim/engine/prng.ts";
 import { Audience } from "../../src/features/network/events/audience.ts";
+import { eventLimits } from "../../src/features/network/events/limits.ts";
 import { openNode } from "../../src/index.ts";
 import { type Heard, violations } from "../features/network/events/ledger.ts";
 import { namedDaemons, soon } from "../support/named-daemons.ts";
@@ -69,7 +70,7 @@ async function untilHeard(heard: readonly Heard[], texts: readonly string[]): Pr
   await expect.poll(() => heard.slice(-texts.length).map(({ data }) => data), soon).toEqual(texts);
 }
 
-test("a member on 0.9.0 gets every event, also through a relay, and slows nobody while it is stopped or has failed", async () => {
+test("a member on 0.9.0 gets every event, also through a relay, and slows nobody while it is stopped or long gone", async () => {
   const group = await startGroup();
   const atCat = await group.subscribe("cat");
   await untilHeard(await group.subscribe("old"), (await group.publish(300)).texts);
@@ -90,6 +91,8 @@ test("a member on 0.9.0 gets every event, also through a relay, and slows nobody
   await group.untilStatus("old", "alive");
   await untilHeard(await group.subscribe("old"), (await group.publish(300)).texts);
 
+  const silence = vi.spyOn(eventLimits, "silenceMs", "get").mockReturnValue(0 as never);
+  onTestFinished(() => silence.mockRestore());
   await group.daemons.get("old")!.kill();
   await group.untilStatus("old", "failed");
   await expectBundles();

@@ -18,8 +18,8 @@ export class Audience {
   readonly #deps: AudienceDeps;
   /** The neighbours that have been up since they connected. The metadata of the others may be from before a downgrade. */
   readonly #introduced = new Set<PeerId>();
-  /** Members whose grant came before their metadata. False once that has taken so long that they are probably gone. */
-  readonly #isAwaited = new Map<PeerId, boolean>();
+  /** The silent members, each with the function that cancels its timer. Undefined after so long that the member is probably gone. */
+  readonly #silent = new Map<PeerId, (() => void) | undefined>();
   /** Undefined after a change. */
   #readsBundles: boolean | undefined;
 
@@ -31,7 +31,7 @@ export class Audience {
 
   get readsBundles(): boolean {
     const { members, neighbours, isTrusted } = this.#deps;
-    this.#readsBundles ??= ![...members.all(), ...neighbours(), ...this.#isAwaited.keys()].some(
+    this.#readsBundles ??= ![...members.all(), ...neighbours(), ...this.#silent.keys()].some(
       (peer) => isTrusted(peer) && this.#mayMissBundles(peer),
     );
     return this.#readsBundles;
@@ -39,7 +39,7 @@ export class Audience {
 
   #mayMissBundles(peer: PeerId): boolean {
     const { members } = this.#deps;
-    if (this.#isAwaited.get(peer)) return true;
+    if (this.#silent.get(peer) !== undefined) return true;
     if (members.isConnected(peer) && !this.#introduced.has(peer)) return true;
     return !members.isDown(peer) && runsVersionBefore(members, peer, bundlesSince);
   }
@@ -48,18 +48,30 @@ export class Audience {
     const { members, isTrusted } = this.#deps;
     this.#readsBundles = undefined;
     for (const peer of peers) {
-      if (members.metadata(peer)) this.#isAwaited.delete(peer);
-      else if (isTrusted(peer) && !this.#isAwaited.has(peer)) this.#awaitMetadata(peer);
+      if (!this.#isSilent(peer)) {
+        this.#silent.get(peer)?.();
+        this.#silent.delete(peer);
+      } else if (isTrusted(peer) && !this.#silent.has(peer)) this.#waitFor(peer);
       if (!members.isConnected(peer)) this.#introduced.delete(peer);
       else if (members.metadata(peer) && !members.isDown(peer)) this.#introduced.add(peer);
     }
   }
 
-  #awaitMetadata(peer: PeerId): void {
-    this.#isAwaited.set(peer, true);
-    this.#deps.clock.after(eventLimits.newcomerMs, () => {
-      this.#isAwaited.set(peer, false);
+  /**
+   * True for a member whose grant came before its metadata, and for one on 0.9.0 that has failed. A failed member may only be paused, and
+   * will then read what its neighbours have sent it meanwhile.
+   */
+  #isSilent(peer: PeerId): boolean {
+    const { members } = this.#deps;
+    if (members.metadata(peer) === undefined) return true;
+    return members.status(peer) === "failed" && runsVersionBefore(members, peer, bundlesSince);
+  }
+
+  #waitFor(peer: PeerId): void {
+    const cancel = this.#deps.clock.after(eventLimits.silenceMs, () => {
+      this.#silent.set(peer, undefined);
       this.#readsBundles = undefined;
     });
+    this.#silent.set(peer, cancel);
   }
 }

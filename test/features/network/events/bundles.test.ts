@@ -120,7 +120,7 @@ describe("publishing", () => {
 describe("a member on 0.9.0", () => {
   const startOld = (): Promise<Member> => startMember("old", { version: "0.9.0" });
 
-  test("stops bundles even from behind a relay, but not once it has failed", async () => {
+  test("stops bundles even from behind a relay, until it has been silent for long", async () => {
     const [a, b, old] = [await startMember("a"), await startMember("b"), await startOld()];
     await link(a, b);
     expect(await bundles(a)).toBe(true);
@@ -129,9 +129,36 @@ describe("a member on 0.9.0", () => {
     expect(await bundles(a)).toBe(false);
     b.net.disconnect(old.net);
     await until(() => !knows(a, old), 120_000);
+    expect(await bundles(a)).toBe(false);
+    await a.clock.sleep(eventLimits.silenceMs + 1);
     expect(await bundles(a)).toBe(true);
     a.net.connect(old.net);
     expect(await bundles(a)).toBe(false);
+  });
+
+  test("may only be paused each time that it fails, and would then read what was sent meanwhile", async () => {
+    const [a, old] = [await startMember("a"), await startOld()];
+    const fail = async (): Promise<void> => {
+      await link(a, old);
+      a.net.disconnect(old.net);
+      await until(() => !knows(a, old), 120_000);
+    };
+    await fail();
+    await fail();
+    await a.clock.sleep(eventLimits.silenceMs - 1_000);
+    expect(await bundles(a)).toBe(false);
+    await a.clock.sleep(1_000);
+    expect(await bundles(a)).toBe(true);
+    await fail();
+    expect(await bundles(a)).toBe(false);
+  });
+
+  test("is the only kind of member whose failure stops bundles", async () => {
+    const [a, b] = [await startMember("a"), await startMember("b")];
+    await link(a, b);
+    a.net.disconnect(b.net);
+    await until(() => !knows(a, b), 120_000);
+    expect(await bundles(a)).toBe(true);
   });
 
   test("does not stop bundles once it has said that it goes offline, though its connection remains", async () => {
@@ -163,7 +190,7 @@ describe("a member on 0.9.0", () => {
     const a = await startMember("a");
     a.members.notifyChanged([alice.peer]);
     expect(await bundles(a)).toBe(false);
-    await a.clock.sleep(eventLimits.newcomerMs + 1);
+    await a.clock.sleep(eventLimits.silenceMs + 1);
     a.members.notifyChanged([alice.peer]);
     expect(await bundles(a)).toBe(true);
   });
@@ -172,7 +199,7 @@ describe("a member on 0.9.0", () => {
     const [a, b] = [await startMember("a"), await startMember("b")];
     const silent = startNet("silent");
     a.net.connect(silent);
-    await a.clock.sleep(eventLimits.newcomerMs + 1);
+    await a.clock.sleep(eventLimits.silenceMs + 1);
     expect(await bundles(a)).toBe(false);
     a.net.disconnect(silent);
     await link(a, b);
