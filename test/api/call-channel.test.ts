@@ -1,7 +1,7 @@
 /** Both ends of the call channel, against the real routes with handlers that the tests hold back. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { connect as connectSocket, type Socket } from "node:net";
+import { connect as connectSocket, Socket } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CallChannel } from "../../src/api/client/call-channel.ts";
@@ -247,6 +247,7 @@ describe("a call on a channel", () => {
     const held = hold(putRoute);
     const busy = codeOf(node.put("app", "k", 1));
     await until(() => held.length === 1);
+    await node.get("app", "k"); // This answer does not make the connection idle.
     const others = [await connect(folder), await connect(folder), await connect(folder)];
     for (const [at, other] of others.entries())
       expect(await other.addToCounter("app", "n")).toBe(at + 1);
@@ -310,14 +311,35 @@ describe("the daemon's end", () => {
   });
 
   test("gives up on a call that does not arrive in time, and goes on after it", async () => {
-    const { socketPath, passDeadline } = await start();
+    const { socketPath, hold, passDeadline } = await start();
+    const held = hold(putRoute);
     const { socket, answers } = await open(socketPath);
     const put = callOf(1, "PUT", "value");
     socket.write(put.subarray(0, -1));
     await passDeadline();
     socket.write(Buffer.concat([put.subarray(-1), callOf(2)]));
     await until(() => answers.length === 2);
-    expect(answers.map(errorOf)).toEqual(["TIMEOUT", "NOT_FOUND"]);
+    expect([answers.map(errorOf), held.length]).toEqual([["TIMEOUT", "NOT_FOUND"], 0]);
+  });
+
+  test("keeps no deadline for a large call that it has answered", async () => {
+    const { node, deadlines } = await start();
+    await node.put("app", "k", new Uint8Array(limits.valueBytesMax));
+    expect(deadlines.size).toBe(0);
+  });
+
+  test("starts no call after the one that it has named as its last", async () => {
+    const { socketPath, hold, control } = await start();
+    const held = hold(getRoute);
+    const { socket, answers } = await open(socketPath);
+    socket.write(callOf(1));
+    await until(() => held.length === 1);
+    const stopped = control.stop();
+    await until(() => answers.length === 1);
+    socket.write(Buffer.concat([callOf(2), encodeFrame(1, "")]));
+    await stopped;
+    expect(answers.map(({ id, head }) => `${id} ${head}`)).toEqual(["1 last", "1 error"]);
+    expect(held).toHaveLength(1);
   });
 
   test("counts arriving calls against the memory for bodies, until their clients leave", async () => {
@@ -384,7 +406,7 @@ describe("the client's end", () => {
     };
     const answer = (link: number, id: number, head = ""): void =>
       void links[link]!.socket.write(encodeFrame(id, head, "{}"));
-    return { links, byHttp, call, received, answer };
+    return { server, links, byHttp, call, received, answer };
   }
 
   test("sends the calls of one turn in one write", async () => {
@@ -428,6 +450,55 @@ describe("the client's end", () => {
     expect(await received(1, 1)).toEqual(["second"]);
     answer(1, 1);
     expect([await first, await second]).toEqual(["UNKNOWN", "ok"]);
+  });
+
+  test("does not report a write as unknown if the connection broke before it was sent", async () => {
+    const { server, call } = await startDaemon();
+    server.removeAllListeners("upgrade").on("upgrade", (_, socket: Socket) => socket.destroy());
+    expect(await call("PUT", "k")).toBe("UNREACHABLE");
+  });
+
+  test("closes a silent connection, but only once its calls are answered", async () => {
+    const timed = vi.spyOn(Socket.prototype, "setTimeout");
+    onTestFinished(() => timed.mockRestore());
+    const { links, call, received, answer } = await startDaemon();
+    const slow = call("PUT", "slow");
+    await received(0, 1);
+    const socket = timed.mock.contexts.at(-1) as Socket;
+    socket.emit("timeout");
+    expect(socket.destroyed).toBe(false);
+    answer(0, 1);
+    expect(await slow).toBe("ok");
+    socket.emit("timeout");
+    await until(() => links[0]!.socket.closed);
+  });
+
+  test.each([
+    ["keeps", "still has a call", false],
+    ["closes", "has given up all calls", true],
+  ])("%s a connection that the daemon does not read if the program %s", async (_, __, givesUp) => {
+    const { links, call, received, answer } = await startDaemon();
+    const [first, second] = [new AbortController(), new AbortController()];
+    const small = call("PUT", "small", { signal: first.signal });
+    await received(0, 1);
+    const { socket } = links[0]!;
+    socket.pause();
+    void call("PUT", "large", { signal: second.signal, body: new Uint8Array(4_000_000) });
+    await until(() => socket.readableLength > 0);
+    second.abort();
+    if (givesUp) first.abort();
+    socket.resume();
+    await until(() => socket.closed || links[0]!.calls.length === 2);
+    expect(socket.closed).toBe(givesUp);
+    if (!givesUp) answer(0, 1);
+    expect(await small).toBe(givesUp ? "ABORTED" : "ok");
+  });
+
+  test("leaves no timer that would keep the program running after an answer", async () => {
+    const { call } = await startDaemon(() => 404);
+    vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    expect([await call("GET", "k"), vi.getTimerCount()]).toEqual(["ok", 0]);
   });
 
   test("refuses an answer over the limit, and reads on", async () => {
