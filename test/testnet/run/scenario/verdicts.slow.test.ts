@@ -37,7 +37,7 @@ test.each([
   const { code, said, page } = await run(`deadlock ${habit}`, { model: "register" });
   expect([code, said]).toEqual([1, expect.stringMatching(verdict)]);
   expect(page).toContain("not before the run ended");
-  expect(page).not.toMatch(/all checks held/i);
+  expect(page).not.toMatch(/checks? held<\/strong>/i);
 });
 
 const lastReads = { "last-reads": true, eventually: "15s" };
@@ -45,7 +45,7 @@ const lastReads = { "last-reads": true, eventually: "15s" };
 test("a grow-only set passes although its clients write for ever", patient, async () => {
   const { code, said, page } = await run("set", { model: "set", ...lastReads });
   expect(code, said).toBe(0);
-  expect(page).toMatch(/all checks held/i);
+  expect(page).toContain("<strong>4 of 4 checks held</strong>");
 });
 
 test("a register that never replicates does not pass", patient, async () => {
