@@ -9,24 +9,29 @@ type Props = {
   readonly connection: Connection;
   /** Prints another address of the page. */
   readonly command: string;
+  /** True if a restarted server has another address, so that the page cannot reconnect. */
+  readonly isAddressTemporary?: boolean;
   readonly children?: ComponentChildren;
 };
 
 /** The state of everything in one sentence, with details below; without a connection, what to do about that. */
 export function Headline(props: Props): JSX.Element {
-  const { place, connection, command, children } = props;
+  const { place, connection, command, isAddressTemporary = false, children } = props;
   const { tone, text } = connection === "live" ? props : unconnected[connection];
   return (
     <header class={`verdict ${tone}`}>
       <p class="place">{place}</p>
       <h1 aria-live="polite">{text}</h1>
-      {connection === "refused" && (
+      {connection === "lost" && (
+        <p>
+          Showing the last known state.{" "}
+          {!isAddressTemporary && "The page reconnects automatically."}
+        </p>
+      )}
+      {(connection === "refused" || (connection === "lost" && isAddressTemporary)) && (
         <p>
           Run <code>{command}</code> in a terminal, and open the address that it prints.
         </p>
-      )}
-      {connection === "lost" && (
-        <p>Showing the last known state. The page reconnects automatically.</p>
       )}
       {connection === "live" && children}
     </header>

@@ -1,27 +1,12 @@
 /** The page of `coterie testnet ui` in a real browser, with real daemons. */
-import { once } from "node:events";
-import { createInterface } from "node:readline";
-import { chromium, type Page } from "playwright-core";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { humanDuration } from "../../../src/cli/format.ts";
 import type { Lookup } from "../../../src/features/network/members/dht-routes.ts";
 import { nodeState } from "../../../testnet/lab/processes/nodes.ts";
 import { cutOff } from "../../../testnet/commands/ui/routes.ts";
-import { chromiumProblem, executablePath } from "../../../harness/chromium.ts";
+import { chromiumProblem } from "../../../harness/chromium.ts";
 import { patient, startTestnet, type Testnet } from "../../support/testnet.ts";
-
-async function openPage(testnet: Testnet): Promise<Page> {
-  const browser = await chromium.launch({
-    executablePath: executablePath!,
-    args: ["--no-sandbox"],
-  });
-  onTestFinished(() => browser.close());
-  const command = testnet.spawn("ui");
-  const [url] = (await once(createInterface(command.stdout), "line")) as [string];
-  const page = await browser.newPage();
-  await page.goto(url);
-  return page;
-}
+import { drawn, openPage, rowsOf, ringOf, soon } from "../testnet-page.ts";
 
 test(
   "its buttons cut off, pause and kill the selected nodes, and undo it",
@@ -57,7 +42,7 @@ test(
     await press("start", 0);
     await page.getByText("2 of 3 nodes are running").waitFor();
     await page.getByRole("button", { name: "pause" }).click();
-    await page.getByText("select nodes first").waitFor();
+    await page.getByText("click one or more nodes first").waitFor();
     await page.getByRole("checkbox", { name: "node-1" }).press("Space");
     await page.getByRole("status").getByText("1 node selected").waitFor();
     await page.getByRole("button", { name: "pause" }).click();
@@ -104,6 +89,7 @@ test("a key diverges in a partition and merges, by keyboard", patient, async (co
   await press("partition", 2);
   await write(key, "left", 1);
   await expectValues("left", "left", "not set");
+  await page.getByText("The nodes disagree: this key is missing on 1 node.").waitFor();
   await write(key, markup, 2);
   await expectValues("left", "left", markup);
   await page.getByText("The nodes disagree: this key has 2 versions.").waitFor();
@@ -118,12 +104,16 @@ test("a key diverges in a partition and merges, by keyboard", patient, async (co
   await write(key, "lost", 1);
   await page.getByText("node 1 is not running").waitFor();
   await expectValues(markup, markup);
+  await press("resume", 1);
+  await page.getByText("node 1 is not running").waitFor({ state: "detached" });
   await write("k".repeat(1_025), "lost", 0);
   await page.locator(".problem").getByText("a key must be at most 1024 bytes").waitFor();
+  await expectValues();
+  expect(await page.getByText("a key must be at most 1024 bytes").count()).toBe(1);
 });
 
 test(
-  "the page opens on a key that differs, and keeps it after the heal",
+  "the page opens on the latest write, and keeps it after the heal",
   patient,
   async (context) => {
     context.skip(chromiumProblem !== undefined, chromiumProblem);
@@ -139,21 +129,6 @@ test(
     expect(await page.getByRole("textbox", { name: "Key" }).inputValue()).toBe("colour");
   },
 );
-
-const soon = { timeout: 60_000, interval: 250 };
-
-/** The links or arrows on the map, such as `0-1 mesh` and `0>1 gossip`. */
-async function drawn(page: Page, what: "link" | "arrow"): Promise<string[]> {
-  const shapes = await page
-    .locator(`.map [data-${what}]`)
-    .evaluateAll((all, name) => all.map((each) => String(each.getAttribute(name))), `data-${what}`);
-  return shapes.toSorted();
-}
-
-async function rowsOf(page: Page, table: string): Promise<string[]> {
-  const rows = await page.locator(`table.${table} tbody tr`).allInnerTexts();
-  return rows.map((row) => row.trim().replaceAll(/\s+/g, " "));
-}
 
 function indexOf(testnet: Testnet, peerId: string | null): number {
   return testnet.record.nodes.findIndex((node) => node.peerId === peerId);
@@ -258,8 +233,13 @@ test(
     context.skip(chromiumProblem !== undefined, chromiumProblem);
     const testnet = await startTestnet(4);
     const page = await openPage(testnet);
-    await page.getByRole("button", { name: "Write" }).focus();
-    for (const key of ["Tab", "ArrowRight", "Enter"]) await page.keyboard.press(key);
+    await page.getByRole("radio", { name: "DHT" }).press("Space");
+    await page.getByRole("button", { name: "Follow the latest key" }).focus();
+    await page.keyboard.press("Tab");
+    const ring = ringOf(testnet);
+    const steps0To1 = (ring.indexOf(1) - ring.indexOf(0) + ring.length) % ring.length;
+    for (let step = 0; step < steps0To1; step++) await page.keyboard.press("ArrowRight");
+    await page.keyboard.press("Enter");
     await vi.waitFor(async () => {
       const { peers } = await testnet.live()[1]!.client.request("GET /v1/dht");
       expect(peers).toHaveLength(3);
@@ -276,13 +256,21 @@ test(
     await page.getByText("node-3 was already connected").waitFor();
     expect([name, steps.length > 0]).toEqual(["node-3", true]);
     const asked = steps.map(({ peerId }) => `1>${indexOf(testnet, peerId)} asked`);
-    expect(await drawn(page, "arrow")).toEqual(asked.toSorted());
+    expect(await drawn(page, "arrow")).toEqual([...asked, "1>3 found"].toSorted());
+    await page.getByRole("button", { name: "node-3" }).getByText("found").waitFor();
     expect(await rowsOf(page, "steps")).toEqual(
       steps.map((step) => expect.stringContaining(`1 ${step.name} ${step.distanceBits} bits`)),
     );
 
     await testnet.json("pause", "1");
     await page.getByText("node 1 is not running").waitFor();
+    const refusal = page.waitForResponse(/v1\/lookup/);
+    await page.getByRole("button", { name: "Look up" }).click();
+    await refusal;
+    await page.getByText("Looking...").waitFor({ state: "detached" });
+    expect(await page.getByText("node 1 is not running").count()).toBe(1);
+    await testnet.json("resume", "1");
+    await page.getByText("node 1 is not running").waitFor({ state: "detached" });
   },
 );
 
@@ -290,7 +278,7 @@ test("a hidden page asks nothing", patient, async (context) => {
   context.skip(chromiumProblem !== undefined, chromiumProblem);
   const page = await openPage(await startTestnet(2));
   await page.clock.install();
-  await page.getByRole("button", { name: "node-0" }).click();
+  await page.getByRole("radio", { name: "DHT" }).click();
   await page.getByText("Routing table of node-0").waitFor();
   const ended = page.waitForEvent("requestfailed", (each) => each.url().endsWith("v1/updates"));
   const requests: string[] = [];

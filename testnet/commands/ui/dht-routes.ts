@@ -5,7 +5,7 @@ import { defineRoute } from "../../../src/api/route.ts";
 import type { LiveNode, LiveTestnet } from "../../lab/processes/nodes.ts";
 import type { Pace } from "./pace.ts";
 import { runningNode } from "./running-node.ts";
-import { answerMsMax } from "./watch-testnet.ts";
+import { answerMsMax } from "./limits.ts";
 
 /** The daemon's replies, which the page gets unchanged. */
 export type DhtPeer = Awaited<ReturnType<typeof readTable>>["peers"][number];

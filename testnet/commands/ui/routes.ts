@@ -20,6 +20,7 @@ import { dhtRoutes } from "./dht-routes.ts";
 import { keyRoutes } from "./key-routes.ts";
 import { type Action, actions, type ActionResult } from "./messages.ts";
 import { Pace } from "./pace.ts";
+import { RecentKeys } from "./recent-keys.ts";
 import { watchTestnet } from "./watch-testnet.ts";
 
 const ActionRequest = Type.Object(
@@ -33,6 +34,7 @@ export type TestnetRoutes = ReturnType<typeof testnetRoutes>[number];
 export function testnetRoutes(call: CommandContext, dir: string) {
   const testnet = new LiveTestnet(dir);
   const pace = new Pace();
+  const recent = new RecentKeys();
   const turns = new Semaphore(1);
   /** One after the other, since each changes the record of the testnet. */
   const run = (action: Action, nodes: readonly number[]): Promise<ActionResult> =>
@@ -46,7 +48,7 @@ export function testnetRoutes(call: CommandContext, dir: string) {
       "Get the state of all nodes, their links and the injected faults, and again when they change",
     response: { as: "events", schema: Type.Unknown() },
     handle: ({ signal }) => {
-      return eventStream(watchTestnet(dir, signal, pace), (view) => ({
+      return eventStream(watchTestnet(dir, signal, pace, recent), (view) => ({
         data: JSON.stringify(view),
       }));
     },
@@ -59,14 +61,16 @@ export function testnetRoutes(call: CommandContext, dir: string) {
       handle: async ({ body }) => jsonReply(await run(action, body.value.nodes)),
     });
   });
-  return [updates, ...commands, ...keyRoutes(testnet, pace), ...dhtRoutes(testnet, pace)];
+  return [updates, ...commands, ...keyRoutes(testnet, pace, recent), ...dhtRoutes(testnet, pace)];
 }
 
 function wordsOf(action: Action, nodes: readonly number[], record: TestnetRecord): string[] {
   if (action === "heal") return [action];
-  if (nodes.length === 0) throw new CoterieError("USAGE", "select nodes first");
+  if (nodes.length === 0) throw new CoterieError("USAGE", "click one or more nodes first");
   const chosen = nodes.toSorted((a, b) => a - b);
   if (action !== "partition") return [action, formatNodeSet(affected(action, chosen, record))];
+  if (chosen.length === record.nodes.length)
+    throw new CoterieError("USAGE", "select only the nodes of one side");
   return [action, ...cutOff(chosen, record), ...(record.silent ? ["--silent"] : [])];
 }
 

@@ -1,29 +1,35 @@
 /** Asks each node of a testnet for its own view while a page is open. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatShape } from "../../lab/faults/faults.ts";
-import { formatPartition, reachableNodes } from "../../lab/record/partition.ts";
+import { blockedSenders, formatPartition, partitionedFrom } from "../../lab/record/partition.ts";
 import { type LiveNode, LiveTestnet, nodeState } from "../../lab/processes/nodes.ts";
 import type { TestnetRecord } from "../../lab/record/schema.ts";
 import { versionOf } from "../../judge/verdict/compare.ts";
 import type { NodeData } from "../../judge/verdict/node-data.ts";
-import { readVerdict, verdictLines } from "../../judge/verdict/verdict.ts";
+import { readVerdict } from "../../judge/verdict/verdict.ts";
+import { answerMsMax } from "./limits.ts";
 import type { Link, NodeReport, TestnetView } from "./messages.ts";
 import { Pace } from "./pace.ts";
+import { RecentKeys } from "./recent-keys.ts";
+import { VerdictExplainer } from "./verdict-explainer.ts";
 
 const tickMs = 500;
-export const answerMsMax = 2_000;
 
 /** Yields the testnet at first, and when something has changed. */
 export async function* watchTestnet(
   dir: string,
   signal: AbortSignal,
   pace = new Pace(),
+  recent = new RecentKeys(),
 ): AsyncGenerator<TestnetView> {
   const testnet = new LiveTestnet(dir);
+  const explainer = new VerdictExplainer();
   let last = "";
+  let stamp = recent.latestStamp();
   let faults = faultsOf(testnet.record());
   for (;;) {
-    const view = await readTestnet(testnet);
+    recent.watch(testnet.live(), signal);
+    const view = await readTestnet(testnet, recent, explainer);
     const askedAtMs = performance.now();
     const text = JSON.stringify(view);
     if (text !== last) yield view;
@@ -33,6 +39,8 @@ export async function* watchTestnet(
       const current = faultsOf(testnet.record());
       if (current !== faults) pace.hurry();
       faults = current;
+      if (recent.latestStamp() !== stamp) pace.keepAwake();
+      stamp = recent.latestStamp();
     } while (!pace.isDue(askedAtMs, view.nodes.length));
   }
 }
@@ -42,31 +50,41 @@ function faultsOf({ nodes, partition, oneWay, links }: TestnetRecord): string {
   return JSON.stringify([nodes.map(nodeState), partition, oneWay, links]);
 }
 
-async function readTestnet(testnet: LiveTestnet): Promise<TestnetView> {
+async function readTestnet(
+  testnet: LiveTestnet,
+  recent: RecentKeys,
+  explainer: VerdictExplainer,
+): Promise<TestnetView> {
   const live = testnet.live();
   const [verdict, links] = await Promise.all([
     readVerdict(live, { timeoutMs: answerMsMax }),
     readLinks(live, testnet.record()),
   ]);
+  const explanation = await explainer.explain(verdict, live);
   // The record is read last, so that a link that a partition has just closed counts as cut.
   const record = testnet.record();
   const indexes = record.nodes.map(({ index }) => index);
   const nodes = record.nodes.map((node) => {
     const { index, name, peerId } = node;
-    const reached = new Set(reachableNodes(record, indexes.length, index));
-    const cutFrom = indexes.filter((other) => !reached.has(other));
+    const apart = partitionedFrom(record.partition, index);
+    const blockedTo = indexes.filter(
+      (other) => apart.includes(other) || blockedSenders(record.oneWay, other).includes(index),
+    );
+    const impairedTo = record.links.flatMap(({ from, to }) => (from === index ? to : []));
     const report = reportOf(index, verdict.answers);
-    return { index, name, peerId, state: nodeState(node), cutFrom, report };
+    return { index, name, peerId, state: nodeState(node), blockedTo, impairedTo, report };
   });
   return {
     dir: testnet.dir,
     nodes,
     links,
-    comparison: verdictLines(verdict),
+    ...explanation,
     isPartial: verdict.unchecked.length > 0,
     hasDaemons: record.nodes.some(({ socketPath }) => socketPath !== null),
     partition: record.partition,
-    linkFaults: linkFaults(record),
+    oneWay: record.oneWay,
+    recentKeys: recent.names(),
+    faults: faultLines(record),
   };
 }
 
@@ -96,7 +114,9 @@ function reportOf(index: number, answers: readonly NodeData[]): NodeReport | nul
 }
 
 /** Links with the same faults are in one line. */
-function linkFaults({ oneWay, links }: TestnetRecord): string[] {
+function faultLines({ partition, oneWay, links }: TestnetRecord): string[] {
+  const groups =
+    partition === null ? [] : [`${formatPartition({ partition, oneWay: [] })}: partition`];
   const cuts = oneWay.map(
     (cut) => `${formatPartition({ partition: null, oneWay: [cut] })}: one-way partition`,
   );
@@ -104,5 +124,5 @@ function linkFaults({ oneWay, links }: TestnetRecord): string[] {
   const shaped = [...byShape].map(([shape, alike]) => {
     return `${alike.map(({ from, to }) => `${from} > ${to}`).join(", ")}: ${shape}`;
   });
-  return [...cuts, ...shaped];
+  return [...groups, ...cuts, ...shaped];
 }

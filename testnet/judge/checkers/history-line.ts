@@ -4,7 +4,7 @@ import { parseEDNString } from "edn-data";
 /** An integer that a double cannot hold. `JSON.stringify` prints its digits. */
 export type LargeInteger = { readonly rawJSON: string };
 
-const { rawJSON } = JSON as unknown as { rawJSON: (digits: string) => LargeInteger };
+export const { rawJSON } = JSON as unknown as { rawJSON: (digits: string) => LargeInteger };
 
 /** Throws if the line is neither. */
 export function parseLine(line: string): unknown {

@@ -30,6 +30,9 @@ type DataSet = {
   subject(name: string): string;
 };
 
+export const equalKeysLine =
+  "all keys have equal values, so the nodes differ in members, shares or past writes";
+
 /** Returns escaped lines that say why the nodes do not agree. Rejects only if the signal aborts. */
 export async function differenceLines(
   nodes: readonly LiveNode[],
@@ -79,8 +82,7 @@ async function evidenceLines(set: DataSet): Promise<string[]> {
   }
   const more = `${isWhole ? "" : "at least "}${humanCount(names.length - shown.length)} more`;
   if (names.length > shown.length) lines.push(escapeText(`and ${more} in ${set.title}`));
-  if (names.length === 0 && set.title === publicState)
-    lines.push("all keys have equal values, so the nodes differ in members, shares or past writes");
+  if (names.length === 0 && set.title === publicState) lines.push(equalKeysLine);
   return lines;
 }
 

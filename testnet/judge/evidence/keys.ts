@@ -5,6 +5,7 @@ import type { Client } from "../../../src/client/client.ts";
 import { decodeUtf8 } from "../../../src/core/codec.ts";
 import { LineSplitter } from "../../../src/core/line-splitter.ts";
 import { testnetLimits } from "../../lab/limits.ts";
+import { rawJSON } from "../checkers/history-line.ts";
 import { nothing, quoted } from "./evidence.ts";
 
 export type KeyName = { readonly namespace: string; readonly type: string; readonly key: string };
@@ -86,7 +87,7 @@ export async function readKey(
 
 /** Large integers would otherwise be rounded, and different ones could look equal. */
 function keepDigits(_key: string, value: unknown, { source }: { source?: string } = {}): unknown {
-  return typeof value === "number" ? JSON.rawJSON(source!) : value;
+  return typeof value === "number" ? rawJSON(source!) : value;
 }
 
 function itemText(item: Line): string {

@@ -1,13 +1,15 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { plural } from "../../../../src/cli/format.ts";
-import { type Action, actions } from "../messages.ts";
+import { type Action, actions, type NodeView } from "../messages.ts";
 import { client } from "./client.ts";
+import { statesOf, useNotice } from "./use-notice.ts";
 
 /** Daemons take seconds to start. */
 const timeoutMs = 120_000;
 
 type Props = {
+  readonly nodes: readonly NodeView[];
   readonly selected: ReadonlySet<number>;
   readonly select: (nodes: ReadonlySet<number>) => void;
 };
@@ -25,9 +27,11 @@ const titles: Readonly<Record<Action, string>> = {
 };
 
 /** Buttons for faults, and what became of the last one. */
-export function Actions({ selected, select }: Props): JSX.Element {
+export function Actions({ nodes, selected, select }: Props): JSX.Element {
   const [result, setResult] = useState<Result>();
+  const [problem, setProblem] = useNotice<string>(`${statesOf(nodes)} ${[...selected].join()}`);
   const run = async (action: Action): Promise<void> => {
+    setProblem(undefined);
     setResult({ selected, text: <>Working...</> });
     try {
       const json = { nodes: [...selected] };
@@ -38,14 +42,20 @@ export function Actions({ selected, select }: Props): JSX.Element {
         selected: none,
         text: (
           <>
-            Done: <code>{command}</code>
+            Last action: <code>{command}</code>
           </>
         ),
       });
     } catch (error) {
-      setResult({ selected, text: <span class="problem">{(error as Error).message}</span> });
+      setResult(undefined);
+      setProblem((error as Error).message);
     }
   };
+  const hint =
+    selected.size === 0
+      ? "Click nodes to select them."
+      : `${plural(selected.size, "node")} selected`;
+  const status = result?.selected === selected ? result.text : hint;
   return (
     <div class="panel actions" role="toolbar" aria-label="Faults">
       {actions.map((action) => (
@@ -53,9 +63,7 @@ export function Actions({ selected, select }: Props): JSX.Element {
           {action}
         </button>
       ))}
-      <p role="status">
-        {result?.selected === selected ? result.text : `${plural(selected.size, "node")} selected`}
-      </p>
+      <p role="status">{problem === undefined ? status : <span class="problem">{problem}</span>}</p>
     </div>
   );
 }

@@ -9,7 +9,8 @@ import { KeyForm } from "./key-form.tsx";
 import { type Network, withCutLinks } from "./links.ts";
 import { NetworkView, type Tab } from "./network-view.tsx";
 import { dataVersions, summarize } from "./summary.ts";
-import { useShownKey, useValues } from "./values.tsx";
+import { useShownKey } from "./use-shown-key.ts";
+import { useValues } from "./values.tsx";
 
 export function App(): JSX.Element {
   const { state: testnet, connection } = useUpdates<Network | undefined>(
@@ -18,8 +19,8 @@ export function App(): JSX.Element {
   );
   const [selected, setSelected] = useState<ReadonlySet<number>>(new Set());
   const [tab, setTab] = useState<Tab>();
-  const [key, setKey] = useShownKey(testnet?.nodes ?? []);
-  const values = useValues(key, testnet?.nodes ?? []);
+  const shown = useShownKey(testnet?.recentKeys[0]);
+  const values = useValues(shown.key, testnet?.nodes ?? []);
   const summary = testnet === undefined ? undefined : summarize(testnet);
   return (
     <main>
@@ -29,6 +30,7 @@ export function App(): JSX.Element {
         text={summary?.text ?? ""}
         connection={connection}
         command="coterie testnet ui"
+        isAddressTemporary
       />
       {testnet !== undefined && (
         <>
@@ -36,12 +38,19 @@ export function App(): JSX.Element {
             <>
               <KeyForm
                 nodes={testnet.nodes}
-                shownKey={key}
-                showKey={setKey}
+                shown={shown}
+                recentKeys={testnet.recentKeys}
                 verdict={values.verdict}
                 onWritten={() => setTab("Write")}
               />
-              <NetworkView network={testnet} values={values.byNode} tab={tab} setTab={setTab} />
+              <NetworkView
+                network={testnet}
+                paths={values.paths}
+                selected={selected}
+                select={setSelected}
+                tab={tab}
+                setTab={setTab}
+              />
             </>
           )}
           <Groups
@@ -51,9 +60,9 @@ export function App(): JSX.Element {
             selected={selected}
             select={setSelected}
           />
-          <Actions selected={selected} select={setSelected} />
+          <Actions nodes={testnet.nodes} selected={selected} select={setSelected} />
           {testnet.hasDaemons && <Comparison lines={testnet.comparison} />}
-          <LinkFaults faults={testnet.linkFaults} />
+          <Faults faults={testnet.faults} />
         </>
       )}
     </main>
@@ -73,10 +82,10 @@ function Comparison({ lines }: { readonly lines: readonly string[] }): JSX.Eleme
   );
 }
 
-function LinkFaults({ faults }: { readonly faults: readonly string[] }): JSX.Element {
+function Faults({ faults }: { readonly faults: readonly string[] }): JSX.Element {
   return (
     <section aria-labelledby="links">
-      <h2 id="links">Link faults</h2>
+      <h2 id="links">Network faults</h2>
       {faults.length === 0 ? (
         <p class="panel">
           None. Slow down a link with <code>coterie testnet link 0 1 --latency 50ms</code>

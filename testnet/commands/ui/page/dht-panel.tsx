@@ -36,13 +36,12 @@ export function DhtPanel({ dht, nodes, chosen, choose }: Props): JSX.Element {
       </form>
       <p aria-live="polite">
         {search?.state === "running" && "Looking..."}
-        {search?.state === "failed" && <span class="problem">{search.problem}</span>}
+        {problem !== undefined && <span class="problem">{problem} </span>}
         {search?.state === "done" && summaryOf(search.lookup)}
       </p>
       {search?.state === "done" && search.lookup.steps.length > 0 && (
         <Steps steps={search.lookup.steps} />
       )}
-      {problem !== undefined && <p class="problem">{problem}</p>}
       {table !== undefined && <Buckets peers={table} owner={nodes[chosen]?.name ?? ""} />}
     </>
   );

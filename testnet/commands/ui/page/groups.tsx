@@ -1,27 +1,27 @@
 import type { JSX } from "preact";
 import { plural } from "../../../../src/cli/format.ts";
-import type { NodeView, TestnetView } from "../messages.ts";
+import type { NodeValue, NodeView } from "../messages.ts";
 import type { Network } from "./links.ts";
-import { type ShownValue, Value } from "./values.tsx";
+import { sidesOf } from "./sides.ts";
+import { ValueChip } from "./values.tsx";
 
 type Selection = ReadonlySet<number>;
 type Props = {
   readonly testnet: Network;
   readonly versions: ReadonlyMap<number, string>;
-  readonly values: ReadonlyMap<number, ShownValue>;
+  readonly values: ReadonlyMap<number, NodeValue>;
   readonly selected: Selection;
   readonly select: (nodes: Selection) => void;
 };
 
 /** All nodes, in one box for each side of the partition. */
 export function Groups({ testnet, versions, values, selected, select }: Props): JSX.Element {
-  const { partition } = testnet;
   const isEqual = new Set(versions.values()).size < 2;
   return (
     <div class="groups">
-      {groupsOf(testnet).map(([group, members]) => (
-        <fieldset key={group} class="panel">
-          <legend>{groupName(group, partition !== null)}</legend>
+      {sidesOf(testnet).map(({ name, members }) => (
+        <fieldset key={name} class="panel">
+          <legend>{name}</legend>
           <SelectAll members={members} selected={selected} select={select} />
           <div class="nodes">
             {members.map((node) => (
@@ -30,7 +30,6 @@ export function Groups({ testnet, versions, values, selected, select }: Props): 
                 node={node}
                 version={isEqual ? undefined : versions.get(node.index)}
                 value={values.get(node.index)}
-                isBridge={isInSeveral(partition, node.index)}
                 isSelected={selected.has(node.index)}
                 select={(isSelected) => select(changed(selected, [node], isSelected))}
               />
@@ -40,22 +39,6 @@ export function Groups({ testnet, versions, values, selected, select }: Props): 
       ))}
     </div>
   );
-}
-
-/** The nodes by their side of the partition. A node on several sides is in the first, and one on none is in group -1. */
-export function groupsOf({ nodes, partition }: Network): [group: number, NodeView[]][] {
-  const groupOf = (index: number): number =>
-    partition?.findIndex((group) => group.includes(index)) ?? 0;
-  return [...Map.groupBy(nodes, ({ index }) => groupOf(index))].toSorted(([a], [b]) => a - b);
-}
-
-export function groupName(group: number, isPartitioned: boolean): string {
-  if (!isPartitioned) return "Nodes";
-  return group < 0 ? "Not cut off" : `Group ${group}`;
-}
-
-function isInSeveral(partition: TestnetView["partition"], index: number): boolean {
-  return (partition?.filter((group) => group.includes(index)).length ?? 0) > 1;
 }
 
 type SelectAllProps = Pick<Props, "selected" | "select"> & {
@@ -86,13 +69,12 @@ type NodeProps = {
   /** Undefined if all nodes have the same data. */
   readonly version: string | undefined;
   /** Undefined if the node did not answer. */
-  readonly value: ShownValue | undefined;
-  readonly isBridge: boolean;
+  readonly value: NodeValue | undefined;
   readonly isSelected: boolean;
   readonly select: (isSelected: boolean) => void;
 };
 
-function Node({ node, version, value, isBridge, isSelected, select }: NodeProps): JSX.Element {
+function Node({ node, version, value, isSelected, select }: NodeProps): JSX.Element {
   const { name, state, report } = node;
   return (
     <label class="node">
@@ -107,8 +89,7 @@ function Node({ node, version, value, isBridge, isSelected, select }: NodeProps)
           </small>
         )}
         {state === "running" && report === null && <small>no answer</small>}
-        {isBridge && <small>in several groups</small>}
-        {value !== undefined && <Value value={value} />}
+        {value !== undefined && <ValueChip value={value} />}
       </span>
     </label>
   );

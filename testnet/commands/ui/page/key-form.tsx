@@ -2,37 +2,41 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { NodeView } from "../messages.ts";
 import { client } from "./client.ts";
+import { statesOf, useNotice } from "./use-notice.ts";
+import type { ShownKey } from "./use-shown-key.ts";
 
 type Props = {
   readonly nodes: readonly NodeView[];
-  readonly shownKey: string;
-  readonly showKey: (key: string) => void;
+  readonly shown: ShownKey;
+  readonly recentKeys: readonly string[];
   /** How the nodes' values compare. */
   readonly verdict: string;
   readonly onWritten: () => void;
 };
 
+type Result = { readonly text: string; readonly isProblem?: boolean };
+
 /** Chooses the key that all nodes show, and writes it on one of them. */
-export function KeyForm({ nodes, shownKey, showKey, verdict, onWritten }: Props): JSX.Element {
+export function KeyForm({ nodes, shown, recentKeys, verdict, onWritten }: Props): JSX.Element {
   const [value, setValue] = useState("");
   const [node, setNode] = useState(0);
-  const [result, setResult] = useState<JSX.Element>();
+  const [result, setResult] = useNotice<Result>(`${statesOf(nodes)} ${shown.key}`);
   const write = async (): Promise<void> => {
-    setResult(<>Writing...</>);
+    setResult({ text: "Writing..." });
     try {
-      const json = { node, key: shownKey, value };
+      const json = { node, key: shown.key, value };
       const { name } = await client.request("POST /v1/put", { json });
-      setResult(<>Written on {name}.</>);
+      setResult({ text: `Written on ${name}.` });
+      shown.hold(false);
       onWritten();
     } catch (error) {
-      setResult(<span class="problem">{(error as Error).message}</span>);
+      setResult({ text: (error as Error).message, isProblem: true });
     }
   };
   return (
     <form
       class="panel key"
       aria-label="Write a key"
-      onFocusIn={() => showKey(shownKey)} // the key must not change under a user who is writing
       onInput={() => setResult(undefined)}
       onSubmit={(event) => {
         event.preventDefault();
@@ -44,8 +48,8 @@ export function KeyForm({ nodes, shownKey, showKey, verdict, onWritten }: Props)
         <input
           required
           autocapitalize="off"
-          value={shownKey}
-          onInput={(event) => showKey(event.currentTarget.value)}
+          value={shown.key}
+          onInput={(event) => shown.choose(event.currentTarget.value)}
         />
       </label>
       <label>
@@ -53,7 +57,10 @@ export function KeyForm({ nodes, shownKey, showKey, verdict, onWritten }: Props)
         <input
           autocapitalize="off"
           value={value}
-          onInput={(event) => setValue(event.currentTarget.value)}
+          onInput={({ currentTarget }) => {
+            setValue(currentTarget.value);
+            shown.hold(currentTarget.value !== "");
+          }}
         />
       </label>
       <label>
@@ -67,9 +74,33 @@ export function KeyForm({ nodes, shownKey, showKey, verdict, onWritten }: Props)
         </select>
       </label>
       <button type="submit">Write</button>
-      <p aria-live="polite">
-        <span>{verdict}</span> {result}
-      </p>
+      <footer>
+        <p aria-live="polite">
+          {verdict !== result?.text && <span>{verdict} </span>}
+          <span class={result?.isProblem ? "problem" : ""}>{result?.text}</span>
+        </p>
+        <div role="group" aria-label="Key to show">
+          {recentKeys.length > 0 && "Show:"}
+          {recentKeys.map((key) => (
+            <button
+              key={key}
+              type="button"
+              title={key}
+              aria-pressed={!shown.isFollowing && key === shown.key}
+              onClick={() => shown.choose(key)}
+            >
+              <bdi>{key}</bdi>
+            </button>
+          ))}
+          <button
+            type="button"
+            aria-pressed={shown.isFollowing}
+            onClick={() => shown.choose(undefined)}
+          >
+            Follow the latest key
+          </button>
+        </div>
+      </footer>
     </form>
   );
 }

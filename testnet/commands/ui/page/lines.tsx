@@ -13,31 +13,46 @@ type LinkProps = Seated & { readonly link: DrawnLink; readonly lit: number | und
 
 export function LinkLine({ link, seat, lit }: LinkProps): JSX.Element {
   const [from, to] = [seat(link.a), seat(link.b)];
-  const isLit = link.a === lit || link.b === lit;
+  const classes = `link ${link.kind} ${link.a === lit || link.b === lit ? "lit" : ""}`;
+  if (link.kind === "one-way") {
+    return (
+      <g
+        class={classes}
+        transform={`translate(${pair(from)})`}
+        data-link={`${link.a}>${link.b} one-way`}
+      >
+        <ArrowBetween from={from} to={to} />
+      </g>
+    );
+  }
   return (
     <path
-      class={`link ${link.kind} ${isLit ? "lit" : ""}`}
+      class={classes}
       data-link={`${linkName(link)} ${link.kind}`}
       d={`M${pair(from)}Q${pair(controlPoint(from, to))} ${pair(to)}`}
     />
   );
 }
 
-/** The arrow has its origin at the sender, so that style.css can let it grow from there. */
 export function ArrowLine({ arrow, seat }: Seated & { readonly arrow: Arrow }): JSX.Element {
   const [from, to] = [seat(arrow.from), seat(arrow.to)];
-  const relative = ({ x, y }: Place): Place => ({ x: x - from.x, y: y - from.y });
-  const control = relative(controlPoint(from, to));
   return (
     <g
       transform={`translate(${pair(from)})`}
       data-arrow={`${arrow.from}>${arrow.to} ${arrow.kind}`}
     >
       <g class={`arrow ${arrow.kind} colour-${arrow.colour}`} style={{ "--step": arrow.step }}>
-        <ArrowShape control={control} end={relative(to)} gap={nodeRadius + 2} />
+        <ArrowBetween from={from} to={to} />
       </g>
     </g>
   );
+}
+
+/** The arrow has its origin at the sender, so that style.css can let it grow from there. */
+function ArrowBetween({ from, to }: { readonly from: Seat; readonly to: Seat }): JSX.Element {
+  const relative = ({ x, y }: Place): Place => ({ x: x - from.x, y: y - from.y });
+  const control = relative(controlPoint(from, to));
+  return <ArrowShape control={control} end={relative(to)} gap={nodeRadius + 2} />;
 }
 
 type ShapeProps = { readonly control: Place; readonly end: Place; readonly gap: number };

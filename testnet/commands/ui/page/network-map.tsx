@@ -3,11 +3,11 @@ import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useState } from "preact/hooks";
 import type { Area, Place } from "../../../../src/pages/shared/map-geometry.ts";
 import type { NodeView } from "../messages.ts";
-import { groupName, groupsOf } from "./groups.tsx";
 import { ArrowLine, LinkLine } from "./lines.tsx";
 import { linkName, type Network } from "./links.ts";
 import type { Note, Overlay } from "./overlay.ts";
 import { layOutRings, nodeRadius, type Seat } from "./ring-layout.ts";
+import { hasSides, inRingOrder, sidesOf } from "./sides.ts";
 
 /** Above these numbers, labels get shorter and lines thinner. */
 const crowdedNodes = 12;
@@ -27,51 +27,55 @@ type Props = {
   readonly overlay: Overlay;
   /** A new number plays the overlay again. */
   readonly take: number;
-  readonly chosen: number | undefined;
+  readonly selected: ReadonlySet<number>;
   readonly choose: (index: number) => void;
 };
 
-export function NetworkMap({ network, width, overlay, take, chosen, choose }: Props): JSX.Element {
+export function NetworkMap({
+  network,
+  width,
+  overlay,
+  take,
+  selected,
+  choose,
+}: Props): JSX.Element {
   const { nodes, links, partition } = network;
   const [pointed, point] = useState<number>();
-  const groups = groupsOf(network);
-  const rings = groups.map(([, members]) => members.map(({ index }) => index));
+  const isSplit = hasSides(partition);
+  const sides = sidesOf({ nodes: inRingOrder(nodes), partition });
+  const rings = sides.map(({ members }) => members.map(({ index }) => index));
   const layout = layOutRings(rings, width);
   const seat = (index: number): Seat => layout.seats.get(index)!;
-  const hasArrows = overlay.arrows.length > 0;
-  const lit = pointed ?? (hasArrows ? undefined : chosen);
   const isCrowded = nodes.length > crowdedNodes;
-  const isFaint = hasArrows || lit !== undefined;
+  const isFaint = overlay.arrows.length > 0 || pointed !== undefined;
   return (
     <svg
-      class={`${links.length > denseLinks ? "dense" : ""} ${partition === null ? "" : "split"}`}
+      class={`${links.length > denseLinks ? "dense" : ""} ${isSplit ? "split" : ""}`}
       viewBox={`0 0 ${layout.width} ${layout.height}`}
       role="group"
       aria-label="Map of the network"
     >
-      {partition !== null &&
-        groups.map(([group], at) => (
-          <Side key={group} name={groupName(group, true)} area={layout.areas[at]!} />
-        ))}
+      {isSplit &&
+        sides.map(({ name }, at) => <Side key={name} name={name} area={layout.areas[at]!} />)}
       <g class={isFaint ? "faint" : ""}>
         {links.map((link) => (
-          <LinkLine key={linkName(link)} link={link} seat={seat} lit={lit} />
+          <LinkLine key={linkName(link)} link={link} seat={seat} lit={pointed} />
         ))}
       </g>
       {overlay.arrows.map((arrow) => (
         <ArrowLine key={`${take} ${arrow.id}`} arrow={arrow} seat={seat} />
       ))}
       <g onKeyDown={moveFocus}>
-        {groups.flatMap(([, members]) =>
+        {sides.flatMap(({ members }) =>
           members.map((node) => (
             <g
               key={node.index}
               class={`seat ${node.state}`}
               transform={`translate(${seat(node.index).x} ${seat(node.index).y})`}
               role="button"
-              tabindex={node.index === (chosen ?? 0) ? 0 : -1}
+              tabindex={node.index === 0 ? 0 : -1}
               aria-label={node.name}
-              aria-pressed={node.index === chosen}
+              aria-pressed={selected.has(node.index)}
               onClick={() => choose(node.index)}
               onKeyDown={(event) => onPress(event, () => choose(node.index))}
               onPointerEnter={() => point(node.index)}

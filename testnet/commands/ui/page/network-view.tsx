@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { MapFrame } from "../../../../src/pages/shared/map-frame.tsx";
+import type { WritePath } from "../messages.ts";
 import { DhtPanel } from "./dht-panel.tsx";
 import { Legend } from "./legend.tsx";
 import type { Network } from "./links.ts";
@@ -9,9 +10,8 @@ import { LinksPanel } from "./links-panel.tsx";
 import { NetworkMap } from "./network-map.tsx";
 import { type ArrowKind, noOverlay } from "./overlay.ts";
 import { overlayOfDht, useDht } from "./use-dht.ts";
-import type { ShownValue } from "./values.tsx";
+import { overlayOfWrites } from "./write-overlay.ts";
 import { WritePanel } from "./write-panel.tsx";
-import { overlayOfWrites, writePaths } from "./write-paths.ts";
 
 const tabs = ["Links", "Write", "DHT"] as const;
 export type Tab = (typeof tabs)[number];
@@ -19,24 +19,25 @@ export type Tab = (typeof tabs)[number];
 const arrowKinds: Readonly<Record<Tab, readonly ArrowKind[]>> = {
   Links: [],
   Write: ["gossip", "anti-entropy"],
-  DHT: ["asked", "unanswered", "named"],
+  DHT: ["asked", "unanswered", "named", "found"],
 };
 
 type Props = {
   readonly network: Network;
-  readonly values: ReadonlyMap<number, ShownValue>;
+  readonly paths: readonly WritePath[];
+  readonly selected: ReadonlySet<number>;
+  readonly select: (nodes: ReadonlySet<number>) => void;
   /** Undefined until the user has chosen one. */
   readonly tab: Tab | undefined;
   readonly setTab: (tab: Tab) => void;
 };
 
-export function NetworkView({ network, values, tab, setTab }: Props): JSX.Element {
+export function NetworkView({ network, paths, selected, select, tab, setTab }: Props): JSX.Element {
   const { nodes } = network;
   const [chosen, setChosen] = useState(0);
   const [take, setTake] = useState(0);
-  const paths = writePaths(values.values(), nodes);
   const shown = tab ?? (paths.length > 0 ? "Write" : "Links");
-  const dht = useDht(shown === "DHT" ? chosen : undefined);
+  const dht = useDht(shown === "DHT" ? chosen : undefined, nodes);
   const overlays = {
     Links: noOverlay,
     Write: overlayOfWrites(paths),
@@ -45,7 +46,7 @@ export function NetworkView({ network, values, tab, setTab }: Props): JSX.Elemen
   const overlay = overlays[shown];
   const choose = (index: number): void => {
     setChosen(index);
-    setTab("DHT");
+    select(selected.symmetricDifference(new Set([index])));
   };
   const draw = (width: number): JSX.Element => (
     <>
@@ -54,10 +55,10 @@ export function NetworkView({ network, values, tab, setTab }: Props): JSX.Elemen
         width={width}
         overlay={overlay}
         take={take}
-        chosen={shown === "DHT" ? chosen : undefined}
+        selected={selected}
         choose={choose}
       />
-      <Legend arrows={arrowKinds[shown]} />
+      <Legend links={network.links} arrows={arrowKinds[shown]} />
     </>
   );
   return (
@@ -86,8 +87,10 @@ export function NetworkView({ network, values, tab, setTab }: Props): JSX.Elemen
         </div>
         <div class="scroll" role="region" aria-label={shown} tabIndex={0}>
           {shown === "Links" && <LinksPanel network={network} />}
-          {shown === "Write" && <WritePanel paths={paths} nodes={nodes} values={values} />}
-          {shown === "DHT" && <DhtPanel dht={dht} nodes={nodes} chosen={chosen} choose={choose} />}
+          {shown === "Write" && <WritePanel paths={paths} nodes={nodes} />}
+          {shown === "DHT" && (
+            <DhtPanel dht={dht} nodes={nodes} chosen={chosen} choose={setChosen} />
+          )}
         </div>
       </div>
     </section>

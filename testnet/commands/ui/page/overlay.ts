@@ -1,6 +1,8 @@
 /** What a write or a lookup adds to the map. Things appear in the order of their `step`, which is slower than they happened. */
 
-export type ArrowKind = "gossip" | "anti-entropy" | "asked" | "unanswered" | "named";
+import type { Colour } from "../messages.ts";
+
+export type ArrowKind = "gossip" | "anti-entropy" | "asked" | "unanswered" | "named" | "found";
 
 export type Arrow = {
   /** An arrow is animated when its id is new. */
@@ -9,8 +11,7 @@ export type Arrow = {
   readonly to: number;
   readonly kind: ArrowKind;
   readonly step: number;
-  /** As in `ShownValue`. */
-  readonly colour: number;
+  readonly colour: Colour;
 };
 
 /** The label of a node. */
@@ -21,7 +22,7 @@ export type Note = {
   readonly detail?: string | undefined;
   readonly step: number;
   /** Fills the node, if it is given. */
-  readonly colour?: number;
+  readonly colour?: Colour;
   /** True for the node at which the write or the lookup began. */
   readonly isOrigin?: boolean;
 };
