@@ -54,7 +54,7 @@ export function laneLegend(all: readonly Lane[]): LegendItem[] {
     })),
     { label: `other groups ${verb}`, colour: otherGroupColour },
     {
-      label: isProgram ? "cut off" : "differs from all others, or is changing",
+      label: isProgram ? "cut off" : "differs, is changing, or awaits confirmation",
       colour: aloneColour,
     },
     { label: "not running or answering", colour: silentColour },
@@ -103,7 +103,7 @@ function drawStay(
   const width = scale.x(toMs) - x;
   if (width <= 0) return "";
   const fill = group === null ? silentColour : (colours.get(group) ?? aloneColour);
-  const alone = state === "runs" ? "alone" : "differs";
+  const alone = state === "runs" ? "alone" : "not in sync";
   const label = fill === aloneColour ? alone : (group ?? state);
   const relation = state === "runs" ? "connected with" : "same state as";
   const what = group === null || label === alone ? label : `${relation} ${group}`;
