@@ -10,6 +10,8 @@
 import { isUtf8 } from "node:buffer";
 import { stringifyExactly } from "../api/stored-json.ts";
 
+export { shortPeerId } from "../core/short-peer-id.ts";
+
 /** C0, DEL, C1; line and paragraph separators; bidirectional marks, embeddings, overrides and isolates; lone surrogates. */
 const unsafeCharacters =
   // oxlint-disable-next-line no-control-regex
@@ -115,11 +117,6 @@ export function sentence(text: string): string {
   // A path or a setting keeps its spelling.
   const begun = text.replace(/^[a-z](?=[a-z]*[,:;]?(?: |$))/, (letter) => letter.toUpperCase());
   return `${begun}${/[.?]$/.test(text) ? "" : "."}`;
-}
-
-/** Every Ed25519 peer id begins alike, so a short one shows its end. */
-export function shortPeerId(peerId: string): string {
-  return peerId.length <= 12 ? peerId : `…${peerId.slice(-8)}`;
 }
 
 /** Shortens the multiaddrs in a text. With its peer id, one is wider than a terminal. */

@@ -8,11 +8,13 @@ import { CoterieError } from "../core/errors.ts";
 import { limits } from "../core/limits.ts";
 import { isSameText } from "../core/names.ts";
 import type { Net, PeerId, Store } from "../core/ports.ts";
+import { idEndCharsMin, shortPeerId } from "../core/short-peer-id.ts";
 import type { ForkStatus } from "../state/format/fork-proof.ts";
 import { metaKey } from "../state/storage/tables.ts";
 import type { Roster } from "../trust/roster.ts";
 import { type RankName, rankName } from "../trust/statement.ts";
 import type { MemberStatus } from "./effects.ts";
+import { labelMatches } from "./label-matches.ts";
 import { membershipLimits } from "./limits.ts";
 import type { MemberMetadata } from "./metadata.ts";
 
@@ -38,10 +40,11 @@ type FindOptions = {
   /** Others are not considered. By default, strangers are not. */
   readonly isAmong?: (peer: PeerId) => boolean;
   readonly isPreferred?: (peer: PeerId) => boolean;
+  /** @internal */
+  readonly ignoresCase?: boolean;
 };
 
-/** Shorter ends could be names. */
-export const idEndCharsMin = 8;
+const candidatesMax = 10;
 
 const emptyMetadata: MemberMetadata = { name: "", version: "", offline: false };
 
@@ -152,18 +155,36 @@ export class MemberList {
     return this.#metadata.get(peer)?.name;
   }
 
+  /** @internal What messages call a member. A name that is missing or ambiguous gets the end of the peer id. */
+  label(peer: PeerId): string {
+    const name = this.name(peer) ?? "";
+    if (name === "") return shortPeerId(peer);
+    // A machine that has replaced a removed one keeps the plain name.
+    const isShared = this.namesakes(peer).some(
+      (other) => this.#isStranger(peer) || !this.#isStranger(other),
+    );
+    return isShared ? `${name} ${shortPeerId(peer)}` : name;
+  }
+
+  /** @internal The other peers with the same name, removed ones included. */
+  namesakes(peer: PeerId): PeerId[] {
+    const name = this.name(peer) ?? "";
+    return this.all().filter((other) => other !== peer && isSameText(this.name(other)!, name));
+  }
+
   /**
-   * Finds a member by its name, its peer id, or the end of that, as tables show it. Of several with a name, it takes the preferred ones: by
-   * default those that are not offline. Throws `NOT_FOUND`, or `CONFLICT` if there is still more than one.
+   * Finds a member by its name, its peer id, the end of that, or any label that output shows. Of several with a name, it takes the
+   * preferred ones: by default those that are not offline. Throws `NOT_FOUND`, or `CONFLICT` if there is still more than one.
    */
-  find(nameOrId: string, { isAmong, isPreferred }: FindOptions = {}): PeerId {
+  find(nameOrId: string, { isAmong, isPreferred, ignoresCase = false }: FindOptions = {}): PeerId {
     const among = isAmong ?? ((peer) => !this.#isStranger(peer));
     const preferred = isPreferred ?? ((peer) => this.isPresent(peer));
-    const idEnd = nameOrId.replace(/^…/, "");
-    const named = this.all().filter((peer) => {
-      const hasEnd = idEnd.length >= idEndCharsMin && peer.endsWith(idEnd);
-      return (hasEnd || isSameText(this.name(peer)!, nameOrId)) && among(peer);
-    });
+    const known = [...this.#metadata].map(([peer, { name }]) => ({
+      peer,
+      name,
+      isRemoved: this.#isStranger(peer),
+    }));
+    const named = labelMatches(nameOrId, known, ignoresCase).filter(among);
     // An untrusted member could take the name of one that is away, and with it the access that is meant for that one.
     const isContested = named.some((peer) => preferred(peer) && this.isUntrusted(peer));
     const isRival = (peer: PeerId): boolean =>
@@ -173,12 +194,17 @@ export class MemberList {
     const [peer, another] = found;
     if (peer === undefined) {
       throw new CoterieError("NOT_FOUND", `no member is named ${JSON.stringify(nameOrId)}`, {
-        hint: "list names and peer ids with: coterie members --json",
+        hint: "list them with: coterie members",
       });
     }
     if (another === undefined) return peer;
-    throw new CoterieError("CONFLICT", `${found.length} members have that name`, {
-      hint: "give the end of the peer id, as the list of members shows it",
+    const candidates = found.map(
+      (each) =>
+        `${this.name(each)} ${shortPeerId(each)} (${this.#isStranger(each) ? "removed" : this.status(each)})`,
+    );
+    const listed = candidates.toSorted().slice(0, candidatesMax).join(", ");
+    throw new CoterieError("CONFLICT", `${found.length} members have that name: ${listed}`, {
+      hint: `give the last ${idEndCharsMin} characters of the peer id instead`,
     });
   }
 

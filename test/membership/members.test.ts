@@ -1,5 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { memberArgument } from "../../src/cli/member-argument.ts";
+import { memberNames } from "../../src/cli/member-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
 import { limits } from "../../src/core/limits.ts";
 import { membershipLimits } from "../../src/membership/limits.ts";
@@ -298,5 +300,72 @@ describe("members to report to neighbours", () => {
     expect(members.recentlyHeard(now)).toEqual([]);
     members.setMetadata("stranger", metadata);
     expect(statusOf(members, "stranger", now)).toBe("suspect");
+  });
+});
+
+describe("labels", () => {
+  const [old, fresh, other] = ["Jy2cbiWD", "4fGh7kLm", "9pQr3sTu"].map(
+    (end) => `12D3KooWAb${end}`,
+  ) as [string, string, string];
+  const listOf = (...names: string[]): MemberList => {
+    const members = new MemberList("self");
+    for (const [at, name] of names.entries())
+      members.setMetadata([old, fresh, other][at]!, { ...metadata, name });
+    return members;
+  };
+
+  test("every label that output prints finds its member, at any width", () => {
+    const name = fc.constantFrom(
+      "pi",
+      "Pi",
+      "李明的 电脑",
+      "o'neil",
+      "-x",
+      "all",
+      "a,b",
+      "",
+      "a-name-that-no-column-has-room-for",
+    );
+    const property = fc.property(
+      fc.tuple(name, name, name),
+      fc.constantFrom(10, 16, 24, Infinity),
+      (names, columns) => {
+        const members = listOf(...names);
+        const nameOf = memberNames(
+          members.all().map((peerId) => ({ peerId, name: members.name(peerId)! })),
+          columns,
+        );
+        for (const peer of members.all()) {
+          expect(members.find(members.label(peer))).toBe(peer);
+          expect(members.find(nameOf(peer))).toBe(peer);
+        }
+      },
+    );
+    fc.assert(property, { numRuns: scaled(200) });
+  });
+
+  test("an ambiguous name lists its candidates, and each can be typed as it is listed", () => {
+    const members = listOf("pi", "pi", "nas");
+    members.setStatus(old, "failed");
+    members.setStatus(fresh, "alive");
+    expect(() => members.find("pi")).toThrow(
+      "2 members have that name: pi …4fGh7kLm (alive), pi …Jy2cbiWD (failed)",
+    );
+    for (const typed of ["pi …Jy2cbiWD (failed)", "pi ...Jy2cbiWD", "Jy2cbiWD", old])
+      expect(members.find(typed)).toBe(old);
+    expect(() => members.find("y2cbiWD")).toThrow("no member is named");
+    expect(() => members.find("na")).toThrow("no member is named");
+  });
+
+  test("a member that takes another one's label as its name is not found by that label", () => {
+    const members = listOf("pi", "pi …Jy2cbiWD");
+    members.setMetadata(old, { ...metadata, name: "pi", offline: true });
+    expect(members.find("pi …Jy2cbiWD")).toBe(old);
+  });
+
+  test("a printed command has the id of a member whose name a command would misread", () => {
+    for (const label of ["", "-x", "all", "tag:a", "a,b", "pi …Jy2cbiWD"])
+      expect(memberArgument(label, old)).toBe("Jy2cbiWD");
+    expect(memberArgument("李明的 电脑", old)).toBe("'李明的 电脑'");
   });
 });

@@ -1,4 +1,5 @@
 /** Errors and hints about private namespaces. They name the members who can help. */
+import { memberArgument } from "../../cli/member-argument.ts";
 import { memberNames } from "../../cli/member-names.ts";
 import { CoterieError, type ErrorCode } from "../../core/errors.ts";
 import type { PrivateName } from "../../core/ids.ts";
@@ -70,7 +71,7 @@ export function sealedCure(context: NodeContext, policy: Policy): string | undef
     return `take over the sealed copy on ${listOf(context, keepers)} with: ${recover}`;
   if (lapsed === undefined) return undefined;
   const keeper = memberName(context, lapsed);
-  return `${keeper} may still have a sealed copy; resume it with: coterie keeper add ${name} ${quote(keeper)}; then run: ${recover}`;
+  return `${keeper} may still have a sealed copy; resume it with: coterie keeper add ${name} ${memberWord(context, lapsed)}; then run: ${recover}`;
 }
 
 /** Undefined unless this node is a keeper of the namespace. */
@@ -96,7 +97,7 @@ export function keeperAccessRefusal(
     "CONFLICT",
     `${member} is a keeper of ${name}, and must not be able to read it`,
     {
-      hint: `if you trust it with the data, first run: coterie keeper rm ${quote(name)} ${quote(member)}`,
+      hint: `if you trust it with the data, first run: coterie keeper rm ${quote(name)} ${memberWord(context, keeper)}`,
     },
   );
 }
@@ -137,6 +138,10 @@ export function noSuchCopy(name: string): CoterieError {
 
 export const memberName = ({ node }: NodeContext, peer: PeerId): string =>
   node.members.name(peer) ?? peer;
+
+/** Names a member in a printed command. */
+export const memberWord = ({ node }: NodeContext, peer: PeerId): string =>
+  memberArgument(node.members.label(peer), peer);
 
 /** Names a member in a sentence, with the end of its peer id if another has had that name. */
 export function distinctName(context: NodeContext, peer: PeerId): string {
@@ -223,7 +228,7 @@ export function refusal(
   if (sealed) return new CoterieError("REFUSED", sealed.message, { hint: sealed.hint });
   if (context.node.members.isUntrusted(context.node.scopes.self))
     return untrustedError(`${needed} ${name}`);
-  const self = quote(memberName(context, context.node.scopes.self));
+  const self = memberWord(context, context.node.scopes.self);
   return new CoterieError("REFUSED", `this node may not ${needed} ${name}`, {
     hint: `ask ${managersText(context, policy)} to run: coterie namespace allow ${quote(name)} ${self} --${needed}`,
   });
@@ -240,7 +245,7 @@ export function notReady(
   const keepers = listOf(context, policy.keepers());
   const names = listOf(context, sources) + (keepers && `, or from their sealed copy on ${keepers}`);
   const cure = sealedCure(context, policy);
-  const recover = `${managersText(context, policy)} can declare it complete: coterie namespace recover ${quote(name)} ${quote(memberName(context, self))}`;
+  const recover = `${managersText(context, policy)} can declare it complete: coterie namespace recover ${quote(name)} ${memberWord(context, self)}`;
   const waiting =
     sources.length > 0
       ? `it syncs from a writer with a complete copy: ${names}; if those are gone for good, ${cure ?? recover}`

@@ -41,7 +41,7 @@ export const feature: Feature<CouncilApi> = {
       voters: localVoters,
       isUntrusted: (peer) => admission.roster.isUntrusted(peer),
     });
-    const nameOf = (peer: string): string => members.name(peer) ?? peer;
+    const nameOf = (peer: string): string => members.label(peer);
     const node = new CouncilNode({
       ...context,
       links,

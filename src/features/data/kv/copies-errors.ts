@@ -5,7 +5,7 @@ import type { CopiesRequest, CopiesResult } from "../../../durability/copy-wait.
 import type { DataSet } from "../../../durability/data-set.ts";
 import { scopeDataId } from "../../../durability/scope-data.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import { memberName } from "../../framework/namespace-errors.ts";
+import { memberName, memberWord } from "../../framework/namespace-errors.ts";
 import type { ResolverContext } from "../../framework/namespace-resolver.ts";
 
 type CopiesGoal = Pick<CopiesRequest, "copies" | "data">;
@@ -81,7 +81,7 @@ function hintOf(
   // `sync --copies` would settle for a keeper or an untrusted member, so the members are named instead.
   const awaited = unconfirmed.slice(0, copies - confirmed);
   const goal = uncountedText(context, data)
-    ? awaited.map(({ peer }) => `--with ${quote(memberName(context, peer))}`).join(" ")
+    ? awaited.map(({ peer }) => `--with ${memberWord(context, peer)}`).join(" ")
     : `--copies ${copies}`;
   const command = `coterie sync -n ${namespace} ${goal}`;
   return `to keep waiting, run this ${placeOf(context, data)}: ${command}`;

@@ -176,10 +176,7 @@ function settingsOf(
       const text = ruleText(context, who);
       const named = untrustedNamedBy([parseAllowRule(text)!], context);
       if (named !== undefined && access !== "none")
-        throw untrustedRuleError(
-          context.node.members.name(named) ?? named,
-          "read a private namespace",
-        );
+        throw untrustedRuleError(context.node.members.label(named), "read a private namespace");
       settings.set(rulePrefix + text, { access });
     }
   }

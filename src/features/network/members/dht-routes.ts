@@ -1,5 +1,6 @@
 /** Shows the DHT: this node's routing table, and a search for a member's addresses. */
 import { type Static, Type } from "typebox";
+import { memberArgument } from "../../../cli/member-argument.ts";
 import { jsonReply } from "../../../api/reply.ts";
 import { defineRoute } from "../../../api/route.ts";
 import { CoterieError } from "../../../core/errors.ts";
@@ -95,7 +96,7 @@ export function dhtRoutes(context: FeatureContext) {
         if (peer === net.self) throw new CoterieError("BAD_REQUEST", "that member is this node");
         if (isRemoved(peer)) {
           throw new CoterieError("NOT_FOUND", "that member was removed from the network", {
-            hint: `to let it back in, run: coterie members readmit ${peer}`,
+            hint: `to let it back in, run: coterie members readmit ${memberArgument(members.label(peer), peer)}`,
           });
         }
         const startedMs = clock.monotonicMs();

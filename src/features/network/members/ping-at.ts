@@ -28,5 +28,5 @@ export async function pingAt(
 
 /** Replaces members' peer ids in a message of the network layer, which knows no names. Those inside multiaddrs stay. */
 export function withMemberNames({ members }: FeatureContext, text: string): string {
-  return text.replaceAll(/(?<!\/)12D3KooW\w+/g, (peer) => members.name(peer) ?? peer);
+  return text.replaceAll(/(?<!\/)12D3KooW\w+/g, (peer) => members.label(peer));
 }

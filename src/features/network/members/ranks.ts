@@ -31,7 +31,7 @@ import { keeperAccessRefusal } from "../../framework/namespace-errors.ts";
 import { refusesRootKey, rootIssuer, RootKeyText } from "./recovery.ts";
 import { rootKeyElsewhere } from "./root-key-refusal.ts";
 import { grantedTags, parseTags } from "./tags.ts";
-import { quote } from "../../../host/platform/shell.ts";
+import { memberArgument } from "../../../cli/member-argument.ts";
 
 type RanksContext = Pick<
   FeatureContext,
@@ -117,6 +117,7 @@ export type RankChange = Static<typeof RankChange>;
 export function requireIssuer(
   { admission, identity }: Pick<RanksContext, "admission" | "identity">,
   rank: Rank,
+  member = "NAME",
 ): Issuer {
   const issuer = admission.roster.issuer(identity);
   const own = issuer !== undefined && "rank" in issuer.proof ? issuer.proof.rank : ranks.member;
@@ -130,13 +131,18 @@ export function requireIssuer(
   throw new CoterieError("REFUSED", `this needs ${needed}; this node is ${article(own)}`, {
     hint:
       rank === ranks.owner
-        ? "to remove an owner, run: coterie members remove NAME --root-key; to become one: coterie network recover"
+        ? `to remove an owner, run: coterie members remove ${member} --root-key; to become one: coterie network recover`
         : "run it on such a machine; coterie members shows the ranks",
   });
 }
 
 /** The root key signs for every rank. Without it, throws as `requireIssuer`. */
-function issuerOf(context: RanksContext, rank: Rank, rootKey: string | undefined): Issuer {
+function issuerOf(
+  context: RanksContext,
+  peer: PeerId,
+  rank: Rank,
+  rootKey: string | undefined,
+): Issuer {
   const { admission, identity } = context;
   if (rootKey !== undefined)
     return rootIssuer(admission.roster.proofOf(identity.publicKey), rootKey);
@@ -144,7 +150,7 @@ function issuerOf(context: RanksContext, rank: Rank, rootKey: string | undefined
     const message = "this needs the root key, which must not be entered on this node";
     throw new CoterieError("REFUSED", message, { hint: rootKeyElsewhere });
   }
-  return requireIssuer(context, rank);
+  return requireIssuer(context, rank, memberArgument(context.members.label(peer), peer));
 }
 
 function article(rank: Rank): string {
@@ -187,7 +193,7 @@ function planRemoval(
     });
   }
   const rank = standing?.kind === "member" ? standing.rank : ranks.member;
-  const issuer = issuerOf(context, rank, rootKey);
+  const issuer = issuerOf(context, peer, rank, rootKey);
   const subject = publicKeyOf(peer);
   const signed = grantsThrough(context, peer);
   const kept = isVoid ? signed.filter(({ kind }) => kind === "removal") : signed;
@@ -295,7 +301,7 @@ function planGrant(
 ): { signed: Grant; removals: readonly Removal[] } {
   const { admission, clock } = context;
   const { roster } = admission;
-  const issuer = issuerOf(context, change.rank, change.rootKey);
+  const issuer = issuerOf(context, peer, change.rank, change.rootKey);
   const subject = publicKeyOf(peer);
   const removals = roster.standings.removals.get(bytesKey(subject)) ?? [];
   const before: Grant | undefined = roster.proofOf(subject);
@@ -339,11 +345,12 @@ async function grant(
   const names = removals.map(({ issuer: by, issuerRank }) =>
     issuerRank === ranks.root ? "the root key" : nameOf(context, peerIdOf(by)),
   );
-  const by = [...new Set(names)].join(", ");
+  const by = [...new Set(names)].toSorted().join(", ");
+  const word = memberArgument(context.members.label(peer), peer);
   throw new CoterieError("REFUSED", `${nameOf(context, peer)} was removed by ${by}`, {
     hint: readmits
-      ? `each of them has to readmit it, or a higher rank; with the root key: coterie members readmit ${quote(nameOf(context, peer))} --root-key`
-      : `run: coterie members readmit ${quote(nameOf(context, peer))}`,
+      ? `each of them has to readmit it, or a higher rank; with the root key: coterie members readmit ${word} --root-key`
+      : `run: coterie members readmit ${word}`,
   });
 }
 

@@ -37,7 +37,7 @@ export function remainsProblems({ state }: FeatureContext, all: readonly Remains
   );
 }
 
-const nameOf = ({ members }: FeatureContext, peer: PeerId): string => members.name(peer) ?? peer;
+const nameOf = ({ members }: FeatureContext, peer: PeerId): string => members.label(peer);
 const entriesText = (entries: number): string => plural(entries, "entry", "entries");
 const eraseFix = "erase them with: coterie network erase-leftovers";
 

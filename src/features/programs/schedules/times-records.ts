@@ -65,7 +65,7 @@ export function timesProblem(
       peerId !== identity.peer && admission.roster.isMember(peerId) && value.council === council,
   );
   const namesOf = (machines: typeof others): string =>
-    machines.map(({ peerId }) => members.name(peerId) ?? peerId).join(", ");
+    machines.map(({ peerId }) => members.label(peerId)).join(", ");
   const different = others.filter(({ value }) => !isDeepStrictEqual(value.when, when));
   if (different.length > 0) {
     return `it has different times on ${namesOf(different)}, so it may run twice: add it with the same times on all machines`;

@@ -1,5 +1,5 @@
 /** Decides whether this node can use a service, and says why not. `service ls`, `service status`, `status` and `doctor` all derive from it. */
-import { quote } from "../../../host/platform/shell.ts";
+import { memberArgument } from "../../../cli/member-argument.ts";
 import { findingText } from "./health-finding.ts";
 import type { RegisteredProvider } from "./registry.ts";
 import { type Selection, selectionText } from "./selection.ts";
@@ -36,12 +36,15 @@ function providerProblem(
   provider: RegisteredProvider,
 ): ServiceProblem {
   const { peer, status, found } = provider;
-  const who = members.name(peer) ?? peer;
+  const who = members.label(peer);
   const obstacle = connector.obstacle(provider);
   if (status !== "alive" || obstacle === "unreachable")
-    return { message: `${who} cannot be reached`, fix: `run: coterie ping ${quote(who)}` };
+    return {
+      message: `${who} cannot be reached`,
+      fix: `run: coterie ping ${memberArgument(who, peer)}`,
+    };
   if (obstacle === "forbidden") {
-    const self = quote(members.name(net.self) ?? net.self);
+    const self = memberArgument(members.label(net.self), net.self);
     const fix = `on ${who}, repeat the command that exposed it, and add: --allow ${self}`;
     return { message: `${who} does not allow this member to use it`, fix };
   }

@@ -104,7 +104,7 @@ export class ServiceRegistry {
       members.status(peer) === "offline"
         ? "is offline"
         : `does not provide ${JSON.stringify(name)}`;
-    return new CoterieError("NOT_FOUND", `${members.name(peer) ?? peer} ${why}`, { hint });
+    return new CoterieError("NOT_FOUND", `${members.label(peer)} ${why}`, { hint });
   }
 
   /** One of the `providers`. */

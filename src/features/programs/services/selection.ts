@@ -1,7 +1,5 @@
 /** `NAME` stands for the providers that the name leads to (pool.ts), and `NAME@MEMBER` for one. */
-import { CoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
-import { idEndCharsMin } from "../../../membership/members.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { checkServiceName } from "./endpoint.ts";
 
@@ -27,7 +25,7 @@ export function selectionText(
   { name, peer }: Selection,
   { members }: Pick<Context, "members">,
 ): string {
-  return peer === undefined ? name : `${name}@${members.name(peer) ?? peer}`;
+  return peer === undefined ? name : `${name}@${members.label(peer)}`;
 }
 
 const namedMax = 5;
@@ -36,7 +34,7 @@ export function providerNames(
   providers: readonly { readonly peer: PeerId }[],
   { members }: Pick<Context, "members">,
 ): string {
-  const names = providers.map(({ peer }) => members.name(peer) ?? peer).toSorted();
+  const names = providers.map(({ peer }) => members.label(peer)).toSorted();
   const more = names.length > namedMax ? ` and ${names.length - namedMax} more` : "";
   return names.slice(0, namedMax).join(", ") + more;
 }
@@ -46,30 +44,11 @@ export function isSelected({ peer }: Selection, other: PeerId | undefined): bool
   return peer === undefined || peer === other;
 }
 
-/** Browsers and ssh turn host names into lower case. */
-const fold = (text: string): string => text.normalize().toLowerCase();
-
 /** Members that are offline count too: otherwise anyone could take a member's name while it is away. */
 function findProvider(member: string, { admission, members }: Context): PeerId {
-  const wanted = fold(member).replace(/^…/, "");
-  const all = members.all().filter((peer) => admission.roster.isMember(peer));
-  const exact = all.find((peer) => fold(peer) === wanted);
-  if (exact !== undefined) return exact;
-  const found = all.filter(
-    (peer) =>
-      fold(members.name(peer) ?? peer) === wanted ||
-      (wanted.length >= idEndCharsMin && fold(peer).endsWith(wanted)),
-  );
-  if (found.length === 1) return found[0]!;
-  if (found.length === 0)
-    throw new CoterieError("NOT_FOUND", `no member is named ${JSON.stringify(member)}`, {
-      hint: "list them with: coterie members",
-    });
-  throw new CoterieError(
-    "CONFLICT",
-    `${found.length} members are named ${JSON.stringify(member)}`,
-    {
-      hint: `give the peer id instead: ${found.join(" or ")}`,
-    },
-  );
+  return members.find(member, {
+    isAmong: (peer) => admission.roster.isMember(peer),
+    isPreferred: () => true,
+    ignoresCase: true, // Browsers and ssh turn host names into lower case.
+  });
 }

@@ -7,6 +7,7 @@
  * A member agrees if audits show that it has all of this node's data, of every kind, and this node lacks nothing. Other members
  * get the sentence about that too, so it has no names or amounts of data.
  */
+import { memberArgument } from "../../../cli/member-argument.ts";
 import { problemView } from "./status-problems.ts";
 import { clockProblem } from "./clock-problem.ts";
 import { humanDuration, plural, sentence, shortPeerId } from "../../../cli/format.ts";
@@ -173,7 +174,7 @@ function linkProblems({ others }: NodeFacts): Problem[] {
   const unreachable = clauseOf(
     those("unreachable"),
     ["is", "are"].map((verb) => `${verb} alive, but cannot be reached from this node`),
-  ).map((message) => failure("MEMBER_UNREACHABLE", message, unreachableHint));
+  ).map((message) => failure("MEMBER_UNREACHABLE", message, unreachableHint(those("unreachable"))));
   const rejecting = problemOf(
     "MEMBER_REJECTS",
     those("rejected"),
@@ -260,7 +261,7 @@ function missingMembers(others: readonly OtherMember[]): Problem[] {
       ["sees", "see"].map((see) => `${see} a duplicate of this node`),
       duplicateHint,
     ),
-    ...problemOf("MEMBER_FAILED", failed!, ["has failed", "have failed"], failedHint),
+    ...problemOf("MEMBER_FAILED", failed!, ["has failed", "have failed"], failedHint(failed!)),
     ...problemOf("MEMBER_SUSPECT", suspect!, ["does not answer", "do not answer"], suspectHint),
     ...problemOf(
       "MEMBER_OUT_OF_SYNC",
@@ -273,15 +274,23 @@ function missingMembers(others: readonly OtherMember[]): Problem[] {
 
 const duplicateHint =
   "stop the duplicate, and let that machine join with a ticket and an empty data directory";
-const unreachableHint =
-  "open the peer port on either machine, or on a member that both can reach; to see the paths that failed, run: coterie ping NAME";
-const failedHint =
-  "start it again, or check its network; if it is gone for good: coterie members remove NAME";
+const unreachableHint = (members: readonly OtherMember[]): string =>
+  `open the peer port on either machine, or on a member that both can reach; to see the paths that failed, run: ${commandsFor("ping", members)}`;
+const failedHint = (members: readonly OtherMember[]): string =>
+  `start it again, or check its network; if it is gone for good: ${commandsFor("members remove", members)}`;
 const suspectHint = "wait a few seconds: it will either answer or be marked as failed";
 const outOfSyncHint =
   "it may still be catching up; if this lasts, on that machine run: coterie doctor";
 const stuckHint =
   "a full disk, a wrong clock, a used-up quota or an older version can cause this; on both machines run: coterie doctor";
+
+/** Returns the command for each of the first few members. */
+function commandsFor(words: string, members: readonly OtherMember[]): string {
+  const commands = members.map(
+    ({ name, peer }) => `coterie ${words} ${memberArgument(name, peer)}`,
+  );
+  return commands.toSorted().slice(0, 3).join("; ");
+}
 
 function problemOf(
   code: WarningCode,
@@ -294,7 +303,9 @@ function problemOf(
 
 function clauseOf(members: readonly OtherMember[], [one, many]: readonly string[]): string[] {
   const names = members.map(({ name, peer }) => (name === "" ? shortPeerId(peer) : name));
-  return names.length === 0 ? [] : [`${namesText(names)} ${names.length === 1 ? one : many}`];
+  return names.length === 0
+    ? []
+    : [`${namesText(names.toSorted())} ${names.length === 1 ? one : many}`];
 }
 
 /** Says how many members agree, and who does not. */

@@ -80,7 +80,7 @@ function onWorkerError(
   { peerId }: Attempt,
   reason: string,
 ): CoterieError {
-  const worker = members.name(peerId) ?? peerId;
+  const worker = members.label(peerId);
   const message = `the output of job ${job.id.slice(0, 8)} is still on ${worker}: ${reason}`;
   return new CoterieError("UNREACHABLE", message, { hint: "try again later" });
 }

@@ -123,7 +123,7 @@ export class Lending {
     const { members, paths } = this.#context;
     const rules = settings.to.map((rule) => resolveAllowRule(rule, this.#context));
     const named = untrustedNamedBy(rules, this.#context);
-    if (named !== undefined) throw untrustedRuleError(members.name(named) ?? named, "submit jobs");
+    if (named !== undefined) throw untrustedRuleError(members.label(named), "submit jobs");
     const saved = {
       ...settings,
       to: settings.to.map((rule) => (parseAllowRule(rule) ? rule : members.find(rule))),
@@ -190,7 +190,7 @@ export class Lending {
     const { members, net } = this.#context;
     const isSelf = members.isUntrusted(net.self) && this.#settings !== undefined;
     const peer = isSelf ? net.self : untrustedNamedBy(this.#rules, this.#context);
-    return peer && (members.name(peer) ?? peer);
+    return peer && members.label(peer);
   }
 
   get #rules(): AllowRule[] {
