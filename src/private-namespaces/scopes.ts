@@ -243,7 +243,7 @@ export class Scopes {
     return new CoterieError(
       "BAD_DATA_DIR",
       `this node's copy of ${shown} is not open: ${message}`,
-      { hint },
+      { hint, cause: this.#unreadable.get(id) },
     );
   }
 

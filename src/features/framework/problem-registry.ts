@@ -9,7 +9,23 @@ type ProblemDescription = {
   /** The meaning and the fix are Markdown. A reported problem has more specific texts. */
   readonly meaning: string;
   readonly fix: string;
+  /**
+   * The codes of the errors that bring this problem about, and hide it while they stand. A problem that tells of lost or damaged data
+   * follows from nothing, since it outlasts its cause.
+   */
+  readonly follows?: readonly string[];
 };
+
+/** The errors of a node that exchanges nothing with any member. */
+const cutOff = ["NOT_ADMITTED", "NODE_ALONE", "MEMBER_INCOMPATIBLE"] as const;
+/** The errors of a node that is connected, but cannot take what members send. */
+const cannotSync = [
+  "NOT_ADMITTED",
+  "STORE_READ_ONLY",
+  "CLOCK_WRONG",
+  "NODE_RUNS_TWICE",
+  "SYNC_STALLED",
+] as const;
 
 const stopDuplicate =
   "Stop the duplicate, and let that machine join with a ticket and an empty data directory.";
@@ -37,6 +53,7 @@ export const problemRegistry = {
     meaning:
       "A voter of a council was removed from the network, restored or moved, or a change of the voters is not complete. It is an error if the council cannot decide.",
     fix: "Start the missing voters, or choose the voters again with `coterie council voters`. If a majority is lost, use `coterie council recover`.",
+    follows: cutOff,
   },
   COUNCIL_ROLLED_BACK: {
     severity: "error",
@@ -65,6 +82,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "The disk of the data directory has less than 64 MiB free.",
     fix: "Free space before the node has to refuse writes.",
+    follows: ["STORE_READ_ONLY"],
   },
   DOCUMENT_FILLING: {
     severity: "warning",
@@ -76,11 +94,13 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "Some writes are dated in the future, so this node has not applied them yet.",
     fix: "Check the clocks of all members.",
+    follows: ["CLOCK_WRONG"],
   },
   ENTRIES_MISSING: {
     severity: "warning",
     meaning: "Some entries have repeatedly failed to sync.",
     fix: "Look for errors in `coterie logs --level warn`.",
+    follows: cannotSync,
   },
   FAULTS_ACTIVE: {
     severity: "warning",
@@ -108,6 +128,7 @@ export const problemRegistry = {
     meaning:
       "This node has joined, but has not received all of the network's state yet. Reads wait for it, and then fail.",
     fix: "Run it while another member is online, and wait with `coterie sync`.",
+    follows: [...cutOff, "STORE_READ_ONLY"],
   },
   FOLDERS_UNREADABLE: {
     severity: "error",
@@ -146,6 +167,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "This node has not yet received the folder's complete list of files.",
     fix: "Keep a writer of the folder online until the list has arrived.",
+    follows: [...cutOff, "STORE_READ_ONLY"],
   },
   FOLDER_HISTORY_EVICTED: {
     severity: "warning",
@@ -201,6 +223,7 @@ export const problemRegistry = {
     meaning:
       "A folder cannot sync, for example because its disk is not mounted or its ignore file is unreadable.",
     fix: "Remove the cause that `coterie folder status NAME` shows. If the directory was restored or replaced, run `coterie folder confirm NAME --rejoin`.",
+    follows: ["NOT_ADMITTED"],
   },
   FOLDER_SUSPECT_CHANGE: {
     severity: "warning",
@@ -224,12 +247,14 @@ export const problemRegistry = {
     meaning:
       "A forward of this node leads to no provider that works. The provider may be away, refuse this member or have no running program, or the name may be ambiguous.",
     fix: "Follow the advice of `coterie service status NAME`, or remove the forward.",
+    follows: cutOff,
   },
   GOSSIP_BROKEN: {
     severity: "either",
     meaning:
       "A neighbour exchanges no gossip with this node, so events can be lost and writes arrive late. It is an error if gossip works with no neighbour.",
     fix: "Upgrade that member if it is older. Otherwise run `coterie restart` there, and then here.",
+    follows: ["NOT_ADMITTED"],
   },
   HOOKS_UNREADABLE: {
     severity: "warning",
@@ -317,6 +342,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "A member vanished without announcing that it was going offline.",
     fix: "Start it, or check its network. If it is gone for good, run `coterie members remove NAME`.",
+    follows: ["NOT_ADMITTED"],
   },
   MEMBER_INCOMPATIBLE: {
     severity: "either",
@@ -329,12 +355,14 @@ export const problemRegistry = {
     meaning:
       "A live member's state has differed from this node's for at least 10 seconds. It is an error if they are connected, and have made no progress for a minute.",
     fix: "Run `coterie doctor` on both machines. Look for a full disk, a wrong clock or a used-up quota.",
+    follows: [...cannotSync, "NODE_OUT_OF_SYNC"],
   },
   MEMBER_REJECTS: {
     severity: "warning",
     meaning:
       "A member rejects this node's connections. It may have reached `network.connectionsMax`, or banned this node.",
     fix: "Run `coterie doctor` on that member.",
+    follows: ["NOT_ADMITTED"],
   },
   MEMBER_RUNS_TWICE: {
     severity: "warning",
@@ -350,32 +378,38 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "A member has stopped answering probes.",
     fix: "Wait a few seconds. It will either answer or be marked as failed.",
+    follows: ["NOT_ADMITTED"],
   },
   MEMBER_UNREACHABLE: {
     severity: "error",
     meaning: "A member is alive, but this node cannot reach it directly or through a relay.",
     fix: "Open the peer port on either machine, or on a member that both can reach. `coterie ping NAME` lists the paths that failed.",
+    follows: ["NOT_ADMITTED"],
   },
   NAMESPACE_ACCESS_LOST: {
     severity: "warning",
     meaning: "This node has lost access to a namespace, but still has its old copy.",
     fix: exportAndPurge,
+    follows: ["NOT_ADMITTED"],
   },
   NAMESPACE_DIFFERS: {
     severity: "warning",
     meaning:
       "This node's copy has differed from a neighbour's for longer than replication should take.",
     fix: "Run `coterie doctor` on both machines.",
+    follows: cannotSync,
   },
   NAMESPACE_INCOMPLETE: {
     severity: "warning",
     meaning: "This node has not yet received a complete copy of a namespace.",
     fix: "Bring a writer with a complete copy online.",
+    follows: [...cutOff, "STORE_READ_ONLY"],
   },
   NAMESPACE_LACKS_COPIES: {
     severity: "warning",
     meaning: "A sharded namespace has fewer copies online than it should.",
     fix: "Start its missing holders, or give more members write access.",
+    follows: cutOff,
   },
   NAMESPACE_LIMIT: {
     severity: "warning",
@@ -398,11 +432,13 @@ export const problemRegistry = {
     meaning:
       "For over a minute, reconciliation has brought this node's copy no closer to a connected holder's.",
     fix: "Run `coterie doctor` on both machines.",
+    follows: cannotSync,
   },
   NAMESPACE_POLICY_MISSING: {
     severity: "warning",
     meaning: "This node has a copy of a namespace, but not its access rules.",
     fix: "Connect the node to another member, which will send the rules.",
+    follows: cutOff,
   },
   NAMESPACE_REMOVED: {
     severity: "warning",
@@ -420,12 +456,14 @@ export const problemRegistry = {
     severity: "error",
     meaning: "No member with a copy of a sharded namespace is online.",
     fix: "Start a member that holds a copy. If all are gone for good, a manager runs `coterie namespace rm`.",
+    follows: cutOff,
   },
   NAMESPACE_UNREADABLE: {
     severity: "error",
     meaning:
       "This node's copy of a namespace or folder cannot be opened: its files are unreadable, or the disk is full.",
     fix: "Make the path that the message names readable, or free disk space. The daemon then opens the copy without a restart.",
+    follows: ["STORE_READ_ONLY"],
   },
   NAMESPACE_UNSHARDED: {
     severity: "warning",
@@ -441,6 +479,7 @@ export const problemRegistry = {
     severity: "error",
     meaning: "Other members should be online, but none is connected to this node.",
     fix: "Check the network and firewalls. `coterie doctor` has the details.",
+    follows: ["NOT_ADMITTED"],
   },
   NODE_OUTDATED: {
     severity: "warning",
@@ -452,6 +491,7 @@ export const problemRegistry = {
     severity: "error",
     meaning: "This node's state has differed from that of all its neighbours for over two minutes.",
     fix: "Look for errors in `coterie logs --level warn`.",
+    follows: cannotSync,
   },
   NODE_RUNS_TWICE: {
     severity: "error",
@@ -562,6 +602,7 @@ export const problemRegistry = {
     severity: "error",
     meaning: "The daemon could not open its storage for shared files.",
     fix: "Remove the cause that the message names. Shares then start without a restart.",
+    follows: ["STORE_READ_ONLY"],
   },
   SHARE_AWAITS_REPAIR: {
     severity: "warning",
@@ -578,11 +619,13 @@ export const problemRegistry = {
     severity: "warning",
     meaning: "This node could not fetch a share that it should keep.",
     fix: "`coterie share diag NAME` says why.",
+    follows: cutOff,
   },
   SHARE_LACKS_COPIES: {
     severity: "warning",
     meaning: "A share has fewer reachable copies than its minimum.",
     fix: "Start more members, or make room for a copy on those that are running.",
+    follows: cutOff,
   },
   SHARE_PIN_OUTDATED: {
     severity: "warning",
@@ -599,17 +642,20 @@ export const problemRegistry = {
     severity: "error",
     meaning: "No reachable member has a copy of a share.",
     fix: "Start a member that has a copy.",
+    follows: cutOff,
   },
   SHARE_UNWRITABLE: {
     severity: "error",
     meaning:
       "A share cannot be stored because the disk of the data directory is full or not writable.",
     fix: "Free space, or make the disk writable.",
+    follows: ["STORE_READ_ONLY"],
   },
   SHARE_UPDATE_PENDING: {
     severity: "warning",
     meaning: "The latest version of a share lacks copies, so members keep an earlier one.",
     fix: "Start the member that updated it, or raise `files.quota` on the holders. `coterie share status NAME` names the version that can be read.",
+    follows: cutOff,
   },
   STATE_QUOTA: {
     severity: "warning",
@@ -636,11 +682,13 @@ export const problemRegistry = {
     severity: "error",
     meaning: "Connections to members open, but no state has got through for over 30 seconds.",
     fix: "Try a smaller MTU on the interface, since some VPNs drop large packets.",
+    follows: ["NOT_ADMITTED", "STORE_READ_ONLY"],
   },
   TIMESTAMPS_AHEAD: {
     severity: "warning",
     meaning: "The timestamps of writes are more than a minute ahead of this node's clock.",
     fix: "Check the clocks of all members.",
+    follows: ["CLOCK_WRONG"],
   },
   TOKENS_UNREADABLE: {
     severity: "warning",
@@ -684,6 +732,12 @@ export const problemRegistry = {
     fix: "Check those keys and files, and make sure that only one copy of the member runs. `coterie dismiss MEMBER` then ends the warning on this node.",
   },
 } as const satisfies Record<string, ProblemDescription>;
+
+/** A plugin's own code follows from nothing. */
+export function causesOf(code: string): readonly string[] {
+  const descriptions: Readonly<Record<string, ProblemDescription>> = problemRegistry;
+  return descriptions[code]?.follows ?? [];
+}
 
 type Registry = typeof problemRegistry;
 type CodeOf<Severity> = {

@@ -17,6 +17,10 @@ export type Problem = {
    * member gets the code in words, such as `folder stopped`. `message` and `fix` are never sent.
    */
   readonly messageFor?: (peer: PeerId) => string | undefined;
+  /** @internal True if the reporter knows that none of the registry's causes of this code is behind this problem. */
+  readonly hasOwnCause?: boolean;
+  /** @internal The code of the error that hides this problem. Only `markConsequences` sets it. */
+  readonly causedBy?: string;
 };
 
 /** Built-in features report only registered codes. A plugin writes a `Problem` with any code. */
@@ -31,6 +35,11 @@ export function failure(code: FailureCode, message: string, fix: string): Proble
 /** Lets all members see the message. */
 export function published(problem: Problem): Problem {
   return { ...problem, messageFor: () => problem.message };
+}
+
+/** Keeps the problem from being hidden as a consequence, if `hasOwnCause`. */
+export function independent(problem: Problem, hasOwnCause = true): Problem {
+  return { ...problem, hasOwnCause };
 }
 
 /** The `problems` in a feature's section of the status. */

@@ -5,7 +5,7 @@ import { backoffDelayMs } from "../../../core/backoff.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import type { DoctorCheckResult } from "../../framework/feature.ts";
-import { failure, type Problem, published, warning } from "../../framework/problem.ts";
+import { failure, independent, type Problem, published, warning } from "../../framework/problem.ts";
 import { checksOf } from "../../framework/reporting.ts";
 import type { Council } from "./council.ts";
 import type { Councils, CouncilsDeps } from "./councils.ts";
@@ -88,7 +88,7 @@ export class CouncilHealth {
     const problems = [...byName].flatMap(([name, [council, another]]) => {
       if (another !== undefined) {
         const fix = `an admin can merge them: coterie council recover ${name} --voters A,B,C`;
-        return failure("COUNCIL_LACKS_VOTERS", `two councils are named ${name}`, fix);
+        return independent(failure("COUNCIL_LACKS_VOTERS", `two councils are named ${name}`, fix));
       }
       const lack = this.#noMajority(council!, isThere) ?? this.#lostVoters(council!);
       return [lack, this.#lostDecisions(council!), this.#fullness(council!)].filter(
@@ -109,11 +109,13 @@ export class CouncilHealth {
     const describe = (voter: Voter): string =>
       this.#deps.nameOf(voter.peer) + (this.#refuses(council, voter) ? " (restored or moved)" : "");
     const missing = votersOf(voters).filter((voter) => !votes(voter));
-    return failure(
+    const problem = failure(
       "COUNCIL_LACKS_VOTERS",
       `the council ${name} has no majority; missing: ${missing.map(describe).join(", ")}`,
       `start the missing members; if they are lost or were restored, an admin can run: coterie council recover ${name} --voters A,B,C`,
     );
+    // If the voters that refuse are enough to block the council, no connection will help.
+    return independent(problem, !isMajority(voters, (voter) => !this.#refuses(council, voter)));
   }
 
   /** A council does not replace voters by itself, so one more failure may cost it the majority. */
@@ -124,10 +126,13 @@ export class CouncilHealth {
     const names = voters.map(({ peer }) => (isRemoved(peer) ? "NAME" : nameOf(peer)));
     const command = `coterie council voters ${name} ${quote(names.join(","))}`;
     const lack = (message: string): Problem =>
-      warning(
-        "COUNCIL_LACKS_VOTERS",
-        `${message}: ${command}`,
-        "run that command as an admin or owner",
+      independent(
+        warning(
+          "COUNCIL_LACKS_VOTERS",
+          `${message}: ${command}`,
+          "run that command as an admin or owner",
+        ),
+        !isRemoved(net.self),
       );
     const removed = voters.filter(({ peer }) => isRemoved(peer)).map(({ peer }) => nameOf(peer));
     if (removed.length > 0)

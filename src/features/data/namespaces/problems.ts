@@ -1,5 +1,6 @@
 /** What `status` and `doctor` warn of. */
 import { humanBytes, humanDuration } from "../../../cli/format.ts";
+import { toCoterieError } from "../../../core/errors.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import type { HeldScope } from "../../../private-namespaces/held-scope.ts";
@@ -16,7 +17,7 @@ import {
   stranded,
 } from "../../framework/namespace-errors.ts";
 import { frozenNames, type ResolverContext } from "../../framework/namespace-resolver.ts";
-import { failure, type Problem, warning } from "../../framework/problem.ts";
+import { failure, independent, type Problem, warning } from "../../framework/problem.ts";
 import { placementProblems } from "./placement-views.ts";
 import { policyProblems } from "./policy-problems.ts";
 
@@ -49,8 +50,11 @@ export function problemsOf(context: ResolverContext): Problem[] {
     .flatMap((named) => policyProblems(context, named))
     .map(([policy, problem]) => forReaders(policy, problem));
   const unreadable = scopes.unreadable().map((id) => {
-    const [{ message, hint }, policy] = [scopes.readError(id)!, scopes.policies.get(id)];
-    const problem = failure("NAMESPACE_UNREADABLE", message, hint!);
+    const [{ cause, message, hint }, policy] = [scopes.readError(id)!, scopes.policies.get(id)];
+    const problem = independent(
+      failure("NAMESPACE_UNREADABLE", message, hint!),
+      toCoterieError(cause).code !== "STORE_FULL",
+    );
     return policy === undefined ? problem : forReaders(policy, problem);
   });
   return [...unreadable, ...ofPolicies, ...ofCopies, ...ofPlacements];
@@ -91,11 +95,12 @@ function* problemsOfCopy(
     );
   }
   if (held.access === "none") {
-    yield warning(
+    const problem = warning(
       "NAMESPACE_ACCESS_LOST",
       `this node has lost access to ${name} (${accessCause(context, policy)}), and keeps its copy as ${frozen.at(-1)}`,
       (policy.sharding && stranded(context, policy)?.hint) ?? exportAndPurge(frozen.at(-1)!),
     );
+    yield independent(problem, policy.members().includes(context.node.scopes.self));
     return;
   }
   if (!held.current.isReady) {

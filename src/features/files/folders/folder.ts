@@ -164,6 +164,14 @@ export class Folder {
     return held.current.isReady ? this.#startFailure : notReady(this.#context, held, policy);
   }
 
+  /** True if this node has lost its access only because it is no member of the network. */
+  get lacksMembership(): boolean {
+    const { held, policy } = this;
+    if (policy === undefined || policy.removal !== undefined || held?.access !== "none")
+      return false;
+    return !policy.members().includes(this.#context.node.scopes.self);
+  }
+
   /** Says who has taken this node's access, and which directory that leaves unprotected. */
   get lostAccess(): string | undefined {
     const { held, policy, settings } = this;

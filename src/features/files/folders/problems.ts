@@ -2,7 +2,7 @@
 import { plural } from "../../../cli/format.ts";
 import { quotePath } from "../../../core/errors.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import { failure, type Problem, warning } from "../../framework/problem.ts";
+import { failure, independent, type Problem, warning } from "../../framework/problem.ts";
 import { namesText } from "../../safety/sync/text.ts";
 import { stoppedReason } from "./audit/barrier.ts";
 import { sidesText } from "./conflict-text.ts";
@@ -68,6 +68,7 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
       : {
           ...failure("FOLDER_STOPPED", folder.lostAccess ?? cause.message, fix),
           messageFor: () => stoppedReason(cause),
+          hasOwnCause: !folder.lacksMembership,
         };
   }
   return yield* engine === undefined ? [] : problemsWhileRunning(folder, engine, command);
@@ -94,10 +95,12 @@ function* problemsWhileRunning(
 ): Generator<Problem, void> {
   const { settings } = folder;
   if (engine.isStuck) {
-    yield failure(
-      "FOLDER_STOPPED",
-      "nothing is synchronized until its ignore file can be used",
-      `see why with: ${command("status")}`,
+    yield independent(
+      failure(
+        "FOLDER_STOPPED",
+        "nothing is synchronized until its ignore file can be used",
+        `see why with: ${command("status")}`,
+      ),
     );
   }
   const { heldDeletions } = engine.progress;

@@ -11,7 +11,7 @@ import {
   type RunningFeature,
 } from "../../framework/feature.ts";
 import { feature as notices } from "../../safety/notices/index.ts";
-import { failure, messagesOf, type Problem } from "../../framework/problem.ts";
+import { failure, independent, messagesOf, type Problem } from "../../framework/problem.ts";
 import { checksOf, underWay } from "../../framework/reporting.ts";
 import { RetriedStart } from "../../framework/retried-start.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
@@ -95,9 +95,12 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
   const problems = (): readonly Problem[] => {
     if (started !== undefined) return started.problems();
     const message = `shared files are unavailable: ${starting.error!.message}`;
-    return [
-      failure("SHARES_UNAVAILABLE", message, "remove the cause; they then start by themselves"),
-    ];
+    const problem = failure(
+      "SHARES_UNAVAILABLE",
+      message,
+      "remove the cause; they then start by themselves",
+    );
+    return [independent(problem, starting.error!.code !== "STORE_FULL")];
   };
   return {
     api: {

@@ -4,7 +4,7 @@
  */
 import type { Feature } from "../../framework/feature.ts";
 import { feature as files } from "../../files/shares/index.ts";
-import { type Problem, warning } from "../../framework/problem.ts";
+import { independent, type Problem, warning } from "../../framework/problem.ts";
 import { underWay } from "../../framework/reporting.ts";
 import { serviceProblem } from "./availability.ts";
 import { downProblem, healthProblem } from "./health-problem.ts";
@@ -57,7 +57,10 @@ function problemsOf(services: Services): Problem[] {
   );
   for (const forward of forwarded.values()) {
     const problem = serviceProblem(services, forward);
-    if (problem) found.push(warning("FORWARD_UNUSABLE", problem.message, problem.fix));
+    if (problem === undefined) continue;
+    const providers = services.bindings.providers(forward);
+    const isLocal = providers.every(({ peer }) => peer === services.context.net.self);
+    found.push(independent(warning("FORWARD_UNUSABLE", problem.message, problem.fix), isLocal));
   }
   return found;
 }

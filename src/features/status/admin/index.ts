@@ -1,6 +1,6 @@
 /** Administration of the node: status, checks, configuration, logs, shutdown. */
 import type { Feature } from "../../framework/feature.ts";
-import { currentHealth, healthGauges, isHealthy } from "../health/health-facts.ts";
+import { causesOnly, healthGauges, isHealthy } from "../health/health-facts.ts";
 import { checksOf } from "../../framework/reporting.ts";
 import { adminRoutes } from "./routes.ts";
 import { streamProblems } from "./stream-problems.ts";
@@ -9,7 +9,7 @@ export const feature: Feature = {
   name: "admin",
   start: (context) => ({
     routes: adminRoutes(context),
-    health: { isHealthy: () => isHealthy(context), read: () => currentHealth(context) },
+    health: { isHealthy: () => isHealthy(context), read: () => causesOnly(context) },
     gauges: () => healthGauges(context),
     problems: () => streamProblems(context.daemon),
     checks: async () => checksOf("streams", streamProblems(context.daemon)),

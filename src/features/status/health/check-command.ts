@@ -3,11 +3,11 @@
  * daemon that does not answer included: Docker reserves the other codes.
  */
 import type { CommandContext } from "../../../cli/context.ts";
-import { escapeText, sentence } from "../../../cli/format.ts";
+import { escapeText } from "../../../cli/format.ts";
 import { exitCodes, toCoterieError } from "../../../core/errors.ts";
 import { runnableFix } from "../../safety/sync/text.ts";
 import { copyLines } from "./copies-text.ts";
-import { withoutFaultMode } from "./fault-mode.ts";
+import { splitHeadline } from "./shown-problems.ts";
 import type { Health } from "./schema.ts";
 
 /** Adds to the daemon's report what only the command line can see. */
@@ -19,8 +19,10 @@ export async function checkHealth(call: CommandContext, amend: AmendHealth): Pro
   if (out.json) await out.printJson(health);
   else {
     await out.printWrapped(escapeText(health.summary));
-    for (const { message, fix } of withoutFaultMode(health.problems)) {
-      const lead = sentence(message) === health.summary ? "" : `${message}; `;
+    const { headline, others } = splitHeadline(health);
+    for (const problem of headline === undefined ? others : [headline, ...others]) {
+      const { message, fix } = problem;
+      const lead = problem === headline ? "" : `${message}; `;
       await out.printWrapped(
         `- ${escapeText(lead + runnableFix(fix, (text) => call.runnable(text)))}`,
       );

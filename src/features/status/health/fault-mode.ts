@@ -8,12 +8,6 @@ export const faultModeText = "fault injection is enabled";
 
 export const isFaultMode = ({ code }: Coded): boolean => code === "FAULTS_ENABLED";
 
-export function withoutFaultMode<Problem extends Coded>(
-  problems: readonly Problem[] = [],
-): Problem[] {
-  return problems.filter((problem) => !isFaultMode(problem));
-}
-
 /** Adds the note to a line that describes the node. */
 export function withFaultNote(text: string, faultsEnabled: boolean): string {
   return faultsEnabled ? `${text}; ${faultModeText}` : text;

@@ -4,7 +4,8 @@ import { memberNames, type NameOf } from "../../../cli/member-names.ts";
 import { type Column, tableLines } from "../../../cli/table.ts";
 import { wrap } from "../../../cli/wrap.ts";
 import { namesText } from "../../safety/sync/text.ts";
-import { faultModeText, isFaultMode, withoutFaultMode } from "./fault-mode.ts";
+import { faultModeText, isFaultMode } from "./fault-mode.ts";
+import { shownProblems } from "./shown-problems.ts";
 import {
   conditionOf,
   dataTexts,
@@ -24,7 +25,7 @@ export function groupProblemLines({ members }: GroupHealth): string[] {
   const nameOf = memberNames(members);
   const all = members
     .flatMap(({ peerId, report }) =>
-      withoutFaultMode(report?.problems).map((each) => ({ ...each, peerId })),
+      shownProblems(report?.problems).map((each) => ({ ...each, peerId })),
     )
     .toSorted((a, b) => Number(b.severity === "error") - Number(a.severity === "error"));
   return Array.from(

@@ -14,6 +14,7 @@ import type { FeatureContext, Gauge } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
 import type { Problem } from "../../framework/problem.ts";
 import { absenceProblems } from "./absence-problems.ts";
+import { isError } from "./consequences.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
 import { withDialBack } from "./dial-back.ts";
 import { damagedFileProblems, diskProblems, lostFileProblems } from "./disk-problems.ts";
@@ -23,7 +24,6 @@ import { invariantProblems } from "./invariant-problems.ts";
 import {
   allProblems,
   type HealthFacts,
-  isError,
   judgeHealth,
   type NodeFacts,
   type OtherMember,
@@ -36,6 +36,12 @@ import { versionProblems } from "./version-problems.ts";
 /** First audits the neighbours whose receipts are outdated. */
 export async function currentHealth(context: FeatureContext): Promise<Health> {
   return judgeHealth(healthFacts(context, await context.node.durability.refresh()));
+}
+
+/** For hooks, whose commands pass the problems on to people. */
+export async function causesOnly(context: FeatureContext): Promise<Health> {
+  const health = await currentHealth(context);
+  return { ...health, problems: health.problems.filter(({ causedBy }) => causedBy === undefined) };
 }
 
 /** For polling. It needs no audits, since who has what never makes a node unhealthy. */
@@ -252,7 +258,7 @@ export function healthGauges(context: FeatureContext): Gauge[] {
     },
     {
       name: "coterie_problems",
-      help: "Problems that coterie status lists, by code.",
+      help: "Problems that coterie status --json lists, by code.",
       value: {
         label: "code",
         values: Object.fromEntries(Array.from(byCode, ([code, { length }]) => [code, length])),

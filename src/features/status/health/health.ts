@@ -10,6 +10,7 @@
 import { memberArgument } from "../../../cli/member-argument.ts";
 import { problemView } from "./status-problems.ts";
 import { clockProblem } from "./clock-problem.ts";
+import { isError, markConsequences } from "./consequences.ts";
 import { humanDuration, plural, sentence, shortPeerId } from "../../../cli/format.ts";
 import { limits } from "../../../core/limits.ts";
 import { version } from "../../../host/system.ts";
@@ -92,7 +93,7 @@ export function verdictOf(
   return { healthy: error === undefined, summary: sentence(error?.message ?? agreement(facts)) };
 }
 
-/** The most severe first. */
+/** The most severe first. The first error is never a consequence. */
 export function allProblems(facts: NodeFacts): Problem[] {
   const ofNode = [
     ...ownProblems(facts),
@@ -101,12 +102,8 @@ export function allProblems(facts: NodeFacts): Problem[] {
     ...stuckMembers(facts.others),
     ...otherProblems(facts),
   ];
-  return [...ofNode.map(published), ...facts.problems].toSorted(
-    (a, b) => Number(isError(b)) - Number(isError(a)),
-  );
+  return markConsequences([...ofNode.map(published), ...facts.problems]);
 }
-
-export const isError = ({ severity }: Problem): boolean => severity === "error";
 
 /** What keeps this node from doing its work, the most severe problem first. */
 function ownProblems(facts: NodeFacts): Problem[] {

@@ -1,7 +1,7 @@
 /** Words for the answer of a member, in `status --all` and on the page. */
 import { humanDuration, plural } from "../../../cli/format.ts";
 import type { Style } from "../../../cli/table.ts";
-import { withoutFaultMode } from "./fault-mode.ts";
+import { shownProblems } from "./shown-problems.ts";
 import type { MemberHealth } from "./schema.ts";
 
 /** How a member that was asked is, in the order in which `status --all` lists them. */
@@ -22,7 +22,7 @@ export const dataTexts = { copied: "copied", onlyThere: "only there", unconfirme
 export function inOrder(members: readonly MemberHealth[]): MemberHealth[] {
   const order = (member: MemberHealth): number => conditions.indexOf(conditionOf(member));
   const concerns = ({ report }: MemberHealth): number =>
-    withoutFaultMode(report?.problems).length + Number(report?.data === "onlyThere");
+    shownProblems(report?.problems).length + Number(report?.data === "onlyThere");
   return members.toSorted(
     (a, b) => order(a) - order(b) || concerns(b) - concerns(a) || a.name.localeCompare(b.name),
   );
@@ -30,7 +30,7 @@ export function inOrder(members: readonly MemberHealth[]): MemberHealth[] {
 
 export function verdictText(member: MemberHealth, now: number): string {
   const { contact, lastHeardAt, report } = member;
-  const problems = withoutFaultMode(report?.problems);
+  const problems = shownProblems(report?.problems);
   if (report?.healthy && problems.length > 0) return plural(problems.length, "warning");
   if (contact !== "offline" || lastHeardAt === null) return conditionOf(member);
   const largestUnit = humanDuration(Math.max(0, now - lastHeardAt)).split(" ", 2);
@@ -40,5 +40,5 @@ export function verdictText(member: MemberHealth, now: number): string {
 export function verdictStyle(member: MemberHealth): Style {
   if (needsAttention(member)) return "red";
   if (member.report === null) return "dim";
-  return withoutFaultMode(member.report.problems).length > 0 ? "yellow" : "green";
+  return shownProblems(member.report.problems).length > 0 ? "yellow" : "green";
 }

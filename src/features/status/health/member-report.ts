@@ -12,6 +12,7 @@ import { healthFacts } from "./health-facts.ts";
 import { allProblems, verdictOf } from "./health.ts";
 import { healthLimits } from "./limits.ts";
 import { MemberReport } from "./schema.ts";
+import { problemView } from "./status-problems.ts";
 
 export const reportProtocol = { purpose: "/coterie/health/1.0.0" };
 
@@ -43,17 +44,17 @@ export async function reportFor(context: FeatureContext, peer: PeerId): Promise<
     uptimeMs: Math.round(clock.monotonicMs()),
     data: onlyHere.some(({ amount }) => amount.items > 0) ? "onlyThere" : otherwise,
     problems: all.slice(0, healthLimits.reportedProblemsMax).map((each) => ({
+      ...problemView(each),
       code: cut(each.code),
-      severity: each.severity,
       message: cut(each.message),
       fix: cut(each.fix),
     })),
   };
 }
 
-function redact({ code, severity, messageFor }: Problem, peer: PeerId): Problem {
-  const message = messageFor?.(peer) ?? code.toLowerCase().replaceAll("_", " ");
-  return { code, severity, message, fix: fixElsewhere };
+function redact(problem: Problem, peer: PeerId): Problem {
+  const message = problem.messageFor?.(peer) ?? problem.code.toLowerCase().replaceAll("_", " ");
+  return { ...problem, message, fix: fixElsewhere };
 }
 
 function cut(text: string): string {
@@ -66,8 +67,6 @@ export function decodeReport(bytes: Uint8Array): MemberReport {
   const report: unknown = JSON.parse(decodeUtf8(bytes));
   if (!Check(MemberReport, report)) return badFormat("the report is invalid");
   const { healthy, summary, system, freeBytes, uptimeMs, data } = report;
-  const problems = report.problems.map(({ code, severity, message }) => {
-    return { code, severity, message, fix: fixElsewhere };
-  });
+  const problems = report.problems.map((each) => ({ ...problemView(each), fix: fixElsewhere }));
   return { healthy, summary, system, freeBytes, uptimeMs, data, problems };
 }

@@ -21,12 +21,15 @@ const Severity = Type.Enum(["error", "warning"], {
   description: "an error makes a node unhealthy",
 });
 
+const causedBy = "the code of the error from which it follows; only JSON lists such a problem";
+
 export const HealthProblem = Type.Object(
   {
     code: Type.String({ description: "stable, such as FOLDER_STOPPED" }),
     severity: Severity,
     message: Type.String(),
     fix: Type.String({ description: "what to do about it" }),
+    causedBy: Type.Optional(Type.String({ description: causedBy })),
   },
   { title: "HealthProblem" },
 );
@@ -242,6 +245,9 @@ export const MemberReport = Type.Object(
         severity: Severity,
         message: ReportedText,
         fix: ReportedText,
+        causedBy: Type.Optional(
+          Type.String({ maxLength: healthLimits.reportedCharsMax, description: causedBy }),
+        ),
       }),
       { maxItems: healthLimits.reportedProblemsMax, description: "the most severe first" },
     ),

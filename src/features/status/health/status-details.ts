@@ -18,7 +18,8 @@ import { runnableFix } from "../../safety/sync/text.ts";
 import { namesText } from "../../safety/sync/text.ts";
 import { copyLines } from "./copies-text.ts";
 import { lanPortText } from "../../programs/services/lan/lan-text.ts";
-import { faultModeText, withoutFaultMode } from "./fault-mode.ts";
+import { faultModeText } from "./fault-mode.ts";
+import { splitHeadline } from "./shown-problems.ts";
 import { summaryStyle } from "./summary-style.ts";
 
 const titleColumns = 10;
@@ -218,11 +219,10 @@ export function statusPage(
   );
   const joinable = joinableText(status.folders?.joinable);
   const deleted = deletedDirectoryText(status.folders?.list ?? [], look.now);
-  const fixes = health.problems.filter(
-    ({ code }) => code === "NOT_ADMITTED" || code === "RESTART_NEEDED",
-  );
+  const { headline, others } = splitHeadline(health);
+  const fixes = [headline ?? [], others.filter(({ code }) => code === "RESTART_NEEDED")].flat();
   const lines = [
-    ...withoutFaultMode(health.problems).map(({ message }) => line("warning", runnable(message))),
+    ...others.map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),
     ...statusRows(status, lastEqual).map(({ title, text }) =>
       truncate(line(title, text), look.columns),

@@ -11,8 +11,9 @@ import { quotaText } from "../../files/keepers/text.ts";
 import { lanPortText } from "../../programs/services/lan/lan-text.ts";
 import { runnableFix } from "../../safety/sync/text.ts";
 import { ownCopyLines, standingText } from "./copies-text.ts";
-import { withFaultNote, withoutFaultMode } from "./fault-mode.ts";
-import type { Health, MemberStanding, Status } from "./schema.ts";
+import { withFaultNote } from "./fault-mode.ts";
+import { splitHeadline } from "./shown-problems.ts";
+import type { Health, HealthProblem, MemberStanding, Status } from "./schema.ts";
 import type { PageLayout } from "./status-details.ts";
 import { summaryStyle } from "./summary-style.ts";
 
@@ -38,8 +39,10 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
   const { columns, paint } = look;
   const { name, network, uptimeMs, version } = status;
   const about = `${name} in network ${network.name}, up ${humanDuration(uptimeMs)}, coterie ${version}`;
+  const { headline, others } = splitHeadline(health);
   const head = [
     ...wrap(escapeText(health.summary), columns).map((line) => paint(summaryStyle(health), line)),
+    ...fixLines(headline?.fix ?? "", look),
     ...wrap(escapeText(withFaultNote(about, status.faultsEnabled)), columns).map((line) =>
       paint("dim", line),
     ),
@@ -53,7 +56,7 @@ export function overviewLines(overview: Overview, look: Layout): string[] {
     joinableLines(status, look),
     lanLines(status, look),
     copies,
-    problemLines(overview, look),
+    problemLines(others, look),
   ].flatMap((lines) => (lines.length === 0 ? [] : ["", ...lines]));
   // an empty line, the heading and the prompt
   const room = look.rows - head.length - tail.length - 3;
@@ -70,6 +73,7 @@ const conditions = [
   "unconfirmed",
   "inSync",
   "alive",
+  "unknown",
   "offline",
 ] as const;
 type Condition = (typeof conditions)[number];
@@ -91,8 +95,13 @@ type MemberRow = {
   readonly condition: Condition;
 };
 
-function conditionOf({ member, peer, standing }: Omit<MemberRow, "condition">): Condition {
+function conditionOf(
+  { member, peer, standing }: Omit<MemberRow, "condition">,
+  isAdmitted: boolean,
+): Condition {
   if (member.self) return "self";
+  // Members do not answer a node that they refuse, so to that node they all seem to have failed.
+  if (!isAdmitted) return "unknown";
   if (member.status !== "alive" || peer === undefined) return member.status;
   if (standing?.state === "behind" || (peer.outOfSyncForMs ?? 0) > 0) return "behind";
   return standing?.state === "inSync" ? "inSync" : "unconfirmed";
@@ -100,6 +109,7 @@ function conditionOf({ member, peer, standing }: Omit<MemberRow, "condition">): 
 
 function stateText({ member, peer, standing, condition }: MemberRow, now: number): string {
   if (condition === "self") return "this node";
+  if (condition === "unknown") return condition;
   if (member.rank === null) return "waiting for an admin";
   const lacks = standing?.state === "behind" ? standingText(standing) : undefined;
   if (condition === "behind")
@@ -130,12 +140,13 @@ function memberLines({ health, members, peers }: Overview, room: number, look: L
   const nameOf = memberNames(members);
   const peerOf = new Map(peers.map((peer) => [peer.peerId, peer]));
   const standings = new Map(health.copies?.members.map((each) => [each.peerId, each]));
+  const isAdmitted = !health.problems.some(({ code }) => code === "NOT_ADMITTED");
   const order = ({ condition }: MemberRow): number => conditions.indexOf(condition);
   const rows = members
     .map((member): MemberRow => {
       const { peerId: id } = member;
       const row = { member, name: nameOf(id), peer: peerOf.get(id), standing: standings.get(id) };
-      return { ...row, condition: conditionOf(row) };
+      return { ...row, condition: conditionOf(row, isAdmitted) };
     })
     // not localeCompare, whose first call is slow
     .toSorted(
@@ -226,17 +237,19 @@ function lanLines({ services: { lan = [] } }: Status, { columns, runnable }: Lay
   return texts.flatMap((text) => wrap(escapeText(text), columns));
 }
 
-function problemLines({ health }: Overview, look: Layout): string[] {
+function fixLines(fix: string, { columns, runnable }: Layout): string[] {
+  if (fix === "") return [];
+  return wrap(escapeText(runnableFix(fix, runnable)), columns - 2).map((line) => `  ${line}`);
+}
+
+function problemLines(all: readonly HealthProblem[], look: Layout): string[] {
   const { columns, paint, runnable } = look;
-  const all = withoutFaultMode(health.problems);
   if (all.length === 0) return [];
   const lines = all
     .slice(0, problemsMax)
     .flatMap(({ message, fix }) => [
       ...wrap(escapeText(runnable(message)), columns).map((line) => paint("yellow", line)),
-      ...(fix === "" ? [] : wrap(escapeText(runnableFix(fix, runnable)), columns - 2)).map(
-        (line) => `  ${line}`,
-      ),
+      ...fixLines(fix, look),
     ]);
   const rest = all.length - problemsMax;
   if (rest > 0) lines.push(runnable(`and ${rest} more: coterie doctor`));

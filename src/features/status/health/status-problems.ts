@@ -17,8 +17,8 @@ type Figures = {
   readonly faultsEnabled: boolean;
 };
 
-export function problemView({ code, severity, message, fix }: Problem): HealthProblem {
-  return { code, severity, message, fix };
+export function problemView({ code, severity, message, fix, causedBy }: Problem): HealthProblem {
+  return { code, severity, message, fix, ...(causedBy !== undefined && { causedBy }) };
 }
 
 /** `members` are the names of those whose writers forked, as far as they are known. */

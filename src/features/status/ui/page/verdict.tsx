@@ -2,7 +2,8 @@ import type { JSX } from "preact";
 import { plural } from "../../../../cli/format.ts";
 import { Headline } from "../../../../pages/shared/headline.tsx";
 import type { Connection } from "../../../../pages/shared/use-updates.ts";
-import { isFaultMode, withFaultNote, withoutFaultMode } from "../../health/fault-mode.ts";
+import { isFaultMode, withFaultNote } from "../../health/fault-mode.ts";
+import { shownProblems, splitHeadline } from "../../health/shown-problems.ts";
 import type { HealthView, NodeView } from "../messages.ts";
 
 type Props = {
@@ -10,8 +11,6 @@ type Props = {
   readonly health: HealthView | undefined;
   readonly connection: Connection;
 };
-
-type Problem = HealthView["problems"][number];
 
 const problemsShownMax = 3;
 
@@ -39,12 +38,13 @@ export function Verdict({ node, health, connection }: Props): JSX.Element {
 function toneOf(health: HealthView | undefined): "good" | "warn" | "bad" | "unknown" {
   if (health === undefined) return "unknown";
   if (!health.healthy) return "bad";
-  return withoutFaultMode(health.problems).length + health.copyLines.length === 0 ? "good" : "warn";
+  return shownProblems(health.problems).length + health.copyLines.length === 0 ? "good" : "warn";
 }
 
 /** Each problem with its fix. Those beyond the first few are folded away. */
-export function Problems({ problems }: { readonly problems: readonly Problem[] }): JSX.Element {
-  const items = withoutFaultMode(problems).map(({ code, severity, message, fix }) => (
+export function Problems(verdict: Parameters<typeof splitHeadline>[0]): JSX.Element {
+  const { headline, others } = splitHeadline(verdict);
+  const items = others.map(({ code, severity, message, fix }) => (
     <li key={`${code} ${message}`}>
       <span class={severity} title={code}>
         {severity}:
@@ -56,6 +56,7 @@ export function Problems({ problems }: { readonly problems: readonly Problem[] }
   const rest = items.splice(problemsShownMax);
   return (
     <div class="problems">
+      {headline !== undefined && <p title={headline.code}>{headline.fix}</p>}
       {items.length > 0 && <ul>{items}</ul>}
       {rest.length > 0 && (
         <details>
