@@ -1,4 +1,4 @@
-/** Loaded into daemons through `NODE_OPTIONS`, it makes them acknowledge some requests without carrying them out. */
+/** Loaded into daemons through `NODE_OPTIONS`, it makes them acknowledge or drop some requests without carrying them out. */
 import { appendFileSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { type IncomingMessage, Server, type ServerResponse } from "node:http";
 import { join } from "node:path";
@@ -49,6 +49,10 @@ function isDropped({ method, url = "" }: IncomingMessage): boolean {
 const emit = Reflect.get(Server.prototype, "emit") as (...args: unknown[]) => boolean;
 Server.prototype.emit = function (this: Server, ...args: unknown[]): boolean {
   const [event, request, response] = args as [string, IncomingMessage, ServerResponse];
+  if (event === "request" && bug === "no status" && request.url === "/v1/status") {
+    response.destroy();
+    return true;
+  }
   if (event === "request" && lostTypes.includes("file")) loseFile(request);
   if (event !== "request" || !isDropped(request)) return emit.apply(this, args);
   void text(request).then((body) => {

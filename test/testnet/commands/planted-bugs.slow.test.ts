@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { isRunning } from "../../../src/host/process/process-tree.ts";
 import { needsUnix } from "../../support/skipping.ts";
 import { temporaryFolder } from "../../support/temporary-folder.ts";
 import { patient, Testnet } from "../../support/testnet.ts";
@@ -14,6 +15,18 @@ function planted(bug: string): Record<string, string> {
 
 const run = (bug: string, words: readonly string[]) =>
   start(words, "testnet", { ...process.env, ...planted(bug) }).ended;
+
+test("if nodes do not find each other, the hint of `up` leads to their logs", patient, async () => {
+  const testnet = new Testnet(undefined, planted("no status"));
+  const { code, err } = await testnet.run("up", "-n", "1", "--timeout", "100ms");
+  expect(err).toMatch(/have not found .*have been stopped.* testnet logs --dir .* all$/m);
+  expect(code).toBe(4);
+  expect(testnet.processes().filter(isRunning)).toEqual([]);
+  expect(await testnet.run("logs", "all")).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("ready"),
+  });
+});
 
 describe.each(["lost", "resurrected"])("a %s write", (bug) => {
   test.each([

@@ -315,6 +315,6 @@ function notAllJoined(dir: string, count: number, { settled }: FullMembership): 
   );
   const message = `these nodes have not found enough of the others: ${formatNodeSet(missing)}`;
   return new CoterieError("TIMEOUT", message, {
-    hint: `all daemons are left running; inspect them with: ${commandFor(dir, "status")}`,
+    hint: `all nodes have been stopped; read their logs with: ${commandFor(dir, "logs all")}`,
   });
 }
