@@ -100,14 +100,17 @@ export function figuresOf(report: ScenarioReport): Figures {
 export function junitXml({ title, file, tookMs, steps }: ScenarioReport): string {
   const cases = checksOf(steps);
   const failures = cases.filter(({ ok }) => !ok).length;
+  // CI systems identify a test by its name, so a passed check could hide a failed one with the same text.
+  const byText = Map.groupBy(cases, ({ text }) => text);
   const elements = cases.map(({ text, line, seen, ok, fromMs, toMs }) => {
     const time = ((toMs - fromMs) / 1_000).toFixed(3);
+    const name = byText.get(text)!.length > 1 ? `${text} (line ${line})` : text;
     const outcome = element(
       ok ? "system-out" : "failure",
       ok ? {} : { message: seen },
       escapeXml(seen),
     );
-    return element("testcase", { classname: title, name: text, file, line, time }, outcome);
+    return element("testcase", { classname: title, name, file, line, time }, outcome);
   });
   const time = (tookMs / 1_000).toFixed(3);
   const suite = { name: title, tests: cases.length, failures, errors: 0, time };

@@ -175,6 +175,7 @@ test("each assertion of a step is a check, and says what it expected", patient, 
   expect(code).toBe(1);
   const junit = readFileSync(join(run.cwd, "coterie-report", "checks.xml"), "utf8");
   expect(junit).toContain('tests="4" failures="1"');
+  expect(new Set(junit.match(/<testcase [^>]*? name="[^"]*"/g)).size).toBe(4);
   expect(junit).toContain("node 0 has exit code 1");
   expect(junit).toContain("expected exit code 0 and the output &quot;&lt;w&gt;&quot;");
 });
