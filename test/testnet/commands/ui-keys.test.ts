@@ -109,7 +109,7 @@ const missing = value(null, null);
 const deleted = value("register", null);
 
 test.each([
-  [[missing, missing], "No node has this key."],
+  [[missing, missing], "No node has this key in the default namespace."],
   [[deleted, deleted], "This key is deleted on every node."],
   [[value("counter", "5"), value("counter", "5")], "Every node has the same counter."],
   [[value("register", "a")], "Every node that answers has the same value."],

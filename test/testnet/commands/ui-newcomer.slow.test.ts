@@ -85,6 +85,9 @@ test(
       await expect.poll(() => page.locator(".node .value").getByText(value).count(), soon).toBe(3);
       await page.getByText("reached 3 of 3 nodes").waitFor();
     };
+    await write("kv", "put", "-n", "shop", "greeting", "hello");
+    await page.getByRole("textbox", { name: "Key in the default namespace" }).waitFor();
+    await page.getByText("No node has this key in the default namespace.").waitFor();
     const file = join(temporaryFolder(), "notes.md");
     writeFileSync(file, "draft");
     for (const [key, value, ...words] of [

@@ -84,7 +84,7 @@ test("a key diverges in a partition and merges, by keyboard", patient, async (co
   };
   const key = "../a?b=<i>&c#%";
   const markup = '<img src="x"><b>$(id)</b>';
-  await page.getByText("No node has this key.").waitFor();
+  await page.getByText("No node has this key in the default namespace.").waitFor();
 
   await press("partition", 2);
   await write(key, "left", 1);

@@ -44,7 +44,7 @@ export function KeyForm({ nodes, shown, recentKeys, verdict, onWritten }: Props)
       }}
     >
       <label>
-        Key
+        Key in the default namespace
         <input
           required
           autocapitalize="off"

@@ -22,7 +22,9 @@ export function compareValues(values: readonly Value[], nodes: number): string {
   const who = values.length === nodes ? "node" : "node that answers";
   if (versions === 0) {
     const isDeleted = values.every(({ type }) => type !== null);
-    return isDeleted ? `This key is deleted on every ${who}.` : `No ${who} has this key.`;
+    return isDeleted
+      ? `This key is deleted on every ${who}.`
+      : `No ${who} has this key in the default namespace.`;
   }
   const { type } = held[0]!;
   const noun = type === null || type === "register" ? "key" : typeNoun(type);
