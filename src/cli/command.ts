@@ -40,8 +40,8 @@ export class Command extends Commander {
   ignoresClosedOutput = false;
   /** @internal What to tell users who give an option of another command or tool. */
   readonly unknownOptionHints: Map<string, string> = new Map();
-  /** @internal Set on the root on a terminal, where the start of a long help would scroll away. */
-  prefersBriefHelp = false;
+  /** @internal Set on the root: the commands that its help lists without `--all`, by the titles of their uses. */
+  readonly mainUses: Map<string, readonly string[]> = new Map();
   /** @internal The values that the command line has for each option. */
   readonly optionTexts: Map<Option, string[]> = new Map();
   /** What the last parse found; set on the root. */
@@ -226,19 +226,26 @@ export class Command extends Commander {
       // the list of all commands is long, so a newcomer's come before it, and the details after
       const [usage, summary, details, ...lists] = text.trimEnd().split("\n\n");
       const start = `Start here:\n${examples.join("").trimEnd()}`;
-      const isBrief = this.prefersBriefHelp && !this.args.includes("--all");
-      const rest = isBrief ? this.#commandIndex() : [...lists, details];
-      return `${[usage, summary, start, ...rest].join("\n\n")}\n`;
+      const isBrief = this.mainUses.size > 0 && !this.args.includes("--all");
+      const rest = isBrief ? this.#briefHelp(start) : [start, ...lists, details];
+      return `${[usage, summary, ...rest].join("\n\n")}\n`;
     }
     return examples.length === 0 ? text : `${text}\nExamples:\n${examples.join("")}`;
   }
 
-  /** Returns paragraphs that name all subcommands, and say how to learn more. */
-  #commandIndex(): string[] {
-    const list = `Commands: ${this.#visibleNames.join(", ")}`;
+  /** Returns the paragraphs of the short help. `start` comes late, so that it stays on a small screen. */
+  #briefHelp(start: string): string[] {
+    const listed = [...this.mainUses.values()].flat();
+    const width = Math.max(...listed.map((name) => name.length));
+    const lineOf = (name: string): string =>
+      `  ${name.padEnd(width)}  ${findSubcommand(this, name)?.summary() ?? ""}`;
+    const more = this.#visibleNames.length - listed.length;
     return [
-      this.createHelp().boxWrap(list, 78).replaceAll("\n", "\n  "),
-      'Run "coterie help COMMAND" for one of them, or "coterie help --all" for all.',
+      ...this.mainUses
+        .entries()
+        .map(([title, names]) => [`${title}:`, ...names.map(lineOf)].join("\n")),
+      start,
+      `Run "coterie help COMMAND" for details, or "coterie help --all" for ${more} more.`,
     ];
   }
 

@@ -28,6 +28,8 @@ export type CommandGroup = {
 /** All that a program has at its first word. */
 export type CommandList = {
   readonly groups: readonly CommandGroup[];
+  /** @internal The commands that `help` lists without `--all`, by the titles of their uses. */
+  readonly mainUses?: Readonly<Record<string, readonly string[]>>;
   /** First words that people try, with the command they mean. */
   readonly synonyms: Readonly<Record<string, string>>;
   /** Loads the commands of plugins for `help`, and when the first word is none of the others. */
@@ -62,7 +64,7 @@ export async function main(
   return code;
 }
 
-export function createProgram({ groups, synonyms }: CommandList, io: Io): Command {
+export function createProgram({ groups, mainUses = {}, synonyms }: CommandList, io: Io): Command {
   const root = createRoot()
     .summary("a peer-to-peer network of your own machines, with shared state and no server")
     .description(
@@ -81,7 +83,7 @@ export function createProgram({ groups, synonyms }: CommandList, io: Io): Comman
     .synonyms(synonyms)
     .configureOutput({ writeOut: (text) => io.stdout.write(text) })
     .hook("preSubcommand", (_root, command) => (command as Command).load());
-  root.prefersBriefHelp = io.stdout.isTTY === true;
+  for (const [title, names] of Object.entries(mainUses)) root.mainUses.set(title, names);
   for (const group of groups) addCommands(root, group);
   completionCommands(root);
   return root;
@@ -104,7 +106,13 @@ async function addPluginCommands(
   const isKnown = root.commands.some((command) => command.name() === name);
   if (operands.length === 0 || isKnown || plugins === undefined) return;
   try {
-    addCommands(root, await plugins(resolveDataDir(root.opts()["dataDir"], io.env)));
+    const group = await plugins(resolveDataDir(root.opts()["dataDir"], io.env));
+    addCommands(root, group);
+    if (group.commands.length > 0)
+      root.mainUses.set(
+        group.title,
+        group.commands.map((command) => command.name),
+      );
     addVerbAliases(root);
   } catch (error) {
     if (name !== undefined) throw error;

@@ -276,20 +276,22 @@ describe("the commands", () => {
 });
 
 test("the root help begins with a newcomer's commands and ends with the exit codes", async () => {
-  expect((await runPiped(["help"], "/d")).out).toMatch(
+  expect((await runPiped(["help", "--all"], "/d")).out).toMatch(
     /^(?:.+\n\n){2}Start here:\n[^]*\n\nExit codes: .*\n.*\n$/,
   );
 });
 
 test.each([[[]], [["help"]], [["--help"]]])(
-  "on a terminal, %j fits one screen with the prompt, and names every command",
+  "%j lists only the main commands, on a terminal and in a pipe",
   async (words: string[]) => {
     const { out } = await runOnTerminal(words, "/d");
     const lines = out.split("\n");
-    expect(lines.length).toBeLessThanOrEqual(24);
+    expect(lines.length).toBeLessThan(50);
     expect(lines.filter((line) => line.length > 80)).toEqual([]);
-    const names = commands.groups.flatMap((group) => group.commands.map(({ name }) => name));
-    expect(out.split(/[\s,]+/)).toEqual(expect.arrayContaining(names));
+    expect((await runPiped(words, "/d")).out).toBe(out);
+    const listed = out.match(/(?<=^ {2})[a-z]+(?= {2,}\w)/gm) ?? [];
+    expect(listed).toEqual(Object.values(commands.mainUses!).flat());
+    expect(listed.length).toBeLessThanOrEqual(16);
     const steps = out.match(/(?<=^ {2}coterie ).*?(?= +#)/gm) ?? [];
     expect(steps.length).toBeGreaterThan(4);
     for (const step of steps) await accepted(...step.split(" "));
@@ -301,8 +303,11 @@ test.each(["dht", "gossip"])("help %s leads to the tour of the network", async (
   expect((await runPiped(["help", topic], "/d")).out).toContain("how-the-network-works.md");
 });
 
-test("help --all shows a terminal what a pipe gets", async () => {
-  expect(await runOnTerminal(["help", "--all"], "/d")).toEqual(await runPiped(["help"], "/d"));
+test("help --all names every command", async () => {
+  const { out } = await runOnTerminal(["help", "--all"], "/d");
+  const names = commands.groups.flatMap((group) => group.commands.map(({ name }) => name));
+  expect(out.match(/(?<=^ {2})[a-z-]+/gm)).toEqual(expect.arrayContaining(names));
+  expect(out.split("\n").filter((line) => line.length > 80)).toEqual([]);
 });
 
 test.each([
