@@ -1,4 +1,6 @@
 /** `coterie peers --dht`, `--find` and `--providers`. */
+import { idEndCharsMin } from "../../../core/short-peer-id.ts";
+import { memberNames } from "../../../cli/member-names.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { escapeText, plural, shortPeerId } from "../../../cli/format.ts";
 import type { Column } from "../../../cli/table.ts";
@@ -50,7 +52,9 @@ export async function findMember(call: CommandContext, member: string): Promise<
       ? `no address of ${nameOf(lookup)} is known`
       : `${nameOf(lookup)} is known at ${addresses.join(", ")}, but unreachable`;
   throw new CoterieError("UNREACHABLE", problem, {
-    hint: call.runnable(`if it runs elsewhere: coterie ping ${lookup.peerId} --address HOST`),
+    hint: call.runnable(
+      `if it runs elsewhere: coterie ping ${lookup.peerId.slice(-idEndCharsMin)} --address HOST`,
+    ),
   });
 }
 
@@ -62,22 +66,39 @@ export async function findProviders(call: CommandContext, what: string): Promise
   if (out.json) await out.printJson(lookup);
   else {
     const lines = [`looking for ${root} at distance ${lookup.distanceBits}`];
-    for (const step of steps.toSorted((a, b) => a.hop - b.hop)) {
+    for (const step of oncePerPeer(steps).toSorted((a, b) => a.hop - b.hop)) {
       const found = step.providers && (step.providers.map(nameOf).join(", ") || "no provider");
       if (step.hop === 0) lines.push(`this node's records: ${found}`);
       else lines.push(stepText(step, found, step.route === "closest" ? " directly" : ""));
     }
     if (steps.length === 0) lines.push(nobodyToAsk);
-    for (const { inDht, isHolder, ...peer } of providers) {
+    const { members } = await client.request("GET /v1/members");
+    const labelOf = memberNames(members, Infinity);
+    const listed = providers.map(({ inDht, isHolder, peerId, name }) => {
       const sources = [inDht && "found in the DHT", isHolder && "reported a copy by gossip"];
-      lines.push(`provider ${nameOf(peer)}: ${sources.filter(Boolean).join(", and ")}`);
-    }
-    for (const line of lines) await out.printWrapped(escapeText(line));
+      const status = members.find((member) => member.peerId === peerId)?.status ?? "no member";
+      const mark = status === "alive" ? "" : ` (${status})`;
+      return `provider ${labelOf(peerId, name ?? "")}${mark}: ${sources.filter(Boolean).join(", and ")}`;
+    });
+    for (const line of [...lines, ...listed.toSorted()]) await out.printWrapped(escapeText(line));
   }
   if (providers.length > 0) return;
   throw new CoterieError("NOT_FOUND", "no member is known to provide it", {
     hint: call.runnable("only whole shares are announced; list them with: coterie share ls"),
   });
+}
+
+type ProviderStep = Pick<LookupStep, "peerId"> & {
+  readonly route: string;
+  readonly providers: readonly unknown[] | null;
+};
+
+/** The lookup and the direct requests often ask the same peer. The fuller answer is shown, or else that of the lookup. */
+function oncePerPeer<Step extends ProviderStep>(steps: readonly Step[]): Step[] {
+  const worth = ({ providers, route }: Step): number =>
+    2 * (providers?.length ?? -1) + Number(route === "lookup");
+  const byPeer = Map.groupBy(steps, ({ peerId }) => peerId);
+  return [...byPeer.values()].map((same) => same.reduce((a, b) => (worth(b) > worth(a) ? b : a)));
 }
 
 function nameOf({ name, peerId }: Pick<Lookup, "name" | "peerId">): string {
