@@ -1,5 +1,6 @@
 /** Adding, joining, pausing and leaving folders. */
-import { basename, resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { join as joinPath, basename, resolve } from "node:path";
 import type { CommandContext } from "../../../../cli/context.ts";
 import { humanBytes, plural } from "../../../../cli/format.ts";
 import { requestNames } from "../../../../cli/request-names.ts";
@@ -53,6 +54,8 @@ export async function add(
 const namedMax = 5;
 
 async function noteGitignore(call: CommandContext, folder: FolderDetails): Promise<void> {
+  if (existsSync(joinPath(folder.path, ".git")))
+    call.out.noteUnlessJson(".git is left out: other machines get the files, but not the commits.");
   if (folder.gitignore !== true || call.out.json) return;
   const paths = await ignoredByGit(folder.path, namedMax + 1);
   if (paths.length === 0) return;
