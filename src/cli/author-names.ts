@@ -17,6 +17,11 @@ export async function authorNames(
   return memberNames((await readForNote(call, () => requestAuthors(client))) ?? []);
 }
 
+/** As `authorNames`, but whole and also in a pipe, for output that is only meant for people. */
+export async function fullNames({ client }: CommandContext): Promise<NameOf> {
+  return memberNames(await requestAuthors(client), Infinity);
+}
+
 async function requestAuthors(client: Client): Promise<{ peerId: string; name: string }[]> {
   const { members } = await client.request("GET /v1/members/names");
   return members.map(({ peerId, name, removed }) => ({

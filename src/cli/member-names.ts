@@ -33,6 +33,29 @@ export function listNames(nameOf: NameOf, names: readonly string[], ids: readonl
   return (distinct.some((name) => name.includes(" …")) ? distinct.toSorted() : names).join(", ");
 }
 
+/**
+ * Orders by name, with `node-2` before `node-10`, and peers without a name last.
+ * `localeCompare` would load ICU's data, which is slow.
+ */
+export function sortedByName<Named extends { readonly name: string | null }>(
+  items: readonly Named[],
+): Named[] {
+  const keyOf = ({ name }: Named): string =>
+    (name || "\uffff").toLowerCase().replaceAll(/\d+/g, (digits) => digits.padStart(12, "0"));
+  return items
+    .map((item) => ({ item, key: keyOf(item) }))
+    .toSorted((a, b) => Number(a.key > b.key) - Number(a.key < b.key))
+    .map(({ item }) => item);
+}
+
+/** Lists access rules in order, with their members by name. */
+export function listRules(nameOf: NameOf, rules: readonly string[]): string {
+  const shown = rules.map((rule) =>
+    rule === "all" || rule.startsWith("tag:") ? rule : nameOf(rule),
+  );
+  return shown.toSorted().join(", ");
+}
+
 /** Copies a report about members, with the names to print. */
 export function withNames<
   Report extends { readonly members: readonly { peerId: string; name: string }[] },

@@ -8,6 +8,11 @@ import type { Io } from "./output.ts";
 
 export { quote };
 
+/** Returns the command with these words, each quoted for the user's shell. */
+export function commandOf(...words: readonly string[]): string {
+  return `coterie ${words.map((word) => quote(word)).join(" ")}`;
+}
+
 /** Commands that do not use the data directory. */
 const withoutNode = /^(?:completion|help|testnet)\b/;
 

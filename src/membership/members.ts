@@ -114,6 +114,11 @@ export class MemberList {
     return standing === undefined || standing.kind === "removed";
   }
 
+  /** @internal */
+  isRemoved(peer: PeerId): boolean {
+    return this.#roster?.standingOf(peer)?.kind === "removed";
+  }
+
   /** All peers with metadata, members or not. */
   all(): PeerId[] {
     return [...this.#metadata.keys()];
@@ -160,16 +165,12 @@ export class MemberList {
     const name = this.name(peer) ?? "";
     if (name === "") return shortPeerId(peer);
     // A machine that has replaced a removed one keeps the plain name.
-    const isShared = this.namesakes(peer).some(
-      (other) => this.#isStranger(peer) || !this.#isStranger(other),
-    );
+    const isRival = (other: PeerId): boolean =>
+      other !== peer && (this.#isStranger(peer) || !this.#isStranger(other));
+    const isShared = this.#metadata
+      .entries()
+      .some(([other, metadata]) => isSameText(metadata.name, name) && isRival(other));
     return isShared ? `${name} ${shortPeerId(peer)}` : name;
-  }
-
-  /** @internal The other peers with the same name, removed ones included. */
-  namesakes(peer: PeerId): PeerId[] {
-    const name = this.name(peer) ?? "";
-    return this.all().filter((other) => other !== peer && isSameText(this.name(other)!, name));
   }
 
   /**

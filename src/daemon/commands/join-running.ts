@@ -1,4 +1,5 @@
 /** `coterie join` while the daemon runs. The daemon does the work, and completes it even if this command ends. */
+import { warnOfTakenName } from "./taken-name.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { ProgressLine } from "../../cli/output.ts";
 import { CoterieError, exitCodes } from "../../core/errors.ts";
@@ -48,7 +49,7 @@ export async function joinRunning(
       hint: "to try again, run: coterie restart",
     });
   }
-  if (isAdmitted) await warnOfWrongClock(call);
+  if (isAdmitted) await Promise.all([warnOfWrongClock(call), warnOfTakenName(call)]);
   return isAdmitted && !isPending(previous) ? exitCodes.ok : exitCodes.partial;
 }
 

@@ -1,10 +1,11 @@
 /** Commands that make a data directory a node of a network, or take it out of one. Only `join` works while the daemon runs. */
 import { Option } from "commander";
+import { isPlainName } from "../../cli/member-argument.ts";
 import type { Command } from "../../cli/command.ts";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { readSecret, readTicket } from "../../cli/input.ts";
-import { runnableCommands } from "../../cli/next-steps.ts";
+import { runnableCommands, commandOf } from "../../cli/next-steps.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import type { Joined } from "../switch-network.ts";
 import { isLocked } from "../../host/data-dir/lock.ts";
@@ -166,7 +167,7 @@ async function joinStopped(
 
 async function leave(call: CommandContext, { yes }: { readonly yes?: boolean }): Promise<void> {
   const { io, out } = call;
-  const { leaveNetwork } = await import("../setup.ts");
+  const { leaveNetwork, readConfig } = await import("../setup.ts");
   const isStopped = !isLocked(call.dataDir); // otherwise leaving is refused
   const losses = isStopped ? await networkLosses(call, false) : [];
   await warnOrAsk(call, { ...leavingWords(false), question: "Leave anyway?", losses, yes });
@@ -176,8 +177,13 @@ async function leave(call: CommandContext, { yes }: { readonly yes?: boolean }):
   await out.printWrapped(
     `left network ${escapeText(name)}; everything is kept in ${escapeText(keptIn)}`,
   );
+  const own = await readConfig(call.dataDir).then(
+    ({ config }) => config.node.name,
+    () => "",
+  );
+  const removal = commandOf("members", "remove", isPlainName(own) ? own : "NAME");
   await out.printWrapped(
-    "The others list this node as offline. If it will not return, an admin should run: coterie members remove NAME",
+    `The others list this node as offline. If it will not return, an admin should run: ${removal}`,
   );
   await out.printWrapped(`Next: ${call.commandLine("join")}`);
   return out.printWrapped(`To return: ${runnableCommands("coterie up", io, keptIn)}`);

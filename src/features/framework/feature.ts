@@ -28,6 +28,7 @@ import type { MemberList } from "../../membership/members.ts";
 import type { Membership } from "../../membership/membership.ts";
 import type { Node } from "../../node.ts";
 import type { Joins } from "./join-schema.ts";
+import type { Mention, Succession } from "./succession.ts";
 import type { Problem } from "./problem.ts";
 
 export type Feature<Api = unknown> = {
@@ -67,6 +68,8 @@ export type RunningFeature<Api = unknown> = {
   answerers?(): readonly Answerer[];
   /** What only some members keep, whether or not this node does, for farewells. Namespaces and folders are covered already. */
   holdings?(): Iterable<Holding>;
+  /** @internal What names a member that is about to be removed, for `members remove`. */
+  mentions?(succession: Succession): readonly Mention[];
   /** @internal What no data set covers, and would be lost with this machine, for a `coterie sync` of all data. */
   wipeRisks?(): readonly WipeRisk[];
   /** Names of its files in the data directory that a backup holds, such as `services.json`. They must be text. */

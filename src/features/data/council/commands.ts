@@ -1,3 +1,4 @@
+import { sortedByName } from "../../../cli/member-names.ts";
 import type { Command } from "../../../cli/command.ts";
 import { readForNote } from "../../../cli/confirmations.ts";
 import type { CommandContext } from "../../../cli/context.ts";
@@ -101,7 +102,7 @@ async function list({ client, out }: CommandContext): Promise<void> {
 async function printCouncils(out: CommandContext["out"], councils: readonly CouncilView[]) {
   if (out.json) return out.printJson({ councils });
   const rows = councils.flatMap(({ name, voters }) =>
-    voters.map((voter) => ({ council: name, ...voter })),
+    sortedByName(voters).map((voter) => ({ council: name, ...voter })),
   );
   return out.printTable(
     [

@@ -2,6 +2,8 @@
  * Decisions that need a majority: registers that are linearizable, and leases. A council of one to seven members decides; see
  * docs/internals/coordination.md, "Councils".
  */
+import { councilMentions } from "./succession.ts";
+import { changeLogger, type Facts } from "../../framework/change-logger.ts";
 import { decodeUtf8, encodeUtf8 } from "../../../core/codec.ts";
 import { ranks } from "../../../trust/statement.ts";
 import type { Feature } from "../../framework/feature.ts";
@@ -67,10 +69,13 @@ export const feature: Feature<CouncilApi> = {
       return new Uint8Array();
     });
     const stopAnswering = net.bulk.on(councilPurpose, links);
-    const stopFollowing = context.node.onChange(
-      () => node.onDirectoryChanged(),
-      directoryNamespace,
+    const logVoters = changeLogger(context.log, "voters changed", () =>
+      voterFacts(councils, nameOf),
     );
+    const stopFollowing = context.node.onChange(() => {
+      node.onDirectoryChanged();
+      logVoters();
+    }, directoryNamespace);
     const stopWatching = members.onChange((peers) => {
       for (const peer of peers) node.onMember(peer, members.isConnected(peer));
     });
@@ -87,6 +92,7 @@ export const feature: Feature<CouncilApi> = {
           holders: voters.voters.map(({ peer }) => peer),
           needsMajority: true,
         })),
+      mentions: (succession) => councilMentions(context, councils, succession),
       wipeRisks: () => councilWipeRisks(context, councils),
       stop() {
         stopWatching();
@@ -99,3 +105,13 @@ export const feature: Feature<CouncilApi> = {
     };
   },
 };
+
+function voterFacts(councils: Councils, nameOf: (peer: string) => string): Facts {
+  return new Map(
+    councils.all().map(({ id, name, voters }) => {
+      const peers = voters.voters.map(({ peer }) => peer).toSorted();
+      const fields = () => ({ council: name, voters: peers.map(nameOf).toSorted().join(",") });
+      return [[id, ...peers].join(), fields];
+    }),
+  );
+}

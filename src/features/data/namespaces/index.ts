@@ -1,4 +1,6 @@
 /** Private namespaces: creating, joining and managing them. Their data is served by the routes of each type. */
+import { policyMentions } from "./succession.ts";
+import { logAccessChanges } from "./access-log.ts";
 import { plural } from "../../../cli/format.ts";
 import { scopeDataSets } from "../../../durability/scope-data.ts";
 import { feature as counters } from "../counters/index.ts";
@@ -35,17 +37,21 @@ export const feature: Feature = {
     const [forwarder, server] = [new Forwarder(context), new HolderServer(context)];
     const stopServing = context.net.bulk.on(forwardPurpose, server);
     apiOf(context, notices).watch(joinedNamespaces(context));
+    const stopLogging = logAccessChanges(context);
     return {
       intercept: (route, request) => forwarder.intercept(route, request),
       drain: () =>
         [server.drain()].filter(Boolean).map((count) => plural(count, "forwarded request")),
       stop: () => {
+        stopLogging();
         stopServing();
         server.stop();
         forwarder.stop();
       },
       routes: namespaceRoutes(context),
       dataSets: () => scopeDataSets(context.node.scopes, context.clock),
+      mentions: (succession) =>
+        context.node.scopes.policies.all().flatMap((policy) => policyMentions(policy, succession)),
       status: () => ({
         held: heldSummaries(context),
         problems: messagesOf(problemsOf(context)),

@@ -1,4 +1,6 @@
 import { Argument } from "commander";
+import { sortedByName } from "../../../cli/member-names.ts";
+import { printMentions, removalNotes } from "./removal-text.ts";
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import {
@@ -283,10 +285,11 @@ async function listMembers(
   const answer = await client.request("GET /v1/members", { query });
   if (out.json) return out.printJson(answer);
   const usual = memberColumns(Date.now(), shownColumns(answer.members, out));
-  return out.printTable(addresses ? [...usual, addressColumn] : usual, answer.members, [
-    "RTT",
-    "CONNECTED",
-  ]);
+  return out.printTable(
+    addresses ? [...usual, addressColumn] : usual,
+    sortedByName(answer.members),
+    ["RTT", "CONNECTED"],
+  );
 }
 
 async function watchMembers({ client, out }: CommandContext, query: MembersQuery): Promise<void> {
@@ -316,13 +319,6 @@ type MemberChange = FreshDocsOptions & {
   readonly signer: { readonly rootKey?: string };
 };
 
-const listedMax = 5;
-
-function listText(words: readonly string[]): string {
-  const more = words.length - listedMax;
-  return words.slice(0, listedMax).join(", ") + (more > 0 ? ` and ${more} more` : "");
-}
-
 /** Each returns what to print as JSON and as text. */
 const actions = {
   forget: async ({ client }: CommandContext, { member }: MemberChange) => {
@@ -341,40 +337,9 @@ const actions = {
       preview: (timeoutMs) => client.request("POST /v1/members/losses", { ...input, timeoutMs }),
       apply: () => client.request("POST /v1/members/remove", input),
     });
-    const { admitted, offline, removed, waiting, written } = json;
-    const { council } = await client.request("GET /v1/status");
     const { invitations } = await client.request("GET /v1/invitations");
-    const open = invitations.map((invitation) => invitation.id.slice(0, 8));
-    const lines = [
-      `${nameOf(json)} was removed`,
-      ...(offline.length > 0
-        ? [`Offline, to be notified when they connect: ${offline.join(", ")}`]
-        : []),
-      ...(written.length > 0
-        ? [`Its recent writes, which you may want to check: ${listText(written)}`]
-        : []),
-      ...(admitted.length > 0
-        ? [`It admitted these members, which remain: ${admitted.join(", ")}`]
-        : []),
-      ...(json.wasAdmin && !isVoid
-        ? ["If its key may be compromised, run this again with --void."]
-        : []),
-      ...(waiting.length > 0 ? [`These need to be readmitted: ${waiting.join(", ")}`] : []),
-      ...(isVoid && removed.length > 0
-        ? [
-            `These stay removed, as it removed them: ${removed.join(", ")}`,
-            "If a thief did that, readmit each of them: coterie members readmit NAME",
-          ]
-        : []),
-      ...(open.length > 0
-        ? [
-            `A newcomer trusts the machines that its ticket names. These open tickets may name this one: ${listText(open)}`,
-            "Replace them, and tell their holders not to use them: coterie invite revoke ID; coterie invite",
-          ]
-        : []),
-      ...(json.wasAdmin ? ["Tell anyone who has a ticket from it not to use that ticket."] : []),
-      ...council.problems,
-    ];
+    const tickets = invitations.map((invitation) => invitation.id.slice(0, 8));
+    const lines = [`${nameOf(json)} was removed`, ...removalNotes(json, isVoid, tickets)];
     return { json, text: lines.join("\n") };
   },
   readmit: async (call: CommandContext, { member, signer, ...options }: MemberChange) => {
@@ -411,7 +376,7 @@ const actions = {
 };
 
 function nameOf({ name, peerId }: { readonly name: string; readonly peerId: string }): string {
-  return name === "" ? peerId : name;
+  return name || shortPeerId(peerId);
 }
 
 async function changeMember(
@@ -430,6 +395,7 @@ async function changeMember(
   // the first line begins with the member's name, which may be "coterie"
   for (const [at, line] of text.split("\n").entries())
     await out.printWrapped(escapeText(at === 0 ? line : call.runnable(line)));
+  if ("mentions" in json) await printMentions(call, json);
 }
 
 export function pathText(peer: Pick<Peer, "path" | "relay" | "transport">): string {
@@ -485,7 +451,10 @@ async function peers(call: CommandContext, options: PeersOptions): Promise<void>
   const answer = await client.request("GET /v1/peers");
   if (out.json) return out.printJson(answer);
   const hasProxy = answer.peers.some(({ proxy }) => proxy !== undefined);
-  await out.printTable(hasProxy ? [...peerColumns, proxyColumn] : peerColumns, answer.peers);
+  await out.printTable(
+    hasProxy ? [...peerColumns, proxyColumn] : peerColumns,
+    sortedByName(answer.peers),
+  );
   if (answer.peers.length === 0)
     out.noteOnTerminal(`no peers yet; see ${call.commandLine("doctor")}`);
 }

@@ -1,4 +1,5 @@
 /** Who belongs to the network: members, invitations and ranks, and the peers that this node is connected to. */
+import { logMembership } from "./membership-log.ts";
 import { ranks } from "../../../trust/statement.ts";
 import type { DoctorCheckResult, Feature, FeatureContext } from "../../framework/feature.ts";
 import { dhtRoutes } from "./dht-routes.ts";
@@ -22,6 +23,7 @@ export const feature: Feature = {
       ...faultRoutes(context),
     ],
     checks: async () => [checkMembership(context), checkOwners(context)],
+    stop: logMembership(context),
   }),
 };
 

@@ -1,5 +1,7 @@
 /** Routes with which admins and owners remove, promote, tag and readmit members. */
 import { type Static, Type } from "typebox";
+import { mentionsOf } from "./succession.ts";
+import { Mention } from "../../framework/succession.ts";
 import { jsonReply } from "../../../api/reply.ts";
 import { RankName } from "../../../api/schema.ts";
 import { defineRoute } from "../../../api/route.ts";
@@ -107,6 +109,11 @@ export const RankChange = Type.Object(
     written: Type.Array(Type.String(), {
       description: `what a removed member wrote since it was last heard from, or in the last day: NAMESPACE/KEY, ${writtenMax} at most`,
     }),
+    mentions: Type.Optional(
+      Type.Array(Mention, {
+        description: "after a removal: what names the member, as far as this node can see",
+      }),
+    ),
     ...lossesField,
   },
   { title: "RankChange" },
@@ -432,7 +439,8 @@ export function rankRoutes(context: RanksContext & LossContext) {
       response,
       handle: async ({ body }) => {
         const losses = await accessLosses(context, planChange(context, body.value));
-        return jsonReply({ ...(await removeMember(context, body.value)), losses });
+        const mentions = mentionsOf(context, findPeer(context, body.value.member));
+        return jsonReply({ ...(await removeMember(context, body.value)), mentions, losses });
       },
     }),
     defineRoute("POST /v1/members/losses", {

@@ -4,6 +4,8 @@
  */
 import { mkdir } from "node:fs/promises";
 import { isDeepStrictEqual } from "node:util";
+import { rulesText } from "../../../membership/access.ts";
+import { lendingMentions } from "./succession.ts";
 import { BackgroundTask } from "../../../core/background-task.ts";
 import { onTick } from "../../../core/ticks.ts";
 import { feature as council } from "../../data/council/index.ts";
@@ -99,6 +101,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> 
   const change = async (settings: LendingSettings | undefined): Promise<void> => {
     if (settings === undefined) await lending.end();
     else await lending.change(settings);
+    log.info("lending changed", { to: rulesText(lending.settings?.to ?? [], context.members) });
     await applySettings();
   };
   const stopServing = serveSubmitters(context, localWorker);
@@ -123,7 +126,8 @@ async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> 
     status: () => ({ unfinished: jobs.unfinished, lent: localWorker.running().length }),
     gauges: () => gaugesOf(jobs, localWorker),
     problems: () => problemsOf(lending, localWorker),
-    checks: async () => [await check(lending, localWorker)],
+    checks: async () => [await check(context, lending, localWorker)],
+    mentions: (succession) => lendingMentions(lending.settings, succession),
     wipeRisks: () => jobWipeRisks(jobs.list()),
     backupFiles: ["lending.json"],
     drain: () => underWay(localWorker.drain(), "job"),
@@ -196,7 +200,11 @@ function problemsOf(lending: Lending, { problem }: LocalWorker): Problem[] {
   return [warning("JOBS_UNAVAILABLE", `jobs cannot run here: ${problem}`, seeDetails)];
 }
 
-async function check(lending: Lending, localWorker: LocalWorker): Promise<DoctorCheckResult> {
+async function check(
+  { members }: FeatureContext,
+  lending: Lending,
+  localWorker: LocalWorker,
+): Promise<DoctorCheckResult> {
   const name = "jobs";
   if (lending.problem !== undefined) {
     return { name, verdict: "warn", detail: lending.problem, remedy: lendAgain };
@@ -207,7 +215,7 @@ async function check(lending: Lending, localWorker: LocalWorker): Promise<Doctor
   }
   const { problem } = await localWorker.examine();
   if (problem === null) {
-    const detail = `accepted from ${settings.to.join(", ") || "this node"}`;
+    const detail = `accepted from ${rulesText(settings.to, members) || "this node"}`;
     return { name, verdict: "ok", detail, remedy: null };
   }
   return { name, verdict: "warn", detail: problem, remedy: seeDetails };

@@ -1,4 +1,5 @@
 /** Schedules: commands that this node runs at certain times. With a council, each time on one machine only. */
+import { scheduleMentions } from "./times-records.ts";
 import { plural } from "../../../cli/format.ts";
 import { feature as council } from "../../data/council/index.ts";
 import type { Feature, Gauge } from "../../framework/feature.ts";
@@ -21,6 +22,7 @@ export const feature: Feature = {
       gauges: () => [failingGauge(schedules)],
       checks: async () =>
         checksOf("schedules", schedules.problems, plural(schedules.count, "schedule")),
+      mentions: (succession) => scheduleMentions(context, succession),
       backupFiles: ["schedules.json"],
       drain: () => schedules.drain(),
       stop: () => schedules.stop(),

@@ -5,9 +5,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Static, Type } from "typebox";
 import { Check } from "typebox/schema";
+import { commandOf } from "../../../cli/next-steps.ts";
+import { durationText } from "../../../core/units.ts";
 import { encodeUtf8 } from "../../../core/codec.ts";
-import { getRecord, recordChange } from "../../../crdt/record.ts";
+import { getRecord, recordChange, listRecords } from "../../../crdt/record.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
+import type { Mention, Succession } from "../../framework/succession.ts";
 import { type ScheduleSettings, When } from "./routes.ts";
 import { ownFields, schedulesNamespace } from "./run-records.ts";
 import type { Ticks } from "./ticks.ts";
@@ -19,6 +22,8 @@ const Times = Type.Object({
   when: When,
   offsets: Type.Optional(Type.Unknown()),
 });
+
+const mentionedMax = 1_000;
 
 type Context = Pick<
   FeatureContext,
@@ -77,6 +82,31 @@ export function timesProblem(
   );
   if (shifted.length === 0) return undefined;
   return `Node has different rules for ${when.timeZone} on ${namesOf(shifted)}, so it may run twice: use the same version of Node on all machines, or give the times in UTC`;
+}
+
+/** Lists the schedules that the member runs with a council. Its other schedules, and all its commands, are known only to it. */
+export function scheduleMentions({ state }: Context, { peer }: Succession): Mention[] {
+  const { items } = listRecords(state, schedulesNamespace, { prefix: "", limit: mentionedMax });
+  return items.flatMap((record) => {
+    const times = ownFields(record, Times).find(({ peerId }) => peerId === peer)?.value;
+    if (times === undefined) return [];
+    const { council, when } = times;
+    const timing =
+      "cron" in when
+        ? ["--cron", when.cron, "--tz", when.timeZone]
+        : ["--every", durationText(when.everyMs)];
+    const command = commandOf(
+      "schedule",
+      "add",
+      record.key,
+      ...timing,
+      "--council",
+      council,
+      "--",
+      "COMMAND",
+    );
+    return { what: `its schedule ${record.key}`, command, onSuccessor: true };
+  });
 }
 
 function timesOfMachines({ state }: Context, schedule: string) {

@@ -1,9 +1,9 @@
 import type { ForwardView, ServiceListItem, ServiceProvider, ServiceStatus } from "./routes.ts";
-import { authorNames } from "../../../cli/author-names.ts";
+import { fullNames } from "../../../cli/author-names.ts";
 import type { Command } from "../../../cli/command.ts";
 import type { CommandContext } from "../../../cli/context.ts";
 import { humanBytes, humanDuration, plural, shortPeerId } from "../../../cli/format.ts";
-import type { NameOf } from "../../../cli/member-names.ts";
+import { listRules, type NameOf, sortedByName } from "../../../cli/member-names.ts";
 import {
   choiceOption,
   parseCountOption,
@@ -158,7 +158,7 @@ async function expose(call: CommandContext, name: string, options: ExposeOptions
   };
   const exposed = await client.request("PUT /v1/services/{name}/exposure", { name, json });
   if (out.json) return out.printJson(exposed);
-  out.note(exposedNote(exposed));
+  out.note(exposedNote(exposed, await fullNames(call)));
   if (exposed.providers.length > 1 && !exposed.exposed?.pool) {
     const others = namesOf(exposed.providers.filter(({ self }) => !self));
     out.note(`${name} is also provided by ${others}; ${name}@MEMBER selects one provider`);
@@ -168,7 +168,7 @@ async function expose(call: CommandContext, name: string, options: ExposeOptions
 }
 
 function namesOf(providers: readonly ServiceProvider[]): string {
-  const names = providers.map(({ name, peerId }) => name ?? peerId).toSorted();
+  const names = providers.map(({ name, peerId }) => name ?? shortPeerId(peerId)).toSorted();
   return names.length > 5 ? plural(names.length, "member") : names.join(", ");
 }
 
@@ -201,9 +201,12 @@ function noteCheck(call: CommandContext, { exposed }: ServiceStatus): void {
   call.out.note(call.runnable(problem.fix));
 }
 
-function exposedNote({ name, exposed }: ServiceStatus): string {
+function exposedNote(
+  { name, exposed }: Pick<ServiceStatus, "name" | "exposed">,
+  nameOf: NameOf,
+): string {
   const allow = exposed?.allow ?? [];
-  const who = allow.length === 0 ? "no member yet (see --allow)" : allow.join(", ");
+  const who = allow.length === 0 ? "no member yet (see --allow)" : listRules(nameOf, allow);
   return `${name} points to ${exposed?.target ?? "-"}; allowed: ${who}`;
 }
 
@@ -278,11 +281,18 @@ async function status(
 async function printStatus(call: CommandContext, answer: ServiceStatus): Promise<void> {
   const { out } = call;
   if (out.json) return out.printJson(answer);
-  await out.printTable(providerColumns, answer.providers);
-  for (const line of localUseTexts(answer, await authorNames(call))) out.noteOnTerminal(line);
+  const nameOf = await fullNames(call);
+  const named = answer.providers.map((each) => ({
+    ...each,
+    name: nameOf(each.peerId, each.name ?? ""),
+  }));
+  const providers = sortedByName(named);
+  // Scripts keep the plain names, and the order of the peer ids.
+  await out.printTable(providerColumns, out.tty ? providers : answer.providers);
+  for (const line of localUseTexts(answer, nameOf)) out.noteOnTerminal(line);
   for (const { lan } of answer.forwards) if (lan) out.note(lanPortText(lan));
-  for (const { name: member, peerId, self, found } of answer.providers) {
-    if (!self && found !== undefined) out.note(`health check on ${member ?? peerId}: ${found}`);
+  for (const { name: member, self, found } of providers) {
+    if (!self && found !== undefined) out.note(`health check on ${member}: ${found}`);
   }
   noteCheck(call, answer);
   if (answer.exposed?.check?.problem === undefined) noteProblem(call, answer);
@@ -293,9 +303,7 @@ function localUseTexts({ url, exposed, forwards, name }: ServiceStatus, nameOf: 
   const lines = url === null ? [] : [`gateway: ${url}`];
   if (exposed !== null) {
     const { open, tunnels, refused, bytesIn, bytesOut, up } = exposed;
-    lines.push(
-      `here: ${exposedNote({ name, exposed } as ServiceStatus)}${up ? "" : " (unhealthy)"}`,
-    );
+    lines.push(`here: ${exposedNote({ name, exposed }, nameOf)}${up ? "" : " (unhealthy)"}`);
     lines.push(
       `      ${open} open of ${plural(tunnels, "stream")}, ${refused} refused, ` +
         `${humanBytes(bytesIn)} in, ${humanBytes(bytesOut)} out`,

@@ -2,6 +2,7 @@
  * Services: programs on members' machines that other members reach by name. A provider exposes a service; clients forward a
  * local port to it, or open it in a browser through the gateway. Connections travel through tunnels between the two members.
  */
+import { serviceMentions } from "./succession.ts";
 import type { Feature } from "../../framework/feature.ts";
 import { feature as files } from "../../files/shares/index.ts";
 import { independent, type Problem, warning } from "../../framework/problem.ts";
@@ -36,6 +37,7 @@ export const feature: Feature<{ list(): ServiceList }> = {
       routes: serviceRoutes(services),
       status: () => servicesSummary(services),
       problems: () => problemsOf(services),
+      mentions: (succession) => serviceMentions(services, succession),
       backupFiles: ["services.json", "lan.json"],
       drain: () => underWay(services.drain(), "service connection"),
       stop: () => services.stop(),

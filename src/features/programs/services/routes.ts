@@ -108,7 +108,10 @@ export const ServiceListItem = Type.Object(
     name: Type.String(),
     http: Type.Boolean(),
     providers: Count,
-    healthy: Type.Integer({ minimum: 0, description: "providers that work for this node" }),
+    healthy: Type.Integer({
+      minimum: 0,
+      description: "providers that work for this node, or that it hosts for others",
+    }),
     exposed: Type.Boolean({ description: "whether this node provides it" }),
     forwards: Type.Array(Type.String(), { description: "local addresses forwarded to it" }),
     url: GatewayUrl,
@@ -313,7 +316,7 @@ export function serviceRoutes(services: Services) {
       response: { as: "json", schema: ServiceStatus },
       handle: async ({ params: { name }, query: { check } }) => {
         await services.inquire([parseSelection(name, services.context)], check);
-        return jsonReply(serviceStatus(services, name));
+        return jsonReply(serviceStatus(services, name, check));
       },
     }),
     defineRoute("POST /v1/services/{name}/accept", {

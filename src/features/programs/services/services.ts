@@ -6,9 +6,14 @@ import { isPeerId } from "../../../core/ids.ts";
 import { normalizeName } from "../../../core/names.ts";
 import { apiOf, type FeatureContext } from "../../framework/feature.ts";
 import { feature as files } from "../../files/shares/index.ts";
-import { isAllowed, resolveAllowRule } from "../../../membership/access.ts";
+import {
+  isAllowed,
+  resolveAllowRule,
+  allowRuleText,
+  rulesText,
+} from "../../../membership/access.ts";
 import { RetriedStart } from "../../framework/retried-start.ts";
-import { isWorking } from "./availability.ts";
+import { isWorking, isOnlyHosted } from "./availability.ts";
 import { ServiceBindings } from "./bindings.ts";
 import { Connector } from "./connector.ts";
 import {
@@ -215,6 +220,8 @@ export class Services {
       this.provider.expose(service);
       this.connector.noteAnswer({ name, peer: this.context.net.self }, undefined);
     });
+    const allow = rulesText(service.allow.map(allowRuleText), this.context.members);
+    this.context.log.info("service exposed", { service: name, allow });
     const checked = this.provider.health(name)?.checked;
     if (checked) await settledWithin(this.context.clock, serviceLimits.healthFirstMs, checked);
     await this.#registrar.publish();
@@ -228,6 +235,7 @@ export class Services {
     }
     const ended = this.provider.withdraw(name, Math.min(drainMs, serviceLimits.drainMsMax));
     await this.#save(() => this.exposed.delete(name));
+    this.context.log.info("service withdrawn", { service: name });
     await this.#registrar.publish();
     await ended;
   }
@@ -317,6 +325,12 @@ export class Services {
     );
     await this.#inquiries.ask(
       providers.filter(({ status }) => status === "alive"),
+      connect,
+    );
+    // A refusal says nothing about the program.
+    const own = providers.filter((provider) => isOnlyHosted(this, provider));
+    await this.provider.checkPrograms(
+      own.map(({ name }) => name),
       connect,
     );
   }

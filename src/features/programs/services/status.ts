@@ -2,7 +2,7 @@
 import { endpointText } from "../../../api/local-port.ts";
 import type { LanPortView, ServicesSummary } from "../../../api/schema.ts";
 import { allowRuleText } from "../../../membership/access.ts";
-import { isWorking, serviceProblem } from "./availability.ts";
+import { isWorking, serviceProblem, obstacleOf } from "./availability.ts";
 import { targetText } from "./endpoint.ts";
 import type { Forwarder } from "./forwarder.ts";
 import type { Gateway } from "./gateway/gateway.ts";
@@ -85,7 +85,11 @@ function reachedBy(services: Services, selection: Selection): RegisteredProvider
 }
 
 /** Throws `NOT_FOUND` when no member provides the service and this node does not use it. */
-export function serviceStatus(services: Services, text: string): ServiceStatus {
+export function serviceStatus(
+  services: Services,
+  text: string,
+  isForOwnUse = false,
+): ServiceStatus {
   const { context, gateway, registry } = services;
   const selection = parseSelection(text, context);
   const { name, peer } = selection;
@@ -94,7 +98,7 @@ export function serviceStatus(services: Services, text: string): ServiceStatus {
   if (providers.length === 0 && exposed === null && forwards.length === 0)
     throw services.bindings.noProvider(selection);
   const reached = new Set(services.bindings.providers(selection).map((each) => each.peer));
-  const problem = serviceProblem(services, selection);
+  const problem = serviceProblem(services, selection, isForOwnUse);
   const hasHttp = providers.some(({ http }) => http);
   return {
     name,
@@ -160,11 +164,12 @@ export function forwardStatus({ forward, openConnections, port, lanPort }: Forwa
 }
 
 function providerStatus(
-  { connector, context: { members, net } }: Services,
+  services: Services,
   { name, peer, status, http, weight, up, found }: RegisteredProvider,
 ): ServiceProvider {
-  const stats = connector.stats(name, peer);
-  const obstacle = connector.obstacle({ name, peer });
+  const { members, net } = services.context;
+  const stats = services.connector.stats(name, peer);
+  const obstacle = obstacleOf(services, { name, peer });
   return {
     peerId: peer,
     name: members.name(peer) ?? null,

@@ -215,7 +215,7 @@ test("a restored backup does not vote until it is made a voter again", async () 
 
 test("the removal of a voter says so, until it is replaced", async () => {
   const { out } = await on("a", "members", "remove", "c");
-  expect(out).toMatch(/^the council main still includes c, .* council voters main a,b,NAME$/m);
+  expect(out).toMatch(/its vote in the council main:\n.* council voters main a,b,c$/m);
   expect(await on("a", "council", "voters", "main", "a,b")).toMatchObject({ code: 0 });
   const { council } = await a!.client.request("GET /v1/status");
   expect(council.problems.join()).not.toContain("main");

@@ -40,6 +40,24 @@ test("a service is healthy only while it allows this member, and its program not
   expect(serviceStatus(provider, "db").exposed).toMatchObject({ tunnels: 0, refused: 0 });
 });
 
+test("a host that only serves others judges its service by the program, until it forwards to it", async () => {
+  const { expose, program, provider } = await scene();
+  const look = async () => {
+    await provider.inquire([{ name: "db" }], !isLinux);
+    const { problem, providers } = serviceStatus(provider, "db");
+    const { healthy } = listServices(provider).services[0]!;
+    return { healthy, obstacle: providers[0]?.obstacle, message: problem?.message };
+  };
+  await expose(["node-1"]);
+  expect(await look()).toEqual({ healthy: 1 });
+  // `service status --check` still asks whether this node can use it.
+  expect(serviceStatus(provider, "db", true).problem?.message).toContain("does not allow");
+  program.stop();
+  expect(await look()).toMatchObject({ healthy: 0, obstacle: "unhealthy" });
+  await provider.forward("db", { listen: "127.0.0.1:0" });
+  expect(await look()).toMatchObject({ healthy: 0, obstacle: "forbidden" });
+});
+
 test("a program without a health check is down while it does not listen", async () => {
   const { expose, look, program, provider } = await scene();
   await expose(["all"]);

@@ -1,10 +1,11 @@
 /** `coterie lend`: lets members run programs on this machine. */
 import { resolve } from "node:path";
+import { fullNames } from "../../../../cli/author-names.ts";
 import { quote } from "../../../../host/platform/shell.ts";
 import type { Command } from "../../../../cli/command.ts";
 import type { CommandContext } from "../../../../cli/context.ts";
 import { escapeText, humanBytes, plural } from "../../../../cli/format.ts";
-import { memberNames, type NameOf } from "../../../../cli/member-names.ts";
+import { listRules, type NameOf } from "../../../../cli/member-names.ts";
 import { choiceOption, collectOption, countTo, parseBytesOption } from "../../../../cli/options.ts";
 import { CoterieError } from "../../../../core/errors.ts";
 import type { LendingSettings } from "../worker/lending.ts";
@@ -88,8 +89,7 @@ async function lend(call: CommandContext, options: LendOptions): Promise<void> {
     view = await client.request("PUT /v1/lending", { json });
   }
   if (out.json) return out.printJson(view);
-  const { members } = await client.request("GET /v1/members");
-  for (const [label = "", text = ""] of linesOf(view, memberNames(members, Infinity))) {
+  for (const [label = "", text = ""] of linesOf(view, await fullNames(call))) {
     await out.printWrapped(`${label.padEnd(11)}${escapeText(text)}`);
   }
 }
@@ -110,7 +110,7 @@ function linesOf(
 ): string[][] {
   const offered =
     settings === null ? "nothing" : `${plural(cpus, "CPU")} and ${humanBytes(memoryBytes)}`;
-  const whom = settings?.to.map((rule) => nameOf(rule, rule)).join(", ") || "this node only";
+  const whom = listRules(nameOf, settings?.to ?? []) || "this node only";
   return [
     ["offers", offered],
     ...(settings === null
