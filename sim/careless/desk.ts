@@ -19,7 +19,7 @@ import type { FeatureContext, RunningFeature } from "../../src/features/framewor
 import { pruneHistories } from "../../src/features/data/kv/history/history-pruner.ts";
 import { historyRoutes } from "../../src/features/data/kv/history/history-routes.ts";
 import { feature as logs } from "../../src/features/data/logs/index.ts";
-import type { ReportedNotice } from "../../src/features/safety/notices/notices.ts";
+import type { Dismissible } from "../../src/features/safety/notices/notices.ts";
 import type { WorkerThread } from "../../src/host/process/worker-thread.ts";
 import { timestampText } from "../../src/state/hybrid-clock.ts";
 import type { Write } from "../../src/state/write.ts";
@@ -46,7 +46,7 @@ export class Desk {
   readonly #context: FeatureContext;
   readonly #documents: Documents;
   readonly #routes: readonly Route[];
-  #notices: () => Promise<ReportedNotice[]> = async () => [];
+  #notices: () => Promise<Dismissible[]> = async () => [];
 
   constructor({ process, identity, log }: SimNode, random: Prng) {
     const features = new Map<string, RunningFeature>();
@@ -66,7 +66,7 @@ export class Desk {
     features.set("documents", { api: this.#documents });
     features.set("notices", {
       api: {
-        include: (list: () => AsyncIterable<ReportedNotice>) =>
+        include: (list: () => AsyncIterable<Dismissible>) =>
           (this.#notices = () => Array.fromAsync(list())),
       },
     });
@@ -226,7 +226,7 @@ export class Desk {
 
   async dismiss(key: Key): Promise<void> {
     for (const notice of await this.#notices())
-      if (notice.name === key.name) await notice.dismiss();
+      if (notice.dismissal?.name === key.name) await notice.dismissal.end();
   }
 
   #write(write: Write): Promise<unknown> {

@@ -7,13 +7,20 @@ import type { FeatureContext, RunningFeature } from "../features/framework/featu
 import { Status } from "../features/status/health/schema.ts";
 import type { PluginContext, RunningPlugin } from "../features/framework/plugin-interface.ts";
 import { failure, type Problem, warning } from "../features/framework/problem.ts";
-import { checksOf } from "../features/framework/reporting.ts";
 import { quote } from "../host/platform/shell.ts";
 import { demand, notPromised, validGauge, validProblem, validStatus } from "./plugin-results.ts";
 
 const faultCharsMax = 200;
 /** Only built-in features have these. A plugin that relies on one, such as for its backups, must not be ignored silently. */
-const builtInMembers = ["backupFiles", "checks", "dataSets", "drain", "holdings", "intercept"];
+const builtInMembers = [
+  "backupFiles",
+  "checks",
+  "dataSets",
+  "drain",
+  "examine",
+  "holdings",
+  "intercept",
+];
 
 type GuardDeps = Pick<FeatureContext, "config" | "log" | "metrics">;
 
@@ -68,10 +75,6 @@ export class PluginGuard {
           demand(names.length === 0, `${names.join(", ")} already in use`),
         ),
       problems: () => [...ownProblems(), ...this.#faultProblems()],
-      checks: async () => [
-        ...checksOf(this.#name, ownProblems()),
-        ...checksOf("plugins", this.#faultProblems()),
-      ],
       stop: () => plugin.stop?.(),
     };
   }

@@ -9,7 +9,9 @@ import { type ConfigFlags, loadConfig } from "../config/config.ts";
 import { parseIpEndpoint } from "../config/ip-endpoint.ts";
 import { CoterieError } from "../core/errors.ts";
 import { runCheck, runDoctor } from "../features/status/health/doctor.ts";
-import type { DoctorCheckResult } from "../features/framework/feature.ts";
+import { diskProblems } from "../features/status/health/disk-problems.ts";
+import { withProblems } from "../features/status/health/problem-checks.ts";
+import type { DoctorCheck } from "../features/status/health/schema.ts";
 import { loadPlugins } from "../features/framework/plugins.ts";
 import { dataDirPaths, prepareControlSocket } from "../host/data-dir/data-dir.ts";
 import { acquireLock, isLocked, lockHolder, unknownHolderError } from "../host/data-dir/lock.ts";
@@ -24,8 +26,8 @@ import { loadNode, readConfig } from "./setup.ts";
 import { howToEnd } from "../host/platform/shell.ts";
 import { checkOldStore } from "../migrations/any-store.ts";
 
-export async function offlineDoctor(dataDir: string): Promise<{ checks: DoctorCheckResult[] }> {
-  const general = await runDoctor({ dataDir });
+export async function offlineDoctor(dataDir: string): Promise<{ checks: DoctorCheck[] }> {
+  const general = withProblems(await runDoctor({ dataDir }), diskProblems(dataDirPaths(dataDir)));
   const checks = general.filter(({ name }) => name !== "lock");
   const lock = await startCheck("lock", async () => checkLock(dataDir));
   const config = await startCheck("config", () => checkConfig(dataDir));
@@ -71,7 +73,7 @@ export async function checkPlugins(dataDir: string, plugins: string): Promise<vo
 }
 
 /** The check resolves with what it found, and throws what a start would throw. */
-function startCheck(name: string, check: () => Promise<string>): Promise<DoctorCheckResult> {
+function startCheck(name: string, check: () => Promise<string>): Promise<DoctorCheck> {
   return runCheck(name, async () => ({ verdict: "ok", detail: await check(), remedy: null }));
 }
 

@@ -65,7 +65,7 @@ test("a truncated store is repaired by a command, which up and doctor name, and 
   await daemonOfTest({ dataDir });
   await until("the key is back", () => hasKey(dataDir));
   expect((await coterie(["doctor"], { dataDir })).out).toContain(
-    "the store was damaged, and repaired",
+    "the store was damaged, and has been repaired",
   );
 });
 

@@ -99,6 +99,7 @@ test("a plugin that cannot report its problems fails the check, and is named", s
   const { run, listen } = await withPlugins(plugins);
   expect(await (await fetch(`http://${listen}/metrics`)).text()).toContain("\ncoterie_healthy 0\n");
   const { out } = await run("status");
-  for (const name of Object.keys(plugins)) expect(out).toContain(`plugin ${name} is faulty`);
+  for (const name of Object.keys(plugins))
+    expect(out).toMatch(new RegExp(`[Pp]lugin ${name} is faulty`));
   expect(await run("status --check")).toMatchObject({ code: 1 });
 });

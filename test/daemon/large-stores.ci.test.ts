@@ -2,6 +2,8 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { dataDirPaths } from "../../src/host/data-dir/data-dir.ts";
+import { damagedStores } from "../../src/host/data-dir/damaged-stores.ts";
 import { repairNode } from "../../src/daemon/repair-state.ts";
 import { Database } from "../../src/host/store/database.ts";
 import {
@@ -105,6 +107,10 @@ test("status names the repair of a private namespace", async () => {
   await open();
   expect((await runPiped(["status"], dataDir)).out).toContain("has been repaired");
   expect((await runPiped(["doctor"], dataDir)).out).toContain("the store was damaged");
+  expect((await runPiped(["dismiss", "repair"], dataDir)).out).toContain("dismissed: the store");
+  for (const command of ["status", "doctor"])
+    expect((await runPiped([command], dataDir)).out).not.toContain("the store was damaged");
+  expect(damagedStores(dataDirPaths(dataDir))).toHaveLength(1);
 });
 
 test("a flipped bit in a counter's key resets it on no member", async () => {

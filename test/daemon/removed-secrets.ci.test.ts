@@ -237,7 +237,13 @@ test("a latecomer gets nothing that was removed before", { timeout: 400_000 }, a
       .soft((await guess("DELETED-file")).replaceAll("DELETED", "NEVER"))
       .toBe(await guess("NEVER-file"));
   }
-  for (const line of ["status --all --verbose", "doctor", "logs", "usage", "folder status files"])
+  for (const line of [
+    "status --all --verbose",
+    "doctor --all",
+    "logs",
+    "usage",
+    "folder status files",
+  ])
     answers.set(line, await output("late", line));
   const leaks = [...answers].filter(([, text]) =>
     [...values, "DELETED-"].some((secret) => text.includes(secret)),

@@ -68,7 +68,7 @@ const succeeding = [
   "schedule add copy --every 1d -- NODE PROGRAM backup --to ./open",
   "sync --timeout 1ms",
   "status --all --verbose",
-  "doctor",
+  "doctor --all",
   "logs",
   "usage",
   "config show",

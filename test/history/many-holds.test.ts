@@ -49,7 +49,7 @@ test("dismissing gives way to other work, and releases each hold once, even one 
   let count = 0;
   for await (const notice of unseenNotices(context)) {
     if (count++ === 0) addWaiting("host0", 0n);
-    await notice.dismiss();
+    await notice.dismissal!.end();
   }
   expect([count, unseen.totals()]).toEqual([600, { holds: 0, bytes: 0, refused: 0 }]);
   expect(clock.sleep.mock.calls.length).toBeGreaterThan(50);
@@ -59,7 +59,7 @@ test("the warning of work that found no room can be dismissed", async () => {
   const { bob, context, unseen } = pair();
   bob.store.transaction((tx) => unseen.add(tx, { bytes: 1 } as never, 0));
   expect(unseenProblems(context)).toHaveLength(1);
-  for await (const notice of unseenNotices(context)) await notice.dismiss();
+  for await (const notice of unseenNotices(context)) await notice.dismissal!.end();
   expect(unseenProblems(context)).toEqual([]);
 });
 

@@ -16,7 +16,7 @@ const sorted = (rows: Map<string, string>, prefix = ""): [string, string][] =>
 
 test("a start migrates every store of schema 5, and doctor none", async () => {
   const dataDir = benOf("4a53f3e");
-  expect((await runPiped(["doctor"], dataDir)).out).toContain("can be opened");
+  expect((await runPiped(["doctor", "--all"], dataDir)).out).toContain("can be opened");
   expect(schemasOf(dataDir)).toEqual([5, 5, 5, 5]);
   await (await daemonOfTest({ dataDir })).kill();
   expect(schemasOf(dataDir)).toEqual([6, 6, 6, 6]);

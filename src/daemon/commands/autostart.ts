@@ -179,7 +179,7 @@ export async function withAutostartChecks(
   const advisesUp = ({ remedy }: DoctorCheck): boolean =>
     /^(?:create it with: )?coterie up$/.test(remedy ?? "");
   const corrected = (check: DoctorCheck): DoctorCheck => {
-    if (broken?.remedy === rewriteEntry && check.remedy === handOver)
+    if (broken?.fix === rewriteEntry && check.remedy === handOver)
       return { ...check, remedy: rewriteEntry };
     return job.isEnabled && advisesUp(check) ? { ...check, remedy: start } : check;
   };
@@ -187,7 +187,12 @@ export async function withAutostartChecks(
     ...checks.map(corrected),
     ...problems
       .filter((problem) => problem !== undefined)
-      .map((problem): DoctorCheck => ({ name, verdict: "warn", ...problem })),
+      .map(({ message, fix }): DoctorCheck => ({
+        name,
+        verdict: "warn",
+        detail: message,
+        remedy: fix,
+      })),
   ];
 }
 
@@ -207,12 +212,12 @@ async function status(call: CommandContext): Promise<void> {
       file,
       state,
       supervised,
-      ...(problem && { problem: problem.detail }),
+      ...(problem && { problem: problem.message }),
     });
   }
   if (broken !== undefined) {
-    await out.printWrapped(`broken: ${escapeText(broken.detail)}`);
-    return out.note(`to repair it, ${call.runnable(broken.remedy)}`);
+    await out.printWrapped(`broken: ${escapeText(broken.message)}`);
+    return out.note(`to repair it, ${call.runnable(broken.fix)}`);
   }
   await out.printWrapped(
     enabled
@@ -220,9 +225,9 @@ async function status(call: CommandContext): Promise<void> {
       : "off: the daemon does not start by itself",
   );
   const shown = problem ?? unreachableProblem(job);
-  const now = shown?.detail ?? phaseText(job);
+  const now = shown?.message ?? phaseText(job);
   if (now !== undefined) await out.printWrapped(`now: ${escapeText(now)}`);
-  if (shown !== undefined) out.note(call.runnable(shown.remedy));
+  if (shown !== undefined) out.note(call.runnable(shown.fix));
   if (enabled && !atBoot && manager.advice !== undefined) out.note(manager.advice);
 }
 

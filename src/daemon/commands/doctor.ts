@@ -10,12 +10,18 @@ import { warnOfFailedJob } from "./job-problems.ts";
 
 export function doctorCommand(command: Command): void {
   command
-    .description("Works with and without a running daemon. The exit code is 0 if no check failed.")
-    .examples("coterie doctor")
+    .description(
+      "Prints the problems, and counts the other checks. Works with and without a running daemon. The exit code is 0 if no check failed.",
+    )
+    .option("-a, --all", "list every check, as --json does")
+    .examples("coterie doctor", "coterie doctor --all")
     .run(doctor);
 }
 
-async function doctor(call: CommandContext): Promise<number> {
+async function doctor(
+  call: CommandContext,
+  { all = false }: { readonly all?: boolean },
+): Promise<number> {
   const found = await requestDoctorReport(call);
   const { withAutostartChecks } = await import("./autostart.ts");
   const { shellProxyChecks } = await import("../../features/status/health/proxy-variables.ts");
@@ -27,7 +33,7 @@ async function doctor(call: CommandContext): Promise<number> {
     })),
   };
   if (call.out.json) await call.out.printJson(report);
-  else await printChecks(call, report);
+  else await printChecks(call, report.checks, all);
   const failed = report.checks.some((check) => check.verdict === "fail");
   return failed ? exitCodes.error : exitCodes.ok;
 }
@@ -59,8 +65,22 @@ async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
   }
 }
 
-async function printChecks(call: CommandContext, { checks }: Doctor): Promise<void> {
+const needsAttention = ({ verdict, causedBy }: DoctorCheck): boolean =>
+  (verdict === "fail" || verdict === "warn") && causedBy === undefined;
+
+/** The remedy of a consequence would mislead while its cause stands. */
+const pointedToCause = (check: DoctorCheck): DoctorCheck =>
+  check.causedBy === undefined ? check : { ...check, remedy: `follows from ${check.causedBy}` };
+
+async function printChecks(
+  call: CommandContext,
+  report: readonly DoctorCheck[],
+  all: boolean,
+): Promise<void> {
   const { out } = call;
+  const checks = all ? report.map(pointedToCause) : report.filter(needsAttention);
+  const more = all ? "" : ` To list all, run: ${call.commandLine("doctor --all")}`;
+  const summary = summaryOf(report) + more;
   if (!out.tty) {
     await out.printTable(
       [
@@ -71,7 +91,7 @@ async function printChecks(call: CommandContext, { checks }: Doctor): Promise<vo
       ],
       checks,
     );
-    return out.note(summaryOf(checks)); // Scripts expect only rows on stdout.
+    return out.note(summary); // Scripts expect only rows on stdout.
   }
   const width = Math.max(0, ...checks.map((check) => escapeText(check.name).length));
   const indent = " ".repeat(width + 8);
@@ -82,17 +102,19 @@ async function printChecks(call: CommandContext, { checks }: Doctor): Promise<vo
     if (remedy !== null)
       await out.printWrapped(`${indent}${out.paint("bold", escapeText(remedy))}`);
   }
-  return out.printWrapped(`\n${escapeText(summaryOf(checks))}`);
+  return out.printWrapped((checks.length > 0 ? "\n" : "") + escapeText(summary));
 }
 
 /** Counts the checks by verdict, and names those that need attention. */
 function summaryOf(checks: readonly DoctorCheck[]): string {
   const outcomes = { fail: "failed", warn: "with a warning", ok: "passed", skip: "skipped" };
+  const own = checks.filter(({ causedBy }) => causedBy === undefined);
   const parts = Object.entries(outcomes).flatMap(([verdict, outcome]) => {
-    const names = checks.filter((check) => check.verdict === verdict).map(({ name }) => name);
+    const names = own.filter((check) => check.verdict === verdict).map(({ name }) => name);
     const which = ["fail", "warn"].includes(verdict) ? ` (${[...new Set(names)].join(", ")})` : "";
     return names.length === 0 ? [] : `${names.length} ${outcome}${which}`;
   });
+  if (own.length < checks.length) parts.push(plural(checks.length - own.length, "consequence"));
   return `${plural(checks.length, "check")}: ${parts.join(", ")}.`;
 }
 

@@ -9,26 +9,25 @@ import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { isLocked, lockHolder } from "../../host/data-dir/lock.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
 import { availableManager, jobName, type LoginJob, loginJob, supervisedJob } from "./login-job.ts";
-
-export type JobProblem = { readonly detail: string; readonly remedy: string };
+import type { Advice } from "../../features/framework/problem.ts";
 
 export const handOver = "run: coterie down; then: coterie up --detach";
 
 export const rewriteEntry = "run: coterie down; then: coterie autostart on";
 
 /** Version managers such as nvm delete the Node, and with it the Coterie, that the entry names. */
-function missingProgram(job: LoginJob, isRunning: boolean): JobProblem | undefined {
+function missingProgram(job: LoginJob, isRunning: boolean): Advice | undefined {
   const programs = job.isEnabled ? job.manager.commandIn(job.text).slice(0, 2) : [];
   const missing = programs.find((path) => isAbsolute(path) && !existsSync(path));
   if (missing === undefined) return undefined;
   return {
-    detail: `the daemon cannot start at login: ${missing} no longer exists`,
-    remedy: isRunning ? rewriteEntry : "run: coterie autostart on",
+    message: `the daemon cannot start at login: ${missing} no longer exists`,
+    fix: isRunning ? rewriteEntry : "run: coterie autostart on",
   };
 }
 
 /** For a running daemon. It does not ask the service manager while autostart is off. */
-export async function staleEntry(call: CommandContext): Promise<JobProblem | undefined> {
+export async function staleEntry(call: CommandContext): Promise<Advice | undefined> {
   if (availableManager(call)?.enabledFile(jobName(call)) === undefined) return undefined;
   return missingProgram(await loginJob(call), true);
 }
@@ -37,10 +36,10 @@ export async function staleEntry(call: CommandContext): Promise<JobProblem | und
 export async function withStaleEntry(call: CommandContext, health: Health): Promise<Health> {
   const stale = await staleEntry(call);
   if (stale === undefined) return health;
-  const [code, fix] = ["RESTART_NEEDED", stale.remedy];
+  const [code, fix] = ["RESTART_NEEDED", stale.fix];
   const problems = health.problems.map((each) => (each.code === code ? { ...each, fix } : each));
   if (!problems.some((each) => each.code === code))
-    problems.push({ code, severity: "warning", message: stale.detail, fix });
+    problems.push({ code, severity: "warning", message: stale.message, fix });
   return { ...health, problems };
 }
 
@@ -49,15 +48,15 @@ export function entryProblem(
   dataDir: string,
   job: LoginJob,
   isRunning = isLocked(dataDir),
-): JobProblem | undefined {
+): Advice | undefined {
   const { isEnabled, environment } = job;
   const missing = missingProgram(job, isRunning);
   if (!isEnabled || missing !== undefined) return missing;
   if (environment === undefined || !hasPassphrase(dataDirPaths(dataDir))) return undefined;
   if (environment["COTERIE_PASSPHRASE_FILE"] ?? environment["COTERIE_PASSPHRASE"]) return undefined;
   return {
-    detail: "the daemon cannot start at login: it has no passphrase file",
-    remedy: "set COTERIE_PASSPHRASE_FILE, and run: coterie autostart on",
+    message: "the daemon cannot start at login: it has no passphrase file",
+    fix: "set COTERIE_PASSPHRASE_FILE, and run: coterie autostart on",
   };
 }
 
@@ -108,7 +107,7 @@ export function failureProblem(
   dataDir: string,
   job: LoginJob,
   cause = failureCause(dataDir, job),
-): JobProblem | undefined {
+): Advice | undefined {
   const { supervisor } = job.manager;
   if (supervisor === undefined) return undefined;
   const seeLog = `see: ${supervisor.logCommand(job.name)}`;
@@ -116,14 +115,14 @@ export function failureProblem(
   const isDoomed = ["starting", "stopping"].includes(job.phase) && cause.code !== "INTERNAL";
   if (job.phase === "retrying" || isDoomed) {
     return {
-      detail: `the daemon has failed, and ${supervisor.title} is retrying: ${cause.message}`,
-      remedy: `${seeLog}; to stop the retries, run: coterie down`,
+      message: `the daemon has failed, and ${supervisor.title} is retrying: ${cause.message}`,
+      fix: `${seeLog}; to stop the retries, run: coterie down`,
     };
   }
   if (job.phase !== "failed") return undefined;
   return {
-    detail: `the daemon has failed, and ${supervisor.title} has given up: ${cause.message}`,
-    remedy: `${seeLog}; to try again, run: coterie up --detach`,
+    message: `the daemon has failed, and ${supervisor.title} has given up: ${cause.message}`,
+    fix: `${seeLog}; to try again, run: coterie up --detach`,
   };
 }
 
@@ -132,18 +131,18 @@ export function unreachableProblem({
   phase,
   manager,
   detail,
-}: LoginJob): JobProblem | undefined {
+}: LoginJob): Advice | undefined {
   if (!isEnabled || phase !== "unknown" || manager.supervisor === undefined) return undefined;
   return {
-    detail: `${manager.supervisor.title} cannot be reached (${detail})`,
-    remedy: "log in as this user, not with su or sudo",
+    message: `${manager.supervisor.title} cannot be reached (${detail})`,
+    fix: "log in as this user, not with su or sudo",
   };
 }
 
-export function unsupervised(reason = "it was started by hand", remedy = handOver): JobProblem {
+export function unsupervised(reason = "it was started by hand", fix = handOver): Advice {
   return {
-    detail: `the daemon is not supervised, so nothing restarts it after a crash: ${reason}`,
-    remedy,
+    message: `the daemon is not supervised, so nothing restarts it after a crash: ${reason}`,
+    fix,
   };
 }
 
@@ -155,21 +154,21 @@ export function isLockedOut(dataDir: string, { phase, pid }: LoginJob): boolean 
 }
 
 /** Compares the job with what runs in the data directory. */
-export function runProblem(dataDir: string, job: LoginJob): JobProblem | undefined {
+export function runProblem(dataDir: string, job: LoginJob): Advice | undefined {
   if (!isLocked(dataDir)) return failureProblem(dataDir, job);
   if (isLockedOut(dataDir, job)) {
     return {
-      detail:
+      message:
         "the daemon is not supervised: it was started by hand, and the service keeps retrying beside it",
-      remedy: handOver,
+      fix: handOver,
     };
   }
   return job.isEnabled && ["stopped", "failed"].includes(job.phase) ? unsupervised() : undefined;
 }
 
-export function warnOf(call: CommandContext, problem: JobProblem | undefined): void {
+export function warnOf(call: CommandContext, problem: Advice | undefined): void {
   if (problem !== undefined)
-    call.out.note(`warning: ${escapeText(problem.detail)}; ${call.runnable(problem.remedy)}`);
+    call.out.note(`warning: ${escapeText(problem.message)}; ${call.runnable(problem.fix)}`);
 }
 
 /** Adds what the service manager knows to a `NOT_RUNNING` error. */
@@ -184,7 +183,7 @@ export async function explainNotRunning(
   const { dataDir } = call;
   if (job.phase !== "starting" && isLocked(dataDir)) return error;
   const problem = entryProblem(dataDir, job) ?? failureProblem(dataDir, job);
-  if (problem !== undefined) return explained(problem.detail, problem.remedy);
+  if (problem !== undefined) return explained(problem.message, problem.fix);
   if (job.phase === "starting") {
     return explained(
       `${job.supervisor.title} is starting the daemon`,

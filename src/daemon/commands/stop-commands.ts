@@ -140,7 +140,7 @@ async function stopDaemonAndJob(
   const unreachable = unreachableProblem(job);
   if (unreachable !== undefined)
     call.out.noteUnlessJson(
-      `warning: ${escapeText(unreachable.detail)}, so any pending retry remains`,
+      `warning: ${escapeText(unreachable.message)}, so any pending retry remains`,
     );
   // This comes first, or a retry could take the lock that the daemon releases.
   if (await cancelRetries(job))
@@ -227,7 +227,7 @@ async function restart(
     const { code, message } = toCoterieError(cause);
     if (!message.startsWith("the program has moved")) throw cause;
     // The daemon does not know its entry.
-    throw new CoterieError(code, message, { hint: stale?.remedy ?? handOver, cause });
+    throw new CoterieError(code, message, { hint: stale?.fix ?? handOver, cause });
   });
   const deadline = new StartDeadline(call.dataDir, timeoutMs, (text) =>
     out.noteUnlessJson(escapeText(text)),

@@ -14,7 +14,6 @@ import {
   failureCause,
   failureProblem,
   handOver,
-  type JobProblem,
   unreachableProblem,
   unsupervised,
   warnOf,
@@ -28,6 +27,7 @@ import {
   supervisedJob,
 } from "./login-job.ts";
 import { isAbsent } from "./stop-commands.ts";
+import type { Advice } from "../../features/framework/problem.ts";
 
 const pollMs = 150;
 
@@ -36,11 +36,11 @@ export async function obstacleTo(
   call: CommandContext,
   job: SupervisedJob,
   flags: readonly string[],
-): Promise<JobProblem | undefined> {
+): Promise<Advice | undefined> {
   const { dataDir } = call;
   // The user reads the remedy when the daemon has started by hand.
   const problem = unreachableProblem(job) ?? entryProblem(dataDir, job, true);
-  if (problem !== undefined) return unsupervised(problem.detail, problem.remedy);
+  if (problem !== undefined) return unsupervised(problem.message, problem.fix);
   const lacking = [...flags, ...(await lackingVariables(call, job))];
   if (lacking.length > 0) {
     return unsupervised(
@@ -111,11 +111,11 @@ async function startError(
     const found = await check().then(() => cause, toCoterieError);
     if (found.code !== "BAD_PASSPHRASE") cause = found; // Only the job may have the passphrase.
   }
-  const { detail, remedy } = failureProblem(dataDir, job, cause) ?? {
-    detail: `${job.supervisor.title} did not start the daemon`,
-    remedy: `see: ${job.supervisor.logCommand(job.name)}`,
+  const { message, fix } = failureProblem(dataDir, job, cause) ?? {
+    message: `${job.supervisor.title} did not start the daemon`,
+    fix: `see: ${job.supervisor.logCommand(job.name)}`,
   };
-  return new CoterieError(cause.code, detail, { hint: remedy });
+  return new CoterieError(cause.code, message, { hint: fix });
 }
 
 /** True if autostart is on, but did not start this process. Every daemon asks this, so the files are consulted first. */
@@ -133,8 +133,8 @@ export async function displaceJob(call: CommandContext): Promise<void> {
     await cancelRetries(await supervisedJob(call));
   } catch (error) {
     warnOf(call, {
-      detail: toCoterieError(error).message,
-      remedy: "see: coterie autostart status",
+      message: toCoterieError(error).message,
+      fix: "see: coterie autostart status",
     });
   }
 }

@@ -54,8 +54,8 @@ export type RunningFeature<Api = unknown> = {
   onDuplicateGauges?(names: readonly string[]): void;
   /** What is wrong now, for all verdicts. Cheap to compute, and without I/O: health hooks poll it. */
   problems?(): readonly Problem[];
-  /** Its checks of `coterie doctor`, which must cover its problems (`checksOf`). Without it, `doctor` lists those under its name. */
-  checks?(): Promise<readonly DoctorCheckResult[]>;
+  /** @internal Its check in `coterie doctor`. Without it, `doctor` lists only its problems, under the feature's name. */
+  examine?(): Examination | Promise<Examination>;
   /** The data that it replicates and that this node has, for `coterie sync` and all verdicts. Cheap to compute. */
   dataSets?(): readonly DataSet[];
   /** @internal Sees each data set of any feature, and may add holders to it. */
@@ -209,9 +209,13 @@ export function routesOf(daemon: Pick<DaemonControl, "features">): Route[] {
   return [...daemon.features().values()].flatMap(({ routes = [] }) => routes);
 }
 
-export type DoctorCheckResult = {
-  readonly name: string;
-  readonly verdict: "ok" | "warn" | "fail" | "skip";
-  readonly detail: string;
-  readonly remedy: string | null;
+/** @internal */
+export type Examination = {
+  /** The name of the check, if it is not the feature's. */
+  readonly name?: string;
+  /** Replaces `problems()`, for a feature that finds out more by asking other members. */
+  readonly problems?: readonly Problem[];
+  /** What `doctor --all` says if there is no problem. With neither of these, it leaves the check out. */
+  readonly passed?: string | undefined;
+  readonly skipped?: string;
 };

@@ -70,7 +70,7 @@ export const problemRegistry = {
   DATA_DIR_UNREADABLE: {
     severity: "warning",
     meaning: "The daemon cannot examine its data directory.",
-    fix: "Check the disk, then run `coterie doctor`.",
+    fix: "Check that its disk is mounted, and works.",
   },
   DATA_FILE_DAMAGED: {
     severity: "error",
@@ -287,7 +287,7 @@ export const problemRegistry = {
   KEEPER_DAMAGED: {
     severity: "warning",
     meaning:
-      "A keeper has lost or damaged part of a sealed copy. Writers send that part again if they have it, but the warning stays until the copy is verified.",
+      "A keeper has lost or damaged part of a sealed copy. Writers send that part again if they have it, but the warning stays until the copy is verified or the warning is dismissed.",
     fix: "Check the keeper's disk. Run `coterie keeper verify NAME` on a writer that has all the data, and on each machine that warns. If no writer has a file that it names, give that up with `coterie folder keep PATH`. If a part of the list of changes cannot be read, see the [guide](../guides/keepers.md#if-the-copy-is-damaged).",
   },
   KEEPER_HISTORY_CUT: {
@@ -329,7 +329,7 @@ export const problemRegistry = {
   KEEPER_ROLLED_BACK: {
     severity: "warning",
     meaning:
-      "A keeper's copy went back to an earlier state, as after a restore of its disk. Writers send the rest again, but the warning stays until the copy is verified.",
+      "A keeper's copy went back to an earlier state, as after a restore of its disk. Writers send the rest again, but the warning stays until the copy is verified or the warning is dismissed.",
     fix: "Find out what happened on the keeper, then run `coterie keeper verify NAME` on this machine.",
   },
   KEEPER_TOO_MANY_READERS: {
@@ -670,7 +670,7 @@ export const problemRegistry = {
   STORE_REPAIRED: {
     severity: "warning",
     meaning: "The store was damaged, and the daemon has repaired it.",
-    fix: "Check the disk. `coterie doctor` says how to clear the warning.",
+    fix: "Check the disk, and whether anything is missing. `coterie dismiss repair` clears the warning, and keeps the damaged file.",
   },
   STREAMS_AT_LIMIT: {
     severity: "warning",
@@ -717,7 +717,7 @@ export const problemRegistry = {
     severity: "warning",
     meaning:
       "This node dropped old values because other members had deleted them, and saved a copy in `dropped/` in its data directory.",
-    fix: "Delete the copy to clear the warning. `coterie import FILE` brings its values back.",
+    fix: "`coterie import FILE` brings its values back. `coterie dismiss dropped` clears the warning, and keeps the copy.",
   },
   WORK_ERASED: {
     severity: "warning",

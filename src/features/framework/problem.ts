@@ -21,7 +21,15 @@ export type Problem = {
   readonly hasOwnCause?: boolean;
   /** @internal The code of the error that hides this problem. Only `markConsequences` sets it. */
   readonly causedBy?: string;
+  /** @internal Set on a warning about a past event, which would otherwise outlast its use. */
+  readonly dismissal?: Dismissal;
 };
+
+/** @internal `coterie dismiss NAME` calls `end`. */
+export type Dismissal = { readonly name: string; end(): Promise<void> };
+
+/** A problem that a command finds and explains by itself, and that therefore has no code. */
+export type Advice = Pick<Problem, "message" | "fix">;
 
 /** Built-in features report only registered codes. A plugin writes a `Problem` with any code. */
 export function warning(code: WarningCode, message: string, fix: string): Problem {

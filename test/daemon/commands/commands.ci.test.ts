@@ -143,7 +143,7 @@ describe("doctor", () => {
 
 slowTest("doctor says so when a daemon does not answer as it should", async () => {
   fake.state.doctor = undefined as unknown as typeof fake.state.doctor;
-  const { code, out } = await run(["doctor"], { dataDir: folder.path });
+  const { code, out } = await run(["doctor", "--all"], { dataDir: folder.path });
   expect(code).toBe(1);
   expect(out).toMatch(/^fail\tdaemon answers\t.+\nok\truntime/);
 });

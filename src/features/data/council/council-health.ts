@@ -4,9 +4,8 @@ import { plural } from "../../../cli/format.ts";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import type { DoctorCheckResult } from "../../framework/feature.ts";
+import type { Examination } from "../../framework/feature.ts";
 import { failure, independent, type Problem, published, warning } from "../../framework/problem.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import type { Council } from "./council.ts";
 import type { Councils, CouncilsDeps } from "./councils.ts";
 import { councilLimits } from "./limits.ts";
@@ -60,13 +59,13 @@ export class CouncilHealth {
   }
 
   /** Asks all voters. */
-  async checks(): Promise<DoctorCheckResult[]> {
+  async examine(): Promise<Examination> {
     const all = this.#deps.councils.all();
     const answers = (await Promise.all(all.map((council) => council.status()))).flat();
     const voting = new Set(answers.flatMap(({ voter, error }) => (error ? [] : voterId(voter))));
     const problems = this.#problems((_, voter) => voting.has(voterId(voter)));
-    const fine = all.length === 0 ? "0 councils" : `${plural(all.length, "council")} can decide`;
-    return checksOf("councils", problems, fine);
+    const passed = all.length === 0 ? "0 councils" : `${plural(all.length, "council")} can decide`;
+    return { name: "councils", problems, passed };
   }
 
   /** Asks the connected voters that are not known to be fine, less and less often. */
@@ -114,8 +113,10 @@ export class CouncilHealth {
       `the council ${name} has no majority; missing: ${missing.map(describe).join(", ")}`,
       `start the missing members; if they are lost or were restored, an admin can run: coterie council recover ${name} --voters A,B,C`,
     );
-    // If the voters that refuse are enough to block the council, no connection will help.
-    return independent(problem, !isMajority(voters, (voter) => !this.#refuses(council, voter)));
+    // Members also refuse a node that was removed, so only the loss of this node's own vote is a cause of its own.
+    const mayVote = (voter: Voter): boolean =>
+      voter.peer !== this.#deps.net.self || !this.#refuses(council, voter);
+    return independent(problem, !isMajority(voters, mayVote));
   }
 
   /** A council does not replace voters by itself, so one more failure may cost it the majority. */

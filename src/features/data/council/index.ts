@@ -84,7 +84,7 @@ export const feature: Feature<CouncilApi> = {
       routes: councilRoutes(context, councils, leases, queues),
       status: () => ({ count: councils.all().length, problems: messagesOf(health.problems()) }),
       problems: () => health.problems(),
-      checks: () => health.checks(),
+      examine: () => health.examine(),
       holdings: () =>
         councils.all().map(({ name, voters }) => ({
           kind: "council",

@@ -10,7 +10,7 @@ import { typedKeyOf } from "../../../history/erasure-rows.ts";
 import type { Hold } from "../../../history/unseen-work.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
 import type { ResolverContext } from "../../framework/namespace-resolver.ts";
-import type { ReportedNotice } from "../../safety/notices/notices.ts";
+import type { Dismissible } from "../../safety/notices/notices.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
 import { commandOf } from "./restore.ts";
 
@@ -92,20 +92,20 @@ export function unseenProblems(context: ResolverContext): Problem[] {
   return problems;
 }
 
-export async function* unseenNotices(context: ResolverContext): AsyncGenerator<ReportedNotice> {
+export async function* unseenNotices(context: ResolverContext): AsyncGenerator<Dismissible> {
   const breathe = createYielder(context.clock);
   for (const place of placesOf(context).toArray()) {
     const { history } = place.state;
     for (const hold of history.unseen.slices().flatMap((slice) => slice.toSorted(latestFirst))) {
       const { key, message } = describe(place, hold);
       // The days of history begin now, so that a dismissal by mistake loses nothing.
-      const dismiss = async (): Promise<void> =>
+      const end = async (): Promise<void> =>
         history.release(hold, Math.floor(context.node.clocks.medianMs()));
-      yield { name: key, message, isWork: true, dismiss };
+      yield { message, isWork: true, dismissal: { name: key, end } };
       await breathe();
     }
     const { refused } = history.unseen.totals();
-    const dismiss = async (): Promise<void> => history.unseen.forgetRefused();
-    if (refused > 0) yield { name: "history", message: overflowText(refused), dismiss };
+    const end = async (): Promise<void> => history.unseen.forgetRefused();
+    if (refused > 0) yield { message: overflowText(refused), dismissal: { name: "history", end } };
   }
 }

@@ -7,19 +7,13 @@ import { feature as counters } from "../counters/index.ts";
 import { feature as documents } from "../documents/index.ts";
 import { feature as erasures } from "../erasures/index.ts";
 import { feature as exportAndImport } from "../export/index.ts";
-import {
-  apiOf,
-  type DoctorCheckResult,
-  type Feature,
-  type Gauge,
-} from "../../framework/feature.ts";
+import { apiOf, type Examination, type Feature, type Gauge } from "../../framework/feature.ts";
 import { feature as kv } from "../kv/index.ts";
 import { feature as logs } from "../logs/index.ts";
 import type { ResolverContext } from "../../framework/namespace-resolver.ts";
 import { feature as notices } from "../../safety/notices/index.ts";
 import { messagesOf } from "../../framework/problem.ts";
 import { feature as records } from "../records/index.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { feature as sets } from "../sets/index.ts";
 import { Forwarder } from "./forwarding/forwarder.ts";
 import { HolderServer } from "./forwarding/holder-server.ts";
@@ -58,7 +52,7 @@ export const feature: Feature = {
       }),
       problems: () => problemsOf(context),
       gauges: () => [problemsGauge(context)],
-      checks: async () => checks(context),
+      examine: () => examine(context),
     };
   },
 };
@@ -71,8 +65,8 @@ function problemsGauge(context: ResolverContext): Gauge {
   };
 }
 
-function checks(context: ResolverContext): DoctorCheckResult[] {
-  const { length } = context.node.scopes.held();
-  const fine = length === 0 ? undefined : plural(length, "copy", "copies");
-  return checksOf("private namespaces", problemsOf(context), fine);
+function examine({ node }: ResolverContext): Examination {
+  const { length } = node.scopes.held();
+  const passed = length === 0 ? undefined : plural(length, "copy", "copies");
+  return { name: "private namespaces", passed };
 }

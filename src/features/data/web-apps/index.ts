@@ -6,7 +6,7 @@ import { parseIpEndpoint } from "../../../config/ip-endpoint.ts";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Feature } from "../../framework/feature.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
-import { reportPort, reportSetup } from "../../framework/reporting.ts";
+import { portProblems } from "../../framework/reporting.ts";
 import { RetriedStart } from "../../framework/retried-start.ts";
 import { tokenRoutes } from "./routes.ts";
 import { WebServer } from "./server.ts";
@@ -39,15 +39,13 @@ export const feature: Feature = {
       },
     });
     await loading.run();
-    const file = reportSetup("web applications", () =>
-      loading.error ? [damaged(loading.error.message)] : [],
-    );
-    const port = server && reportPort("web.listen", server.port);
-    const report = () => (loading.error === undefined && port ? port : file);
     return {
       routes: tokenRoutes(tokens, server),
-      problems: () => report().problems(),
-      checks: () => report().checks(),
+      problems: () => {
+        if (loading.error !== undefined) return [damaged(loading.error.message)];
+        return server === undefined ? [] : portProblems("web.listen", server.port);
+      },
+      examine: () => ({ name: loading.error === undefined ? "web.listen" : "web applications" }),
       backupFiles,
       stop: async () => {
         await loading.stop();

@@ -28,7 +28,7 @@ import {
 import { Folder, type FolderContext, folderSetting, mergedByDefault } from "./folder.ts";
 import { checkLeave, unsent } from "./leave.ts";
 import { pathProblem } from "./model/paths.ts";
-import { boundFolders, dismissible, writableFolders } from "./protections.ts";
+import { boundFolders, writableFolders } from "./protections.ts";
 import { type AddRequest, FolderSettings, JoinRequest } from "./schema.ts";
 import { hasOnlyPaths } from "./store/versions.ts";
 
@@ -91,7 +91,6 @@ export class Folders {
     );
     for (const source of [boundFolders, writableFolders])
       this.#notices.watch(source(this.#context, () => this.list()));
-    this.#notices.include(() => this.list().flatMap(dismissible));
     const update = (): void => this.#updateSoon();
     this.#stops = [
       node.onChange(update, "sys"),

@@ -9,7 +9,6 @@ import { apiOf, type Feature, type Gauge } from "../../framework/feature.ts";
 import { feature as transfer } from "../transfer/index.ts";
 import { feature as notices } from "../../safety/notices/index.ts";
 import { failure, messagesOf, type Problem } from "../../framework/problem.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { DiskThread } from "./disk/disk-thread.ts";
 import { Folders } from "./folders.ts";
 import { knownSizesOf } from "./own-space.ts";
@@ -75,11 +74,9 @@ export const feature: Feature<FoldersApi> = {
         joinable: joinableNames(context),
         problems: messagesOf(problemsOf(folders)),
       }),
-      checks: async () => {
-        const [problems, { length }] = [problemsOf(folders), folders.list()];
-        return length + problems.length === 0
-          ? []
-          : checksOf("folders", problems, plural(length, "folder"));
+      examine: () => {
+        const { length } = folders.list();
+        return length === 0 ? {} : { passed: plural(length, "folder") };
       },
       dataSets: () => [...folders.list().map((folder) => folder.dataSet()), ...unlisted(folders)],
       gauges: () => gauges(list()),

@@ -44,6 +44,7 @@ export function noticeView(notice: PathNotice, directory: string): PathNoticeVie
 export function noticeProblems(
   { name, directory }: Named,
   notices: readonly PathNotice[],
+  end: (notices: readonly PathNotice[]) => Promise<void>,
 ): Problem[] {
   return Array.from(
     Map.groupBy(notices, ({ kind }) => kind),
@@ -55,7 +56,8 @@ export function noticeProblems(
       const all =
         group.length > 1 ? `list all with: coterie folder status ${quote(name)} --all; ` : "";
       const dismiss = `if all is well, clear this notice with: coterie dismiss ${quote(name)}`;
-      return { ...warning(code, message, all + dismiss), messageFor: () => summary };
+      const dismissal = { name, end: () => end(group) };
+      return { ...warning(code, message, all + dismiss), messageFor: () => summary, dismissal };
     },
   );
 }

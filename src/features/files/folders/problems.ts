@@ -47,8 +47,12 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
   const { engine, held, name, settings } = folder;
   const command = (verb: string): string => `coterie folder ${verb} ${quote(name)}`;
   yield* damageOf(folder, command);
-  yield* noticeProblems({ name, directory: settings.path }, folder.notices());
-  yield* sentProblems(folder).map(({ problem }) => problem);
+  yield* noticeProblems({ name, directory: settings.path }, folder.notices(), (notices) => {
+    const { index } = folder.open();
+    index.notices.dismiss(notices);
+    return index.store.flushed();
+  });
+  yield* sentProblems(folder);
   if (settings.paused)
     return yield warning("FOLDER_PAUSED", "it is paused", `run: ${command("resume")}`);
   const cause = engine === undefined ? folder.obstacle : engine.failure;

@@ -1,10 +1,7 @@
 /** The notices for a directory that another member has stopped from syncing. A denial needs none, since the folder stays and fails. */
 import { accessCause, memberName } from "../../framework/namespace-errors.ts";
-import type { Protection, ProtectionSource, ReportedNotice } from "../../safety/notices/notices.ts";
+import type { Protection, ProtectionSource } from "../../safety/notices/notices.ts";
 import type { Folder, FolderContext } from "./folder.ts";
-import { noticeProblems } from "./notice-texts.ts";
-import { sentProblems } from "./sent-problems.ts";
-import { sentRowsOf } from "./store/sent-rows.ts";
 
 const protectionOf = ({ name, settings: { id, path } }: Folder): Protection => ({
   key: path,
@@ -43,31 +40,4 @@ export function writableFolders(context: FolderContext, list: () => Folder[]): P
       return `folder ${name}: this node no longer sends the changes in ${path} (${accessCause(context, policy)})`;
     },
   };
-}
-
-/** The notices about a folder's paths, which its own problems report. */
-export function dismissible(folder: Folder): ReportedNotice[] {
-  const { name, settings } = folder;
-  const sent = sentProblems(folder).map(({ problem, role }) => ({
-    name,
-    message: `folder ${name}: ${problem.message}`,
-    dismiss: () => {
-      const { store } = folder.open().index;
-      sentRowsOf(store).dismiss(role);
-      return store.flushed();
-    },
-  }));
-  const others = Array.from(
-    Map.groupBy(folder.notices(), ({ kind }) => kind).values(),
-    (group) => ({
-      name,
-      message: `folder ${name}: ${noticeProblems({ name, directory: settings.path }, group)[0]!.message}`,
-      dismiss: () => {
-        const { index } = folder.open();
-        index.notices.dismiss(group);
-        return index.store.flushed();
-      },
-    }),
-  );
-  return [...others, ...sent];
 }

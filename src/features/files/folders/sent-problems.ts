@@ -2,17 +2,23 @@
 import { join } from "node:path";
 import { plural } from "../../../cli/format.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import { type Problem, warning } from "../../framework/problem.ts";
+import { type Dismissal, type Problem, warning } from "../../framework/problem.ts";
 import { namesText } from "../../safety/sync/text.ts";
 import type { Folder } from "./folder.ts";
 import { isAtOrBelow, parentOf } from "./model/paths.ts";
 import { type SentGroup, sentRowsOf } from "./store/sent-rows.ts";
 
-type SentProblem = { readonly role: "sent" | "received"; readonly problem: Problem };
-
-export function* sentProblems(folder: Folder): Generator<SentProblem, void> {
+export function* sentProblems(folder: Folder): Generator<Problem, void> {
   if (folder.held === undefined) return;
-  const rows = sentRowsOf(folder.open().index.store);
+  const { store } = folder.open().index;
+  const rows = sentRowsOf(store);
+  const dismissalOf = (role: "sent" | "received"): Dismissal => ({
+    name: folder.name,
+    end: () => {
+      rows.dismiss(role);
+      return store.flushed();
+    },
+  });
   const dismiss = `coterie dismiss ${quote(folder.name)}`;
   const [sent, received] = [rows.group("sent"), rows.group("received")];
   if (sent.files > 0) {
@@ -24,13 +30,13 @@ export function* sentProblems(folder: Folder): Generator<SentProblem, void> {
     const message = `${summary}; remove it there with: ${command}`;
     const fix = `to leave the others their copies, clear this notice with: ${dismiss}`;
     const problem = warning("FOLDER_IGNORED_SENT", message, fix);
-    yield { role: "sent", problem: { ...problem, messageFor: () => summary } };
+    yield { ...problem, messageFor: () => summary, dismissal: dismissalOf("sent") };
   }
   if (received.files > 0) {
     const message = `${subjectOf(received)}: received from another member, but ignored now, and so no longer updated`;
     const fix = `include it again with a line that starts with ! in .coterieignore, or clear this notice with: ${dismiss}`;
     const problem = warning("FOLDER_IGNORED_RECEIVED", message, fix);
-    yield { role: "received", problem: { ...problem, messageFor: () => message } };
+    yield { ...problem, messageFor: () => message, dismissal: dismissalOf("received") };
   }
 }
 

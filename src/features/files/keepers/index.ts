@@ -5,7 +5,6 @@ import { apiOf, type Feature } from "../../framework/feature.ts";
 import { feature as transfer } from "../transfer/index.ts";
 import { feature as folders } from "../folders/index.ts";
 import { folderLimits } from "../folders/limits.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { keeperChannels } from "./channels.ts";
 import type { KeepersDeps } from "./deps.ts";
 import { ageEnvelopes } from "./format/envelopes.ts";
@@ -51,12 +50,10 @@ export const feature: Feature<Keepers> = {
       problems: () => problemsOf(views),
       wipeRisks: () => recoveryRisks(views),
       status: () => summaryOf(views),
-      checks: async () => {
+      examine: () => {
         const { copies = [], kept = [] } = summaryOf(views) ?? {};
         const count = copies.length + kept.length;
-        return count === 0
-          ? []
-          : checksOf("keepers", problemsOf(views), plural(count, "sealed copy", "sealed copies"));
+        return count === 0 ? {} : { passed: plural(count, "sealed copy", "sealed copies") };
       },
       gauges: () => {
         const summary = summaryOf(views);

@@ -21,6 +21,7 @@ import type { ExchangeStatus } from "./holder/exchange-status.ts";
 import { historyMsOf } from "./holder/parts.ts";
 import { keeperLimits } from "./limits.ts";
 import { keptCopies, type KeptView, type ViewContext } from "./kept.ts";
+import { untilDismissed } from "../../framework/dismissals.ts";
 
 const diskFix = "free up space on the disk of the data directory";
 
@@ -63,8 +64,9 @@ function forReaders(policy: Policy, problem: Problem): Problem {
 export function* exchangeProblems(
   context: ViewContext,
   policy: Policy,
-  { place, status }: Exchange,
+  exchange: Exchange,
 ): Generator<Problem, void> {
+  const { place, status } = exchange;
   const { damage, failure: failed, formerWriter, hasLostBlocks, incident, phase } = status;
   const name = keptName(policy);
   const problem = (code: WarningCode, reason: KeeperReasonCode, message: string): Problem =>
@@ -102,9 +104,13 @@ export function* exchangeProblems(
   } else if (incident !== undefined) {
     const noticed = `noticed ${humanAgo(incident.at, context.clock.wallMs())}`;
     const fix = `${onThisMachine}run: coterie keeper verify ${quote(name)}; and check the keeper's disk`;
-    yield incident.kind === "rolledBack"
-      ? warning("KEEPER_ROLLED_BACK", `its copy was rolled back (${noticed})`, fix)
-      : warning("KEEPER_DAMAGED", `its copy was damaged (${noticed})`, fix);
+    const found =
+      incident.kind === "rolledBack"
+        ? warning("KEEPER_ROLLED_BACK", `its copy was rolled back (${noticed})`, fix)
+        : warning("KEEPER_DAMAGED", `its copy was damaged (${noticed})`, fix);
+    // The incident itself stays until the copy is verified, since it voids the keeper's earlier receipts.
+    const mark = `dismissed-incidents/1/${place.keeper}/${incident.at}`;
+    yield* untilDismissed(exchange.sync.copy.store, name, [mark], found);
   }
   yield* historyProblems(context, policy, place.keeper, status, roomFix);
 }

@@ -12,7 +12,7 @@ import {
 } from "../../framework/feature.ts";
 import { feature as notices } from "../../safety/notices/index.ts";
 import { failure, independent, messagesOf, type Problem } from "../../framework/problem.ts";
-import { checksOf, underWay } from "../../framework/reporting.ts";
+import { underWay } from "../../framework/reporting.ts";
 import { RetriedStart } from "../../framework/retried-start.ts";
 import type { BlockStore } from "./blocks/block-store.ts";
 import { ContentCache } from "./content-cache.ts";
@@ -122,7 +122,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<FilesApi>>
     routes: [...filesRoutes(shares), ...providerRoutes(context, shares)],
     status: () => started?.status() ?? null,
     problems,
-    checks: async () => checksOf("shares", problems(), "all have enough copies"),
+    examine: () => ({ name: "shares", passed: "all have enough copies" }),
     gauges: () => started?.gauges() ?? [],
     drain: () => started?.drain() ?? [],
     stop: async () => {

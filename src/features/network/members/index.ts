@@ -1,7 +1,8 @@
 /** Who belongs to the network: members, invitations and ranks, and the peers that this node is connected to. */
+import { plural } from "../../../cli/format.ts";
 import { logMembership } from "./membership-log.ts";
 import { ranks } from "../../../trust/statement.ts";
-import type { DoctorCheckResult, Feature, FeatureContext } from "../../framework/feature.ts";
+import type { Examination, Feature, FeatureContext } from "../../framework/feature.ts";
 import { dhtRoutes } from "./dht-routes.ts";
 import { faultRoutes } from "./faults.ts";
 import { gossipRoutes } from "./gossip-routes.ts";
@@ -22,52 +23,23 @@ export const feature: Feature = {
       ...recoveryRoutes(context),
       ...faultRoutes(context),
     ],
-    checks: async () => [checkMembership(context), checkOwners(context)],
+    examine: () => ({ name: "owners", ...describeOwners(context) }),
     stop: logMembership(context),
   }),
 };
 
-function checkMembership({ admission }: FeatureContext): DoctorCheckResult {
-  const name = "membership";
-  if (admission.isAdmitted) {
-    return { name, verdict: "ok", detail: "this node is a member", remedy: null };
-  }
-  const { message = "no member has admitted this node yet", hint = "wait until one is connected" } =
-    admission.refusal ?? {};
-  return { name, verdict: "fail", detail: message, remedy: hint };
-}
-
-/** Only an owner can remove an admin, and only the root key makes owners. */
-function checkOwners(context: FeatureContext): DoctorCheckResult {
-  const name = "owners";
+/**
+ * Only an owner can remove an admin, and only the root key makes owners. Every new network has one owner with the root key on its disk,
+ * so that is no warning. `invite` and `network root-key` give the advice when it is due.
+ */
+function describeOwners(context: FeatureContext): Examination {
   if (context.daemon.faultsEnabled)
-    return {
-      name,
-      verdict: "skip",
-      detail: "a network for tests needs no recovery plan",
-      remedy: null,
-    };
-  if (context.state.isUntrusted)
-    return { name, verdict: "skip", detail: "this node is an untrusted member", remedy: null };
+    return { skipped: "a network for tests needs no recovery plan" };
+  if (context.state.isUntrusted) return { skipped: "this node is an untrusted member" };
   const standings = [...context.admission.roster.standings.byKey.values()];
   const owners = standings.filter((one) => one.kind === "member" && one.rank === ranks.owner);
-  if (isRootKeyHere(context)) {
-    return {
-      name,
-      verdict: "warn",
-      detail:
-        "the root key of the network is still on this disk: a thief could remove everybody with it",
-      remedy: "write it down and delete it: coterie network root-key",
-    };
-  }
-  if (refusesRootKey(context))
-    return { name, verdict: "skip", detail: "this node is a keeper", remedy: null };
-  if (owners.length !== 1)
-    return { name, verdict: "ok", detail: `${owners.length} owners`, remedy: null };
-  return {
-    name,
-    verdict: "warn",
-    detail: "the network has a single owner",
-    remedy: "on a second machine, with the root key: coterie network recover",
-  };
+  const count = plural(owners.length, "owner");
+  if (isRootKeyHere(context))
+    return { passed: `${count}; the root key is still on this disk: see coterie network root-key` };
+  return refusesRootKey(context) ? { skipped: "this node is a keeper" } : { passed: count };
 }

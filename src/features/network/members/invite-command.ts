@@ -86,7 +86,7 @@ async function invite(
   if (open.length > 0) notes.push(`Every member can join these folders: ${open.join(", ")}.`);
   if (out.tty && (await client.request("GET /v1/network/root-key")).rootKey !== null) {
     notes.push(
-      `The root key of the network is still on this disk. Write it down, in case this machine is lost: ${call.commandLine("network root-key")}`,
+      `The root key of the network is still on this disk. Write it down and delete it, in case this machine is lost or stolen: ${call.commandLine("network root-key")}`,
     );
   }
   return printTicket(call, ticket, notes, options);

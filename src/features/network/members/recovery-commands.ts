@@ -60,6 +60,7 @@ async function showRootKey(
     throw changedMeanwhile("the root key");
   await client.request("DELETE /v1/network/root-key");
   out.note("Deleted. Keep the paper in a safe place.");
+  out.note("To make a second machine an owner, run there: coterie network recover");
 }
 
 async function recover(call: CommandContext): Promise<void> {

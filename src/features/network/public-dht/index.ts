@@ -1,10 +1,9 @@
 /** Reports on the public DHT, which is in `net/public-dht`. A node that has it off reports nothing. */
 import { type DhtCause, DhtError } from "../../../net/public-dht/causes.ts";
 import type { PublicDhtReport } from "../../../net/types.ts";
-import type { DoctorCheckResult, Feature, FeatureContext } from "../../framework/feature.ts";
+import type { Feature, FeatureContext } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
 import { type Problem, warning, type WarningCode } from "../../framework/problem.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { namesText } from "../../safety/sync/text.ts";
 import { mayKnowNobodyOnline } from "./acquaintance.ts";
 import { featureName, type PublicDhtSection } from "./section.ts";
@@ -30,7 +29,10 @@ export const feature: Feature = {
     return {
       status: () => sectionOf(context, report()),
       problems: () => problemsOf(context, report()),
-      checks: async () => doctorChecks(context, report()),
+      examine: () =>
+        report().state === "starting"
+          ? { skipped: "still connecting" }
+          : { passed: "the public DHT answers" },
     };
   },
 };
@@ -67,10 +69,4 @@ function problemsOf(context: FeatureContext, { state, failures }: PublicDhtRepor
 
 function problemOf({ kind, hint = "" }: DhtError, message: string): Problem {
   return warning(codes[kind], message, hint);
-}
-
-function doctorChecks(context: FeatureContext, report: PublicDhtReport): DoctorCheckResult[] {
-  if (report.state === "starting")
-    return [{ name: featureName, verdict: "skip", detail: "still connecting", remedy: null }];
-  return checksOf(featureName, problemsOf(context, report), "the public DHT answers");
 }

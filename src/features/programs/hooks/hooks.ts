@@ -13,7 +13,6 @@ import { apiOf, type FeatureContext } from "../../framework/feature.ts";
 import { feature as folders } from "../../files/folders/index.ts";
 import { topicParam } from "../../network/events/routes.ts";
 import { tagFilter } from "../../network/members/filter.ts";
-import type { ReportedNotice } from "../../safety/notices/notices.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
 import { fileProblems } from "../../framework/reporting.ts";
 import { type HookCommands, HookRunner, readPosition, removePosition } from "./hook-runner.ts";
@@ -91,17 +90,12 @@ export class Hooks {
           this.#fixFor(hook),
         ),
       );
-    const missing = this.list().flatMap((hook) => lossOf(hook) ?? []);
-    return [...fileProblems("HOOKS_UNREADABLE", this.#file.problem), ...failing, ...missing];
-  }
-
-  notices(): ReportedNotice[] {
-    return [...this.#runners.values()].flatMap((runner) => {
-      const message = lossOf(runner.view())?.message;
-      return message && runner instanceof HookRunner
-        ? { name: runner.name, message, dismiss: async () => runner.forgetLoss() }
-        : [];
+    const missing = [...this.#runners.values()].flatMap((runner) => {
+      const loss = lossOf(runner.view());
+      if (loss === undefined || !(runner instanceof HookRunner)) return loss ?? [];
+      return { ...loss, dismissal: { name: runner.name, end: async () => runner.forgetLoss() } };
     });
+    return [...fileProblems("HOOKS_UNREADABLE", this.#file.problem), ...failing, ...missing];
   }
 
   /**

@@ -1,29 +1,26 @@
 /** Hooks: commands that this node runs when a key, a member, a folder, its health or a topic has an event. */
 import { plural } from "../../../cli/format.ts";
 import { feature as events } from "../../network/events/index.ts";
-import { apiOf, type Feature, type Gauge } from "../../framework/feature.ts";
+import { type Feature, type Gauge } from "../../framework/feature.ts";
 import { feature as folders } from "../../files/folders/index.ts";
-import { feature as notices } from "../../safety/notices/index.ts";
 import { feature as questions } from "../../network/questions/index.ts";
 import { messagesOf } from "../../framework/problem.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { Hooks } from "./hooks.ts";
 import { hookRoutes } from "./routes.ts";
 
 export const feature: Feature = {
   name: "hooks",
-  needs: [events, folders, notices, questions],
+  needs: [events, folders, questions],
   async start(context) {
     const hooks = new Hooks(context);
     await hooks.start();
     context.node.scopes.needs.add((policy) => hooks.needsOf(policy));
-    apiOf(context, notices).include(() => hooks.notices());
     return {
       routes: hookRoutes(hooks),
       status: () => ({ count: hooks.list().length, problems: messagesOf(hooks.problems) }),
       problems: () => hooks.problems,
       gauges: () => [failingGauge(hooks)],
-      checks: async () => checksOf("hooks", hooks.problems, plural(hooks.list().length, "hook")),
+      examine: () => ({ passed: plural(hooks.list().length, "hook") }),
       backupFiles: ["hooks.json"],
       stop: () => hooks.stop(),
     };

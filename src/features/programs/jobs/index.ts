@@ -10,7 +10,7 @@ import { BackgroundTask } from "../../../core/background-task.ts";
 import { onTick } from "../../../core/ticks.ts";
 import { feature as council } from "../../data/council/index.ts";
 import {
-  type DoctorCheckResult,
+  type Examination,
   type Feature,
   type FeatureContext,
   type Gauge,
@@ -126,7 +126,7 @@ async function start(context: FeatureContext): Promise<RunningFeature<JobsApi>> 
     status: () => ({ unfinished: jobs.unfinished, lent: localWorker.running().length }),
     gauges: () => gaugesOf(jobs, localWorker),
     problems: () => problemsOf(lending, localWorker),
-    checks: async () => [await check(context, lending, localWorker)],
+    examine: () => examine(context, lending, localWorker),
     mentions: (succession) => lendingMentions(lending.settings, succession),
     wipeRisks: () => jobWipeRisks(jobs.list()),
     backupFiles: ["lending.json"],
@@ -200,23 +200,12 @@ function problemsOf(lending: Lending, { problem }: LocalWorker): Problem[] {
   return [warning("JOBS_UNAVAILABLE", `jobs cannot run here: ${problem}`, seeDetails)];
 }
 
-async function check(
+async function examine(
   { members }: FeatureContext,
-  lending: Lending,
+  { settings }: Lending,
   localWorker: LocalWorker,
-): Promise<DoctorCheckResult> {
-  const name = "jobs";
-  if (lending.problem !== undefined) {
-    return { name, verdict: "warn", detail: lending.problem, remedy: lendAgain };
-  }
-  const { settings } = lending;
-  if (settings === undefined) {
-    return { name, verdict: "ok", detail: "this node accepts no jobs", remedy: null };
-  }
-  const { problem } = await localWorker.examine();
-  if (problem === null) {
-    const detail = `accepted from ${rulesText(settings.to, members) || "this node"}`;
-    return { name, verdict: "ok", detail, remedy: null };
-  }
-  return { name, verdict: "warn", detail: problem, remedy: seeDetails };
+): Promise<Examination> {
+  if (settings === undefined) return { passed: "this node accepts no jobs" };
+  await localWorker.examine(); // This updates the worker's problem.
+  return { passed: `accepted from ${rulesText(settings.to, members) || "this node"}` };
 }

@@ -4,7 +4,6 @@ import { plural } from "../../../cli/format.ts";
 import { feature as council } from "../../data/council/index.ts";
 import type { Feature, Gauge } from "../../framework/feature.ts";
 import { messagesOf } from "../../framework/problem.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { scheduleRoutes } from "./routes.ts";
 import { Schedules } from "./schedules.ts";
 
@@ -20,8 +19,7 @@ export const feature: Feature = {
       status: () => ({ count: schedules.count, problems: messagesOf(schedules.problems) }),
       problems: () => schedules.problems,
       gauges: () => [failingGauge(schedules)],
-      checks: async () =>
-        checksOf("schedules", schedules.problems, plural(schedules.count, "schedule")),
+      examine: () => ({ passed: plural(schedules.count, "schedule") }),
       mentions: (succession) => scheduleMentions(context, succession),
       backupFiles: ["schedules.json"],
       drain: () => schedules.drain(),

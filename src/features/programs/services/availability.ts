@@ -5,8 +5,7 @@ import { findingText } from "./health-finding.ts";
 import type { RegisteredProvider } from "./registry.ts";
 import { isSelected, type Provided, type Selection, selectionText } from "./selection.ts";
 import type { Services } from "./services.ts";
-
-export type ServiceProblem = { readonly message: string; readonly fix: string };
+import type { Advice } from "../../framework/problem.ts";
 
 /** True for this node's own service if it is meant only for other members: this node may not use it, and has no forward to it. */
 export function isOnlyHosted(
@@ -33,7 +32,7 @@ export function serviceProblem(
   services: Services,
   selection: Selection,
   isForOwnUse = false,
-): ServiceProblem | undefined {
+): Advice | undefined {
   const { bindings, connector, context } = services;
   const obstacle = (each: RegisteredProvider): Obstacle | undefined =>
     isForOwnUse ? connector.obstacle(each) : obstacleOf(services, each);
@@ -55,7 +54,7 @@ function providerProblem(
   { context: { members, net } }: Services,
   provider: RegisteredProvider,
   obstacle: Obstacle | undefined,
-): ServiceProblem {
+): Advice {
   const { peer, status, found } = provider;
   const who = members.label(peer);
   if (status !== "alive" || obstacle === "unreachable")

@@ -22,6 +22,7 @@ import type {
 } from "./routes.ts";
 import { isSelected, parseSelection, type Selection } from "./selection.ts";
 import type { Services } from "./services.ts";
+import type { Advice } from "../../framework/problem.ts";
 
 /** Services that a member provides or this node uses, ordered by name. */
 export function listServices(services: Services): ServiceList {
@@ -98,7 +99,7 @@ export function serviceStatus(
   if (providers.length === 0 && exposed === null && forwards.length === 0)
     throw services.bindings.noProvider(selection);
   const reached = new Set(services.bindings.providers(selection).map((each) => each.peer));
-  const problem = serviceProblem(services, selection, isForOwnUse);
+  const problem = serviceProblem(services, selection, isForOwnUse) ?? closedLanPort(forwards);
   const hasHttp = providers.some(({ http }) => http);
   return {
     name,
@@ -113,6 +114,14 @@ export function serviceStatus(
     })),
     ...(problem && { problem }),
   };
+}
+
+/** The service works on this machine, but not for the devices that the user has let in. */
+function closedLanPort(forwards: ServiceStatus["forwards"]): Advice | undefined {
+  const message = forwards.find(
+    ({ lan, problem }) => lan !== undefined && problem !== null,
+  )?.problem;
+  return message ? { message, fix: "if the forward is no longer needed, remove it" } : undefined;
 }
 
 function exposedStatus({ provider }: Services, name: string): ServiceStatus["exposed"] {

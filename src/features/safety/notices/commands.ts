@@ -7,9 +7,12 @@ import { CoterieError } from "../../../core/errors.ts";
 export function dismissCommand(command: Command): void {
   command
     .description(
-      "When another member removes a folder, namespace or share of this node, or makes a folder read-only here, status and sync say so until you dismiss the notice. Status also names files that may have been damaged. Dismissing that notice lets their earlier versions expire, and it is not given again for those files. It also names hooks that have missed messages, and keys with work that was erased unseen; dismissing lets that work expire, so without a name it asks first.",
+      "Ends warnings about past events: what another member removed or made read-only, files that may be damaged, missed messages, rollbacks, repairs, dropped values, incidents on keepers, and work that was erased unseen. The earlier versions of such files may then expire, and those files are not reported again. Erased work may expire too, so without a name it asks first.",
     )
-    .argument("[name]", "of the folder, namespace, share, hook, key or member (all)")
+    .argument(
+      "[name]",
+      "of the folder, namespace, share, hook, key or member, as status prints it (all)",
+    )
     .option("--dry-run", "only list the notices")
     .option("-y, --yes", "do not ask before it gives up all erased work")
     .examples("coterie dismiss")

@@ -3,7 +3,6 @@ import { plural } from "../../../cli/format.ts";
 import { quote } from "../../../host/platform/shell.ts";
 import type { Feature } from "../../framework/feature.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { type Notice, Notices } from "./notices.ts";
 import { noticeRoutes } from "./routes.ts";
 
@@ -18,7 +17,6 @@ export const feature: Feature<Notices> = {
       api: notices,
       routes: noticeRoutes(notices),
       problems: () => problemsOf(notices.list()),
-      checks: async () => checksOf("notices", problemsOf(notices.list()), undefined),
       stop: () => notices.stop(),
     };
   },

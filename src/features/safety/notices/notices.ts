@@ -10,6 +10,7 @@ import { normalizeName } from "../../../core/names.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { readJsonFile, writeJsonFile } from "../../framework/json-file.ts";
+import type { Problem } from "../../framework/problem.ts";
 
 const Protection = Type.Object({
   /** Identifies it within its kind. */
@@ -32,12 +33,12 @@ const NoticesFile = Type.Object({ version: Type.Literal(1), protections: Type.Ar
 export type Notice = { readonly name: string; readonly message: string };
 
 /** `dismissed` has the first of them, and `more` counts the others. `work` counts those that give up erased work. */
-export type Dismissal = { dismissed: Notice[]; more: number; work: number };
+type Dismissed = { dismissed: Notice[]; more: number; work: number };
 
-/** A notice that another feature stores and reports. `isWork` is set if it keeps erased work from expiring. */
-export type ReportedNotice = Notice & { readonly isWork?: true; dismiss(): Promise<void> };
+/** Only those with a dismissal count. `isWork` is set if one keeps erased work from expiring. */
+export type Dismissible = Pick<Problem, "message" | "dismissal"> & { readonly isWork?: true };
 
-type Reporter = () => Iterable<ReportedNotice> | AsyncIterable<ReportedNotice>;
+type Reporter = () => Iterable<Dismissible> | AsyncIterable<Dismissible>;
 
 export type ProtectionSource = {
   readonly kind: string;
@@ -96,7 +97,7 @@ export class Notices {
     this.onChange();
   }
 
-  /** @internal Lets `dismiss` clear these too. */
+  /** @internal Lets `dismiss` end these, besides the problems of the features. */
   include(list: Reporter): void {
     this.#reporters.push(list);
   }
@@ -112,7 +113,7 @@ export class Notices {
   }
 
   /** Without a name, it dismisses all. */
-  async dismiss(name: string | undefined, dryRun = false): Promise<Dismissal> {
+  async dismiss(name: string | undefined, dryRun = false): Promise<Dismissed> {
     const isNamed = (each: { readonly name: string }): boolean =>
       name === undefined || plainName(each.name) === plainName(name);
     const isDismissed = (row: Row): boolean => row.notice !== undefined && isNamed(row);
@@ -122,13 +123,16 @@ export class Notices {
       this.#rows = rows.filter((row) => !isDismissed(row));
       await this.save();
     }
-    for (const list of this.#reporters) {
-      for await (const notice of list()) {
-        if (!isNamed(notice)) continue;
-        if (!dryRun) await notice.dismiss();
-        if (notice.isWork) result.work++;
+    const ofFeatures = (): Problem[] =>
+      [...this.#context.daemon.features().values()].flatMap((each) => each.problems?.() ?? []);
+    const reporters: Reporter[] = [ofFeatures, ...this.#reporters];
+    for (const list of reporters) {
+      for await (const { dismissal, isWork, message } of list()) {
+        if (dismissal === undefined || !isNamed(dismissal)) continue;
+        if (!dryRun) await dismissal.end();
+        if (isWork) result.work++;
         if (result.dismissed.length >= listedMax) result.more++;
-        else result.dismissed.push({ name: notice.name, message: notice.message });
+        else result.dismissed.push({ name: dismissal.name, message });
       }
     }
     return result;

@@ -1,7 +1,6 @@
 /** Administration of the node: status, checks, configuration, logs, shutdown. */
 import type { Feature } from "../../framework/feature.ts";
 import { causesOnly, healthGauges, isHealthy } from "../health/health-facts.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import { adminRoutes } from "./routes.ts";
 import { streamProblems } from "./stream-problems.ts";
 
@@ -12,6 +11,6 @@ export const feature: Feature = {
     health: { isHealthy: () => isHealthy(context), read: () => causesOnly(context) },
     gauges: () => healthGauges(context),
     problems: () => streamProblems(context.daemon),
-    checks: async () => checksOf("streams", streamProblems(context.daemon)),
+    examine: () => ({ name: "streams" }),
   }),
 };

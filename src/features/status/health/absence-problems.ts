@@ -1,6 +1,6 @@
 /** What a long absence means for this node: before it has caught up, and after. */
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { readdirSync, statSync } from "node:fs";
+import { basename, join } from "node:path";
 import { humanDuration, plural } from "../../../cli/format.ts";
 import { unlessFailing } from "../../../host/files.ts";
 import { quote } from "../../../host/platform/shell.ts";
@@ -8,13 +8,10 @@ import type { FeatureContext } from "../../framework/feature.ts";
 import { firstSyncProblems } from "../../framework/first-sync.ts";
 import { type Problem, published, warning } from "../../framework/problem.ts";
 import { userValues } from "../../../durability/user-values.ts";
+import { untilDismissed } from "../../framework/dismissals.ts";
 
 export function absenceProblems(context: FeatureContext): Problem[] {
-  return [
-    ...firstSyncProblems(context),
-    ...outdated(context),
-    ...droppedValues(context.paths.dropped),
-  ];
+  return [...firstSyncProblems(context), ...outdated(context), ...droppedValues(context)];
 }
 
 /** Laptops that meet only through a keeper stay outdated, which matters only to their public values. */
@@ -35,7 +32,7 @@ function outdated({ clock, members, node, state }: FeatureContext): Problem[] {
   return [published(warning("NODE_OUTDATED", message, fix))];
 }
 
-function droppedValues(folder: string): Problem[] {
+function droppedValues({ paths: { dropped: folder }, store }: FeatureContext): Problem[] {
   const names = unlessFailing(() => readdirSync(folder)) ?? [];
   const files = names.filter((name) => name.endsWith(".jsonl"));
   if (files.length === 0) return [];
@@ -43,7 +40,9 @@ function droppedValues(folder: string): Problem[] {
   const what =
     "this node dropped old values that other members had deleted, or whose namespace was removed";
   const where = files.length === 1 ? latest : `${plural(files.length, "file")} in ${folder}`;
-  const fix = `delete the copy to clear this warning; to bring its values back, run: coterie import ${quote(latest)}`;
+  const fix = `to bring its values back, run: coterie import ${quote(latest)}; to clear this warning: coterie dismiss dropped`;
   const problem = warning("VALUES_DROPPED", `${what}, and saved a copy: ${where}`, fix);
-  return [{ ...problem, messageFor: () => what }];
+  // The node appends to the latest file, so its size tells one drop from the next.
+  const mark = `dismissed-drops/1/${basename(latest)}/${unlessFailing(() => statSync(latest).size)}`;
+  return untilDismissed(store, "dropped", [mark], { ...problem, messageFor: () => what });
 }

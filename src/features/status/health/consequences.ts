@@ -11,7 +11,7 @@ import { causesOf } from "../../framework/problem-registry.ts";
 export const isError = ({ severity }: Problem): boolean => severity === "error";
 
 /** Sets `causedBy` to a cause that is not hidden itself. Returns errors before warnings, and in each group consequences last. */
-export function markConsequences(problems: readonly Problem[]): Problem[] {
+export function markConsequences<Found extends Problem>(problems: readonly Found[]): Found[] {
   const errors = problems.filter(isError);
   const rootOf = (problem: Problem): string | undefined => {
     if (problem.hasOwnCause) return undefined;

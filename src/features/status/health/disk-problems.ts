@@ -1,4 +1,4 @@
-/** What the checks `disk` and `damage` of `doctor` find, for the other verdicts. */
+/** Problems of the data directory. `doctor` finds those of `diskProblems` without a daemon too. */
 import { existsSync, statfsSync } from "node:fs";
 import { basename } from "node:path";
 import { damagedStores } from "../../../host/data-dir/damaged-stores.ts";
@@ -8,17 +8,9 @@ import { fileProblem, reportedFreeBytesOn } from "../../../host/files.ts";
 import { failure, type Problem, published, warning } from "../../framework/problem.ts";
 import { healthLimits } from "./limits.ts";
 import { claimOn } from "../../../host/data-dir/claim.ts";
-
-const nearlyFull = warning(
-  "DISK_NEARLY_FULL",
-  "the disk of the data directory is nearly full",
-  "free space on it",
-);
-const repaired = warning(
-  "STORE_REPAIRED",
-  "the store was damaged, and has been repaired",
-  "check the disk; to see how to clear this warning, run: coterie doctor",
-);
+import type { Store } from "../../../core/ports.ts";
+import { quote } from "../../../host/platform/shell.ts";
+import { untilDismissed } from "../../framework/dismissals.ts";
 
 /** A node that has only lost its keys keeps running, so that its data can still be saved. */
 export function lostFileProblems({ lock, identity, network }: DataDirPaths): Problem[] {
@@ -42,15 +34,30 @@ export function damagedFileProblems(paths: DataDirPaths): Problem[] {
   });
 }
 
-export function diskProblems(paths: DataDirPaths): Problem[] {
-  const found: Problem[] = [];
+/** `store` is absent while no daemon runs, and no repair counts as dismissed then. */
+export function diskProblems(paths: DataDirPaths, store?: Store): Problem[] {
   try {
-    if (reportedFreeBytesOn(statfsSync(paths.root)) < healthLimits.freeBytesMin)
-      found.push(nearlyFull);
-    if (damagedStores(paths).length > 0) found.push(repaired);
+    const freeBytes = reportedFreeBytesOn(statfsSync(paths.root));
+    return [...spaceProblems(freeBytes), ...repairProblems(paths, store)];
   } catch (error) {
     const message = `cannot examine the data directory: ${fileProblem(error)}`;
-    return [warning("DATA_DIR_UNREADABLE", message, "check its disk, then run: coterie doctor")];
+    return [warning("DATA_DIR_UNREADABLE", message, "check that its disk is mounted, and works")];
   }
-  return found.map(published);
+}
+
+function spaceProblems(freeBytes: number): Problem[] {
+  if (freeBytes >= healthLimits.freeBytesMin) return [];
+  const message = "the disk of the data directory is nearly full";
+  return [published(warning("DISK_NEARLY_FULL", message, "free space on it"))];
+}
+
+/** A repair keeps the damaged file (`repairState`). */
+function repairProblems(paths: DataDirPaths, store: Store | undefined): Problem[] {
+  const files = damagedStores(paths);
+  if (files.length === 0) return [];
+  const message = "the store was damaged, and has been repaired";
+  const fix = `check the disk, and whether anything is missing; the damaged file is ${quote(files[0]!)}; to clear this warning, run: coterie dismiss repair`;
+  const problem = published(warning("STORE_REPAIRED", message, fix));
+  const marks = files.map((file) => `dismissed-repairs/1/${basename(file)}`);
+  return store === undefined ? [problem] : untilDismissed(store, "repair", marks, problem);
 }

@@ -1,24 +1,19 @@
 /**
  * The checks of `coterie doctor`, each with a verdict and what to do about it. What lies on disk is looked at here;
- * what only the running daemon knows it passes in, and without a daemon those checks are skipped.
+ * what only the running daemon knows it passes in, and without a daemon those checks are skipped. A check that only ever
+ * passes here, such as `versions`, fails when a problem takes its place (problem-checks.ts).
  */
 import { readFile, rm, stat, statfs } from "node:fs/promises";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { toCoterieError } from "../../../core/errors.ts";
-import { clockProblem } from "./clock-problem.ts";
-import { humanDuration, isoTime, plural } from "../../../cli/format.ts";
-import { limits } from "../../../core/limits.ts";
-import { damagedStores } from "../../../host/data-dir/damaged-stores.ts";
+import { plural } from "../../../cli/format.ts";
 import { controlSocketPath, dataDirPaths } from "../../../host/data-dir/data-dir.ts";
 import { errnoOf, fileError, reportedFreeBytesOn, writeFileAtomic } from "../../../host/files.ts";
 import { isWeb } from "../../../net/addresses.ts";
 import { poolFullPrefix } from "../../../net/channels/fair-pool.ts";
 import { localNetworkAdvice } from "../../../host/platform/network/local-network.ts";
-import { faultModeText } from "./fault-mode.ts";
-import { healthLimits } from "./limits.ts";
-import type { HealthProblem, Status } from "./schema.ts";
-import type { DoctorCheckResult } from "../../framework/feature.ts";
+import type { DoctorCheck, Status } from "./schema.ts";
 import { endpointOf } from "../../../host/platform/network/control-pipe.ts";
 import { hasModes, othersMayRead } from "../../../host/platform/files/private-files.ts";
 import {
@@ -27,7 +22,7 @@ import {
 } from "../../../host/platform/files/network-mounts.ts";
 import { missingSecurityRelease } from "../../../host/platform/runtime.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import { quotaFix } from "./quota.ts";
+import { aloneRemedy } from "./problem-checks.ts";
 
 /** What only the running daemon knows. */
 export type DaemonDiagnostics = {
@@ -40,22 +35,12 @@ export type DaemonDiagnostics = {
   readonly announced?: readonly string[];
   /** True if this node has dialled a member over a WebSocket, as it does where TCP fails. */
   readonly dialsWeb?: boolean;
-  /** Why no member admits this node; undefined if one does. */
-  readonly refusal: Pick<HealthProblem, "message" | "fix"> | undefined;
+  readonly isAdmitted: boolean;
   /** Peers besides this node that it has heard of: members, or addresses from a ticket. */
   readonly othersKnown: number;
   readonly routingTableSize: number;
-  /** See `ClockCorrection.offsetMs`; null if no neighbour's clock is known. */
-  readonly clockOffsetMs: number | null;
   /** Neighbours whose clocks are known. */
   readonly clocksCompared: number;
-  /** How far the state's stamps lead the wall clock. */
-  readonly clockLeadMs: number;
-  /** False when the last write to the store failed (disk full, read-only). */
-  readonly writable: boolean;
-  readonly quotaProblems: readonly string[];
-  /** Says which members have versions that cannot work with this node's; empty if none has. */
-  readonly incompatible: readonly HealthProblem[];
   /** True if another process has written with this node's identity since the daemon started. */
   readonly hasCopy: boolean;
   /** True if the daemon accepts injected faults, as in a testnet. */
@@ -76,7 +61,7 @@ export type DoctorInput = {
   readonly freeBytes?: (path: string) => Promise<number>;
 };
 
-export type CheckResult = Omit<DoctorCheckResult, "name">;
+export type CheckResult = Omit<DoctorCheck, "name">;
 
 const MiB = 1024 * 1024;
 const socketTimeoutMs = 2_000;
@@ -89,29 +74,19 @@ export function warn(detail: string, remedy: string): CheckResult {
   return { verdict: "warn", detail, remedy };
 }
 
+function skip(detail: string): CheckResult {
+  return { verdict: "skip", detail, remedy: null };
+}
+
 function fail(detail: string, remedy: string | null): CheckResult {
   return { verdict: "fail", detail, remedy };
 }
 
-/** The codes of the node's problems that have a check of their own. */
-export const checkedCodes: ReadonlySet<string> = new Set([
-  "NOT_ADMITTED",
-  "STORE_READ_ONLY",
-  "NODE_ALONE",
-  "CLOCK_WRONG",
-  "STATE_QUOTA",
-  "MEMBER_INCOMPATIBLE",
-  "TIMESTAMPS_AHEAD",
-  "FAULTS_ENABLED",
-]);
-
 /** Never rejects: a check that cannot be made has failed. */
-export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
+export function runDoctor(facts: DoctorInput): Promise<DoctorCheck[]> {
   const { dataDir, daemon } = facts;
   const live = (check: (daemon: DaemonDiagnostics) => CheckResult): CheckResult =>
-    daemon === undefined
-      ? { verdict: "skip", detail: "needs the daemon", remedy: null }
-      : check(daemon);
+    daemon === undefined ? skip("needs the daemon") : check(daemon);
   return Promise.all([
     runCheck("runtime", () => checkRuntime(facts.nodeVersion ?? process.versions.node)),
     runCheck("data-dir", () => checkWritable(dataDir)),
@@ -126,26 +101,28 @@ export function runDoctor(facts: DoctorInput): Promise<DoctorCheckResult[]> {
     runCheck("clock", () => live(checkClock)),
     runCheck("identity", () => live(checkIdentity)),
     runCheck("peers", () => live(checkPeers)),
-    runCheck("versions", () => live(checkVersions)),
+    runCheck("versions", () =>
+      live(() => ok("all members seen since the start can work with this node")),
+    ),
     runCheck("handshake", () => live(checkHandshake)),
     runCheck("dht", () => live(checkDht)),
     runCheck("capacity", () => live(checkCapacity)),
-    runCheck("state", () => live(checkState)),
-    runCheck("damage", () => checkDamage(dataDir)),
+    runCheck("state", () => live(() => ok("accepts writes"))),
+    runCheck("damage", () => ok("the store has no repair to report")),
+    runCheck("membership", () => live(() => ok("this node is a member"))),
     runCheck("disk", async () => checkFreeSpace(await (facts.freeBytes ?? freeBytesOf)(dataDir))),
     ...(daemon?.pendingSettings ?? []).map((key) =>
       runCheck("settings", () =>
         warn(`${key} has changed since the daemon started`, "coterie restart"),
       ),
     ),
-    ...(daemon?.faultsEnabled ? [runCheck("testing", () => ok(faultModeText))] : []),
   ]);
 }
 
 export async function runCheck(
   name: string,
   check: () => CheckResult | Promise<CheckResult>,
-): Promise<DoctorCheckResult> {
+): Promise<DoctorCheck> {
   try {
     return { name, ...(await check()) };
   } catch (error) {
@@ -175,17 +152,6 @@ async function checkWritable(dataDir: string): Promise<CheckResult> {
   return warn(
     networkMountWarning,
     "stop the daemon, move the directory to a local disk, and set COTERIE_DATA_DIR",
-  );
-}
-
-/** A repaired store keeps the damaged file (`repairState`). */
-async function checkDamage(dataDir: string): Promise<CheckResult> {
-  const [path] = damagedStores(dataDirPaths(dataDir));
-  if (path === undefined) return ok("the store needed no repair");
-  const since = isoTime((await stat(path)).ctimeMs);
-  return warn(
-    `the store was damaged, and repaired at ${since}`,
-    `check the disk, and whether anything is missing; then: rm ${quote(path)}`,
   );
 }
 
@@ -268,11 +234,9 @@ function checkReachability(daemon: DaemonDiagnostics): CheckResult {
   if (mapped !== null) return ok(`the router lets others connect to this node, at ${mapped}`);
   if (!reachable && announced.length > 0 && announced.every(isWeb)) {
     const detail = "this node announces only WebSocket addresses; see the websocket checks";
-    return { verdict: "skip", detail, remedy: null };
+    return skip(detail);
   }
-  if (reachable === null) {
-    return { verdict: "skip", detail: "no member has tried to connect yet", remedy: null };
-  }
+  if (reachable === null) return skip("no member has tried to connect yet");
   if (reachable) return ok("its direct neighbours can connect to this node");
   const overTcp = announced.filter((address) => !isWeb(address));
   if (overTcp.length > 0) {
@@ -291,16 +255,10 @@ function checkReachability(daemon: DaemonDiagnostics): CheckResult {
       );
 }
 
-function checkClock({ clockOffsetMs, clocksCompared }: DaemonDiagnostics): CheckResult {
-  if (clockOffsetMs === null) {
-    return { verdict: "skip", detail: "no peer's clock is known yet", remedy: null };
-  }
-  const problem = clockProblem(clockOffsetMs, clocksCompared);
-  if (problem === undefined) return ok("within seconds of the other members' clocks");
-  const { difference, remedy } = problem;
-  return Math.abs(clockOffsetMs) > limits.futureToleranceMs
-    ? fail(difference, remedy)
-    : warn(difference, remedy);
+function checkClock({ clocksCompared }: DaemonDiagnostics): CheckResult {
+  return clocksCompared === 0
+    ? skip("no peer's clock is known yet")
+    : ok("within seconds of the other members' clocks");
 }
 
 function checkIdentity({ hasCopy }: DaemonDiagnostics): CheckResult {
@@ -311,24 +269,13 @@ function checkIdentity({ hasCopy }: DaemonDiagnostics): CheckResult {
   );
 }
 
-const webAdvice = "where only HTTPS is allowed, a member needs a working wss:// address";
-const unreachableRemedy =
-  "check the network and firewalls, or join with a new ticket; if a member has moved, run: coterie ping MEMBER --address HOST";
-
-function checkPeers({ connections, othersKnown, refusal }: DaemonDiagnostics): CheckResult {
+/** Also warns if the others are said to be offline, since one of them may be running where this node cannot find it. */
+function checkPeers({ connections, othersKnown, isAdmitted }: DaemonDiagnostics): CheckResult {
   if (connections > 0) return ok(`${connections} connected`);
-  const alone = (detail: string, remedy: string): CheckResult =>
-    warn(detail, localNetworkAdvice === undefined ? remedy : `${localNetworkAdvice}; ${remedy}`);
-  if (refusal !== undefined) return alone(`none connected: ${refusal.message}`, refusal.fix);
+  if (!isAdmitted && localNetworkAdvice === undefined) return skip("this node is not admitted");
   return othersKnown > 0
-    ? alone(`none connected, of ${othersKnown} known`, `${webAdvice}; ${unreachableRemedy}`)
+    ? warn(`none connected, of ${othersKnown} known`, aloneRemedy)
     : ok("none yet: this node is alone in its network", "let others in: coterie invite");
-}
-
-function checkVersions({ incompatible: [problem] }: DaemonDiagnostics): CheckResult {
-  return problem === undefined
-    ? ok("all members seen since the start can work with this node")
-    : fail(problem.message, problem.fix);
 }
 
 function checkHandshake({ counters }: DaemonDiagnostics): CheckResult {
@@ -343,11 +290,14 @@ function checkHandshake({ counters }: DaemonDiagnostics): CheckResult {
 }
 
 function checkDht(daemon: DaemonDiagnostics): CheckResult {
-  const { routingTableSize, connections, othersKnown, refusal } = daemon;
+  const { routingTableSize, connections } = daemon;
   if (routingTableSize > 0) return ok(`${plural(routingTableSize, "peer")} in the routing table`);
-  return connections > 0 || othersKnown > 0
-    ? warn("the routing table is empty", refusal?.fix ?? unreachableRemedy)
-    : ok("empty: this node is alone in its network", "let others in: coterie invite");
+  return connections > 0
+    ? warn(
+        "the routing table is empty",
+        "check the network and firewalls, or join with a new ticket",
+      )
+    : skip("no member is connected");
 }
 
 /** Reports limits that connections, tunnels or transfers have reached. */
@@ -364,21 +314,6 @@ function checkCapacity({ counters }: DaemonDiagnostics): CheckResult {
   );
 }
 
-function checkState({ writable, clockLeadMs, quotaProblems }: DaemonDiagnostics): CheckResult {
-  if (!writable)
-    return fail("the store is not accepting writes", "free space on the disk, or make it writable");
-  if (clockLeadMs > limits.futureToleranceMs) {
-    return warn(
-      `timestamps are ${humanDuration(clockLeadMs)} ahead of this machine's clock: members without these entries hold back new writes until that time`,
-      "set the clock if it is behind",
-    );
-  }
-  if (quotaProblems.length > 0) {
-    return warn(quotaProblems.join("; "), quotaFix);
-  }
-  return ok("accepts writes");
-}
-
 export async function freeBytesOf(path: string): Promise<number> {
   const disk = await statfs(path).catch((error: unknown) => {
     throw fileError("examine the disk of", path, error);
@@ -389,6 +324,5 @@ export async function freeBytesOf(path: string): Promise<number> {
 function checkFreeSpace(freeBytes: number): CheckResult {
   const detail = `${Math.floor(freeBytes / MiB)} MiB free`;
   const remedy = "free space on the disk of the data directory";
-  if (freeBytes < healthLimits.freeBytesMin) return fail(detail, remedy);
   return freeBytes < 1024 * MiB ? warn(detail, remedy) : ok(detail);
 }

@@ -19,12 +19,11 @@ import {
 } from "../../../state/forks/fork-windows.ts";
 import { timestampMs } from "../../../state/hybrid-clock.ts";
 import type { State } from "../../../state/state.ts";
-import { metaKey } from "../../../state/storage/tables.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
-import type { ReportedNotice } from "../../safety/notices/notices.ts";
 import { forkWarning } from "./status-problems.ts";
+import { dismissalOf, isDismissed } from "../../framework/dismissals.ts";
 
 export const shownForMs = 30 * 86_400_000;
 const namesShownMax = 20;
@@ -37,35 +36,22 @@ type NamedStore = { readonly state: State; readonly name?: string };
 type Sighting = ForkWindow & { readonly state: State };
 type KeysAtRisk = { readonly names: readonly string[]; readonly isComplete: boolean };
 
-/** `ids` name what a dismissal ends: the forked writer ids, which are retired, so that another rollback warns again. */
-type Fork = { readonly name: string; readonly problem: Problem; readonly ids: readonly string[] };
-
-const dismissalKey = (id: string): Uint8Array => metaKey(`dismissed-forks/1/${id}`);
+/** A dismissal names the forked writer ids. They are retired, so another rollback warns again. */
+const markOf = (id: string): string => `dismissed-forks/1/${id}`;
 
 export function forkProblems(context: FeatureContext): Problem[] {
-  return forksOf(context).map(({ name, problem }) => {
-    return { ...problem, fix: `${problem.fix}; then run: coterie dismiss ${quote(name)}` };
+  const isOpen = (id: string): boolean => !isDismissed(context.store, markOf(id));
+  const dismissible = (name: string, ids: readonly string[], problem: Problem): Problem => ({
+    ...problem,
+    fix: `${problem.fix}; then run: coterie dismiss ${quote(name)}`,
+    dismissal: dismissalOf(context.store, name, ids.map(markOf)),
   });
-}
-
-export function forkNotices(context: FeatureContext): ReportedNotice[] {
-  return forksOf(context).map(({ name, problem: { message }, ids }) => {
-    const dismiss = async (): Promise<void> =>
-      context.store.transaction((tx) => {
-        for (const id of ids) tx.put(dismissalKey(id), Uint8Array.of(1));
-      });
-    return { name, message, dismiss };
-  });
-}
-
-function forksOf(context: FeatureContext): Fork[] {
-  const isOpen = (id: string): boolean => context.store.get(dismissalKey(id)) === undefined;
   const stores = storesOf(context);
   const sightings = stores.flatMap(({ state }) => sightingsIn(context, state));
   const { forks } = context.state.commits;
   if (sightings.length === 0) {
     const ids = forks > 0 ? [`${forks}`].filter(isOpen) : [];
-    return ids.length > 0 ? [{ name: "rollback", problem: forkWithoutWindow(context), ids }] : [];
+    return ids.length > 0 ? [dismissible("rollback", ids, forkWithoutWindow(context))] : [];
   }
   const sinceMs = context.clock.wallMs() - shownForMs;
   const recent = sightings.filter(
@@ -78,7 +64,7 @@ function forksOf(context: FeatureContext): Fork[] {
       keys.names.length === 0 && ofMember.every(({ state }) => state.commits.forks === 0);
     if (isHarmless) return [];
     const ids = ofMember.map(({ writer }) => writer.toHex());
-    return { name: memberName(context, peer), problem: forkProblem(context, peer, keys), ids };
+    return dismissible(memberName(context, peer), ids, forkProblem(context, peer, keys));
   });
 }
 

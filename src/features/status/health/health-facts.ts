@@ -12,7 +12,7 @@ import type { MemberView } from "../../../membership/members.ts";
 import { runsVersionBefore } from "../../../membership/versions.ts";
 import type { FeatureContext, Gauge } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
-import type { Problem } from "../../framework/problem.ts";
+import type { Advice, Problem } from "../../framework/problem.ts";
 import { absenceProblems } from "./absence-problems.ts";
 import { isError } from "./consequences.ts";
 import { type ComparedMember, summarizeCopies } from "./copies.ts";
@@ -29,7 +29,7 @@ import {
   type OtherMember,
 } from "./health.ts";
 import { quotaProblems } from "./quota.ts";
-import type { CopiesSummary, Health, HealthProblem } from "./schema.ts";
+import type { CopiesSummary, Health } from "./schema.ts";
 import { stateProblems } from "./status-problems.ts";
 import { versionProblems } from "./version-problems.ts";
 
@@ -54,35 +54,29 @@ export function isHealthy(context: FeatureContext): boolean {
 
 /** Without those of features. */
 export function nodeProblems(context: FeatureContext): Problem[] {
-  return allProblems(
-    nodeFacts(context, [
-      ...damagedFileProblems(context.paths),
-      ...stateWarnings(context),
-      ...faultProblems(context),
-      ...forkProblems(context),
-      ...invariantProblems(),
-      ...absenceProblems(context),
-      ...versionProblems(context.daemon.canRestart === true),
-    ]),
-  );
+  return allProblems(nodeFacts(context, foundProblems(context, [])));
 }
 
 export function healthFacts(context: FeatureContext, reports: readonly DataReport[]): HealthFacts {
   return {
-    ...nodeFacts(context, [
-      ...lostFileProblems(context.paths),
-      ...damagedFileProblems(context.paths),
-      ...featureProblems(context),
-      ...stateWarnings(context),
-      ...faultProblems(context),
-      ...forkProblems(context),
-      ...invariantProblems(),
-      ...diskProblems(context.paths),
-      ...absenceProblems(context),
-      ...versionProblems(context.daemon.canRestart === true),
-    ]),
+    ...nodeFacts(context, foundProblems(context, featureProblems(context))),
     copies: summarizeCopies(reports, comparedMembers(context)),
   };
+}
+
+function foundProblems(context: FeatureContext, ofFeatures: readonly Problem[]): Problem[] {
+  return [
+    ...lostFileProblems(context.paths),
+    ...damagedFileProblems(context.paths),
+    ...ofFeatures,
+    ...stateWarnings(context),
+    ...faultProblems(context),
+    ...forkProblems(context),
+    ...invariantProblems(),
+    ...diskProblems(context.paths, context.store),
+    ...absenceProblems(context),
+    ...versionProblems(context.daemon.canRestart === true),
+  ];
 }
 
 function featureProblems({ daemon }: FeatureContext): Problem[] {
@@ -141,9 +135,7 @@ export function refusalOf({
   admission,
   daemon,
   net,
-}: Pick<FeatureContext, "admission" | "daemon" | "net">):
-  | Pick<HealthProblem, "message" | "fix">
-  | undefined {
+}: Pick<FeatureContext, "admission" | "daemon" | "net">): Advice | undefined {
   if (admission.isAdmitted) return undefined;
   const { refusal } = admission;
   if (refusal !== undefined) return { message: refusal.message, fix: refusal.hint ?? "" };

@@ -18,6 +18,7 @@ import type { PeerId } from "../../../core/ports.ts";
 import { stuckMsMax } from "../../../reconciliation/agreement.ts";
 import type { MemberStatus } from "../../../membership/effects.ts";
 import {
+  type Advice,
   failure,
   type Problem,
   published,
@@ -25,7 +26,7 @@ import {
   type WarningCode,
 } from "../../framework/problem.ts";
 import { namesText } from "../../safety/sync/text.ts";
-import type { CopiesSummary, Health, HealthProblem, MemberStanding } from "./schema.ts";
+import type { CopiesSummary, Health, MemberStanding } from "./schema.ts";
 import { quotaFix } from "./quota.ts";
 
 /** What is known about another member. */
@@ -51,7 +52,7 @@ export type OtherMember = {
 
 export type NodeFacts = {
   /** Why this node is not a member; undefined if it is one. */
-  readonly refusal: Pick<HealthProblem, "message" | "fix"> | undefined;
+  readonly refusal: Advice | undefined;
   readonly writable: boolean;
   readonly isUntrusted?: boolean;
   readonly clock: { readonly offsetMs: number | null; readonly neighbours: number };
@@ -195,7 +196,7 @@ function clockProblems({ clock: { offsetMs, neighbours } }: NodeFacts): Problem[
   const problem = clockProblem(offsetMs, neighbours);
   if (problem === undefined) return [];
   const kind = Math.abs(offsetMs ?? 0) > limits.futureToleranceMs ? failure : warning;
-  return [kind("CLOCK_WRONG", problem.difference, problem.remedy)];
+  return [kind("CLOCK_WRONG", problem.message, problem.fix)];
 }
 
 function otherProblems({ others, quotaProblems }: NodeFacts): Problem[] {
@@ -212,7 +213,7 @@ function stuckMembers(others: readonly OtherMember[]): Problem[] {
 }
 
 /** Members whose versions cannot work with this node's. */
-export function incompatibleMembers(others: readonly OtherMember[]): Problem[] {
+function incompatibleMembers(others: readonly OtherMember[]): Problem[] {
   const incompatible = others.filter(({ isIncompatible }) => isIncompatible);
   return [...Map.groupBy(incompatible, ({ oldRelease }) => oldRelease)].flatMap(([release, some]) =>
     release === undefined

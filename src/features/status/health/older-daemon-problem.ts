@@ -5,7 +5,6 @@
 import type { Client } from "../../../client/client.ts";
 import { isOlder, upgradeHint } from "../../../cli/older-daemon.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
-import { checksOf } from "../../framework/reporting.ts";
 import type { Doctor, Health, Status } from "./schema.ts";
 import { problemView } from "./status-problems.ts";
 import { stillRuns } from "./version-problems.ts";
@@ -34,5 +33,7 @@ export async function withOlderDaemonCheck(report: Doctor, client: Client): Prom
   if (status === undefined) return report;
   const reported = report.checks.map(({ detail }) => detail);
   const added = await olderDaemonProblems(status, reported);
-  return { ...report, checks: [...report.checks, ...checksOf("health", added)] };
+  // `status` loads this module too, and must not wait for the registry.
+  const { checkOf } = await import("./problem-checks.ts");
+  return { ...report, checks: [...report.checks, ...added.map(checkOf)] };
 }

@@ -10,19 +10,25 @@ import { stateHash } from "../../../state/storage/fingerprints.ts";
 import { timestampMs } from "../../../state/hybrid-clock.ts";
 import { rankName } from "../../../trust/statement.ts";
 import { listRegistersOfAnySize, registerKeyRef } from "../../../crdt/register.ts";
-import type { FeatureContext, DoctorCheckResult } from "../../framework/feature.ts";
+import type { FeatureContext, RunningFeature } from "../../framework/feature.ts";
 import { memberCalls } from "../../framework/member-calls.ts";
-import { checksOf } from "../../framework/reporting.ts";
-import { checkedCodes, runDoctor } from "./doctor.ts";
+import { runDoctor } from "./doctor.ts";
 import { groupHealth } from "./group-health.ts";
-import { currentHealth, memberFacts, nodeProblems, refusalOf } from "./health-facts.ts";
-import { incompatibleMembers } from "./health.ts";
+import { currentHealth, nodeProblems } from "./health-facts.ts";
 import { reportProtocol } from "./member-report.ts";
 import { shownProxyVariables } from "./proxy-variables.ts";
 import { quotaProblems } from "./quota.ts";
-import { Doctor, GroupHealth, GroupQuery, Health, Status, StatusQuery } from "./schema.ts";
-import { problemView } from "./status-problems.ts";
+import {
+  Doctor,
+  type DoctorCheck,
+  GroupHealth,
+  GroupQuery,
+  Health,
+  Status,
+  StatusQuery,
+} from "./schema.ts";
 import { webChecks } from "./web-checks.ts";
+import { type CheckedProblem, withProblems } from "./problem-checks.ts";
 
 export function healthRoutes(context: FeatureContext) {
   const startedMs = context.clock.monotonicMs();
@@ -156,9 +162,8 @@ function hasCopy({ clock, identity, state }: FeatureContext, startedMs: number):
     });
 }
 
-/** Those of the node, then those of the features. */
-async function runChecks(context: FeatureContext, startedMs: number): Promise<DoctorCheckResult[]> {
-  const { clock, daemon, members, metrics, net, node, paths, state } = context;
+async function runChecks(context: FeatureContext, startedMs: number): Promise<DoctorCheck[]> {
+  const { clock, daemon, members, metrics, net, node, paths } = context;
   const others = members
     .list(clock.wallMs())
     .filter(({ self, status }) => !self && status !== "offline");
@@ -172,24 +177,34 @@ async function runChecks(context: FeatureContext, startedMs: number): Promise<Do
       dialsWeb: net
         .peers()
         .some((peer) => peer.transport === "websocket" && peer.direction === "outbound"),
-      refusal: refusalOf(context),
+      isAdmitted: context.admission.isAdmitted,
       othersKnown: Math.max(others.length, daemon.bootstrap.length > 0 ? 1 : 0),
       routingTableSize: net.dht().routingTableSize,
-      clockOffsetMs: node.clocks.offsetMs() ?? null,
       clocksCompared: node.clocks.neighbours,
-      clockLeadMs: state.clock.leadMs(clock.wallMs()),
-      writable: node.disk.isWritable,
-      quotaProblems: quotaProblems(context),
-      incompatible: incompatibleMembers(memberFacts(context).others).map(problemView),
       hasCopy: hasCopy(context, startedMs),
       faultsEnabled: daemon.faultsEnabled,
       pendingSettings: daemon.pendingSettings?.(),
       counters: metrics.read(),
     },
   });
-  const unchecked = nodeProblems(context).filter(({ code }) => !checkedCodes.has(code));
-  const ofFeatures = [...daemon.features()].map(async ([name, feature]) => {
-    return (await feature.checks?.()) ?? checksOf(name, feature.problems?.() ?? []);
-  });
-  return [...checks, ...checksOf("health", unchecked), ...(await Promise.all(ofFeatures)).flat()];
+  const features = await Promise.all(
+    Array.from(daemon.features(), ([name, feature]) => examine(name, feature)),
+  );
+  return withProblems(
+    [...checks, ...features.flatMap(({ otherwise }) => otherwise)],
+    [...nodeProblems(context), ...features.flatMap(({ problems }) => problems)],
+  );
+}
+
+async function examine(
+  featureName: string,
+  feature: RunningFeature,
+): Promise<{ problems: CheckedProblem[]; otherwise: DoctorCheck[] }> {
+  const { name = featureName, problems, passed, skipped } = (await feature.examine?.()) ?? {};
+  const detail = passed ?? skipped;
+  const verdict = passed === undefined ? "skip" : "ok";
+  return {
+    problems: (problems ?? feature.problems?.() ?? []).map((each) => ({ ...each, check: name })),
+    otherwise: detail === undefined ? [] : [{ name, verdict, detail, remedy: null }],
+  };
 }

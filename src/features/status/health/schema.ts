@@ -21,7 +21,7 @@ const Severity = Type.Enum(["error", "warning"], {
   description: "an error makes a node unhealthy",
 });
 
-const causedBy = "the code of the error from which it follows; only JSON lists such a problem";
+const causedBy = "the code of the error from which it follows, and which hides it from people";
 
 export const HealthProblem = Type.Object(
   {
@@ -302,6 +302,8 @@ export const DoctorCheck = Type.Object(
     ]),
     detail: Type.String(),
     remedy: Type.Union([Type.String(), Type.Null()]),
+    code: Type.Optional(Type.String({ description: "of the problem, if status reports it too" })),
+    causedBy: Type.Optional(Type.String({ description: causedBy })),
   },
   { title: "DoctorCheck" },
 );

@@ -198,7 +198,7 @@ export function detailLines(status: Status, { columns, now, paint }: PageLayout)
   );
 }
 
-/** Details are cut to the width. The verdict, problems, missing copies and next steps are whole, each on a line. */
+/** Details are cut to the width. The verdict, problems, missing copies, LAN ports and next steps are whole, each on a line. */
 export function statusPage(
   health: Health,
   status: Status,
@@ -225,7 +225,7 @@ export function statusPage(
     ...others.map(({ message }) => line("warning", runnable(message))),
     ...copyLines(health.copies).map((text) => line("copies", text)),
     ...statusRows(status, lastEqual).map(({ title, text }) =>
-      truncate(line(title, text), look.columns),
+      title === "lan" ? line(title, text) : truncate(line(title, text), look.columns),
     ),
     ...fixes.map(({ fix }) => line("next", runnableFix(fix, runnable))),
     ...(step === undefined ? [] : [line("next", step)]),

@@ -5,11 +5,12 @@ import { timeoutSignal } from "../../../net/timeout-signal.ts";
 import type { WebRoute } from "../../../net/types.ts";
 import { hasModes, othersMayRead } from "../../../host/platform/files/private-files.ts";
 import { quote } from "../../../host/platform/shell.ts";
-import type { DoctorCheckResult, FeatureContext } from "../../framework/feature.ts";
+import type { FeatureContext } from "../../framework/feature.ts";
 import { type CheckResult, modeOf, ok, runCheck, warn } from "./doctor.ts";
 import { healthLimits } from "./limits.ts";
+import type { DoctorCheck } from "./schema.ts";
 
-export function webChecks(context: FeatureContext): Promise<DoctorCheckResult[]> {
+export function webChecks(context: FeatureContext): Promise<DoctorCheck[]> {
   const { config, daemon, members, net, paths } = context;
   const { announce, proxy, websocket } = config().network;
   const own = announce.filter(isWeb);

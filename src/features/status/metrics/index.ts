@@ -5,7 +5,7 @@
 import { LocalPort } from "../../../api/local-port.ts";
 import { parseIpEndpoint } from "../../../config/ip-endpoint.ts";
 import type { Feature } from "../../framework/feature.ts";
-import { reportPort } from "../../framework/reporting.ts";
+import { portProblems } from "../../framework/reporting.ts";
 import { collectMetrics } from "./collect.ts";
 import { createMetricsServer } from "./listener.ts";
 import { metricsRoutes } from "./routes.ts";
@@ -21,7 +21,8 @@ export const feature: Feature = {
     await port.listenWhenFree();
     return {
       routes,
-      ...reportPort("metrics.listen", port),
+      problems: () => portProblems("metrics.listen", port),
+      examine: () => ({ name: "metrics.listen" }),
       stop: () => {
         const closed = port.close();
         server.closeAllConnections();

@@ -40,7 +40,7 @@ async function startCouncils(before: readonly string[] = [], net: Partial<Runnin
     view: async (): Promise<CouncilView[]> => (await call("GET /v1/councils")).councils,
     peer: context.identity.peer,
     put,
-    checks: () => running.get("council")?.checks?.(),
+    examine: () => running.get("council")?.examine?.(),
     status: () => running.get("council")?.status?.(),
   };
 }
@@ -71,7 +71,9 @@ test("a voter that is away has its status as a member, not an error of the netwo
 
 test("a live voter that is no neighbour is missing only once a dial has failed", async () => {
   const neighbours: string[] = [];
-  const { checks, context, put, status } = await startCouncils([], { connected: () => neighbours });
+  const { context, examine, put, status } = await startCouncils([], {
+    connected: () => neighbours,
+  });
   context.admission.roster.add([grantTo(otherMember)]);
   const voters = { epoch: 1, voters: [{ peer: otherMember, store: "0".repeat(32) }] };
   await put(JSON.stringify({ id: "1".repeat(32), voters }));
@@ -80,7 +82,7 @@ test("a live voter that is no neighbour is missing only once a dial has failed",
   expect(status()).toMatchObject(missing); // this node is cut off
   neighbours.push("another");
   expect(status()).toMatchObject({ problems: [] });
-  expect(await checks()).toMatchObject([{ verdict: "fail" }]);
+  expect(await examine()).toMatchObject({ problems: [{ severity: "error" }] });
   expect(status()).toMatchObject(missing);
 });
 

@@ -269,7 +269,7 @@ class Life {
       lost.some(({ peer }) => machines.find(peer).isUp);
     for (const { council, node, peer } of this.#up) {
       const [status] = node.health.problems();
-      const [doctor] = await machines.finish(node.health.checks());
+      const doctor = (await machines.finish(node.health.examine())).problems?.[0];
       const isRead = (await machines.finish(codeOf(council.proposer.read(key)))) === undefined;
       demand(
         isRead === canDecide,
@@ -279,7 +279,10 @@ class Life {
         (status?.severity === "error") !== isRead,
         `status on ${peer} says: ${status?.message}`,
       );
-      demand((doctor!.verdict === "fail") !== isRead, `doctor on ${peer} says: ${doctor!.detail}`);
+      demand(
+        (doctor?.severity === "error") !== isRead,
+        `doctor on ${peer} says: ${doctor?.message}`,
+      );
       const isFair = status === undefined ? !mustWarn : mustWarn || lost.length > 0;
       // A planted bug must show in the votes, and not merely in a missing warning.
       demand(isFair || machines.bug !== undefined, `status on ${peer} says: ${status?.message}`);

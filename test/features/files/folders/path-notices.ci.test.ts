@@ -216,7 +216,11 @@ describe("a deleted file that exceeds the history's budget", () => {
     const { ann, bob, carl, world } = await deleted(3, fill);
     expect([ann, bob, carl].map(noticesOn)).toEqual([[], ["evicted large"], []]);
     const { index } = bob.running!;
-    const [problem] = noticeProblems({ name: "notes", directory: "/n" }, index.notices.list());
+    const [problem] = noticeProblems(
+      { name: "notes", directory: "/n" },
+      index.notices.list(),
+      async () => {},
+    );
     expect(problem!.message).toMatch(/^large: .*nearly full.*coterie folder restore .n.large$/);
     // 0.8.0 would fail at this kind.
     expect([...new JsonTable(index.store, 32).entries("notice1")]).toEqual([]);

@@ -28,7 +28,12 @@ test("no keeper asks for the root key, or advises entering it", async () => {
     await expectRefusal(name, "members remove ann --root-key");
     await expectRefusal(name, "members readmit ann --root-key");
     expect(await output(name, "members remove ann --yes")).toContain("invite --recovery");
-    for (const line of ["members remove ann --yes", "keeper recover notes", "keeper ls", "doctor"])
+    for (const line of [
+      "members remove ann --yes",
+      "keeper recover notes",
+      "keeper ls",
+      "doctor --all",
+    ])
       expect(await output(name, line), line).not.toMatch(/--root-key|network recover/);
     await stop(name);
     await expectRefusal(name, `up --detach --join ${ticket} --root-key`);

@@ -55,7 +55,9 @@ test(
     expect(await output("ann", "keeper ls")).toContain("No keepers");
     for (const name of ["ann", "vps"]) {
       expect(JSON.parse(await run(name, "--json status"))).not.toHaveProperty("keepers");
-      expect((await metricsOf(name)) + (await output(name, "doctor"))).not.toContain("keeper");
+      expect((await metricsOf(name)) + (await output(name, "doctor --all"))).not.toContain(
+        "keeper",
+      );
     }
     expect(await output("ann", "keeper add nots vps")).toContain(
       "no folder or private namespace nots",
@@ -168,37 +170,43 @@ test(
   },
 );
 
-test("a rollback and damage stay on record until the copy is verified", long, async () => {
-  const { folder, output, run, sealedFiles, start, stop, untilWarns, write } = await withNotes([
-    "ann",
-  ]);
-  const [sealed, saved] = [join(folder, "vps", "sealed"), join(folder, "saved")];
-  await run("ann", "keeper add notes vps");
-  await run("ann", "sync");
-  cpSync(sealed, saved, { recursive: true });
-  write("ann", "big", randomBytes(500_000));
-  await run("ann", "sync");
-  await stop("vps");
-  rmSync(sealed, { recursive: true });
-  cpSync(saved, sealed, { recursive: true });
-  await start("vps");
-  await run("ann", "sync");
-  await untilWarns("ann", "KEEPER_ROLLED_BACK");
-  expect(await run("ann", "keeper verify notes")).toContain("notes on vps: intact");
-  await untilWarns("ann");
+test(
+  "a rollback and damage stay on record until the copy is verified, or they are dismissed",
+  long,
+  async () => {
+    const { folder, output, run, sealedFiles, start, stop, untilWarns, write } = await withNotes([
+      "ann",
+    ]);
+    const [sealed, saved] = [join(folder, "vps", "sealed"), join(folder, "saved")];
+    await run("ann", "keeper add notes vps");
+    await run("ann", "sync");
+    cpSync(sealed, saved, { recursive: true });
+    write("ann", "big", randomBytes(500_000));
+    await run("ann", "sync");
+    await stop("vps");
+    rmSync(sealed, { recursive: true });
+    cpSync(saved, sealed, { recursive: true });
+    await start("vps");
+    await run("ann", "sync");
+    await untilWarns("ann", "KEEPER_ROLLED_BACK");
+    expect(await run("ann", "dismiss notes")).toContain("its copy was rolled back");
+    await untilWarns("ann");
+    expect(await run("ann", "keeper verify notes")).toContain("notes on vps: intact");
+    await untilWarns("ann");
 
-  await Promise.all([stop("ann"), stop("vps")]);
-  rmSync(sealedFiles().find((path) => statSync(path).size > 400_000)!);
-  await start("vps");
-  await untilWarns("vps", "SEALED_COPY_DAMAGED");
-  await start("ann");
-  await untilWarns("ann", "KEEPER_DAMAGED");
-  await expect
-    .poll(() => output("ann", "keeper verify notes"), soon)
-    .toMatch(/: (?:intact|repaired)/);
-  await untilWarns("ann");
-  await untilWarns("vps");
-});
+    await Promise.all([stop("ann"), stop("vps")]);
+    rmSync(sealedFiles().find((path) => statSync(path).size > 400_000)!);
+    await start("vps");
+    await untilWarns("vps", "SEALED_COPY_DAMAGED");
+    await start("ann");
+    await untilWarns("ann", "KEEPER_DAMAGED");
+    await expect
+      .poll(() => output("ann", "keeper verify notes"), soon)
+      .toMatch(/: (?:intact|repaired)/);
+    await untilWarns("ann");
+    await untilWarns("vps");
+  },
+);
 
 test("a new reader is told why its copy stays empty", long, async () => {
   const { output, run, start, stop, untilPrints, untilWarns } = await withNotes(["ann", "bob"]);

@@ -65,7 +65,7 @@ test("messages beyond the queue are reported to the command and in the status, u
   expect(scene.seen().map(({ missedAfter = 0 }) => missedAfter)).toEqual([0, 0, 0, 3]);
   expect(scene.hooks.list()).toMatchObject([{ missed: 3 }]);
   expect(scene.hooks.problems).toMatchObject([{ code: "HOOK_MISSED_EVENTS" }]);
-  await scene.hooks.notices()[0]!.dismiss();
+  await scene.hooks.problems.at(-1)!.dismissal!.end();
   expect(scene.hooks.problems).toEqual([]);
 });
 
@@ -73,8 +73,10 @@ test("messages that wait when the daemon stops are reported after its next start
   const scene = await startFailingHook();
   await scene.publish(5);
   await scene.restart();
-  expect(scene.hooks.notices()).toMatchObject([{ message: expect.stringContaining("5 messages") }]);
-  await scene.hooks.notices()[0]!.dismiss();
+  expect(scene.hooks.problems.filter(({ dismissal }) => dismissal)).toMatchObject([
+    { message: expect.stringContaining("5 messages") },
+  ]);
+  await scene.hooks.problems.at(-1)!.dismissal!.end();
   await scene.restart();
-  expect(scene.hooks.notices()).toEqual([]);
+  expect(scene.hooks.problems.filter(({ dismissal }) => dismissal)).toEqual([]);
 });

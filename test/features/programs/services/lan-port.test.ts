@@ -9,10 +9,12 @@ import { silentLog } from "../../../../harness/silent-log.ts";
 
 function laptopOn(link: string) {
   const lan = { machine: "laptop", subnet: "127.0.0.0/8", link };
-  const laptop = { nowMs: 1e12, isAway: false };
+  const laptop = { nowMs: 1e12, isAway: false, otherLink: "" };
   const lans = {
     machine: lan.machine,
-    recentlyAt: async () => {
+    addressesIn: () => (laptop.otherLink === "" ? [] : ["127.0.0.9"]),
+    recentlyAt: async (host: string) => {
+      if (host === "127.0.0.9") return { ...lan, link: laptop.otherLink };
       if (laptop.isAway) throw new CoterieError("NO_ADDRESS", "away");
       return lan;
     },
@@ -70,4 +72,12 @@ test("a LAN without a router stays open while the machine stays there", async ()
   await port.listen();
   for (let check = 0; check < 100; check++)
     expect(await isOpen({ nowMs: laptop.nowMs + serviceLimits.lanCheckMs })).toBe(true);
+});
+
+test("a new address on the same LAN is a problem, but one in a café with the same subnet is not", async () => {
+  const { isOpen, port } = laptopOn("aa:aa");
+  expect(await isOpen({ isAway: true, otherLink: "bb:bb" })).toBe(false);
+  expect(port.problem).toBeUndefined();
+  expect(await isOpen({ otherLink: "aa:aa" })).toBe(false);
+  expect(port.problem).toContain("is now 127.0.0.9");
 });

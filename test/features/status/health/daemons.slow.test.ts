@@ -45,10 +45,10 @@ async function cutOffAnn(stall: boolean): Promise<void> {
 }
 
 test("doctor shortens addresses on a terminal only", async () => {
-  const { out } = await runOnTerminal(["doctor"], ann.info.dataDir);
+  const { out } = await runOnTerminal(["doctor", "--all"], ann.info.dataDir);
   expect(out).toContain("/ip4/");
   expect(out).not.toContain("/p2p/");
-  expect(await run(ann, "doctor")).toContain(`/p2p/${ann.info.peerId}`);
+  expect(await run(ann, "doctor --all")).toContain(`/p2p/${ann.info.peerId}`);
 });
 
 test("a put on a cut link is only on this machine, which stays healthy", async () => {

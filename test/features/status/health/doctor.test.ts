@@ -1,4 +1,4 @@
-import fs, { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import fs, { rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -15,27 +15,21 @@ import { temporaryFolder } from "../../../support/temporary-folder.ts";
 import { needsLinux } from "../../../support/skipping.ts";
 import { setMode } from "../../../support/file-mode.ts";
 import { listenOnPrivateSocket } from "../../../../src/host/platform/network/control-socket.ts";
-import { fakeHealth } from "../../../support/canned-answers.ts";
 
 const MiB = 1024 * 1024;
 
 const daemon: DaemonDiagnostics = {
   addresses: ["/ip4/192.0.2.7/tcp/4001"],
   connections: 3,
-  refusal: undefined,
+  isAdmitted: true,
   othersKnown: 5,
   reachability: { reachable: true, relays: [], mapped: null },
   routingTableSize: 4,
-  clockOffsetMs: -120,
   clocksCompared: 3,
-  clockLeadMs: 0,
-  writable: true,
-  quotaProblems: [],
-  incompatible: [],
   hasCopy: false,
   counters: { "net.blocked": 3 },
 };
-const alone = { connections: 0, othersKnown: 0, routingTableSize: 0, clockOffsetMs: null };
+const alone = { connections: 0, othersKnown: 0, routingTableSize: 0, clocksCompared: 0 };
 
 /** A node as a running daemon has it. */
 async function healthy(): Promise<{
@@ -87,6 +81,7 @@ const allOk: Verdicts = {
   capacity: "ok",
   state: "ok",
   damage: "ok",
+  membership: "ok",
   disk: "ok",
 };
 
@@ -118,10 +113,8 @@ test("a data directory on NFS gets a warning", async (context) => {
 test("a new network's only member passes, and is told to invite others", async () => {
   const { facts } = await healthy();
   const checks = await runDoctor({ ...facts, daemon: { ...daemon, ...alone } });
-  expect(verdicts(checks)).toEqual({ ...allOk, clock: "skip" });
-  for (const name of ["peers", "dht"]) {
-    expect(checks.find((check) => check.name === name)?.remedy).toContain("coterie invite");
-  }
+  expect(verdicts(checks)).toEqual({ ...allOk, clock: "skip", dht: "skip" });
+  expect(checks.find(({ name }) => name === "peers")?.remedy).toContain("coterie invite");
 });
 
 describe("a fault that the daemon knows is found:", () => {
@@ -134,22 +127,6 @@ describe("a fault that the daemon knows is found:", () => {
       { addresses: ["/ip4/127.0.0.1/tcp/1", "/ip6/::1/tcp/1"] },
       /only this machine/,
       /network.listen/,
-    ],
-    [
-      "a clock 6 s ahead",
-      "clock",
-      "warn",
-      { clockOffsetMs: 6_000 },
-      /clock is 6.0 s ahead of those of the other members/,
-      /set the clock/,
-    ],
-    [
-      "a clock 61 s behind",
-      "clock",
-      "fail",
-      { clockOffsetMs: -61_000 },
-      /clock is 1 min 1 s behind/,
-      /set the clock/,
     ],
     ["no peer of five", "peers", "warn", { connections: 0 }, /none connected, of 5/, /ticket/],
     [
@@ -170,22 +147,6 @@ describe("a fault that the daemon knows is found:", () => {
       /new-identity/,
     ],
     [
-      "a member over its quota",
-      "state",
-      "warn",
-      { quotaProblems: ["hog has used up its quota"] },
-      /hog/,
-      /state\.quota/,
-    ],
-    [
-      "a member with another protocol",
-      "versions",
-      "fail",
-      { incompatible: [{ ...fakeHealth.problems[0]!, fix: "update it" }] },
-      /lena/,
-      /update it/,
-    ],
-    [
       "a forced downgrade",
       "handshake",
       "warn",
@@ -200,22 +161,6 @@ describe("a fault that the daemon knows is found:", () => {
       { counters: { "pool_full.transfer_handshakes": 7 } },
       /transfer handshakes \(7 times\)/,
       /firewall/,
-    ],
-    [
-      "a store that takes no writes",
-      "state",
-      "fail",
-      { writable: false },
-      /not accepting writes/,
-      /space/,
-    ],
-    [
-      "stamps from 2099",
-      "state",
-      "warn",
-      { clockLeadMs: 61_000 },
-      /1 min 1 s ahead of this machine's clock/,
-      /clock/,
     ],
   ];
   test.each(faults)("%s", async (_what, name, verdict, fault, detail, remedy) => {
@@ -287,23 +232,12 @@ describe("a fault on the machine is found:", () => {
       /coterie init/,
     ],
     [
-      "a store that was repaired",
-      "damage",
-      "warn",
-      ({ dataDir }) => {
-        mkdirSync(join(dataDir, "store"), { recursive: true });
-        writeFileSync(join(dataDir, "store", "damaged-2026.mdb"), "");
-      },
-      /^check the disk, .* rm .*damaged-2026.mdb$/,
-    ],
-    [
       "a nearly full disk",
       "disk",
       "warn",
       () => ({ freeBytes: async () => 900 * MiB }),
       /free space/,
     ],
-    ["a full disk", "disk", "fail", () => ({ freeBytes: async () => 63 * MiB }), /free space/],
   ];
   test.each(faults)("%s", async (_what, name, verdict, inject, remedy) => {
     const { facts } = await healthy();

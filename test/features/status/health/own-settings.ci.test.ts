@@ -26,7 +26,7 @@ test("fault injection is a note until a fault is injected", async () => {
     }
   }
   expect(await piped("status --check")).not.toContain("fault");
-  const checks = await piped("doctor");
+  const checks = await piped("doctor --all");
   expect(checks).toContain("ok\ttesting\tfault injection is enabled");
   expect(checks).not.toMatch(/warn\t(addresses|health|owners)/);
 

@@ -76,7 +76,7 @@ afterAll(async () => {
 });
 
 test("doctor probes the node's own address", async () => {
-  const { out } = await runPiped(["doctor"], server.info.dataDir);
+  const { out } = await runPiped(["doctor", "--all"], server.info.dataDir);
   expect(out).toMatch(/warn\twebsocket\tthis node: .*511.*captive portal/);
   expect(out).toContain(`ok\tannounce\tannounces ${url}`);
 });
@@ -95,7 +95,7 @@ test("doctor says ok only if the expected member answers", async () => {
   for (const setting of [`websocket=${port}`, `announce=${announce}`])
     await runPiped(["config", "set", `network.${setting}`], ownDir);
   await daemonOfTest({ dataDir: ownDir });
-  const { out } = await runPiped(["doctor"], ownDir);
+  const { out } = await runPiped(["doctor", "--all"], ownDir);
   expect(out.match(/^\w+\twebsocket\t.*/gm)).toEqual([
     expect.stringMatching(/^ok\t/),
     expect.stringMatching(/^warn\t.*the member is not what answers there/),
@@ -117,7 +117,7 @@ test("doctor notices the shell's proxy, and restart passes it on", async () => {
   expect(await run("doctor", env)).toContain("this shell has HTTPS_PROXY");
   await run("restart --now", env);
   await expect.poll(() => run("peers"), soon).toMatch(/server\t.*\twebsocket\t/);
-  const report = await run("doctor", env);
+  const report = await run("doctor --all", env);
   expect(report).toContain(`server: ${url} accepts WebSockets through the proxy`);
   expect(report).not.toContain("this shell");
 });

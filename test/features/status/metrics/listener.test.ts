@@ -36,7 +36,7 @@ test("a failure is answered, and the port goes on", async () => {
   expect((await fetch(`${base}/metrics`)).status).toBe(200);
 });
 
-test("a node whose port for metrics is taken runs, doctor names the port, and it opens once it is free", async () => {
+test("a node whose port for metrics is taken runs, a problem names the port, and it opens once it is free", async () => {
   const other = createServer().listen(0, "127.0.0.1");
   await new Promise((resolve) => other.once("listening", resolve));
   const address = `127.0.0.1:${(other.address() as AddressInfo).port}`;
@@ -51,10 +51,10 @@ test("a node whose port for metrics is taken runs, doctor names the port, and it
   const running = await feature.start({ ...context, clock: { ...systemClock, after } });
   onTestFinished(() => running.stop?.());
   expect(running.routes).toHaveLength(1);
-  const detail = expect.stringContaining(address) as string;
-  expect(await running.checks?.()).toMatchObject([{ verdict: "fail", detail }]);
+  const message = expect.stringContaining(address) as string;
+  expect(running.problems?.()).toMatchObject([{ code: "PORT_UNAVAILABLE", message }]);
   await new Promise((resolve) => void other.close(resolve));
   retry();
-  await expect.poll(() => running.checks?.()).toEqual([]);
+  await expect.poll(() => running.problems?.()).toEqual([]);
   expect((await fetch(`http://${address}/metrics`)).status).toBe(200);
 });

@@ -138,7 +138,20 @@ export class LanPort extends LocalPort {
       return { reason: `it was opened for another network or router; ${renewal}` };
     } catch (error) {
       const { code, message: reason } = toCoterieError(error);
-      return { reason, isAway: code === "NO_ADDRESS" };
+      if (code !== "NO_ADDRESS") return { reason };
+      return (await this.#newAddress()) ?? { reason, isAway: true };
     }
+  }
+
+  /** A machine that is on the same LAN under another address, as after a new DHCP lease, is not away, and waiting will not help. */
+  async #newAddress(): Promise<Closure | undefined> {
+    for (const address of this.#deps.lans.addressesIn(this.#lan)) {
+      if (address === this.endpoint.host) continue;
+      const lan = await this.#deps.lans.recentlyAt(address).catch(() => undefined);
+      if (!isDeepStrictEqual(lan, this.#lan)) continue;
+      const fix = "open the port for that address, or reserve the old one in the router";
+      return { reason: `this machine's address on that LAN is now ${address}; ${fix}` };
+    }
+    return undefined;
   }
 }

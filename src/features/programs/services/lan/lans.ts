@@ -84,6 +84,13 @@ export class Lans {
     return known && ageMs < serviceLimits.lanFreshMs ? known.lan : this.at(host);
   }
 
+  /** The addresses that this machine has in the LAN's subnet now. */
+  addressesIn({ subnet }: Lan): string[] {
+    return interfaceAddresses().flatMap(({ address }) =>
+      isInSubnet(address, subnet) ? address : [],
+    );
+  }
+
   async #read(host: string): Promise<Lan> {
     const found = interfaceAddresses().find(({ address }) => address === host);
     if (!found?.cidr) {

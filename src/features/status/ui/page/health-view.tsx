@@ -30,7 +30,9 @@ export function HealthView({ network, members }: ViewProps): JSX.Element {
           {({ checks }) => {
             const rows = (...wanted: Check["verdict"][]): JSX.Element[] =>
               wanted
-                .flatMap((verdict) => checks.filter((check) => check.verdict === verdict))
+                .flatMap((verdict) =>
+                  checks.filter((check) => check.verdict === verdict && !check.causedBy),
+                )
                 .map(checkRow);
             return (
               <>
