@@ -180,9 +180,9 @@ export class MemberList {
   find(nameOrId: string, { isAmong, isPreferred, ignoresCase = false }: FindOptions = {}): PeerId {
     const among = isAmong ?? ((peer) => !this.#isStranger(peer));
     const preferred = isPreferred ?? ((peer) => this.isPresent(peer));
-    const known = [...this.#metadata].map(([peer, { name }]) => ({
+    const known = this.all().map((peer) => ({
       peer,
-      name,
+      name: this.name(peer)!,
       isRemoved: this.#isStranger(peer),
     }));
     const named = labelMatches(nameOrId, known, ignoresCase).filter(among);

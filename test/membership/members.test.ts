@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { labelMatches } from "../../src/membership/label-matches.ts";
 import { memberArgument } from "../../src/cli/member-argument.ts";
 import { memberNames } from "../../src/cli/member-names.ts";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/codec.ts";
@@ -361,6 +362,19 @@ describe("labels", () => {
     const members = listOf("pi", "pi …Jy2cbiWD");
     members.setMetadata(old, { ...metadata, name: "pi", offline: true });
     expect(members.find("pi …Jy2cbiWD")).toBe(old);
+  });
+
+  test("the mark of a removed member finds only that one, and case counts unless it is ignored", () => {
+    const peers = [
+      { peer: old, name: "pi", isRemoved: true },
+      { peer: fresh, name: "pi", isRemoved: false },
+      { peer: other, name: "undefined", isRemoved: false },
+    ];
+    expect(labelMatches("pi (removed)", peers, false)).toEqual([old]);
+    expect(labelMatches("pi", peers, false)).toEqual([old, fresh]);
+    expect(labelMatches("PI", peers, false)).toEqual([]);
+    expect(labelMatches("PI", peers, true)).toEqual([old, fresh]);
+    expect(labelMatches("jy2cbiwd", peers, true)).toEqual([old]);
   });
 
   test("a printed command has the id of a member whose name a command would misread", () => {

@@ -75,7 +75,9 @@ test("a successor gets all that named the removed machine, and no output has a w
   };
   const notes = join(folder, "notes");
   mkdirSync(join(notes, ".git"), { recursive: true });
-  expect(await output("ann", "folder add", notes, "--write", pi)).toContain(".git is left out");
+  expect(await output("ann", "folder add", notes, "--write", pi)).toContain(
+    ".git stays on this machine",
+  );
   await run("ann", "members tag", pi, "role=cam");
   await run("ann", "council create main --voters", `ann,nas,${pi}`);
   await run("ann", "namespace create @pay --read", pi);

@@ -55,7 +55,9 @@ const namedMax = 5;
 
 async function noteGitignore(call: CommandContext, folder: FolderDetails): Promise<void> {
   if (existsSync(joinPath(folder.path, ".git")))
-    call.out.noteUnlessJson(".git is left out: other machines get the files, but not the commits.");
+    call.out.noteUnlessJson(
+      ".git stays on this machine: others get the files, but not the commits.",
+    );
   if (folder.gitignore !== true || call.out.json) return;
   const paths = await ignoredByGit(folder.path, namedMax + 1);
   if (paths.length === 0) return;
