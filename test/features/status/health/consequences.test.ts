@@ -78,3 +78,10 @@ test("nothing hides a problem that tells of lost, damaged or exposed data", () =
   const all = markConsequences(codes.map(error));
   expect(all.filter(({ code, causedBy }) => causedBy && losses.includes(code))).toEqual([]);
 });
+
+test("a healthy node's warning is no headline, and fault injection is no warning", () => {
+  const problems = [warning("FAULTS_ENABLED", "", ""), conflicts];
+  expect(splitHeadline({ summary: "Both members agree.", problems })).toEqual({
+    others: [conflicts],
+  });
+});

@@ -61,3 +61,9 @@ test("a plugin that is named like a check does not hide what that check has foun
   const checks = withProblems([check("lock", "fail")], [found("DOOR_OPEN", "warning", "lock")]);
   expect(lines(checks)).toEqual(["warn lock", "fail lock"]);
 });
+
+test("a cause that hides only warnings still passes, and replaces a skipped check", () => {
+  const problems = [found("NODE_ALONE", "error"), found("SHARE_LACKS_COPIES", "warning", "shares")];
+  const checks = withProblems([check("shares", "skip")], problems);
+  expect(lines(checks)).toEqual(["warn peers", "warn shares NODE_ALONE"]);
+});

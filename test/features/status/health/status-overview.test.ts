@@ -146,3 +146,15 @@ test("many folders that could be joined take two lines", () => {
     "coterie folder join NAME DIRECTORY",
   ]);
 });
+
+test("a removed node shows the cause once, with its fix, and calls no member failed", () => {
+  const error = { severity: "error", fix: "ask an admin" } as const;
+  const problems = [
+    { ...error, code: "NOT_ADMITTED", message: "this node was removed" },
+    { ...error, code: "NODE_ALONE", message: "this node is alone", causedBy: "NOT_ADMITTED" },
+  ];
+  const health = { healthy: false, summary: "This node was removed.", problems };
+  const lines = page([member(0, "nas"), member(1, "ann", { status: "failed" })], [], { health });
+  expect(lines.slice(0, 2)).toEqual(["This node was removed.", "  ask an admin"]);
+  expect(lines.slice(2).join("\n")).not.toMatch(/removed|alone|failed|PROBLEMS/);
+});
