@@ -32,6 +32,8 @@ export const errorCodes = {
   NOT_FOUND: { http: 404, exit: 1 },
   /** The request expects another state than the current one. */
   CONFLICT: { http: 409, exit: 1 },
+  /** The data no longer has the etag that the request names in `ifMatch`. Nothing was written. */
+  CHANGED: { http: 412, exit: 1 },
   NO_ROUTE: { http: 404, exit: 1 },
   // the daemon and its data directory
   NOT_RUNNING: { http: 503, exit: 3 },

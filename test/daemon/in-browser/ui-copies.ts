@@ -140,7 +140,7 @@ export function testCopies(setup: () => Setup): void {
     await Promise.all([settled(one, name), settled(other, name)]);
     const { problems } = await one.client.request("GET /v1/health");
     const { message, fix } = problems.find(({ code }) => code === "FOLDER_STOPPED")!;
-    await page.locator(".verdict.bad").getByText(`error: ${message}${fix}`).waitFor();
+    for (const text of [message, fix]) await page.locator(".verdict.bad").getByText(text).waitFor();
 
     await press(page, "Check again");
     await row.getByText("unhealthy").waitFor();

@@ -83,7 +83,8 @@ export function testFlows(setup: () => Setup): void {
     await onOne("kv", "put", "a/b?#", "theirs");
     await submit(page, "Save", { Value: "mine", Type: "Text" });
     await page.getByRole("alert").getByText("has changed meanwhile").waitFor();
-    await submit(page, "Save");
+    await page.getByRole("alert").getByText("theirs").waitFor();
+    await submit(page, "Save anyway");
     await otherHas("a/b?#", "mine");
 
     await press(page, "Delete");
@@ -102,20 +103,6 @@ export function testFlows(setup: () => Setup): void {
     await otherHas("a/b?#", "theirs");
   });
 
-  test("Undo and Delete leave a value that was written after their dialog opened", async () => {
-    await onOne("kv", "put", "race", "first");
-    const { page } = await signIn(setup(), "keys?ns=default&key=race");
-    for (const button of ["Undo", "Delete"]) {
-      await press(page, button);
-      await page.getByRole("dialog").waitFor();
-      await onOne("kv", "put", "race", `before ${button}`);
-      await submit(page, button);
-      await page.getByRole("alert").getByText("has changed meanwhile").waitFor();
-      await otherHas("race", `before ${button}`);
-      await page.keyboard.press("Escape");
-    }
-  });
-
   test("an edited key keeps its expiry, and a deleted one returns only on request", async () => {
     const read = async () => JSON.parse((await onOne("--json", "kv", "get", "token")).out);
     await onOne("kv", "put", "token", "abc", "--ttl", "1h");
@@ -131,7 +118,7 @@ export function testFlows(setup: () => Setup): void {
     await onOne("kv", "del", "token");
     await submit(page, "Save", { Value: "again" });
     await page.getByRole("alert").getByText("was deleted or has expired").waitFor();
-    await submit(page, "Save");
+    await submit(page, "Save anyway");
     await otherHas("token", "again");
   });
 

@@ -4,8 +4,12 @@ import { onTestFinished } from "vitest";
 import type { Setup } from "./setup.ts";
 
 /** A page of a member, by default `one`, in a new browser, its address with the token, and everything that the browser complained about. */
-export async function signIn({ browser, one }: Setup, view = "", { client } = one.daemon) {
-  const context = await browser.newContext();
+export async function signIn(
+  setup: Pick<Setup, "browser">,
+  view = "",
+  { client } = (setup as Setup).one.daemon,
+) {
+  const context = await setup.browser.newContext();
   onTestFinished(() => context.close());
   const page = await context.newPage();
   const complaints: string[] = [];

@@ -151,9 +151,9 @@ export function testPage(setup: () => Setup): void {
 
     await page.keyboard.press("Escape");
     await area.waitFor({ state: "detached" });
+    expect(complaints).toEqual([]);
     await create();
     await page.getByRole("alert").getByText("this document already exists").waitFor();
-    expect(complaints).toEqual([]);
   });
 
   test("ages advance while the daemon has nothing to send", async () => {

@@ -4,6 +4,7 @@
  * ever apply the edits after it.
  */
 import { CoterieError, isErrorCode, toCoterieError } from "../../../core/errors.ts";
+import { ifMatching } from "../key-etag.ts";
 import type { WorkerThread } from "../../../host/process/worker-thread.ts";
 import {
   docAppend,
@@ -176,9 +177,10 @@ export class OpenDocument {
     });
   }
 
-  delete(): Promise<bigint> {
+  delete(ifMatch?: string): Promise<bigint> {
     return this.#enqueue(() => {
-      const [deletion, coverage] = [docDelete(this.#key), new Coverage()];
+      const deletion = ifMatching(this.#deps.state, ifMatch, docDelete(this.#key));
+      const coverage = new Coverage();
       const make: typeof deletion.make = (live, at) => {
         const [entry, { origin }] = [deletion.make(live, at), coverage];
         return entry && origin ? withOrigin(entry, origin) : entry;

@@ -164,9 +164,9 @@ export class Documents {
     }
   }
 
-  /** Resolves with the timestamp of the deletion. */
-  async delete(namespace: string, key: string): Promise<bigint> {
-    const stamp = await this.#document(namespace, key).delete();
+  /** Resolves with the timestamp of the deletion. Rejects with `CHANGED` if the document has another etag than `ifMatch`. */
+  async delete(namespace: string, key: string, ifMatch?: string): Promise<bigint> {
+    const stamp = await this.#document(namespace, key).delete(ifMatch);
     this.#filling.delete(this.#shownName(namespace, key));
     return stamp;
   }

@@ -1,5 +1,9 @@
 import { type Static, Type } from "typebox";
 import { defineRoute, listOptions, ListQuery } from "../../../api/route.ts";
+import { docDelete } from "../../../crdt/text.ts";
+import { keyRefOf } from "../../../state/storage/tables.ts";
+import { requireKeyMatch } from "../key-etag.ts";
+import { MatchQuery } from "../../../api/precondition.ts";
 import { keyParam } from "../../../api/router.ts";
 import { eventStream, jsonReply } from "../../../api/reply.ts";
 import { PageEnd, Timestamp, WriteResult, WrittenAt } from "../../../api/schema.ts";
@@ -249,9 +253,15 @@ function writeRoutes(documents: Documents, context: ResolverContext) {
     }),
     defineRoute("POST /v1/doc/{ns}/{key}/merge", {
       summary: "Merge an edited copy into a document (three-way merge)",
+      query: MatchQuery,
       body: { as: "json", schema: DocMerge, bytesMax: 2 * documentLimits.docFileBytesMax },
       response: { as: "json", schema: DocMerged },
-      handle: async ({ params, body, signal }) => {
+      handle: async ({ params, query, body, signal }) => {
+        if (query.ifMatch !== undefined) {
+          const { state, namespace } = openNamespace(context, params, "write");
+          const live = state.live(keyRefOf(namespace, docDelete(keyParam(params))));
+          requireKeyMatch(state, params.key, query.ifMatch, live);
+        }
         const result = await edit(params, body.value, signal);
         return jsonReply({ text: result.text, ...written(result) });
       },
@@ -279,10 +289,13 @@ function writeRoutes(documents: Documents, context: ResolverContext) {
     }),
     defineRoute("DELETE /v1/doc/{ns}/{key}", {
       summary: "Delete a document; concurrent edits by other members are deleted with it",
+      query: MatchQuery,
       response: { as: "json", schema: WriteResult },
-      handle: async ({ params }) => {
+      handle: async ({ params, query }) => {
         const open = openNamespace(context, params, "write");
-        const stamp = await documents.of(open).delete(open.namespace, keyParam(params));
+        const stamp = await documents
+          .of(open)
+          .delete(open.namespace, keyParam(params), query.ifMatch);
         return jsonReply({ written: 1, stamp: timestampText(stamp) });
       },
     }),

@@ -1,6 +1,8 @@
 /** `explain`: why a key has its value. Shows its live entries of every type, those in quarantine, and writes that lost. */
 import { type Static, Type } from "typebox";
 import { defineRoute } from "../../../api/route.ts";
+import { KeyEtag } from "../key-etag.ts";
+import { Etag } from "../../../api/precondition.ts";
 import { keyParam } from "../../../api/router.ts";
 import { jsonReply } from "../../../api/reply.ts";
 import { Author, Count, Timestamp, WrittenAt } from "../../../api/schema.ts";
@@ -73,6 +75,7 @@ export const ExplainedType = Type.Object(
     why: Type.String({ description: "why the key has its value, in words" }),
     count: Type.Integer({ minimum: 1, description: "number of live entries" }),
     entries: Type.Array(ExplainedEntry, { description: "the newest, in descending order" }),
+    etag: Etag,
   },
   { title: "ExplainedType" },
 );
@@ -207,8 +210,10 @@ async function explainType(
   const describeFields = (row: LiveEntry): string => describeRecordEntry(row, latest!, sinceMs);
   let entries: ExplainedEntry[] = [];
   let count = 0;
+  const etag = new KeyEtag(state);
   for (const row of state.live(keyRef)) {
     count++;
+    etag.add(row);
     entries.push(explainEntry(keyRef, row, wallMs, describeFields));
     if (entries.length >= 2 * kvLimits.explainEntriesMax) entries = newestEntries(entries);
     await breathe();
@@ -220,7 +225,7 @@ async function explainType(
   if (isOld && (await readKey(context, keyRef))?.content === undefined) return undefined;
   const { type, class: entryClass } = keyRef;
   const why = explainResult(keyRef, entries, count);
-  return { type, class: classNames[entryClass], why, count, entries };
+  return { type, class: classNames[entryClass], why, count, entries, etag: etag.finish() };
 }
 
 function newestEntries(entries: readonly ExplainedEntry[]): ExplainedEntry[] {

@@ -14,7 +14,13 @@ import {
   multiValueWrite,
 } from "../../../crdt/multi-value.ts";
 import { recordProperties } from "../../../crdt/register.ts";
-import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
+import {
+  copiesWaitMs,
+  KeyWriteQuery,
+  writeKeys,
+  WriteQuery,
+  type WriteRequest,
+} from "./write-keys.ts";
 import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
 
 export const MultiItem = Type.Object(
@@ -64,7 +70,7 @@ export function multiValueRoutes(context: ResolverContext) {
     }),
     defineRoute("DELETE /v1/multi/{ns}/{key}", {
       summary: "Delete the values of a multi-value key that this node has received",
-      query: WriteQuery,
+      query: KeyWriteQuery,
       waitMs: copiesWaitMs,
       response: { as: "json", schema: WriteResult },
       handle: (request) => write(request, undefined),

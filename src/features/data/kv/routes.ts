@@ -21,7 +21,13 @@ import { withLifetime } from "../../../state/format/extensions.ts";
 import { ExpiresAt, TtlMs } from "./key-schema.ts";
 import { entryLifetime, type LifetimePlace } from "../put-lifetime.ts";
 import { KvBatch, parseBatch } from "./write-operations.ts";
-import { copiesWaitMs, writeKeys, WriteQuery, type WriteRequest } from "./write-keys.ts";
+import {
+  copiesWaitMs,
+  KeyWriteQuery,
+  writeKeys,
+  WriteQuery,
+  type WriteRequest,
+} from "./write-keys.ts";
 import { missingKey } from "./missing-key.ts";
 import { openNamespace, type ResolverContext } from "../../framework/namespace-resolver.ts";
 import { timestampText } from "../../../state/hybrid-clock.ts";
@@ -41,12 +47,13 @@ export const KvList = Type.Object(
 export type KvList = Static<typeof KvList>;
 
 const PutQuery = Type.Object(
-  { ...WriteQuery.properties, ttlMs: Type.Optional(TtlMs) },
+  { ...KeyWriteQuery.properties, ttlMs: Type.Optional(TtlMs) },
   { additionalProperties: false },
 );
 const BatchQuery = Type.Object(
   {
-    ...PutQuery.properties,
+    ...WriteQuery.properties,
+    ttlMs: Type.Optional(TtlMs),
     atomic: Type.Optional(
       Type.Boolean({ description: "all in one signed batch, or nothing: up to 128 keys, 1 MiB" }),
     ),
@@ -97,7 +104,7 @@ export function registerRoutes(context: ResolverContext, expiry?: Pick<Expiry, "
     }),
     defineRoute("DELETE /v1/kv/{ns}/{key}", {
       summary: "Delete a key",
-      query: WriteQuery,
+      query: KeyWriteQuery,
       waitMs: copiesWaitMs,
       response: { as: "json", schema: WriteResult },
       handle: (request) => write(request, [registerEntry(keyParam(request.params), undefined)]),

@@ -1,6 +1,8 @@
 /** What the routes that write keys share: the write, and its wait for copies on other members. */
 import { type Static, Type } from "typebox";
 import { jsonReply } from "../../../api/reply.ts";
+import { ifMatching } from "../key-etag.ts";
+import { ifMatch } from "../../../api/precondition.ts";
 import type { Reply } from "../../../api/route.ts";
 import { CoterieError, toCoterieError } from "../../../core/errors.ts";
 import { writeWithCopies } from "../../../durability/copied-write.ts";
@@ -38,9 +40,15 @@ export const WriteQuery = Type.Object(
 );
 type WriteQuery = Static<typeof WriteQuery>;
 
+/** For a write of a single key. */
+export const KeyWriteQuery = Type.Object(
+  { ...WriteQuery.properties, ifMatch },
+  { additionalProperties: false },
+);
+
 export type WriteRequest = {
   readonly params: { readonly ns: string };
-  readonly query: WriteQuery;
+  readonly query: Static<typeof KeyWriteQuery>;
   readonly signal: AbortSignal;
 };
 
@@ -52,11 +60,13 @@ export function copiesWaitMs({ copies, timeoutMs = kvLimits.copiesMs }: WriteQue
 export async function writeKeys(
   context: ResolverContext,
   { params, query, signal }: WriteRequest,
-  { namespace, node }: OpenNamespace,
-  writes: readonly Write[],
+  { namespace, node, state }: OpenNamespace,
+  given: readonly Write[],
   options: Pick<WriteOptions, "atomic" | "isPlainPut" | "joinsRun"> = {},
 ): Promise<Reply> {
-  const { copies } = query;
+  const { copies, ifMatch: expected } = query;
+  const writes =
+    expected === undefined ? given : given.map((write) => ifMatching(state, expected, write));
   const replyOf = (stamp: bigint): Reply =>
     jsonReply({ written: writes.length, stamp: timestampText(stamp) });
   if (copies === undefined) {

@@ -1,6 +1,8 @@
 /** Routes of the data type `log`; the daemon's own log is part of the feature `admin`. */
 import { type Static, Type } from "typebox";
 import { LogItemView } from "../../../api/log-schema.ts";
+import { ifMatching } from "../key-etag.ts";
+import { MatchQuery } from "../../../api/precondition.ts";
 import { eventStream, listReply } from "../../../api/reply.ts";
 import { defineRoute, listOptions, ListQuery } from "../../../api/route.ts";
 import { keyParam } from "../../../api/router.ts";
@@ -140,10 +142,12 @@ export function logRoutes(context: ResolverContext, compactor: LogCompactor) {
     }),
     defineRoute("DELETE /v1/log/{ns}/{key}", {
       summary: "Delete a log, including items that other members append concurrently",
+      query: MatchQuery,
       response: { as: "json", schema: WriteResult },
-      handle: async ({ params, signal }) => {
+      handle: async ({ params, query, signal }) => {
         const open = openNamespace(context, params, "write");
-        const stamp = await deleteInSlices(open, logDelete(keyParam(params)), signal);
+        const deletion = ifMatching(open.state, query.ifMatch, logDelete(keyParam(params)));
+        const stamp = await deleteInSlices(open, deletion, signal);
         return jsonReply({ written: 1, stamp: timestampText(stamp) });
       },
     }),

@@ -1,5 +1,6 @@
 import { Type } from "typebox";
 import { jsonReply } from "../../../api/reply.ts";
+import { MatchQuery, requireMatch } from "../../../api/precondition.ts";
 import { defineRoute, type Reply } from "../../../api/route.ts";
 import { Ok } from "../../../api/schema.ts";
 import { Semaphore } from "../../../core/semaphore.ts";
@@ -32,7 +33,7 @@ import {
   UndoRequest,
 } from "./schema.ts";
 import { undoRemoval } from "./undo.ts";
-import { detailsOf, listNamespaces, listRemoved } from "./views.ts";
+import { detailsOf, listNamespaces, listRemoved, rulesEtag } from "./views.ts";
 
 const Recovery = Type.Object(
   { member: Type.String({ description: "name or peer id of a holder" }) },
@@ -67,6 +68,8 @@ export function namespaceRoutes(context: FeatureContext) {
   const { scopes } = context.node;
   /** Two restores at once would both append the items that a log lacks. */
   const undos = new Semaphore(1);
+  /** A change of rules shows only once it is committed, so the next one checks its `ifMatch` after that. */
+  const changes = new Semaphore(1);
   const response = { as: "json", schema: PrivateNamespace } as const;
   /** Does something with a namespace, and answers with what it is then. */
   const after = async (
@@ -113,13 +116,18 @@ export function namespaceRoutes(context: FeatureContext) {
     }),
     defineRoute("PATCH /v1/namespaces/{ns}", {
       summary: "Change who may read and write a private namespace, or its quota",
+      query: MatchQuery,
       body: { as: "json", schema: PolicyChange },
       response,
-      handle: ({ params, body }) =>
+      handle: ({ params, query, body, signal }) =>
         after(params.ns, async (policy) => {
           const { none, read } = body.value;
           const losses = (none ?? read) && (await check(policy, body.value));
-          await changePolicy(context, policy, body.value);
+          await changes.run(() => {
+            const current = scopes.policies.get(policy.id) ?? policy;
+            requireMatch(`the access to ${params.ns}`, query.ifMatch, () => rulesEtag(current));
+            return changePolicy(context, current, body.value);
+          }, signal);
           return losses;
         }),
     }),

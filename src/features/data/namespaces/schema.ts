@@ -1,5 +1,6 @@
 import { type Static, Type } from "typebox";
 import { AccessLevel, Count, PrivateNamespaceSummary } from "../../../api/schema.ts";
+import { Etag } from "../../../api/precondition.ts";
 import { scopeLimits } from "../../../private-namespaces/limits.ts";
 import { lossesField } from "../../safety/losses/loss-schema.ts";
 
@@ -65,6 +66,7 @@ export const PrivateNamespace = Type.Object(
     setAside: Type.Array(Type.String(), {
       description: "names of copies here that get no more updates, and can be read",
     }),
+    etag: Etag,
     ...lossesField,
   },
   { title: "PrivateNamespace" },

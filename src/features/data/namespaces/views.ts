@@ -1,5 +1,6 @@
 /** Private namespaces as the API shows them. */
 import type { PrivateNamespaceSummary } from "../../../api/schema.ts";
+import { etagOf } from "../../../api/precondition.ts";
 import { limits } from "../../../core/limits.ts";
 import type { PeerId } from "../../../core/ports.ts";
 import { nameWithId } from "../../../private-namespaces/genesis.ts";
@@ -114,5 +115,11 @@ export function detailsOf(context: ResolverContext, policy: Policy): PrivateName
     ...(held && { deletionBytes: held.current.state.quota.usage().deletions }),
     digest: held === undefined ? null : stateHash(held.current.state).digest,
     setAside: held === undefined ? [] : frozenNames(held, policy),
+    etag: rulesEtag(policy),
   };
+}
+
+/** Covers the id too, since a name can pass to another namespace. */
+export function rulesEtag({ id, rules }: Policy): string {
+  return etagOf([id, Array.from(rules, ([who, { access }]) => `${who} ${access}`).toSorted()]);
 }

@@ -19,7 +19,7 @@ import {
   recordChange,
   recordDelete,
 } from "../../../crdt/record.ts";
-import { copiesWaitMs, writeKeys, WriteQuery } from "../kv/write-keys.ts";
+import { copiesWaitMs, KeyWriteQuery, writeKeys, WriteQuery } from "../kv/write-keys.ts";
 import { parseChanges, RecordChange } from "./changes.ts";
 import { missingKey } from "../kv/missing-key.ts";
 import {
@@ -78,7 +78,7 @@ export function recordRoutes(context: ResolverContext) {
     }),
     defineRoute("DELETE /v1/record/{ns}/{key}", {
       summary: "Delete a record; fields that other members edit concurrently are deleted with it",
-      query: WriteQuery,
+      query: KeyWriteQuery,
       waitMs: copiesWaitMs,
       response: { as: "json", schema: WriteResult },
       handle: (request) => {

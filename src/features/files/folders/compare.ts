@@ -1,5 +1,7 @@
 /** The versions of a conflict side by side. */
 import { createYielder } from "../../../core/concurrency.ts";
+import type { State } from "../../../state/state.ts";
+import { etagOf } from "../../../api/precondition.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { FeatureContext } from "../../framework/feature.ts";
 import { readLocalBlocks } from "./engine/local-blocks.ts";
@@ -27,6 +29,7 @@ export async function compare(
     });
   }
   const original = kind === "copy" ? originalOf(given) : given;
+  const etag = conflictEtag(state, given);
   const winner = await findWinner(state, original, createYielder(context.clock));
   const versions: Comparison["versions"] = [];
   for (const path of new Set([original, given])) {
@@ -41,7 +44,16 @@ export async function compare(
       versions.push({ ...view, path, wins, modifiedAt, ...(await textOf(folder, content)) });
     }
   }
-  return { versions: versions.toSorted((a, b) => Number(b.wins) - Number(a.wins)) };
+  return { versions: versions.toSorted((a, b) => Number(b.wins) - Number(a.wins)), etag };
+}
+
+/** Covers the published versions of a conflict copy and of its original. */
+export function conflictEtag(state: State, copy: string): string {
+  const idsAt = (path: string): string[] =>
+    [
+      ...new Set(contendersOf(liveVersions(state, path)).map(({ content }) => bytesId(content))),
+    ].toSorted();
+  return etagOf([idsAt(originalOf(copy)), idsAt(copy)]);
 }
 
 async function textOf(

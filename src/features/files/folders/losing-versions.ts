@@ -1,8 +1,9 @@
 /** Finds the live versions that lose a conflict. Only a member that has one moves it aside, so it stays live while that member is away. */
 import type { State } from "../../../state/state.ts";
+import { isConflictCopy, originalOf } from "./model/paths.ts";
 import { hasSameBytes } from "./model/content.ts";
 import { contendersOf, type Version } from "./model/planner.ts";
-import type { FolderIndex } from "./store/folder-index.ts";
+import type { FolderIndex, PastVersion } from "./store/folder-index.ts";
 import { findWinner } from "./store/live-children.ts";
 import { liveVersions } from "./store/versions.ts";
 
@@ -48,4 +49,13 @@ export async function losersBelow(
     await breathe();
   }
   return losers;
+}
+
+/** Returns the earlier versions of a file's conflict copies. The side that a resolution discards is among them. */
+export function discardedCopies(index: FolderIndex, original: string): PastVersion[] {
+  return index
+    .allHistory(original.replace(/\.[^/]*$/, ""))
+    .filter(([path]) => isConflictCopy(path) && originalOf(path) === original)
+    .map(([, past]) => past)
+    .toArray();
 }

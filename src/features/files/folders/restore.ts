@@ -1,5 +1,8 @@
 /** Lists the versions that this node or its keepers have had or that lose a conflict, and puts them back. */
 import { isoTime } from "../../../cli/format.ts";
+import { isConflictCopy, originalOf } from "./model/paths.ts";
+import { absentEtag, changedError } from "../../../api/changed.ts";
+import { requireMatch } from "../../../api/precondition.ts";
 import { createYielder } from "../../../core/concurrency.ts";
 import { CoterieError, quotePath } from "../../../core/errors.ts";
 import type { HeldScope } from "../../../private-namespaces/held-scope.ts";
@@ -8,7 +11,7 @@ import { historyDirectory } from "./disk/folder-disk.ts";
 import { shortId, versionView } from "./explain.ts";
 import type { Folder } from "./folder.ts";
 import { folderLimits } from "./limits.ts";
-import { type FolderStores, losersAt, losersBelow } from "./losing-versions.ts";
+import { discardedCopies, type FolderStores, losersAt, losersBelow } from "./losing-versions.ts";
 import { absent, bytesId, type Content, isSameContent } from "./model/content.ts";
 import { basesBelow, choose, pastBelow, planRestore, type RestorePlan } from "./restore-plan.ts";
 import type { FileHistory, RestoreProgress, RestoreRequest } from "./schema.ts";
@@ -20,6 +23,8 @@ type Target = Pick<Folder, "name" | "requireEngine"> & {
   readonly held?: Pick<HeldScope, "access"> | undefined;
   open(): FolderStores;
 };
+/** `ifMatch` is the id of the file's current version. */
+type Request = RestoreRequest & { readonly ifMatch?: string | undefined };
 type Events = AsyncGenerator<RestoreProgress, void>;
 
 const progressMs = 100;
@@ -63,7 +68,8 @@ export async function historyOf(
       const { content, file, id: from, path, untilMs: until } = version;
       const isStored = file !== undefined || hasBlocks(content);
       const place = onKeeper.has(nameOf(version)) && { isOnKeeper: true };
-      return { ...versionView(context, version), path, from, until, isStored, ...place };
+      const copy = isConflictCopy(path) && { original: originalOf(path) };
+      return { ...versionView(context, version), path, from, until, isStored, ...place, ...copy };
     });
   const others = [...losing, ...past];
   if (base === undefined || base.content.kind === "directory") return { versions: others, ...gap };
@@ -81,15 +87,18 @@ export async function historyOf(
 export async function restore(
   context: Context,
   folder: Target,
-  request: RestoreRequest,
+  request: Request,
   signal: AbortSignal,
   readStopped: () => Promise<KeepersPast> = async () => ({ versions: [] }),
 ): Promise<Events> {
   const begin = async (): Promise<Events> => {
+    const content = folder.open().index.base(request.path)?.content ?? absent;
+    requireMatch(quotePath(request.path), request.ifMatch, () => shortId(content) ?? absentEtag);
+    const replaces = request.ifMatch === undefined ? undefined : content;
     const sealed = await readStopped();
     const plan = await planOf(context, folder, request, sealed);
     const unlisted = await gapOf(context, folder, request, plan, sealed);
-    return carryOut(context, folder, request, { ...plan, unlisted }, signal);
+    return carryOut(context, folder, request, { ...plan, unlisted, replaces }, signal);
   };
   const engine = folder.requireEngine();
   if (!mayBeDirectory(folder.open().index, request.path)) return begin();
@@ -166,7 +175,16 @@ async function planOf(
   const plan = await planRestore(folder.open().index, missing, request, breathe, sealed.versions);
   if (plan.versions.size === 0 && id !== undefined) {
     const losers = await losersAt(folder.open(), top, breathe);
-    const loser = losers.find(({ content }) => shortId(content)?.startsWith(id));
+    const hasId = ({ content }: { content: Content }): boolean =>
+      shortId(content)?.startsWith(id) === true;
+    const { index } = folder.open();
+    const base = missing.has(top) ? undefined : index.base(top);
+    if (base !== undefined && hasId(base) && index.history(top).some(hasId))
+      throw new CoterieError(
+        "NOT_FOUND",
+        `nothing to restore: ${quotePath(top)} already has this content`,
+      );
+    const loser = losers.find(hasId) ?? discardedCopies(index, top).find(hasId);
     if (loser !== undefined) choose(plan, top, loser);
   }
   if (plan.versions.size > 0)
@@ -210,22 +228,29 @@ async function* carryOut(
   { clock }: Context,
   folder: Target,
   request: RestoreRequest,
-  plan: RestorePlan & { readonly unlisted: string | undefined },
+  plan: RestorePlan & {
+    readonly unlisted: string | undefined;
+    readonly replaces: Content | undefined;
+  },
   signal: AbortSignal,
 ): Events {
-  const { versions, mtimes, unlisted } = plan;
+  const { versions, mtimes, unlisted, replaces } = plan;
   const engine = folder.requireEngine();
   const paths = [...versions.keys()].toSorted();
   const isFile = (path: string): boolean => versions.get(path)!.kind !== "directory";
   const total = paths.filter(isFile).length;
   const chosen = versions.get(request.path);
   const id = chosen && shortId(chosen);
-  const giveUp = engine.restores.add(versions, mtimes);
+  let isChanged = false;
+  const onChanged = (): void => void (isChanged = true);
+  const replaced = replaces && { path: request.path, content: replaces, onChanged };
+  const giveUp = engine.restores.add(versions, mtimes, replaced);
   try {
     for (let waitedMs = 0; ; waitedMs += progressMs) {
       await clock.sleep(progressMs, signal);
       const failure = folder.requireEngine().failure;
       if (failure !== undefined) throw failure;
+      if (isChanged) throw changedError(quotePath(request.path));
       const isHeld = (path: string): boolean => engine.problemOf(path)?.kind === "unconfirmed";
       const isWritten = (path: string): boolean => isHeld(path) && engine.restores.isWritten(path);
       const open = paths.filter((path) => engine.restores.has(path) && !isWritten(path));

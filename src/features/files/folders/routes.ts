@@ -1,5 +1,6 @@
 import { type TBoolean, type TOptional, Type } from "typebox";
 import { eventStream, jsonReply } from "../../../api/reply.ts";
+import { MatchQuery } from "../../../api/precondition.ts";
 import { defineRoute, type Reply } from "../../../api/route.ts";
 import { Ok } from "../../../api/schema.ts";
 import { createYielder } from "../../../core/concurrency.ts";
@@ -34,6 +35,17 @@ const LeaveQuery = Type.Object(
   {
     force: Type.Optional(Type.Boolean({ description: "even if no writer has its latest changes" })),
     dryRun: Type.Optional(Type.Boolean({ description: "only report what would be lost" })),
+  },
+  exactly,
+);
+const RestoreQuery = Type.Object(
+  {
+    ifMatch: Type.Optional(
+      Type.String({
+        description:
+          "fail with CHANGED unless the file's current version has this `id`; `none` for a deleted file",
+      }),
+    ),
   },
   exactly,
 );
@@ -171,10 +183,11 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
     defineRoute("POST /v1/folders/{name}/resolve", {
       summary:
         "Keep either a conflict copy or its original; the other goes to the folder's history",
+      query: MatchQuery,
       body: { as: "json", schema: schema.ResolveRequest },
       response: { as: "json", schema: Ok },
-      handle: async ({ params, body: { value }, signal }) => {
-        const request = { ...value, path: checkPath(value.path) };
+      handle: async ({ params, query, body: { value }, signal }) => {
+        const request = { ...value, ...query, path: checkPath(value.path) };
         await resolveConflict(folders.get(params.name), request, signal);
         return jsonReply({ ok: true });
       },
@@ -203,10 +216,11 @@ export function folderRoutes(context: FeatureContext, folders: Folders) {
     }),
     defineRoute("POST /v1/folders/{name}/restore", {
       summary: "Restore an earlier version of a file, or of those in a directory",
+      query: RestoreQuery,
       body: { as: "json", schema: schema.RestoreRequest },
       response: { as: "events", schema: schema.RestoreProgress },
-      handle: async ({ params, body: { value }, signal }) => {
-        const request = { ...value, path: checkPath(value.path) };
+      handle: async ({ params, query, body: { value }, signal }) => {
+        const request = { ...value, ...query, path: checkPath(value.path) };
         const folder = folders.get(params.name);
         const events = await restore(context, folder, request, signal, () =>
           keepersPast(folder, request.path, createYielder(context.clock)),

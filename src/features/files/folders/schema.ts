@@ -1,5 +1,6 @@
 import { type Static, Type } from "typebox";
 import { Count, FolderSummary, Ok } from "../../../api/schema.ts";
+import { Etag } from "../../../api/precondition.ts";
 import { PolicyChange } from "../../data/namespaces/schema.ts";
 import { lossesField } from "../../safety/losses/loss-schema.ts";
 import {
@@ -253,6 +254,11 @@ export const FileHistory = Type.Object(
         isOnKeeper: Type.Optional(
           Type.Boolean({ description: "true if a keeper's history has it" }),
         ),
+        original: Type.Optional(
+          Type.String({
+            description: "of a conflict copy; the version can be restored to that path too",
+          }),
+        ),
         isLosing: Type.Optional(
           Type.Boolean({
             description:
@@ -332,6 +338,7 @@ export const Comparison = Type.Object(
       }),
       { description: "the winner first" },
     ),
+    etag: Etag,
   },
   { title: "FolderComparison" },
 );

@@ -51,10 +51,12 @@ export function blockSource(context: TransferContext, held: HeldScope): BlockSou
       if (machine.isMetered) return "downloads wait while the network is metered";
       if (holders().length > 0) return undefined;
       const policy = node.scopes.policies.get(held.id);
-      return policy &&
-        [...otherParticipants(policy, node.scopes.self), ...policy.keepers()].length === 0
+      const { self } = node.scopes;
+      if (!policy || otherParticipants(policy, self).length + policy.keepers().length > 0)
+        return "no member that has it is online";
+      return policy.everHolders.values().some((peer) => peer !== self)
         ? "the other members have left the folder; one that has the file must join again"
-        : "no member that has it is online";
+        : "this node has no copy of that version, and no other member has ever had the folder";
     },
     fetch: (...request) =>
       fetch(...request).catch((error: unknown) => Promise.reject(withSourceName(context, error))),

@@ -1,6 +1,7 @@
 import { isAbsolute } from "node:path";
 import { type Static, Type } from "typebox";
 import { eventStream } from "../../../api/reply.ts";
+import { changedError } from "../../../api/changed.ts";
 import { defineRoute, type Reply } from "../../../api/route.ts";
 import { jsonReply } from "../../../api/reply.ts";
 import { Ok } from "../../../api/schema.ts";
@@ -56,6 +57,9 @@ const GetQuery = Type.Object(
         description:
           "write a folder even if some of its files are unavailable, or the disk cannot hold them",
       }),
+    ),
+    ifMatch: Type.Optional(
+      Type.String({ description: "fail with CHANGED unless the share has this `root`" }),
     ),
   },
   { additionalProperties: false },
@@ -159,8 +163,16 @@ function contentRoutes(shares: () => Shares) {
       summary: "Write a share, or the file or directory with a CID, to a path of this host",
       query: GetQuery,
       response: { as: "events", schema: progressSchema(GetResult) },
-      handle: ({ params: { what }, query, signal }) =>
-        progressReply(shares().get(what, absolutePath(query.path), signal, query)),
+      handle: async ({ params: { what }, query: { ifMatch, ...query }, signal }) => {
+        if (ifMatch !== undefined && ifMatch !== what) {
+          const all = await shares().list();
+          if (!all.some(({ name, root }) => name === what && root === ifMatch))
+            throw changedError(what);
+        }
+        return progressReply(
+          shares().get(ifMatch ?? what, absolutePath(query.path), signal, query),
+        );
+      },
     }),
     defineRoute("GET /v1/files/{what}", {
       summary: "Get the content of a file",

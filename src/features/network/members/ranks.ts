@@ -3,8 +3,10 @@ import { type Static, Type } from "typebox";
 import { mentionsOf } from "./succession.ts";
 import { Mention } from "../../framework/succession.ts";
 import { jsonReply } from "../../../api/reply.ts";
+import { MatchQuery, requireMatch } from "../../../api/precondition.ts";
+import { Semaphore } from "../../../core/semaphore.ts";
 import { RankName } from "../../../api/schema.ts";
-import { defineRoute } from "../../../api/route.ts";
+import { defineRoute, type Reply } from "../../../api/route.ts";
 import { bytesKey } from "../../../core/codec.ts";
 import { CoterieError } from "../../../core/errors.ts";
 import { isPeerId, peerIdOf, publicKeyOf, systemNamespaces } from "../../../core/ids.ts";
@@ -32,8 +34,8 @@ import { Losses, lossesField } from "../../safety/losses/loss-schema.ts";
 import { keeperAccessRefusal } from "../../framework/namespace-errors.ts";
 import { refusesRootKey, rootIssuer, RootKeyText } from "./recovery.ts";
 import { rootKeyElsewhere } from "./root-key-refusal.ts";
-import { grantedTags, parseTags } from "./tags.ts";
 import { memberArgument } from "../../../cli/member-argument.ts";
+import { grantedTags, memberEtag, parseTags } from "./tags.ts";
 
 type RanksContext = Pick<
   FeatureContext,
@@ -432,16 +434,32 @@ export async function readmitMember(
 
 export function rankRoutes(context: RanksContext & LossContext) {
   const response = { as: "json", schema: RankChange } as const;
+  /** The roster shows a change only once it is committed, so the next one checks its `ifMatch` after that. */
+  const changes = new Semaphore(1);
+  const changeAccess = async (
+    request: Static<typeof LossesRequest>,
+    ifMatch: string | undefined,
+    change: () => Promise<RankChange>,
+  ): Promise<Reply> => {
+    const losses = await accessLosses(context, planChange(context, request));
+    const changed = await changes.run(() => {
+      const peer = findPeer(context, request.member);
+      requireMatch(nameOf(context, peer), ifMatch, () => memberEtag(describe(context, peer)));
+      return change();
+    });
+    return jsonReply({ ...changed, losses });
+  };
   return [
     defineRoute("POST /v1/members/remove", {
       summary: "Remove a member from the network",
+      query: MatchQuery,
       body: { as: "json", schema: RemoveRequest },
       response,
-      handle: async ({ body }) => {
-        const losses = await accessLosses(context, planChange(context, body.value));
-        const mentions = mentionsOf(context, findPeer(context, body.value.member));
-        return jsonReply({ ...(await removeMember(context, body.value)), mentions, losses });
-      },
+      handle: ({ query, body: { value } }) =>
+        changeAccess(value, query.ifMatch, async () => {
+          const mentions = mentionsOf(context, findPeer(context, value.member));
+          return { ...(await removeMember(context, value)), mentions };
+        }),
     }),
     defineRoute("POST /v1/members/losses", {
       summary: "List what would be lost by removing a member, or with `tags` by replacing its tags",
@@ -456,22 +474,23 @@ export function rankRoutes(context: RanksContext & LossContext) {
       summary: "Make a member an admin",
       body: { as: "json", schema: MemberRequest },
       response,
-      handle: async ({ body }) => jsonReply(await promoteMember(context, body.value.member)),
+      handle: async ({ body }) =>
+        jsonReply(await changes.run(() => promoteMember(context, body.value.member))),
     }),
     defineRoute("POST /v1/members/tag", {
       summary: "Replace the tags of a member, on which access rules rely",
+      query: MatchQuery,
       body: { as: "json", schema: TagRequest },
       response,
-      handle: async ({ body }) => {
-        const losses = await accessLosses(context, planChange(context, body.value));
-        return jsonReply({ ...(await tagMember(context, body.value)), losses });
-      },
+      handle: ({ query, body: { value } }) =>
+        changeAccess(value, query.ifMatch, () => tagMember(context, value)),
     }),
     defineRoute("POST /v1/members/readmit", {
       summary: "Readmit a member that was removed, or whose grant became void",
       body: { as: "json", schema: ReadmitRequest },
       response,
-      handle: async ({ body }) => jsonReply(await readmitMember(context, body.value)),
+      handle: async ({ body }) =>
+        jsonReply(await changes.run(() => readmitMember(context, body.value))),
     }),
   ];
 }

@@ -1,5 +1,7 @@
 import { type Static, Type } from "typebox";
 import { eventStream, jsonReply } from "../../../api/reply.ts";
+import { memberEtag } from "./tags.ts";
+import { Etag } from "../../../api/precondition.ts";
 import { defineRoute } from "../../../api/route.ts";
 import { Ok, RankName } from "../../../api/schema.ts";
 import { asWebAddress, webAddressProblem } from "../../../config/web-address.ts";
@@ -136,6 +138,7 @@ export const Member = Type.Object(
           "only in a watch: it was removed or hidden, or no longer matches the filter; status is then always offline",
       }),
     ),
+    etag: Etag,
   },
   { title: "Member" },
 );
@@ -286,8 +289,10 @@ export function memberRoutes(context: FeatureContext) {
       summary: "List the members of the network as this node sees them",
       query: MembersQuery,
       response: { as: "json", schema: Members },
-      handle: ({ query }) =>
-        jsonReply({ members: listMembers(context).filter(memberFilter(query)) }),
+      handle: ({ query }) => {
+        const found = listMembers(context).filter(memberFilter(query));
+        return jsonReply({ members: found.map((each) => ({ ...each, etag: memberEtag(each) })) });
+      },
     }),
     defineRoute("GET /v1/members/names", {
       summary: "List the names of all members, including removed and hidden ones",

@@ -1,4 +1,5 @@
 import { CoterieError } from "../../../core/errors.ts";
+import { etagOf } from "../../../api/precondition.ts";
 import { parseTag, type Tags } from "../../../core/tags.ts";
 import { hasUntrustedTag, untrustedTagName, withUntrustedTag } from "../../../trust/untrusted.ts";
 
@@ -21,4 +22,14 @@ export function grantedTags(tags: Tags, isUntrusted: boolean): Tags {
   throw new CoterieError("BAD_REQUEST", `the tag ${untrustedTagName} is reserved`, {
     hint: "only a new member can be untrusted: coterie invite --untrusted",
   });
+}
+
+/** Covers what a member's grant gives it. */
+export function memberEtag({ rank, tags }: { rank: string | null; tags: Tags }): string {
+  return etagOf([
+    rank,
+    Object.entries(tags)
+      .map((tag) => tag.join("="))
+      .toSorted(),
+  ]);
 }

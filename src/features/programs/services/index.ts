@@ -16,7 +16,7 @@ import { listServices, servicesSummary } from "./status.ts";
 
 const fix = "free the port that it names, repair the file, or remove what is no longer needed";
 
-export const feature: Feature<{ list(): ServiceList }> = {
+export const feature: Feature<{ list(): ServiceList; claimed(): string[] }> = {
   name: "services",
   needs: [files],
   async start(context) {
@@ -32,8 +32,11 @@ export const feature: Feature<{ list(): ServiceList }> = {
       }
       return listServices(services);
     };
+    // Unlike the list, this includes the services whose providers are all offline.
+    const claimed = (): string[] =>
+      services.registry.names().filter((name) => services.registry.claims(name).length > 0);
     return {
-      api: { list },
+      api: { list, claimed },
       routes: serviceRoutes(services),
       status: () => servicesSummary(services),
       problems: () => problemsOf(services),

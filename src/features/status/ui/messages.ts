@@ -32,6 +32,8 @@ export type MemberView = {
   readonly offlineSince: number | null;
   readonly rank: string | null;
   readonly tags: Readonly<Record<string, string>>;
+  /** Of its rank and tags. */
+  readonly etag: string;
   readonly self: boolean;
   readonly connected: boolean;
   readonly rttMs: number | null;
@@ -59,6 +61,15 @@ export type OtherFolderView = {
   readonly access: string;
   readonly isOpen: boolean;
   readonly isAbandoned?: boolean;
+};
+
+export type NamespaceView = PrivateNamespaceSummary & {
+  /** True if this node may change its rules. */
+  readonly isManager: boolean;
+  /** True if it stores a folder, even one that every member has left. */
+  readonly isFolder: boolean;
+  /** The names of this node's copies that get no more updates, and can be read. */
+  readonly setAside: readonly string[];
 };
 
 export type ServiceView = {
@@ -93,8 +104,7 @@ export type Sections = {
   readonly keepers: SealedCopy;
   /** Absent unless this node is a keeper. */
   readonly kept: Pick<KeepersSummary, "kept" | "quotaBytes">;
-  /** `isManager` is true if this node may change its rules. */
-  readonly namespaces: PrivateNamespaceSummary & { readonly isManager: boolean };
+  readonly namespaces: NamespaceView;
 };
 export type SectionName = keyof Sections;
 

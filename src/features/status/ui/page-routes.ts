@@ -6,7 +6,7 @@ import { type FeatureContext, routesOf } from "../../framework/feature.ts";
 import { withRefusals } from "../../framework/refused-routes.ts";
 import { watchNetwork } from "./watch-network.ts";
 
-const allowedRoutes: ReadonlySet<string> = new Set([
+const readingRoutes = [
   "GET /v1/binding/{ns}",
   "GET /v1/kv/{ns}",
   "GET /v1/multi/{ns}",
@@ -25,6 +25,7 @@ const allowedRoutes: ReadonlySet<string> = new Set([
   "GET /v1/invitations",
   "GET /v1/files/{what}",
   "GET /v1/files/{what}/entries",
+  "GET /v1/folders",
   "GET /v1/folders/{name}",
   "GET /v1/folders/{name}/conflicts",
   "GET /v1/folders/{name}/compare",
@@ -38,7 +39,11 @@ const allowedRoutes: ReadonlySet<string> = new Set([
   "GET /v1/jobs",
   "GET /v1/schedules",
   "GET /v1/usage",
-  // none of those that change something runs a program, changes a setting or returns the root key
+] as const;
+export type ReadingRoute = (typeof readingRoutes)[number];
+
+/** These take `ifMatch`. No route that the page writes with runs a program, changes a setting or returns the root key. */
+const conditionalRoutes = [
   "PUT /v1/kv/{ns}/{key}",
   "POST /v1/undo/{ns}/{key}",
   "DELETE /v1/kv/{ns}/{key}",
@@ -48,21 +53,33 @@ const allowedRoutes: ReadonlySet<string> = new Set([
   "DELETE /v1/log/{ns}/{key}",
   "DELETE /v1/doc/{ns}/{key}",
   "POST /v1/doc/{ns}/{key}/merge",
-  "POST /v1/doc/{ns}/{key}/update",
-  "POST /v1/invite",
-  "POST /v1/invitations/revoke",
   "POST /v1/members/tag",
   "POST /v1/members/remove",
   "POST /v1/files/{what}/get",
+  "POST /v1/folders/{name}/resolve",
+  "POST /v1/folders/{name}/restore",
+  "PATCH /v1/namespaces/{ns}",
+] as const;
+export type ConditionalRoute = (typeof conditionalRoutes)[number];
+
+/** These replace no data, and refuse by themselves if a name is taken or their subject is gone. */
+const unconditionalRoutes = [
+  "POST /v1/doc/{ns}/{key}/update",
+  "POST /v1/invite",
+  "POST /v1/invitations/revoke",
   "POST /v1/folders/{name}",
   "PUT /v1/folders/{name}",
   "PATCH /v1/folders/{name}",
   "DELETE /v1/folders/{name}",
-  "POST /v1/folders/{name}/resolve",
-  "POST /v1/folders/{name}/restore",
   "POST /v1/namespaces/{ns}",
-  "PATCH /v1/namespaces/{ns}",
   "PUT /v1/namespaces/{ns}/copy",
+] as const;
+export type UnconditionalRoute = (typeof unconditionalRoutes)[number];
+
+const allowedRoutes = new Set<string>([
+  ...readingRoutes,
+  ...conditionalRoutes,
+  ...unconditionalRoutes,
 ]);
 
 export function pageRoutes(context: FeatureContext): Route[] {

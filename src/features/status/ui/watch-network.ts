@@ -1,6 +1,8 @@
 /** Observes the network for an open page: reads it once a second, or less often if it is large, and yields the differences. */
 import { homedir } from "node:os";
 import { CoterieError } from "../../../core/errors.ts";
+import { frozenNames } from "../../framework/namespace-resolver.ts";
+import { memberEtag } from "../../network/members/tags.ts";
 import { systemNamespaces } from "../../../core/ids.ts";
 import { limits } from "../../../core/limits.ts";
 import type { DaemonLog, LogRecord } from "../../../host/observability/log.ts";
@@ -89,7 +91,6 @@ async function readNetwork(context: FeatureContext, health: Health): Promise<Cha
     listShares(context),
     apiOf(context, foldersFeature).listAll(),
   ]);
-  const { services } = apiOf(context, servicesFeature).list();
   const [members, namespaces] = [listMembers(context), listNamespaces(context)];
   const { scopes } = context.node;
   return [
@@ -99,15 +100,16 @@ async function readNetwork(context: FeatureContext, health: Health): Promise<Cha
     ...shares.map(({ owner: _owner, holders: _holders, ...share }): Change => {
       return ["shares", `${share.root} ${share.name}`, share];
     }),
-    ...services.map(({ name: service, providers, healthy, url }): Change => {
-      return ["services", service, { name: service, providers, healthy, url }];
-    }),
+    ...serviceItems(context),
     ...folders.map((folder): Change => ["folders", folder.name, folder]),
     ...others.map((folder): Change => ["otherFolders", folder.name, folder]),
     ...keeperItems(context),
     ...namespaces.map((namespace): Change => {
-      const isManager = scopes.policies.get(namespace.id)?.isManager(scopes.self) === true;
-      return ["namespaces", namespace.id, { ...namespace, isManager }];
+      const [policy, held] = [scopes.policies.get(namespace.id)!, scopes.get(namespace.id)];
+      const isManager = policy.isManager(scopes.self);
+      const setAside = held === undefined ? [] : frozenNames(held, policy);
+      const isFolder = policy.inForce.has("folder");
+      return ["namespaces", namespace.id, { ...namespace, isManager, isFolder, setAside }];
     }),
   ];
 }
@@ -119,6 +121,15 @@ function healthItems({ healthy, summary, problems, copies }: Health): Change[] {
     ["health", "", { healthy, summary, problems, copyLines: ownCopyLines(copies) }],
     ...members.map((member): Change => ["standings", member.peerId, member]),
   ];
+}
+
+function serviceItems(context: FeatureContext): Change[] {
+  const api = apiOf(context, servicesFeature);
+  const listed = new Map(api.list().services.map((service) => [service.name, service]));
+  return [...new Set([...listed.keys(), ...api.claimed()])].toSorted().map((name) => {
+    const { providers = 0, healthy = 0, url = null } = listed.get(name) ?? {};
+    return ["services", name, { name, providers, healthy, url }];
+  });
 }
 
 function keeperItems(context: FeatureContext): Change[] {
@@ -143,7 +154,7 @@ async function listShares(context: FeatureContext) {
 }
 
 /** Without what changes all the time. */
-function memberView(member: MemberView): MemberView {
+function memberView(member: Omit<MemberView, "etag">): MemberView {
   const { peerId, name, status, offlineSince, rank, self, connected, rttMs, lastHeardAt } = member;
   return {
     peerId,
@@ -152,6 +163,7 @@ function memberView(member: MemberView): MemberView {
     offlineSince,
     rank,
     tags: member.tags,
+    etag: memberEtag(member),
     self,
     connected,
     rttMs: rttMs === null ? null : Math.max(1, Math.round(rttMs)),

@@ -13,6 +13,7 @@ function group(count: number, failed = 0): MemberView[] {
       offlineSince: null,
       rank: "member",
       tags: {},
+      etag: "",
       self: index === 0,
       connected: index > 0 && !isFailed,
       rttMs: index === 0 || isFailed ? null : index,

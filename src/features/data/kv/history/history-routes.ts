@@ -1,5 +1,8 @@
 import { type Static, Type } from "typebox";
 import { defineRoute, type Reply } from "../../../../api/route.ts";
+import { registerKeyRef } from "../../../../crdt/register.ts";
+import { ifMatching, requireKeyMatch } from "../../key-etag.ts";
+import { ifMatch } from "../../../../api/precondition.ts";
 import { keyParam } from "../../../../api/router.ts";
 import { PageEnd, WrittenValue } from "../../../../api/schema.ts";
 import { CoterieError } from "../../../../core/errors.ts";
@@ -65,7 +68,7 @@ const replace = Type.Optional(
 const since = Type.Integer({ minimum: 0, description: "undo what was written from then, Unix ms" });
 const to = Type.String({ pattern: "^[0-9a-f]{16}$", description: "the stamp of a version" });
 const UndoQuery = Type.Object(
-  { to: Type.Optional(to), since: Type.Optional(since), dryRun, replace },
+  { to: Type.Optional(to), since: Type.Optional(since), dryRun, replace, ifMatch },
   exactly,
 );
 const UndoPrefixQuery = Type.Object(
@@ -102,7 +105,11 @@ export function historyRoutes(context: FeatureContext) {
       response: { as: "json", schema: KeyUndo },
       handle: async ({ params, query, signal }) => {
         const place = openHistory(context, params, query.dryRun ? "read" : "restore");
-        const plan = planUndo(place, keyParam(params), query);
+        const key = keyParam(params);
+        // The write checks this too, but a plan may write nothing, or fail because of the change.
+        const live = place.state.live(registerKeyRef(place.namespace, key));
+        requireKeyMatch(place.state, key, query.ifMatch, live);
+        const plan = planUndo(place, key, query);
         const undo = (await witnesses.check(params.ns, [plan], signal))[0]!;
         if (undo.action === "unknown") {
           const [known] = versionsOf(place, undo.key);
@@ -135,13 +142,17 @@ export function historyRoutes(context: FeatureContext) {
 async function carryOut(
   place: OpenNamespace,
   plans: readonly CheckedUndo[],
-  options: { readonly dryRun?: boolean },
+  options: { readonly dryRun?: boolean; readonly ifMatch?: string },
   signal: AbortSignal,
 ): Promise<string[]> {
   const writing = plans.filter(({ action }) => action === "restore" || action === "delete");
   const unwritten = new Set(options.dryRun ? [] : writing);
   const writes = Array.from(unwritten, (undo) =>
-    undoWrite(place, undo, () => unwritten.delete(undo)),
+    ifMatching(
+      place.state,
+      options.ifMatch,
+      undoWrite(place, undo, () => unwritten.delete(undo)),
+    ),
   );
   if (writes.length > 0) await place.node.write(place.namespace, writes, signal);
   return plans.map((undo) => {

@@ -1,5 +1,5 @@
 /** Past versions that the user has asked for. Each is put on the disk like a winner, and then published like an edit. */
-import { type Content, directory, isSameContent } from "../model/content.ts";
+import { type Content, directory, hasSameBytes, isSameContent } from "../model/content.ts";
 import { parentOf } from "../model/paths.ts";
 import type { Backlog } from "./backlog.ts";
 import { isDamage } from "./deletions.ts";
@@ -7,9 +7,16 @@ import type { Task } from "./parts.ts";
 
 type Wanted = { readonly content: Content; readonly mtimeMs: number | undefined };
 
+/** The only content that a restore may replace at a path. `onChanged` is called if another is there, and the path is then left alone. */
+export type Replaced = {
+  readonly path: string;
+  readonly content: Content;
+  readonly onChanged: () => void;
+};
+
 export class Restores {
   readonly #backlog: Backlog;
-  readonly #wanted = new Map<string, Wanted>();
+  readonly #wanted = new Map<string, Wanted & { readonly replaced: Replaced | undefined }>();
   /** With the modification time that each was to get. */
   readonly #written = new Map<string, number | undefined>();
 
@@ -35,11 +42,19 @@ export class Restores {
   }
 
   /** Also brings back the directories above. A file without a time gets the current one. Returns a function that gives up what is not restored yet. */
-  add(versions: ReadonlyMap<string, Content>, mtimes?: ReadonlyMap<string, number>): () => void {
+  add(
+    versions: ReadonlyMap<string, Content>,
+    mtimes?: ReadonlyMap<string, number>,
+    replaced?: Replaced,
+  ): () => void {
     const all = new Map(versions);
     for (const path of all.keys()) if (parentOf(path) !== "") all.set(parentOf(path), directory);
     for (const path of [...all.keys()].toSorted()) {
-      this.#wanted.set(path, { content: all.get(path)!, mtimeMs: mtimes?.get(path) });
+      this.#wanted.set(path, {
+        content: all.get(path)!,
+        mtimeMs: mtimes?.get(path),
+        replaced: replaced?.path === path ? replaced : undefined,
+      });
       this.#backlog.add(path);
     }
     return () => {
@@ -50,12 +65,18 @@ export class Restores {
 
   override(task: Task): Task {
     const { path, seen, base, step } = task;
-    const winner = this.#wanted.get(path)?.content;
+    const { content: winner, replaced } = this.#wanted.get(path) ?? {};
     if (winner === undefined) return task;
     if (isSameContent(seen.content, winner)) {
       this.#wanted.delete(path);
       const restoredMs = this.#written.get(path);
       return restoredMs === undefined ? task : { ...task, restoredMs };
+    }
+    const hasWork = seen.content.kind !== "deleted" && !isDamage(task);
+    if (replaced !== undefined && hasWork && !hasSameBytes(seen.content, replaced.content)) {
+      this.#wanted.delete(path);
+      if (!this.#written.has(path)) replaced.onChanged();
+      return task;
     }
     // A version that replaces one which this disk has never had would be published as its rival.
     if (step === "apply" && base === undefined && task.winner.kind === "file") return task;

@@ -1,26 +1,23 @@
 /** Private namespaces, and the rules that give access to them. */
 import type { JSX } from "preact";
 import type { PrivateNamespaceSummary } from "../../../../api/schema.ts";
+import { absentEtag } from "../../../../api/changed.ts";
 import { plural } from "../../../../cli/format.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
+import type { UnconditionalRoute } from "../page-routes.ts";
+import { Action, type Fields, type Submission } from "./actions.ts";
 import { linkTo, type ViewProps } from "./address.ts";
-import { client } from "./client.ts";
-import {
-  act,
-  type Choice,
-  ChoiceField,
-  type Fields,
-  type Form,
-  openForm,
-  TextField,
-} from "./dialogs.tsx";
+import { client, directClient } from "./client.ts";
+import { act, openForm } from "./dialogs.tsx";
+import { type Choice, ChoiceField, TextField } from "./fields.tsx";
 import { Keepers } from "./keeper-panels.tsx";
-import { saveOrAsk } from "./losses.tsx";
+import { saveUnlessRisky } from "./losses.tsx";
 import { tagTexts } from "./member-forms.tsx";
 import { byName } from "./names.ts";
 import { Button, List, Loaded, Row, Section } from "./parts.tsx";
 
 type Members = ViewProps["members"];
+type Shown = { readonly ns: string; readonly members: Members; readonly etag: string };
 type Rule = { readonly who: string; readonly access: string };
 
 const levels = { read: "may read", write: "may read and write", none: "has no access" };
@@ -30,8 +27,6 @@ export function AccessView(props: ViewProps): JSX.Element {
   const { ns } = query;
   if (ns !== undefined) return <Rules key={ns} ns={ns} {...props} />;
   const all = [...network.namespaces.values()].toSorted(byName);
-  const isFolder = (name: string): boolean =>
-    network.folders.has(name.slice(1)) || network.otherFolders.has(name.slice(1));
   const addressOf = ({ name, id }: PrivateNamespaceSummary): string =>
     all.some((other) => other.name === name && other.id !== id)
       ? `${name}.${id.slice(0, 8)}`
@@ -43,13 +38,13 @@ export function AccessView(props: ViewProps): JSX.Element {
     >
       <List empty="There are none. Every member can read and write all other namespaces.">
         {all.map((namespace) => {
-          const { id, name, creator, access, copy, readyCopies } = namespace;
+          const { id, creator, access, copy, readyCopies, isFolder } = namespace;
           const address = addressOf(namespace);
           const keepers = [...network.keepers.values()].flatMap((each) =>
             each.id === id ? each.keeper : [],
           );
           const facts = [
-            `${isFolder(name) ? "a folder by" : "by"} ${creator}`,
+            `${isFolder ? "a folder by" : "by"} ${creator}`,
             `this node ${levels[access]}`,
             plural(readyCopies, "copy", "copies"),
             ...(keepers.length === 0 ? [] : [`kept by ${keepers.join(", ")}`]),
@@ -60,7 +55,7 @@ export function AccessView(props: ViewProps): JSX.Element {
               title={<a href={linkTo("access", { ns: address })}>{address}</a>}
               detail={facts.join(" · ")}
             >
-              {copy === null && access !== "none" && !isFolder(name) && (
+              {copy === null && access !== "none" && !isFolder && (
                 <Button text="Join" of={address} act={() => join(address)} />
               )}
             </Row>
@@ -80,6 +75,7 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
   const unruled = subjectsOf(members).filter(
     (subject) => result.reply?.rules.some(({ who }) => who === subject) === false,
   );
+  const shown = { ns, members, etag: result.reply?.etag ?? absentEtag };
   const list = (names: readonly string[]): string => names.join(", ") || "nobody";
   const copies = [...network.keepers.values()].filter(({ id }) => id === result.reply?.id);
   return (
@@ -88,9 +84,7 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
         title={`Access to ${ns}`}
         actions={
           isManager &&
-          unruled.length > 0 && (
-            <Button text="Add a rule" act={() => setRule(ns, members, unruled)} />
-          )
+          unruled.length > 0 && <Button text="Add a rule" act={() => setRule(shown, unruled)} />
         }
       >
         <Loaded result={result}>
@@ -105,7 +99,7 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
                         <Button
                           text="Change"
                           of={who}
-                          act={() => setRule(ns, members, [rule.who], rule)}
+                          act={() => setRule(shown, [rule.who], rule)}
                         />
                       )}
                     </Row>
@@ -149,17 +143,17 @@ function subjectsOf(members: Members): string[] {
 }
 
 /** A new rule proposes nobody, so that a hasty Save gives no access. */
-function setRule(ns: string, members: Members, subjects: readonly string[], rule?: Rule): void {
+function setRule({ ns, members, etag }: Shown, subjects: readonly string[], rule?: Rule): void {
   const choices = subjects.map((who): Choice => [who, whoText(who, members)]);
-  const run = (fields: Fields, signal: AbortSignal): Promise<string | Form> => {
-    const json = { [fields("access")]: [fields("who")] };
-    const save = async (): Promise<string> => {
-      await client.request("PATCH /v1/namespaces/{ns}", { ns, json });
+  const jsonOf = (fields: Fields) => ({ [fields("access")]: [fields("who")] });
+  const action = saveUnlessRisky((button) => Action.conditional("set rule", etag, button), {
+    preview: ({ fields, signal }) =>
+      client.request("POST /v1/namespaces/{ns}/losses", { ns, json: jsonOf(fields), signal }),
+    save: async ({ fields, write }) => {
+      await write.request("PATCH /v1/namespaces/{ns}", { ns, json: jsonOf(fields) });
       return `Changed the access to ${ns}.`;
-    };
-    const preview = client.request("POST /v1/namespaces/{ns}/losses", { ns, json, signal });
-    return saveOrAsk(preview, save);
-  };
+    },
+  });
   const body = (
     <>
       <ChoiceField
@@ -176,26 +170,26 @@ function setRule(ns: string, members: Members, subjects: readonly string[], rule
       <p>A member that loses access gets no more changes, but keeps what it has.</p>
     </>
   );
-  openForm({ title: `Set access to ${ns}`, body, action: { text: "Save", run } });
+  openForm({ title: `Set access to ${ns}`, body, action });
 }
 
 function create(): void {
-  const run = async (fields: Fields): Promise<string> => {
+  const run = async ({ fields, write }: Submission<UnconditionalRoute>): Promise<string> => {
     const ns = fields("name").trim().replace(/^@?/, "@");
-    await client.request("POST /v1/namespaces/{ns}", { ns, json: {} });
+    await write.request("POST /v1/namespaces/{ns}", { ns, json: {} });
     location.hash = linkTo("access", { ns });
     return `Created ${ns}. Only this node has access.`;
   };
   openForm({
     title: "New private namespace",
     body: <TextField label="Name, in lower-case letters, digits and hyphens" name="name" />,
-    action: { text: "Create", run },
+    action: Action.unconditional("new namespace", { text: "Create", run }),
   });
 }
 
 function join(ns: string): Promise<void> {
   return act(async () => {
-    await client.request("PUT /v1/namespaces/{ns}/copy", { ns });
+    await directClient.request("PUT /v1/namespaces/{ns}/copy", { ns });
     return `Joined ${ns}.`;
   }, `Joining ${ns}...`);
 }

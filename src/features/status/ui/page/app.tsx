@@ -4,6 +4,7 @@ import { closeSession } from "../../../../pages/shared/client.ts";
 import { useUpdates } from "../../../../pages/shared/use-updates.ts";
 import type { Update } from "../messages.ts";
 import { AccessView } from "./access-view.tsx";
+import { Action } from "./actions.ts";
 import { linkTo, useAddress, type ViewProps } from "./address.ts";
 import { Dialogs, openForm } from "./dialogs.tsx";
 import { FoldersView } from "./folders-view.tsx";
@@ -49,12 +50,8 @@ export function App(): JSX.Element {
     <main>
       {node !== undefined && <Navigation current={current} />}
       <Verdict node={node} health={network.health.get("")} connection={connection} />
-      {node !== undefined && (
-        <>
-          <Current {...{ network, node, members, query }} />
-          <Dialogs view={current} />
-        </>
-      )}
+      {node !== undefined && <Current {...{ network, node, members, query }} />}
+      <Dialogs view={current} />
     </main>
   );
 }
@@ -94,6 +91,6 @@ function signOut(): void {
         To sign in again, run <code>coterie ui</code>.
       </p>
     ),
-    action: { text: "Sign out", run },
+    action: Action.unconditional("sign out", { text: "Sign out", run }),
   });
 }

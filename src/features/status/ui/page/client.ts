@@ -1,5 +1,10 @@
-import type { Client } from "../../../../client/client.ts";
+import type { Client, Named } from "../../../../api/client/client.ts";
 import { createPageClient } from "../../../../pages/shared/client.ts";
+import type { Routes } from "../../../routes.ts";
+import type { ReadingRoute } from "../page-routes.ts";
 
-/** Calls the routes in `page-routes.ts`. */
-export const client: Client = createPageClient();
+/** For writes that no dialog decides on: previews, switches, and typing in a document. A dialog writes through its action (actions.ts). */
+export const directClient: Client<Routes> = createPageClient();
+
+/** Calls the routes in `page-routes.ts` that only read. */
+export const client: Client<Named<Routes, ReadingRoute>> = directClient;

@@ -1,11 +1,12 @@
 /** Compares the versions of a conflict, and keeps one of them. */
 import type { JSX } from "preact";
 import type { Comparison } from "../../../files/folders/schema.ts";
+import { Action, type Form, type Submission } from "./actions.ts";
 import { client } from "./client.ts";
-import { act, type Choice, type Fields, type Form, RadioField } from "./dialogs.tsx";
+import { act } from "./dialogs.tsx";
+import { type Choice, RadioField } from "./fields.tsx";
 import { versionText } from "./folder-forms.tsx";
 import { diffLines } from "./line-diff.ts";
-import { requireSame } from "./unchanged.ts";
 
 type Version = Comparison["versions"][number];
 
@@ -15,16 +16,15 @@ const describe = (version: Version): string => versionText({ ...version, at: ver
 
 /** `original` is given if `path` is a conflict copy that this node may resolve. Without one, there is nothing to choose. */
 export function compareConflict(name: string, path: string, original?: string): Promise<void> {
-  const compare = async (): Promise<Version[]> =>
-    (await client.request("GET /v1/folders/{name}/compare", { name, query: { path } })).versions;
-  const idsOf = (versions: readonly Version[]): unknown[] => versions.map(({ id }) => id);
   return act(async (): Promise<Form> => {
-    const versions = await compare();
-    const run = async (fields: Fields, signal: AbortSignal): Promise<string> => {
-      requireSame(original ?? path, idsOf(versions), idsOf(await compare()));
+    const query = { path };
+    const { versions, etag } = await client.request("GET /v1/folders/{name}/compare", {
+      name,
+      query,
+    });
+    const run = async ({ fields, write }: Submission): Promise<string> => {
       const json = { path, keep: fields("keep") as "original" | "copy" };
-      const input = { name, json, signal, timeoutMs: Infinity };
-      await client.request("POST /v1/folders/{name}/resolve", input);
+      await write.request("POST /v1/folders/{name}/resolve", { name, json, timeoutMs: Infinity });
       return `Resolved the conflict in ${original}.`;
     };
     const differences = versions
@@ -48,7 +48,12 @@ export function compareConflict(name: string, path: string, original?: string): 
         </p>
       </>
     );
-    return { title: "Which version do you want to keep?", body, action: { text: "Keep", run } };
+    const action = Action.conditional("resolve conflict", etag!, {
+      text: "Keep",
+      isStoppable: true,
+      run,
+    });
+    return { title: "Which version do you want to keep?", body, action };
   });
 }
 

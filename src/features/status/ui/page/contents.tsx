@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { humanAgo } from "../../../../cli/format.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
 import { client } from "./client.ts";
-import { type Key, type KeyDetails, valueText, type Written } from "./keys.ts";
+import { type Key, type KeyDetails, pollMsOf, valueText, type Written } from "./keys.ts";
 import { nameOf } from "./names.ts";
 import { Failure } from "./parts.tsx";
 
@@ -31,7 +31,11 @@ export function hasContents({ type }: Key): boolean {
 export function Contents({ namespace, item, digest, members }: KeyDetails): JSX.Element {
   const { type, key } = item;
   const load = (signal: AbortSignal) => loaders[type]!({ ns: namespace, key, signal });
-  const { reply, ...failure } = useRequest(load, [namespace, type, key, digest]);
+  const { reply, ...failure } = useRequest(
+    load,
+    [namespace, type, key, digest],
+    pollMsOf(namespace),
+  );
   if (failure.problem !== undefined) return <Failure {...failure} />;
   if (reply === undefined) return <p>Loading...</p>;
   if (reply.text !== undefined) {

@@ -1,32 +1,21 @@
 /** Forms in modal dialogs, and the notice that tells how an action went. They outlast the rows whose buttons opened them. */
-import type { ComponentChildren, JSX } from "preact";
+import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { toCoterieError } from "../../../../core/errors.ts";
 import { type Problem, problemOf, refresh } from "../../../../pages/shared/use-request.ts";
+import type { Form, Question } from "./actions.ts";
+import { discardQuestion, Modal } from "./modal.tsx";
 import { Button, Failure } from "./parts.tsx";
-
-/** The text of a field of the form, by its name; empty for a checkbox that is not checked. */
-export type Fields = (name: string) => string;
-
-export type Form = {
-  readonly title: string;
-  readonly body: ComponentChildren;
-  /** Without one, the dialog only informs. */
-  readonly action?: {
-    readonly text: string;
-    readonly isDestructive?: boolean;
-    /** Returns a notice, or the next dialog. The signal aborts when the dialog is closed. */
-    readonly run: (fields: Fields, signal: AbortSignal) => Promise<string | Form>;
-  };
-};
 
 type Notice = Problem & { readonly text?: string };
 
-let showForm: (form: Form | undefined) => void;
+let showForm: (change: (open: Form | undefined) => Form | undefined) => void;
 let showNotice: (notice: Notice) => void;
 
+/** A form that took long to load does not replace one that the user has opened since. */
 export function openForm(form: Form): void {
   showNotice({});
-  showForm(form);
+  showForm((open) => open ?? form);
 }
 
 /** Runs an action that needs no question. It returns a notice, or a dialog to open. */
@@ -63,132 +52,92 @@ export function Dialogs({ view }: { readonly view: string }): JSX.Element {
   );
 }
 
-function FormDialog({ title, body, action }: Form): JSX.Element {
-  const dialog = useRef<HTMLDialogElement>(null);
-  const [closed] = useState(() => new AbortController());
-  const [state, setState] = useState<Problem & { readonly isBusy?: boolean }>({});
-  useLayoutEffect(() => {
-    dialog.current?.showModal();
-    return () => closed.abort();
-  }, []);
-  const close = (): void => {
-    dialog.current?.close(); // returns the focus to the button that opened it
-    showForm(undefined);
+/** In `checking`, nothing has been sent that writes. */
+type Progress = Problem & { readonly phase?: "checking" | "sent" };
+
+function FormDialog({ title, body, action: first }: Form): JSX.Element {
+  const form = useRef<HTMLFormElement>(null);
+  const initialText = useRef("");
+  const [cancelled] = useState(() => new AbortController());
+  const [{ phase, ...failure }, setProgress] = useState<Progress>({});
+  // Cancel can be pressed after a write is sent and before the dialog is rendered again.
+  const isSent = useRef(false);
+  const [question, setQuestion] = useState<Question>();
+  const action = question?.action ?? first;
+  const isStoppable = action?.button.isStoppable === true;
+  const hasUnsaved = (): boolean => typedText(form.current!) !== initialText.current;
+  useLayoutEffect(() => void (initialText.current = typedText(form.current!)), []);
+
+  const close = (result?: string | Form): void => {
+    cancelled.abort();
+    showForm(() => undefined);
+    if (result !== undefined) finish(result);
   };
-  const submit = async (form: HTMLFormElement): Promise<void> => {
-    if (action === undefined || state.isBusy) return;
-    const data = new FormData(form);
-    setState({ isBusy: true });
+  const cancel = (): void => {
+    if (isSent.current) {
+      if (isStoppable) close("Stopped. What was already written stays.");
+    } else if (!hasUnsaved() || confirm(discardQuestion)) close();
+  };
+  const onSend = (): void => {
+    isSent.current = true;
+    setProgress({ phase: "sent" });
+  };
+  const submit = async (): Promise<void> => {
+    if (action === undefined || phase !== undefined) return;
+    const data = new FormData(form.current!);
+    const fields = (name: string): string => (data.get(name) as string) ?? "";
+    setProgress({ phase: "checking" });
     try {
-      const result = await action.run((name) => (data.get(name) as string) ?? "", closed.signal);
-      if (!closed.signal.aborted) close();
-      finish(result);
+      const outcome = await action.submit(fields, cancelled.signal, onSend);
+      if (cancelled.signal.aborted) return;
+      if (typeof outcome === "string" || "title" in outcome) return close(outcome);
+      setQuestion(outcome);
+      setProgress({});
     } catch (error) {
-      setState(problemOf(error));
+      const isChanged = toCoterieError(error).code === "CHANGED";
+      const hint = "close this dialog, and look at it again";
+      setProgress({ ...problemOf(error), ...(isChanged && { hint }) });
+      if (isChanged) refresh();
+    } finally {
+      isSent.current = false;
     }
   };
+  const cancelText = phase === "sent" && isStoppable ? "Stop" : "Cancel";
   return (
-    <dialog ref={dialog} class="form" aria-labelledby="form-title" onCancel={close}>
+    <Modal class="form" labelledBy="form-title" onEscape={cancel} hasUnsaved={hasUnsaved}>
       <form
+        ref={form}
+        data-action={action?.name}
         onSubmit={(event) => {
           event.preventDefault();
-          void submit(event.currentTarget);
+          void submit();
         }}
       >
         <h2 id="form-title">{title}</h2>
         {body}
-        <Failure {...state} />
+        {question?.note}
+        <Failure {...failure} />
         <div class="actions">
-          <Button text={action === undefined ? "Close" : "Cancel"} act={close} />
+          <button type="button" aria-disabled={phase === "sent" && !isStoppable} onClick={cancel}>
+            {action === undefined ? "Close" : cancelText}
+          </button>
           {action !== undefined && (
             <button
-              class={action.isDestructive ? "danger" : "primary"}
-              aria-disabled={state.isBusy}
+              class={action.button.isDestructive ? "danger" : "primary"}
+              aria-disabled={phase !== undefined}
+              // The second click of a double click must not answer a question that the first has raised.
+              onClick={(event) => event.detail > 1 && event.preventDefault()}
             >
-              {state.isBusy ? "Working..." : action.text}
+              {phase === undefined ? action.button.text : "Working..."}
             </button>
           )}
         </div>
       </form>
-    </dialog>
+    </Modal>
   );
 }
 
-type FieldProps = {
-  readonly label: string;
-  readonly name: string;
-  readonly value?: string | undefined;
-};
-const plainText = { autocomplete: "off", autocapitalize: "off", spellcheck: false } as const;
-
-export function TextField(props: FieldProps & { readonly isOptional?: boolean }): JSX.Element {
-  const { label, name, value, isOptional } = props;
-  return (
-    <label>
-      {label}
-      <input name={name} defaultValue={value} required={!isOptional} {...plainText} />
-    </label>
-  );
-}
-
-export function LinesField({ label, name, value }: FieldProps): JSX.Element {
-  return (
-    <label>
-      {label}
-      <textarea name={name} defaultValue={value} rows={5} {...plainText} />
-    </label>
-  );
-}
-
-export type Choice = readonly [value: string, text: string];
-
-export function ChoiceField(
-  props: FieldProps & { readonly choices: readonly Choice[] },
-): JSX.Element {
-  const select = useRef<HTMLSelectElement>(null);
-  // only once, or showing an error would undo the user's choice
-  useLayoutEffect(() => void (props.value && (select.current!.value = props.value)), []);
-  return (
-    <label>
-      {props.label}
-      <select ref={select} name={props.name} required>
-        {props.choices.map(([value, text]) => (
-          <option key={value} value={value}>
-            {text}
-          </option>
-        ))}
-      </select>
-    </label>
-  );
-}
-
-export function RadioField(props: {
-  readonly name: string;
-  readonly choices: readonly Choice[];
-}): JSX.Element {
-  return (
-    <>
-      {props.choices.map(([value, text]) => (
-        <label key={value} class="check">
-          <input type="radio" name={props.name} value={value} required /> {text}
-        </label>
-      ))}
-    </>
-  );
-}
-
-export function CheckField(
-  props: FieldProps & { readonly onChange?: (isChecked: boolean) => void },
-): JSX.Element {
-  const { label, name, onChange } = props;
-  return (
-    <label class="check">
-      <input
-        type="checkbox"
-        name={name}
-        onChange={(event) => onChange?.(event.currentTarget.checked)}
-      />{" "}
-      {label}
-    </label>
-  );
+function typedText(form: HTMLFormElement): string {
+  const fields = form.querySelectorAll<HTMLInputElement>("input:not([type]), textarea");
+  return JSON.stringify(Array.from(fields, ({ value }) => value));
 }

@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
-import { clockTime, humanAgo, plural } from "../../../../cli/format.ts";
+import { clockTime, escapeBlock, humanAgo, plural } from "../../../../cli/format.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
 import { client } from "./client.ts";
-import type { KeyDetails } from "./keys.ts";
+import { type KeyDetails, pollMsOf } from "./keys.ts";
 import { nameOf } from "./names.ts";
 import { Failure } from "./parts.tsx";
 
@@ -14,7 +14,11 @@ export function Explanation({ namespace, item, digest, members }: KeyDetails): J
   const load = (signal: AbortSignal) => {
     return client.request("GET /v1/explain/{ns}/{key}", { ...target, signal });
   };
-  const { reply, ...failure } = useRequest(load, [namespace, item.key, digest]);
+  const { reply, ...failure } = useRequest(
+    load,
+    [namespace, item.key, digest],
+    pollMsOf(namespace),
+  );
   if (failure.problem !== undefined) return <Failure {...failure} />;
   if (reply === undefined) return <p>Loading...</p>;
   return (
@@ -35,6 +39,21 @@ export function Explanation({ namespace, item, digest, members }: KeyDetails): J
           {count > entriesShownMax && <p>The newest of {plural(count, "entry", "entries")}.</p>}
         </div>
       ))}
+      {reply.lost !== undefined && (
+        <div>
+          <p>These writes lost to a concurrent one. The history can restore them.</p>
+          <ul>
+            {reply.lost.map(({ author, stamp, deletes, says, writtenAt }) => (
+              <li key={stamp}>
+                {nameOf(author, members)}: {deletes ? says : `“${escapeBlock(says)}”`}
+                <small>
+                  {humanAgo(writtenAt)}, at {clockTime(writtenAt)}
+                </small>
+              </li>
+            ))}
+          </ul>
+        </div>
+      )}
     </>
   );
 }

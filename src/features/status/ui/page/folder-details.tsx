@@ -5,10 +5,10 @@ import { useRequest } from "../../../../pages/shared/use-request.ts";
 import { sidesText } from "../../../files/folders/conflict-text.ts";
 import type { JoinedFolder } from "../../../files/folders/schema.ts";
 import { completionOf, isUnasked, memberText } from "../../../files/folders/summary-text.ts";
-import { replaceAddress, type ViewProps } from "./address.ts";
+import type { ViewProps } from "./address.ts";
 import { client } from "./client.ts";
 import { compareConflict } from "./conflict-form.tsx";
-import { restoreVersion, versionText } from "./folder-forms.tsx";
+import { Versions } from "./folder-versions.tsx";
 import { Keepers } from "./keeper-panels.tsx";
 import { byName, nameOf } from "./names.ts";
 import { Button, List, Loaded, Row, Section, ShortList } from "./parts.tsx";
@@ -16,7 +16,6 @@ import { mayEdit } from "./rights.ts";
 
 type Props = Pick<ViewProps, "members"> & { readonly folder: JoinedFolder; readonly path: string };
 
-const versionsShownMax = 100;
 const everyMs = 2_000;
 
 export function FolderDetails(props: Props): JSX.Element {
@@ -145,59 +144,6 @@ function Completion({ folder, members }: Props): JSX.Element {
           </Row>
         ))}
       </ShortList>
-    </Section>
-  );
-}
-
-function Versions({ folder, path }: Props): JSX.Element {
-  const { name, revision, state } = folder;
-  const query = { path: path.replace(/\/$/, "") };
-  // the whole history is too costly to read for each step of a large transfer
-  const result = useRequest(
-    (signal) => client.request("GET /v1/folders/{name}/history", { name, query, signal }),
-    [path, state === "idle" && revision],
-  );
-  return (
-    <Section title="Earlier versions">
-      <div class="filters">
-        <label>
-          Only for this file or directory
-          <input
-            type="search"
-            value={path}
-            onInput={(event) =>
-              replaceAddress("folders", { name, path: event.currentTarget.value })
-            }
-          />
-        </label>
-      </div>
-      <Loaded result={result}>
-        {({ versions }) => (
-          <>
-            <List empty="This node has no earlier versions.">
-              {versions.slice(0, versionsShownMax).map((version) => (
-                <Row
-                  key={`${version.from} ${version.path}`}
-                  title={version.path}
-                  detail={`${versionText(version)}${version.isLosing ? "; loses a conflict" : ""}`}
-                >
-                  {version.until === null && "current"}
-                  {version.until !== null && mayEdit(folder) && (
-                    <Button
-                      text="Restore"
-                      of={version.path}
-                      act={() => restoreVersion(name, version)}
-                    />
-                  )}
-                </Row>
-              ))}
-            </List>
-            {versions.length > versionsShownMax && (
-              <p>These are the latest. Enter a path to find others.</p>
-            )}
-          </>
-        )}
-      </Loaded>
     </Section>
   );
 }

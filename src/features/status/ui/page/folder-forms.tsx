@@ -1,19 +1,15 @@
 /** The actions on synchronized folders. */
 import type { FolderSummary } from "../../../../api/schema.ts";
+import { absentEtag } from "../../../../api/changed.ts";
 import { CoterieError, toCoterieError } from "../../../../core/errors.ts";
 import { humanBytes } from "../../../../cli/format.ts";
 import type { NodeView } from "../messages.ts";
-import { client } from "./client.ts";
-import {
-  act,
-  CheckField,
-  ChoiceField,
-  type Fields,
-  type Form,
-  openForm,
-  TextField,
-} from "./dialogs.tsx";
-import { LossList, type Risk } from "./losses.tsx";
+import type { UnconditionalRoute } from "../page-routes.ts";
+import { Action, type Form, type Outcome, type Submission } from "./actions.ts";
+import { client, directClient } from "./client.ts";
+import { act, openForm } from "./dialogs.tsx";
+import { CheckField, ChoiceField, TextField } from "./fields.tsx";
+import { areNamed, LossList, type Risk } from "./losses.tsx";
 import { hostPath } from "./names.ts";
 
 type Version = {
@@ -33,11 +29,11 @@ export function versionText({ kind, size, author, editors = [author], at }: Vers
 }
 
 export function addFolder({ home, peerId }: NodeView): void {
-  const run = async (fields: Fields): Promise<string> => {
+  const run = async ({ fields, write }: Submission<UnconditionalRoute>): Promise<string> => {
     const path = hostPath(fields("path"), home);
     const name = fields("name").trim();
     const json = { path, write: [fields("write")] };
-    await client.request("POST /v1/folders/{name}", { name, json });
+    await write.request("POST /v1/folders/{name}", { name, json });
     return `Added the folder ${name}. Other members with access can now join it.`;
   };
   const body = (
@@ -54,13 +50,17 @@ export function addFolder({ home, peerId }: NodeView): void {
       />
     </>
   );
-  openForm({ title: "Add a folder", body, action: { text: "Add", run } });
+  openForm({
+    title: "Add a folder",
+    body,
+    action: Action.unconditional("add folder", { text: "Add", run }),
+  });
 }
 
 export function joinFolder(name: string, { home }: NodeView): void {
-  const run = async (fields: Fields): Promise<string> => {
+  const run = async ({ fields, write }: Submission<UnconditionalRoute>): Promise<string> => {
     const json = { path: hostPath(fields("path"), home), confirm: fields("confirm") !== "" };
-    await client.request("PUT /v1/folders/{name}", { name, json });
+    await write.request("PUT /v1/folders/{name}", { name, json });
     return `Joined the folder ${name}.`;
   };
   const body = (
@@ -72,12 +72,16 @@ export function joinFolder(name: string, { home }: NodeView): void {
       />
     </>
   );
-  openForm({ title: `Join the folder ${name}`, body, action: { text: "Join", run } });
+  openForm({
+    title: `Join the folder ${name}`,
+    body,
+    action: Action.unconditional("join folder", { text: "Join", run }),
+  });
 }
 
 export function setPaused(name: string, paused: boolean): Promise<void> {
   return act(async () => {
-    await client.request("PATCH /v1/folders/{name}", { name, json: { paused } });
+    await directClient.request("PATCH /v1/folders/{name}", { name, json: { paused } });
     return `${paused ? "Paused" : "Resumed"} ${name}.`;
   });
 }
@@ -92,21 +96,20 @@ export function leaveFolder(folder: FolderSummary): Promise<void> {
 
 async function previewLeave(name: string): Promise<Risk[]> {
   const query = { dryRun: true, force: true };
-  return (await client.request("DELETE /v1/folders/{name}", { name, query })).losses ?? [];
+  return (await directClient.request("DELETE /v1/folders/{name}", { name, query })).losses ?? [];
 }
 
 /** Forces only after naming a risk. One that arises while the dialog is open leads to a second question. */
 function leaveForm(folder: FolderSummary, named: readonly Risk[]): Form {
   const { name, path, state } = folder;
   const force = named.length > 0;
-  const run = async (_fields: Fields, signal: AbortSignal): Promise<string | Form> => {
-    const arisen = force ? [] : await previewLeave(name);
-    signal.throwIfAborted();
-    if (arisen.length > 0) return leaveForm(folder, arisen);
+  const run = async ({ write }: Submission<UnconditionalRoute>): Promise<Outcome> => {
+    const risks = await previewLeave(name);
+    if (!areNamed(risks, named)) return leaveForm(folder, risks);
     try {
       const input = { name, query: { force } };
-      const { losses = [] } = await client.request("DELETE /v1/folders/{name}", input);
-      return losses.every((loss) => named.some(({ message }) => message === loss.message))
+      const { losses = [] } = await write.request("DELETE /v1/folders/{name}", input);
+      return areNamed(losses, named)
         ? `Left ${name}. The files stay in ${path}.`
         : { title: `Left ${name}`, body: <LossList losses={losses} /> };
     } catch (thrown) {
@@ -128,27 +131,38 @@ function leaveForm(folder: FolderSummary, named: readonly Risk[]): Form {
     </>
   );
   const anyway = force ? " anyway" : "";
-  const action = { text: `Leave${anyway}`, isDestructive: true, run };
+  const action = Action.unconditional("leave folder", {
+    text: `Leave${anyway}`,
+    isDestructive: true,
+    run,
+  });
   return { title: `Leave the folder ${name}${anyway}?`, body, action };
 }
 
-export function restoreVersion(name: string, version: Version): void {
-  const { path, id } = version;
-  const run = async (_fields: Fields, signal: AbortSignal): Promise<string> => {
-    const input = { name, json: { path, id: id ?? "" }, signal };
-    const events = await Array.fromAsync(client.stream("POST /v1/folders/{name}/restore", input));
+/** `path` is where the version goes. For the discarded side of a conflict, that is not where it was. */
+export function restoreVersion(name: string, path: string, version: Version): Promise<void> {
+  const run = async ({ write }: Submission): Promise<string> => {
+    const input = { name, json: { path, id: version.id ?? "" } };
+    const events = await Array.fromAsync(write.stream("POST /v1/folders/{name}/restore", input));
     const [failed] = events.at(-1)?.failed ?? [];
     if (failed === undefined) return `Restored ${path}.`;
     throw new CoterieError("CONFLICT", `cannot restore ${failed.path}: ${failed.reason}`);
   };
-  openForm({
-    title: `Restore ${path}?`,
-    body: (
-      <p>
-        This version replaces the current one, which can be restored in turn: {versionText(version)}
-        .
-      </p>
-    ),
-    action: { text: "Restore", run },
+  return act(async (): Promise<string | Form> => {
+    const query = { path };
+    const { versions } = await client.request("GET /v1/folders/{name}/history", { name, query });
+    const current = versions.find(({ until }) => until === null);
+    if (current?.id === version.id) return `Nothing to restore: ${path} already has this content.`;
+    const body = (
+      <>
+        <p>All members get this version: {versionText(version)}.</p>
+        {current && (
+          <p>It replaces the current one, which can be restored in turn: {versionText(current)}.</p>
+        )}
+      </>
+    );
+    const button = { text: "Restore", isStoppable: true, run };
+    const action = Action.conditional("restore file", current?.id ?? absentEtag, button);
+    return { title: `Restore ${path}?`, body, action };
   });
 }

@@ -1,14 +1,23 @@
 /** Undoes writes of a key. Both dialogs show the value first, and then ask for that very version. */
 import type { JSX } from "preact";
-import { humanAgo } from "../../../../cli/format.ts";
+import { humanAgo, humanDuration } from "../../../../cli/format.ts";
+import { changedError } from "../../../../api/changed.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
-import { client } from "./client.ts";
-import { act, type Form, RadioField } from "./dialogs.tsx";
-import type { Target } from "./key-forms.tsx";
-import { type KeyDetails, valueText, type Written } from "./keys.ts";
+import { Action, type Form, type Submission } from "./actions.ts";
+import { client, directClient } from "./client.ts";
+import { act } from "./dialogs.tsx";
+import { type Choice, RadioField } from "./fields.tsx";
+import {
+  expiryText,
+  type KeyDetails,
+  pollMsOf,
+  readEtag,
+  type Target,
+  valueText,
+  type Written,
+} from "./keys.ts";
 import { nameOf } from "./names.ts";
 import { Button } from "./parts.tsx";
-import { type Check, checkOfKey } from "./unchanged.ts";
 
 type Props = Pick<KeyDetails, "members" | "mayWrite"> & { readonly target: Target };
 type Version = Written & { readonly deleted: boolean };
@@ -30,6 +39,7 @@ export function DeletedKey(props: Props & Pick<KeyDetails, "digest">): JSX.Eleme
   const { reply } = useRequest(
     (signal) => client.request("GET /v1/history/{ns}/{key}", { ...target, signal }),
     [digest],
+    pollMsOf(target.ns),
   );
   const current = reply?.versions[0];
   if (current?.deleted !== true) return null;
@@ -44,23 +54,37 @@ export function DeletedKey(props: Props & Pick<KeyDetails, "digest">): JSX.Eleme
 }
 
 function versionText(version: Version, members: Props["members"]): string {
-  const what = version.deleted ? "deleted" : `“${valueText(version)}”`;
-  return `${what} by ${nameOf(version.author, members)}, ${humanAgo(version.writtenAt)}`;
+  const { deleted, author, writtenAt, expiresAt } = version;
+  if (deleted && expiresAt !== undefined) return `expired ${humanAgo(expiresAt)}`;
+  const what = deleted ? "deleted" : `“${valueText(version)}”`;
+  return `${what} by ${nameOf(author, members)}, ${humanAgo(writtenAt)}`;
 }
 
-async function undo(target: Target, to: string | undefined, check: Check): Promise<string> {
-  await check();
-  // The user has seen the current value, and `check` has found it unchanged.
+/** Restoring a value starts its lifetime anew. */
+function restoredText(version: Version, members: Props["members"]): string {
+  const { deleted, writtenAt, expiresAt } = version;
+  const text = versionText(version, members);
+  if (deleted || expiresAt === undefined) return text;
+  return `${text}; expires ${humanDuration(expiresAt - writtenAt)} after it is restored`;
+}
+
+async function undo(
+  target: Target,
+  to: string | undefined,
+  { write }: Submission,
+): Promise<string> {
+  // The etag shows that the user has seen the current value.
   const query = to === undefined ? {} : { to, replace: true };
-  const { action } = await client.request("POST /v1/undo/{ns}/{key}", { ...target, query });
-  if (action === "changed") return `${target.key} was written meanwhile, and was left alone.`;
+  const { action } = await write.request("POST /v1/undo/{ns}/{key}", { ...target, query });
+  if (action === "changed") throw changedError(target.key);
+  if (action === "none") return `Nothing was changed: ${target.key} is already as in that version.`;
   return `${action === "delete" ? "Deleted" : "Restored"} ${target.key}.`;
 }
 
 async function undoForm({ target, members }: Props): Promise<Form> {
-  const check = await checkOfKey(target);
+  const etag = await readEtag(target, "register");
   const query = { dryRun: true, replace: true };
-  const { version, isUndone } = await client.request("POST /v1/undo/{ns}/{key}", {
+  const { version, isUndone } = await directClient.request("POST /v1/undo/{ns}/{key}", {
     ...target,
     query,
   });
@@ -71,24 +95,34 @@ async function undoForm({ target, members }: Props): Promise<Form> {
     return { title: `Nothing to undo for ${target.key}`, body };
   }
   const text = version
-    ? `All members get the previous version again: ${versionText(version, members)}.`
+    ? `All members get the previous version again: ${restoredText(version, members)}.`
     : "The key did not exist before, so it is deleted on all members.";
   return {
     title: `Undo the last write of ${target.key}?`,
     body: <p>{text}</p>,
-    action: { text: "Undo", run: () => undo(target, version?.stamp, check) },
+    action: Action.conditional("undo key", etag, {
+      text: "Undo",
+      run: (submission) => undo(target, version?.stamp, submission),
+    }),
   };
 }
 
 async function historyForm({ target, members, mayWrite }: Props): Promise<Form> {
-  const check = await checkOfKey(target);
+  const etag = await readEtag(target, "register");
   const { versions } = await client.request("GET /v1/history/{ns}/{key}", target);
-  const choices = versions.slice(0, versionsShownMax).map((version, index) => {
-    return [
+  const currentText = (version: Version): string => {
+    const { deleted, expiresAt } = version;
+    const expiry = deleted || expiresAt === undefined ? "" : `; ${expiryText(expiresAt)}`;
+    return `${versionText(version, members)}${expiry} (current)`;
+  };
+  // An expiry has the stamp of its value, so choosing it would bring that value back.
+  const choices = versions
+    .filter(({ deleted, expiresAt }) => !deleted || expiresAt === undefined)
+    .slice(0, versionsShownMax)
+    .map((version): Choice => [
       version.stamp,
-      versionText(version, members) + (index === 0 ? " (current)" : ""),
-    ] as const;
-  });
+      version === versions[0] ? currentText(version) : restoredText(version, members),
+    ]);
   const body = (
     <>
       <RadioField name="to" choices={choices} />
@@ -103,6 +137,9 @@ async function historyForm({ target, members, mayWrite }: Props): Promise<Form> 
   if (!mayWrite) return form;
   return {
     ...form,
-    action: { text: "Restore", run: (fields) => undo(target, fields("to"), check) },
+    action: Action.conditional("restore key", etag, {
+      text: "Restore",
+      run: (submission) => undo(target, submission.fields("to"), submission),
+    }),
   };
 }

@@ -1,29 +1,25 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { escapeText, humanAgo, humanDuration } from "../../../../cli/format.ts";
+import { escapeText, humanAgo } from "../../../../cli/format.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
 import { replaceAddress, type ViewProps } from "./address.ts";
 import { Contents, hasContents } from "./contents.tsx";
 import { DocumentEditor, type DocumentName } from "./document-editor.tsx";
 import { Explanation } from "./explanation.tsx";
 import { firstNamespace } from "./first-namespace.ts";
-import { createKey, deleteKey, deleteRoutes, editKey } from "./key-forms.tsx";
+import { createKey, deleteKey, deletions, editKey } from "./key-forms.tsx";
 import { DeletedKey, HistoryButtons } from "./key-history.tsx";
-import { type Key, type KeyDetails, listKeys } from "./keys.ts";
+import { expiryText, type Key, type KeyDetails, listKeys, pollMsOf } from "./keys.ts";
 import { nameOf } from "./names.ts";
 import { Button, Failure, Section } from "./parts.tsx";
 import { mayWriteTo } from "./rights.ts";
 
-/** The digest does not cover private namespaces. */
-const privateEveryMs = 2_000;
-
 /** The keys of one namespace. The daemon is asked again when its state has changed. */
 export function KeysView({ network, node, members, query }: ViewProps): JSX.Element {
   const [edited, setEdited] = useState<DocumentName>();
-  const held = [...network.namespaces.values()].filter(({ name, copy }) => {
-    return copy !== null && !network.folders.has(name.slice(1));
-  });
-  const heldNames = held.map(({ name }) => name);
+  const heldNames = [...network.namespaces.values()]
+    .filter(({ copy, isFolder }) => copy !== null && !isFolder)
+    .flatMap(({ name, access, setAside }) => (access === "none" ? setAside : [name, ...setAside]));
   const known = [...node.namespaces.map(({ name }) => name), ...heldNames];
   const {
     ns: namespace = firstNamespace(node.namespaces, heldNames),
@@ -92,8 +88,7 @@ type KeyTableProps = Omit<KeyDetails, "item"> & {
 function KeyTable(props: KeyTableProps): JSX.Element {
   const { namespace, prefix, digest, members, mayWrite, open, setOpen } = props;
   const load = (signal: AbortSignal) => listKeys(namespace, prefix, signal);
-  const everyMs = namespace.startsWith("@") ? privateEveryMs : undefined;
-  const { reply, ...failure } = useRequest(load, [prefix, digest], everyMs);
+  const { reply, ...failure } = useRequest(load, [prefix, digest], pollMsOf(namespace));
   if (failure.problem !== undefined) return <Failure {...failure} />;
   if (reply === undefined) return <p>Loading...</p>;
   const sought = open ?? prefix;
@@ -166,8 +161,8 @@ function Details(props: KeyDetails & Pick<KeyTableProps, "edit">): JSX.Element {
         {mayWrite && type === "value" && <Button text="Edit" act={() => editKey(target)} />}
         {type === "value" && <HistoryButtons {...{ target, members, mayWrite }} />}
         {mayWrite && type === "doc" && <Button text="Edit" act={() => edit(key)} />}
-        {mayWrite && type in deleteRoutes && (
-          <Button text="Delete" act={() => deleteKey(target, type as keyof typeof deleteRoutes)} />
+        {mayWrite && type in deletions && (
+          <Button text="Delete" act={() => deleteKey(target, type as keyof typeof deletions)} />
         )}
       </div>
       {hasContents(item) && <Contents {...props} />}
@@ -200,9 +195,7 @@ function KeyRow({ item, members, isOpen, toggle }: KeyRowProps): JSX.Element {
       <td>
         {author !== null && nameOf(author, members)}
         {writtenAt !== null && <small>{humanAgo(writtenAt)}</small>}
-        {expiresAt !== undefined && (
-          <small>expires in {humanDuration(Math.max(0, expiresAt - Date.now()))}</small>
-        )}
+        {expiresAt !== undefined && <small>{expiryText(expiresAt)}</small>}
       </td>
     </tr>
   );

@@ -1,8 +1,11 @@
 /** Lists the keys of a namespace with their values, whatever their type. */
 import { stringifyExactly } from "../../../../api/stored-json.ts";
-import { escapeBlock } from "../../../../cli/format.ts";
+import { absentEtag } from "../../../../api/changed.ts";
+import { escapeBlock, humanDuration } from "../../../../cli/format.ts";
 import type { MemberView } from "../messages.ts";
 import { client } from "./client.ts";
+
+export type Target = { readonly ns: string; readonly key: string };
 
 export type Key = {
   readonly key: string;
@@ -45,11 +48,28 @@ type WrittenRecord = Omit<Written, "value"> & {
 const keysPerTypeMax = 100;
 const valueCharsMax = 300;
 
+const privateEveryMs = 2_000;
+
+/** How often to ask for a namespace's data again. The digest tells of changes only in public ones. */
+export function pollMsOf(namespace: string): number | undefined {
+  return namespace.startsWith("@") ? privateEveryMs : undefined;
+}
+
+/** Call it before reading what a dialog shows, so that a change in between makes the write fail. `type` is as in `explain`. */
+export async function readEtag(target: Target, type: string): Promise<string> {
+  const { types } = await client.request("GET /v1/explain/{ns}/{key}", target);
+  return types.find((each) => each.type === type)?.etag ?? absentEtag;
+}
+
+export function expiryText(expiresAt: number): string {
+  return `expires in ${humanDuration(expiresAt - Date.now())}`;
+}
+
 /** Up to 100 keys of each type that begin with `prefix`, sorted. */
 export async function listKeys(
   namespace: string,
   prefix: string,
-  signal: AbortSignal,
+  signal = new AbortController().signal,
 ): Promise<KeyPage> {
   const input = { ns: namespace, query: { prefix, limit: keysPerTypeMax }, signal };
   const read = async <Item>(

@@ -2,21 +2,17 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { plural } from "../../../../cli/format.ts";
+import { changedError } from "../../../../api/changed.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
 import { unchecked } from "../../../safety/losses/losses.ts";
 import type { MemberView, NodeView } from "../messages.ts";
+import type { UnconditionalRoute } from "../page-routes.ts";
+import { Action, type Fields, type Form, type Submission } from "./actions.ts";
 import type { ViewProps } from "./address.ts";
 import { client } from "./client.ts";
-import {
-  CheckField,
-  ChoiceField,
-  type Fields,
-  type Form,
-  LinesField,
-  openForm,
-  TextField,
-} from "./dialogs.tsx";
-import { LossList, saveOrAsk } from "./losses.tsx";
+import { openForm } from "./dialogs.tsx";
+import { CheckField, ChoiceField, LinesField, TextField } from "./fields.tsx";
+import { LossList, saveUnlessRisky } from "./losses.tsx";
 import type { Network } from "./network.ts";
 import { Button } from "./parts.tsx";
 import { outranks } from "./rights.ts";
@@ -41,16 +37,23 @@ export function InviteButton({
   return <Button text="Invite a machine" act={() => invite(network, node)} />;
 }
 
+function openNames(folders: readonly { name: string; isOpen?: boolean }[]): string[] {
+  return folders.filter(({ isOpen }) => isOpen).map(({ name }) => name);
+}
+
 function invite({ folders, otherFolders }: Network, { rank }: NodeView): void {
-  const open = [...folders.values(), ...otherFolders.values()].filter(({ isOpen }) => isOpen);
-  const run = async (fields: Fields): Promise<Form> => {
+  const open = openNames([...folders.values(), ...otherFolders.values()]);
+  const run = async ({ fields, signal, write }: Submission<UnconditionalRoute>): Promise<Form> => {
+    const now = await client.request("GET /v1/folders", { signal });
+    if (openNames([...now.folders, ...now.others]).some((name) => !open.includes(name)))
+      throw changedError("the list of folders that every member can join");
     const query = {
       uses: Number(fields("uses")),
       expiresMs: Number(fields("hours")) * hourMs,
       admin: fields("admin") !== "",
       tag: tagsIn(fields),
     };
-    const { ticket, invitation } = await client.request("POST /v1/invite", { query });
+    const { ticket, invitation } = await write.request("POST /v1/invite", { query });
     return {
       title: `Ticket for ${plural(invitation.uses, "machine")}`,
       body: <Ticket ticket={ticket} />,
@@ -71,12 +74,14 @@ function invite({ folders, otherFolders }: Network, { rank }: NodeView): void {
       />
       <LinesField label={tagsLabel} name="tags" />
       {outranks(rank, "admin") && <CheckField label="Make them admins" name="admin" />}
-      {open.length > 0 && (
-        <p>Every member can join these folders: {open.map(({ name }) => name).join(", ")}.</p>
-      )}
+      {open.length > 0 && <p>Every member can join these folders: {open.join(", ")}.</p>}
     </>
   );
-  openForm({ title: "Invite a machine", body, action: { text: "Create ticket", run } });
+  openForm({
+    title: "Invite a machine",
+    body,
+    action: Action.unconditional("invite", { text: "Create ticket", run }),
+  });
 }
 
 function Ticket({ ticket }: { readonly ticket: string }): JSX.Element {
@@ -104,40 +109,42 @@ function Ticket({ ticket }: { readonly ticket: string }): JSX.Element {
   );
 }
 
+/** A use of the ticket meanwhile is one more reason to revoke it, so that is only reported. */
 export function revokeInvitation(id: string): void {
-  const run = async (): Promise<string> => {
-    await client.request("POST /v1/invitations/revoke", { json: { id } });
-    return "Revoked the invitation.";
+  const run = async ({ write }: Submission<UnconditionalRoute>): Promise<string> => {
+    const { used } = await write.request("POST /v1/invitations/revoke", { json: { id } });
+    return `Revoked the invitation. ${plural(used, "machine")} had joined with it.`;
   };
   openForm({
     title: `Revoke the invitation ${id.slice(0, 8)}?`,
     body: <p>Its ticket stops working. Machines that joined with it stay members.</p>,
-    action: { text: "Revoke", isDestructive: true, run },
+    action: Action.unconditional("revoke invitation", { text: "Revoke", isDestructive: true, run }),
   });
 }
 
-export function tagMember({ peerId, name, tags }: MemberView): void {
-  const run = (fields: Fields, signal: AbortSignal): Promise<string | Form> => {
-    const json = { member: peerId, tags: tagsIn(fields) };
-    const save = async (): Promise<string> => {
-      await client.request("POST /v1/members/tag", { json });
+export function tagMember({ peerId, name, tags, etag }: MemberView): void {
+  const jsonOf = (fields: Fields) => ({ member: peerId, tags: tagsIn(fields) });
+  const action = saveUnlessRisky((button) => Action.conditional("tag member", etag, button), {
+    preview: ({ fields, signal }) =>
+      client.request("POST /v1/members/losses", { json: jsonOf(fields), signal }),
+    save: async ({ fields, write }) => {
+      await write.request("POST /v1/members/tag", { json: jsonOf(fields) });
       return `Saved the tags of ${name}.`;
-    };
-    return saveOrAsk(client.request("POST /v1/members/losses", { json, signal }), save);
-  };
+    },
+  });
   const body = (
     <>
       <LinesField label={tagsLabel} name="tags" value={tagTexts(tags).join("\n")} />
       <p>Access rules rely on tags, so a change can grant or revoke access.</p>
     </>
   );
-  openForm({ title: `Tags of ${name}`, body, action: { text: "Save", run } });
+  openForm({ title: `Tags of ${name}`, body, action });
 }
 
-export function removeMember({ peerId, name, rank }: MemberView): void {
-  const run = async (fields: Fields): Promise<string | Form> => {
+export function removeMember({ peerId, name, rank, etag }: MemberView): void {
+  const run = async ({ fields, write }: Submission): Promise<string | Form> => {
     const json = { member: peerId, void: fields("void") !== "" };
-    const change = await client.request("POST /v1/members/remove", { json });
+    const change = await write.request("POST /v1/members/remove", { json });
     const { invitations } = await client.request("GET /v1/invitations");
     const notes = Object.entries({
       "Members that it admitted, which stay": change.admitted,
@@ -163,7 +170,7 @@ export function removeMember({ peerId, name, rank }: MemberView): void {
   openForm({
     title: `Remove ${name}?`,
     body: <Removal peerId={peerId} rank={rank} />,
-    action: { text: "Remove", isDestructive: true, run },
+    action: Action.conditional("remove member", etag, { text: "Remove", isDestructive: true, run }),
   });
 }
 

@@ -20,7 +20,9 @@ export function ServicePanel({
             <li key={name}>
               <span>
                 {url === null ? name : <a href={url}>{name}</a>}
-                <small>{plural(providers, "provider")}</small>
+                <small>
+                  {providers === 0 ? "no provider is online" : plural(providers, "provider")}
+                </small>
               </span>
               <span class={`status ${healthy === 0 ? "failed" : "alive"}`}>
                 {healthy === 0 ? "down" : healthy === providers ? "up" : `${healthy} up`}

@@ -1,11 +1,14 @@
 import type { JSX } from "preact";
 import { download } from "../../../../pages/shared/client.ts";
+import { CoterieError, toCoterieError } from "../../../../core/errors.ts";
 import { humanBytes, plural } from "../../../../cli/format.ts";
 import { useRequest } from "../../../../pages/shared/use-request.ts";
 import type { ShareView } from "../messages.ts";
+import { Action, type Submission } from "./actions.ts";
 import { linkTo, type Query, type ViewProps } from "./address.ts";
 import { client } from "./client.ts";
-import { act, type Fields, openForm, TextField } from "./dialogs.tsx";
+import { act, openForm } from "./dialogs.tsx";
+import { TextField } from "./fields.tsx";
 import { byName, hostPath } from "./names.ts";
 import { Button, List, Loaded, Row, Section } from "./parts.tsx";
 
@@ -61,7 +64,7 @@ function ShareRow({
   const title = kind === "file" ? name : <a href={linkTo("shares", { share: what })}>{name}</a>;
   return (
     <Row title={title} detail={detail}>
-      <GetButton {...{ what, name, kind, home }} />
+      <GetButton {...{ what, root, name, kind, home }} />
     </Row>
   );
 }
@@ -98,7 +101,9 @@ function Directory({ share, query, home }: DirectoryProps): JSX.Element {
                   title={kind === "folder" ? <a href={link([...names, name])}>{name}</a> : name}
                   detail={bytes === null ? kind : humanBytes(bytes)}
                 >
-                  {kind !== "symlink" && <GetButton what={cid} {...{ name, kind, home }} />}
+                  {kind !== "symlink" && (
+                    <GetButton what={cid} root={cid} {...{ name, kind, home }} />
+                  )}
                 </Row>
               ))}
             </List>
@@ -114,7 +119,7 @@ function Directory({ share, query, home }: DirectoryProps): JSX.Element {
   );
 }
 
-type Item = Pick<ShareView, "name" | "kind"> & {
+type Item = Pick<ShareView, "name" | "kind" | "root"> & {
   /** A share's name, or a CID. */
   readonly what: string;
   readonly home: string;
@@ -140,10 +145,18 @@ async function downloadFile({ what, name }: Item): Promise<string> {
 }
 
 /** Browsers cannot download directories, but the daemon is on the same machine. */
-function saveFolder({ what, name, home }: Item): void {
-  const run = async (fields: Fields, signal: AbortSignal): Promise<string> => {
+function saveFolder({ what, root, name, home }: Item): void {
+  const run = async ({ fields, write }: Submission): Promise<string> => {
     const query = { path: hostPath(fields("path"), home) };
-    await Array.fromAsync(client.stream("POST /v1/files/{what}/get", { what, query, signal }));
+    try {
+      await Array.fromAsync(write.stream("POST /v1/files/{what}/get", { what, query }));
+    } catch (error) {
+      const { code, message, hint = "" } = toCoterieError(error);
+      // This dialog has none of the command's flags.
+      if (!hint.includes(" -")) throw error;
+      const others = "choose another directory; for more options, see: coterie share get --help";
+      throw new CoterieError(code, message, { hint: others });
+    }
     return `Saved ${name} as ${query.path}.`;
   };
   // another member chose the name, which must not suggest a path such as ~/.ssh
@@ -151,6 +164,6 @@ function saveFolder({ what, name, home }: Item): void {
   openForm({
     title: `Save ${name} on this machine`,
     body: <TextField label="New directory" name="path" value={suggested} />,
-    action: { text: "Save", run },
+    action: Action.conditional("save share", root, { text: "Save", isStoppable: true, run }),
   });
 }
