@@ -112,11 +112,16 @@ export class Notices {
     return noticesIn(this.#currentRows());
   }
 
-  /** Without a name, it dismisses all. */
-  async dismiss(name: string | undefined, dryRun = false): Promise<Dismissed> {
+  /** Without a name, it dismisses all. `only` limits it to these messages. */
+  async dismiss(
+    name: string | undefined,
+    dryRun = false,
+    only?: ReadonlySet<string>,
+  ): Promise<Dismissed> {
     const isNamed = (each: { readonly name: string }): boolean =>
       name === undefined || plainName(each.name) === plainName(name);
-    const isDismissed = (row: Row): boolean => row.notice !== undefined && isNamed(row);
+    const isDismissed = (row: Row): boolean =>
+      row.notice !== undefined && isNamed(row) && only?.has(row.notice) !== false;
     const rows = this.#currentRows();
     const result = { dismissed: noticesIn(rows.filter(isDismissed)), more: 0, work: 0 };
     if (!dryRun) {
@@ -128,7 +133,8 @@ export class Notices {
     const reporters: Reporter[] = [ofFeatures, ...this.#reporters];
     for (const list of reporters) {
       for await (const { dismissal, isWork, message } of list()) {
-        if (dismissal === undefined || !isNamed(dismissal)) continue;
+        if (dismissal === undefined || !isNamed(dismissal) || only?.has(message) === false)
+          continue;
         if (!dryRun) await dismissal.end();
         if (isWork) result.work++;
         if (result.dismissed.length >= listedMax) result.more++;

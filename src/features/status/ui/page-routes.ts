@@ -59,6 +59,7 @@ const conditionalRoutes = [
   "POST /v1/folders/{name}/resolve",
   "POST /v1/folders/{name}/restore",
   "PATCH /v1/namespaces/{ns}",
+  "DELETE /v1/notices",
 ] as const;
 export type ConditionalRoute = (typeof conditionalRoutes)[number];
 

@@ -21,6 +21,8 @@ export type BrowserPair = Record<Name, DaemonProcess> & {
   run(name: Name, line: string, ...paths: string[]): Promise<string>;
   /** Adds text to the start of a document in `default`. */
   prepend(name: Name, key: string, text: string): Promise<unknown>;
+  /** Makes a write of `one` lose to a concurrent one of `other`. */
+  loseWrite(key: string, options?: string): Promise<void>;
   open(view: string, name?: Name): Promise<Page>;
 };
 
@@ -44,6 +46,15 @@ export function browserPair(): BrowserPair {
         key,
         json,
       });
+    },
+    async loseWrite(key, options = "-n default") {
+      const block = (blockedPeers: string[]) =>
+        pair.one.client.request("PUT /v1/faults", { json: { blockedPeers } });
+      await block([pair.other.info.peerId]);
+      await pair.run("one", `kv put ${options} ${key} red`);
+      await pair.run("other", `kv put ${options} ${key} blue`);
+      await block([]);
+      await expect.poll(() => pair.run("one", `kv get ${options} ${key}`), soon).toContain("blue");
     },
     async open(view, name = "one") {
       const { page } = await signIn(pair, view, pair[name]);

@@ -26,6 +26,17 @@ describe("the page", () => {
   const one = (line: string, ...paths: string[]) => pair.run("one", line, ...paths);
   const other = (line: string, ...paths: string[]) => pair.run("other", line, ...paths);
 
+  test("leads from the warning of a lost write to that write, and dismisses the warning", async () => {
+    await pair.loseWrite("colour");
+    const page = await pair.open("");
+    const warning = page.getByRole("listitem").filter({ hasText: "erased this node's changes" });
+    await warning.getByRole("link", { name: "Show the key" }).press("Enter");
+    await page.getByText("one: “red”").waitFor();
+    await warning.getByRole("button").press("Enter");
+    await submit(page, "Dismiss");
+    await warning.waitFor({ state: "detached" });
+  });
+
   test("writes nothing after Cancel, while a dialog is still checking", async () => {
     const page = await pair.open("members");
     const preview = holdBack(page, /members\/losses/);
@@ -205,20 +216,6 @@ describe("the page", () => {
       "agenda",
       "x",
     ]);
-  });
-
-  test("shows a write that lost to a concurrent one", async () => {
-    const block = (isCut: boolean) =>
-      pair.one.client.request("PUT /v1/faults", {
-        json: { blockedPeers: isCut ? [pair.other.info.peerId] : [] },
-      });
-    await block(true);
-    await one("kv put colour red");
-    await other("kv put colour blue");
-    await block(false);
-    await expect.poll(() => one("kv get colour"), soon).toContain("blue");
-    const page = await pair.open("keys?ns=default&key=colour");
-    await page.getByText("one: “red”").waitFor();
   });
 
   // This test stops a daemon, so it comes last.

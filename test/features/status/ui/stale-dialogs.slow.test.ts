@@ -119,6 +119,21 @@ describe("a dialog whose data has changed", () => {
   }).map(([key, put]): Case => ["delete key", key, () => keyDialog(key, "Delete", put)]);
 
   const cases: readonly Case[] = [
+    [
+      "dismiss",
+      "",
+      async () => {
+        await pair.loseWrite("lost");
+        const page = await pair.open("");
+        await page.getByRole("button", { name: /^Dismiss .*"lost"/ }).press("Enter");
+        await page.getByRole("dialog").waitFor();
+        const change = async (): Promise<void> => {
+          await pair.loseWrite("lost", "-n second");
+          await untilOne("dismiss --dry-run", "second");
+        };
+        return { page, change, read: () => one("dismiss --dry-run") };
+      },
+    ],
     ...deletions,
     ["new key", "a value", () => newKeyDialog("Text", by("kv put new $ --ttl 1h"), "kv get new")],
     [

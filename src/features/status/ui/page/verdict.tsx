@@ -5,6 +5,7 @@ import type { Connection } from "../../../../pages/shared/use-updates.ts";
 import { isFaultMode, withFaultNote } from "../../health/fault-mode.ts";
 import { shownProblems, splitHeadline } from "../../health/shown-problems.ts";
 import type { HealthView, NodeView } from "../messages.ts";
+import { ProblemActions } from "./problem-actions.tsx";
 
 type Props = {
   readonly node: NodeView | undefined;
@@ -30,7 +31,7 @@ export function Verdict({ node, health, connection }: Props): JSX.Element {
           {line}
         </p>
       ))}
-      {health !== undefined && <Problems {...health} />}
+      {health !== undefined && <Problems {...health} isOwn />}
     </Headline>
   );
 }
@@ -42,7 +43,9 @@ function toneOf(health: HealthView | undefined): "good" | "warn" | "bad" | "unkn
 }
 
 /** Each problem with its fix. Those beyond the first few are folded away. */
-export function Problems(verdict: Parameters<typeof splitHeadline>[0]): JSX.Element {
+export function Problems(
+  verdict: Parameters<typeof splitHeadline>[0] & { readonly isOwn?: boolean },
+): JSX.Element {
   const { headline, others } = splitHeadline(verdict);
   const items = others.map(({ code, severity, message, fix }) => (
     <li key={`${code} ${message}`}>
@@ -51,6 +54,7 @@ export function Problems(verdict: Parameters<typeof splitHeadline>[0]): JSX.Elem
       </span>{" "}
       {message}
       <small>{fix}</small>
+      {verdict.isOwn && <ProblemActions {...{ code, severity, message, fix }} />}
     </li>
   ));
   const rest = items.splice(problemsShownMax);
