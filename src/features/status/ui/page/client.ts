@@ -7,4 +7,4 @@ import type { ReadingRoute } from "../page-routes.ts";
 export const directClient: Client<Routes> = createPageClient();
 
 /** Calls the routes in `page-routes.ts` that only read. */
-export const client: Client<Named<Routes, ReadingRoute>> = directClient;
+export const client = directClient as Client<Named<Routes, ReadingRoute>>;
