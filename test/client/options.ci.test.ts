@@ -144,7 +144,9 @@ describe("the table", () => {
 
   test("has every route whose query promises something", () => {
     const offered = fixture.routes.flatMap(({ name, query }) => {
-      const names = ["copies", "ttlMs", "dryRun"].filter((each) => query?.properties[each]);
+      const names = ["copies", "ttlMs", "dryRun", "ifMatch"].filter(
+        (each) => query?.properties[each],
+      );
       return names.length === 0 ? [] : [[name, names]];
     });
     expect(promisedOptions).toEqual(Object.fromEntries(offered));

@@ -7,7 +7,7 @@ import { inputOptions, type OptionRow, promisedOptions } from "./option-table.ts
 import type { RawInput, UntypedClient } from "./request.ts";
 import { type PutOptions, writeInputOf } from "./write-options.ts";
 
-type Input = RawInput & PutOptions & { readonly dryRun?: unknown };
+type Input = RawInput & PutOptions & { readonly dryRun?: unknown; readonly ifMatch?: string };
 
 type Call = [route: RouteName, input?: Input | undefined];
 
@@ -58,7 +58,8 @@ function checkInput(call: Call): RawInput {
     throw refusal(route, "a body", "its options go in query");
   const promised = promisedOptions[route] ?? [];
   if (promised.every((option) => input[option] === undefined)) return input;
-  const { copies, ttlMs, dryRun, ...rest } = input;
+  const { copies, ttlMs, dryRun, ifMatch, ...rest } = input;
   const { query, ...options } = writeInputOf({ ...rest, copies, ttlMs });
-  return { ...options, query: { ...rest.query, ...query, ...(!!dryRun && { dryRun: true }) } };
+  const moved = { ...(!!dryRun && { dryRun: true }), ...(ifMatch !== undefined && { ifMatch }) };
+  return { ...options, query: { ...rest.query, ...query, ...moved } };
 }

@@ -196,22 +196,32 @@ export const inputOptions = [
 
 /** Query parameters that promise something, and therefore also work beside `query`. */
 export const promisedOptions: Readonly<
-  Partial<Record<RouteName, readonly ("copies" | "ttlMs" | "dryRun")[]>>
+  Partial<Record<RouteName, readonly ("copies" | "ttlMs" | "dryRun" | "ifMatch")[]>>
 > = {
-  "PUT /v1/kv/{ns}/{key}": ["copies", "ttlMs"],
+  "PUT /v1/kv/{ns}/{key}": ["copies", "ttlMs", "ifMatch"],
   "POST /v1/kv/{ns}": ["copies", "ttlMs"],
-  "DELETE /v1/kv/{ns}/{key}": ["copies"],
+  "DELETE /v1/kv/{ns}/{key}": ["copies", "ifMatch"],
   "PUT /v1/multi/{ns}/{key}": ["copies"],
-  "DELETE /v1/multi/{ns}/{key}": ["copies"],
+  "DELETE /v1/multi/{ns}/{key}": ["copies", "ifMatch"],
   "PATCH /v1/record/{ns}/{key}": ["copies"],
-  "DELETE /v1/record/{ns}/{key}": ["copies"],
-  "POST /v1/undo/{ns}/{key}": ["dryRun"],
+  "DELETE /v1/record/{ns}/{key}": ["copies", "ifMatch"],
+  "POST /v1/undo/{ns}/{key}": ["dryRun", "ifMatch"],
   "POST /v1/undo/{ns}": ["dryRun"],
   "POST /v1/erasures/{ns}/undo": ["dryRun"],
   "DELETE /v1/namespaces/{ns}": ["dryRun"],
   "DELETE /v1/folders/{name}": ["dryRun"],
   "DELETE /v1/keepers/{name}/members/{member}": ["dryRun"],
-  "DELETE /v1/notices": ["dryRun"],
+  "DELETE /v1/notices": ["dryRun", "ifMatch"],
   "DELETE /v1/network/leftovers": ["dryRun"],
   "POST /v1/councils/{council}/recover": ["dryRun"],
+  "DELETE /v1/counter/{ns}/{key}": ["ifMatch"],
+  "DELETE /v1/log/{ns}/{key}": ["ifMatch"],
+  "DELETE /v1/doc/{ns}/{key}": ["ifMatch"],
+  "POST /v1/doc/{ns}/{key}/merge": ["ifMatch"],
+  "POST /v1/members/tag": ["ifMatch"],
+  "POST /v1/members/remove": ["ifMatch"],
+  "POST /v1/files/{what}/get": ["ifMatch"],
+  "POST /v1/folders/{name}/resolve": ["ifMatch"],
+  "POST /v1/folders/{name}/restore": ["ifMatch"],
+  "PATCH /v1/namespaces/{ns}": ["ifMatch"],
 };

@@ -45,6 +45,13 @@ test("a put that was just acknowledged counts as a change", async () => {
   expect(await outcomesOf([put("busy", "stale", { ifMatch })])).toEqual(["CHANGED"]);
 });
 
+test("`ifMatch` beside the query is not ignored", async () => {
+  await put("beside", "1");
+  const input = { ns: "default", key: "beside", ifMatch: "none" };
+  const deletion = fixture.client.request("DELETE /v1/kv/{ns}/{key}", input);
+  expect(await outcomesOf([deletion])).toEqual(["CHANGED"]);
+});
+
 test("a key that was deleted or has expired does not exist", async () => {
   await put("deleted", "1");
   await fixture.client.request("DELETE /v1/kv/{ns}/{key}", { ns: "default", key: "deleted" });
