@@ -7,9 +7,8 @@
 import type { ComponentChildren } from "preact";
 import type { Client, Named } from "../../../../api/client/client.ts";
 import type { RawInput, UntypedClient } from "../../../../api/client/request.ts";
-import type { Routes } from "../../../routes.ts";
 import type { ConditionalRoute, UnconditionalRoute } from "../page-routes.ts";
-import { directClient } from "./client.ts";
+import { directClient, type Routes } from "./client.ts";
 
 /** The text of a field of the form, by its name; empty for a checkbox that is not checked. */
 export type Fields = (name: string) => string;
@@ -55,12 +54,12 @@ export class Action {
 
   /** Replaces or removes data. `etag` is that of the data which the dialog shows, and must not be read after it. */
   static conditional(name: string, etag: string, definition: Definition<ConditionalRoute>): Action {
-    return new Action(name, etag, definition as Definition<never>);
+    return new Action(name, etag, definition);
   }
 
   /** Writes through routes that take no etag, since they replace nothing or refuse by themselves. */
   static unconditional(name: string, definition: Definition<UnconditionalRoute>): Action {
-    return new Action(name, undefined, definition as Definition<never>);
+    return new Action(name, undefined, definition);
   }
 
   private constructor(
