@@ -4,26 +4,31 @@ import { expect } from "vitest";
 import { runPiped } from "../../harness/cli-terminal.ts";
 import { daemonOfTest } from "./daemon-of-test.ts";
 import { connected } from "../../harness/daemon-pair.ts";
-import { type DaemonProcess, root } from "../../harness/daemon-process.ts";
+import { type DaemonProcess, type Place, root } from "../../harness/daemon-process.ts";
 import { temporaryFolder } from "./temporary-folder.ts";
 
 export const soon = { timeout: 60_000, interval: 200 };
 
-/** The first is the owner, and the others are admins. `builds`: of those that run another one. */
+/**
+ * The first is the owner, and the others are admins. `builds`: of those that run another one. `places`: of those that have a disk or
+ * a clock of their own.
+ */
 export async function namedDaemons(
   names: readonly string[],
   builds: Readonly<Record<string, string>> = {},
+  places: Readonly<Record<string, Place & { readonly dataDir?: string }>> = {},
 ) {
   const folder = temporaryFolder();
   const daemons = new Map<string, DaemonProcess>();
   const start = async (name: string, words: string[] = []): Promise<void> => {
-    daemons.set(
-      name,
-      await daemonOfTest({ build: builds[name] ?? root, dataDir: join(folder, name), words }),
-    );
+    const usual = { build: builds[name] ?? root, dataDir: join(folder, name), words };
+    daemons.set(name, await daemonOfTest({ ...usual, ...places[name] }));
   };
+  /** The data directory as this process sees it. */
+  const dataDirOf = (name: string): string =>
+    (places[name]?.seenAt ?? "") + (places[name]?.dataDir ?? join(folder, name));
   const attempt = (name: string, line: string, ...paths: string[]) =>
-    runPiped([...line.split(" "), ...paths], join(folder, name));
+    runPiped([...line.split(" "), ...paths], dataDirOf(name));
   const run = async (name: string, line: string, ...paths: string[]): Promise<string> => {
     const { code, out, err } = await attempt(name, line, ...paths);
     expect(code, `${line}: ${out}${err}`).toBe(0);
@@ -54,5 +59,5 @@ export async function namedDaemons(
   }
   const details = (name: string, ns: string) =>
     daemons.get(name)!.client.request("GET /v1/namespaces/{ns}", { ns });
-  return { folder, daemons, start, stop, attempt, run, output, untilPrints, details };
+  return { folder, daemons, dataDirOf, start, stop, attempt, run, output, untilPrints, details };
 }
