@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
-import { CoterieError, exitCodes } from "../../core/errors.ts";
+import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
 import type { Health } from "../../features/status/health/schema.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { isLocked, lockHolder } from "../../host/data-dir/lock.ts";
@@ -171,13 +171,31 @@ export function warnOf(call: CommandContext, problem: Advice | undefined): void 
     call.out.note(`warning: ${escapeText(problem.message)}; ${call.runnable(problem.fix)}`);
 }
 
-/** Adds what the service manager knows to a `NOT_RUNNING` error. */
+/** Says what a start by hand would stop at. */
+async function explainStart(dataDir: string, error: CoterieError): Promise<CoterieError> {
+  if (isLocked(dataDir)) return error;
+  const explained = (obstacle: string, step: string): CoterieError =>
+    new CoterieError(error.code, `${error.message}: ${obstacle}`, {
+      hint: `${step}: coterie up --detach`,
+      cause: error,
+    });
+  const paths = dataDirPaths(dataDir);
+  try {
+    if (existsSync(paths.config)) await (await import("../setup.ts")).readConfig(dataDir);
+  } catch (thrown) {
+    return explained(toCoterieError(thrown).message, "correct that, then run");
+  }
+  if (!hasPassphrase(paths)) return error;
+  return explained("the keys of this node are locked", "start it, and enter the passphrase");
+}
+
+/** Adds what the service manager or the data directory tells to a `NOT_RUNNING` error. */
 export async function explainNotRunning(
   call: CommandContext,
   error: CoterieError,
 ): Promise<CoterieError> {
   const job = await supervisedJob(call);
-  if (job === undefined) return error;
+  if (job === undefined) return explainStart(call.dataDir, error);
   const explained = (message: string, hint: string): CoterieError =>
     new CoterieError(error.code, message, { hint, cause: error });
   const { dataDir } = call;
@@ -190,7 +208,8 @@ export async function explainNotRunning(
       `try again in a moment, or see: ${job.supervisor.logCommand(job.name)}`,
     );
   }
-  return job.isEnabled ? explained(error.message, "start it with: coterie up --detach") : error;
+  if (!job.isEnabled) return explainStart(dataDir, error);
+  return explained(error.message, "start it with: coterie up --detach");
 }
 
 export async function warnOfFailedJob(call: CommandContext): Promise<void> {

@@ -223,7 +223,7 @@ export const problemRegistry = {
     meaning:
       "A folder cannot sync, for example because its disk is not mounted or its ignore file is unreadable.",
     fix: "Remove the cause that `coterie folder status NAME` shows. If the directory was restored or replaced, run `coterie folder confirm NAME --rejoin`.",
-    follows: ["NOT_ADMITTED"],
+    follows: ["NOT_ADMITTED", "STORE_READ_ONLY"],
   },
   FOLDER_SUSPECT_CHANGE: {
     severity: "warning",
@@ -247,7 +247,7 @@ export const problemRegistry = {
     meaning:
       "A forward of this node leads to no provider that works. The provider may be away, refuse this member or have no running program, or the name may be ambiguous.",
     fix: "Follow the advice of `coterie service status NAME`, or remove the forward.",
-    follows: cutOff,
+    follows: [...cutOff, "MEMBER_FAILED"],
   },
   GOSSIP_BROKEN: {
     severity: "either",

@@ -19,7 +19,7 @@ export type Problem = {
   readonly messageFor?: (peer: PeerId) => string | undefined;
   /** @internal True if the reporter knows that none of the registry's causes of this code is behind this problem. */
   readonly hasOwnCause?: boolean;
-  /** @internal The code of the error that hides this problem. Only `markConsequences` sets it. */
+  /** @internal The code of the problem that hides this one. `markConsequences` finds errors; only the reporter can name a warning. */
   readonly causedBy?: string;
   /** @internal Set on a warning about a past event, which would otherwise outlast its use. */
   readonly dismissal?: Dismissal;

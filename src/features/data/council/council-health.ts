@@ -1,9 +1,9 @@
 /** What `status` and `doctor` say about councils. A connection is no vote, so each voter is asked when it connects. */
 import { BackgroundTask } from "../../../core/background-task.ts";
 import { plural } from "../../../cli/format.ts";
+import { memberArgument } from "../../../cli/member-argument.ts";
 import { backoffDelayMs } from "../../../core/backoff.ts";
 import type { PeerId } from "../../../core/ports.ts";
-import { quote } from "../../../host/platform/shell.ts";
 import type { Examination } from "../../framework/feature.ts";
 import { failure, independent, type Problem, published, warning } from "../../framework/problem.ts";
 import type { Council } from "./council.ts";
@@ -108,10 +108,11 @@ export class CouncilHealth {
     const describe = (voter: Voter): string =>
       this.#deps.nameOf(voter.peer) + (this.#refuses(council, voter) ? " (restored or moved)" : "");
     const missing = votersOf(voters).filter((voter) => !votes(voter));
+    const left = votersOf(voters).filter((voter) => isThere(council, voter));
     const problem = failure(
       "COUNCIL_LACKS_VOTERS",
       `the council ${name} has no majority; missing: ${missing.map(describe).join(", ")}`,
-      `start the missing members; if they are lost or were restored, an admin can run: coterie council recover ${name} --voters A,B,C`,
+      `start the missing members; if they are lost or were restored, an admin can run: coterie council recover ${name} --voters ${this.#listOf(left)}`,
     );
     // Members also refuse a node that was removed, so only the loss of this node's own vote is a cause of its own.
     const mayVote = (voter: Voter): boolean =>
@@ -119,13 +120,22 @@ export class CouncilHealth {
     return independent(problem, !isMajority(voters, mayVote));
   }
 
+  /** Names the voters that are still members as a command takes them, or this node if there are none. */
+  #listOf(voters: readonly Voter[]): string {
+    const { isRemoved, nameOf, net } = this.#deps;
+    const peers = new Set(voters.map(({ peer }) => peer).filter((peer) => !isRemoved(peer)));
+    if (peers.size === 0) peers.add(net.self);
+    return Array.from(peers, (peer) => memberArgument(nameOf(peer), peer))
+      .toSorted()
+      .join(",");
+  }
+
   /** A council does not replace voters by itself, so one more failure may cost it the majority. */
   #lostVoters(council: Council): Problem | undefined {
     const { isRemoved, nameOf, net } = this.#deps;
     const { name } = council;
     const { voters, replaced } = council.voters;
-    const names = voters.map(({ peer }) => (isRemoved(peer) ? "NAME" : nameOf(peer)));
-    const command = `coterie council voters ${name} ${quote(names.join(","))}`;
+    const command = `coterie council voters ${name} ${this.#listOf(voters)}`;
     const lack = (message: string): Problem =>
       independent(
         warning(
@@ -138,7 +148,7 @@ export class CouncilHealth {
     const removed = voters.filter(({ peer }) => isRemoved(peer)).map(({ peer }) => nameOf(peer));
     if (removed.length > 0)
       return lack(
-        `the council ${name} still includes ${removed.join(", ")}, no longer in the network; choose another voter`,
+        `the council ${name} still includes ${removed.join(", ")}, no longer in the network; add a successor to this list if there is one`,
       );
     const restored = voters.find((voter) => this.#refuses(council, voter))?.peer;
     if (restored !== undefined) {

@@ -60,7 +60,7 @@ export function missingDirectory(name: string, path: string): CoterieError | und
   const ways = [
     `mount its disk, or if it was moved, run: ${command("join")} DIRECTORY`,
     `to fetch the files again, create ${quotePath(path)} and run: ${command("confirm")} --rejoin`,
-    `to fetch them into another directory, run: ${command("leave")}, and join it again`,
+    `to fetch them into another directory, run: ${command("leave")}; then join it again`,
   ];
   const message = `the directory of the folder ${name}, ${quotePath(path)}, does not exist`;
   return new CoterieError("NOT_FOUND", message, { hint: ways.join("; ") });

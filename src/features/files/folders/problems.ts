@@ -23,6 +23,8 @@ export const count = (items: Iterable<unknown>): number =>
 export const countConflicts = (folder: Folder): number =>
   count(folder.conflicts().filter(([, kind]) => kind !== "merge"));
 
+const storeRefusals = ["STORE_FULL", "STORE_READ_ONLY"];
+
 function firstConflictText(folder: Folder, conflicts: number): string {
   const first = folder.conflicts().find(([, kind]) => kind !== "merge");
   const conflict = first && conflictAt(folder, ...first);
@@ -72,7 +74,7 @@ export function* problemsOf(folder: Folder): Generator<Problem, void> {
       : {
           ...failure("FOLDER_STOPPED", folder.lostAccess ?? cause.message, fix),
           messageFor: () => stoppedReason(cause),
-          hasOwnCause: !folder.lacksMembership,
+          hasOwnCause: !folder.lacksMembership && !storeRefusals.includes(cause.code),
         };
   }
   return yield* engine === undefined ? [] : problemsWhileRunning(folder, engine, command);

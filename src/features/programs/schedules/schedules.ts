@@ -101,9 +101,12 @@ export class Schedules {
   }
 
   get problems(): Problem[] {
-    const fix = "on the machine that ran it, read the output of the command with: coterie logs";
+    const fix = (name: string): string =>
+      `on the machine that ran it, read the output of the command with: coterie logs; once it is repaired, run: coterie schedule run ${name}`;
     const failing = [...this.#runners.values()].flatMap(({ name, problems }) =>
-      problems.map((problem) => warning("SCHEDULE_FAILING", `schedule ${name}: ${problem}`, fix)),
+      problems.map((problem) =>
+        warning("SCHEDULE_FAILING", `schedule ${name}: ${problem}`, fix(name)),
+      ),
     );
     return [...fileProblems("SCHEDULES_UNREADABLE", this.#file.problem), ...failing];
   }

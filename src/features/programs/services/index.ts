@@ -65,7 +65,12 @@ function problemsOf(services: Services): Problem[] {
     if (problem === undefined) continue;
     const providers = services.bindings.providers(forward);
     const isLocal = providers.every(({ peer }) => peer === services.context.net.self);
-    found.push(independent(warning("FORWARD_UNUSABLE", problem.message, problem.fix), isLocal));
+    const unusable = independent(
+      warning("FORWARD_UNUSABLE", problem.message, problem.fix),
+      isLocal,
+    );
+    const haveFailed = !isLocal && providers.every(({ status }) => status === "failed");
+    found.push(haveFailed ? { ...unusable, causedBy: "MEMBER_FAILED" } : unusable);
   }
   return found;
 }
