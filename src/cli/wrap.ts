@@ -2,9 +2,9 @@
 import { stripVTControlCharacters } from "node:util";
 import { displayWidth } from "./table.ts";
 
-/** A command follows a colon or begins the text, and ends with its clause or column. */
+/** A command follows a colon or semicolon, or begins the text, and ends with its clause or column. */
 const command =
-  /(?<=: |^(?:\p{Cc}\[\d+m)?)(?:npx |node \S*)?coterie(?:\.js)? (?!is )(?:(?! {2}|, (?:and|or) )[^;])*[;,]?/u;
+  /(?<=[:;] |^(?:\p{Cc}\[\d+m)?)(?:npx |node \S*)?coterie(?:\.js)? (?!is )(?:(?! {2}|, (?:and|or) )[^;])*[;,]?/u;
 /** Text in quotes or backticks, such as a key or a path with spaces. */
 const quotation = /(["'`]).{1,70}?\1(?!\w)\S*/u;
 const unbreakable = new RegExp(`(?:${command.source}|${quotation.source}|\\S+) *`, "gu");

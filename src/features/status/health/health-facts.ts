@@ -10,6 +10,7 @@ import type { LinkFaults } from "../../../net/types.ts";
 import { oldestRelease } from "../../../core/versions.ts";
 import type { MemberView } from "../../../membership/members.ts";
 import { runsVersionBefore } from "../../../membership/versions.ts";
+import { ranks } from "../../../trust/statement.ts";
 import type { FeatureContext, Gauge } from "../../framework/feature.ts";
 import { memberName } from "../../framework/namespace-errors.ts";
 import type { Advice, Problem } from "../../framework/problem.ts";
@@ -195,7 +196,12 @@ export function memberFacts({
     return wasRefused || status !== "offline" ? version : undefined;
   };
   const refused = new Map(listed.map((member) => [member.peer, oldReleaseOf(member)]));
-  const others = listed.map(({ peer, status, connected }) => ({
+  const rankOf = ({ rank = "member" }: Pick<MemberView, "rank">): number => ranks[rank];
+  const ownRank = rankOf({ rank: all.find(({ self }) => self)?.rank });
+  const [highest] = listed.toSorted((a, b) => rankOf(b) - rankOf(a));
+  const removerOf = (rank: number): string | undefined =>
+    ownRank <= rank && rank < rankOf(highest!) ? nameOf(highest!.peer) : undefined;
+  const others = listed.map(({ peer, status, connected, rank }) => ({
     peer,
     name: nameOf(peer),
     status,
@@ -205,6 +211,7 @@ export function memberFacts({
     stuckForMs: node.sync.stuckForMs(peer),
     isIncompatible: refused.get(peer) !== undefined || (net.protocolVersion(peer) ?? own) !== own,
     oldRelease: refused.get(peer),
+    remover: removerOf(rankOf({ rank })),
     runsTwice: seen.includes(peer),
     seesUsTwice: reportedBy.includes(peer),
   }));

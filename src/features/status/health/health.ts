@@ -43,6 +43,8 @@ export type OtherMember = {
   readonly isIncompatible?: boolean;
   /** What it last ran, if this node refuses that release. */
   readonly oldRelease?: string | undefined;
+  /** A member whose rank is high enough to remove it, if this node's is not. */
+  readonly remover?: string | undefined;
   /** See `Duplicates`. */
   readonly runsTwice?: boolean;
   readonly seesUsTwice?: boolean;
@@ -274,13 +276,19 @@ const duplicateHint =
   "stop the duplicate, and let that machine join with a ticket and an empty data directory";
 const unreachableHint = (members: readonly OtherMember[]): string =>
   `open the peer port on either machine, or on a member that both can reach; to see the paths that failed, run: ${commandsFor("ping", members)}`;
-const failedHint = (members: readonly OtherMember[]): string =>
-  `start it again, or check its network; if it is gone for good: ${commandsFor("members remove", members)}`;
 const suspectHint = "wait a few seconds: it will either answer or be marked as failed";
 const outOfSyncHint =
   "it may still be catching up; if this lasts, on that machine run: coterie doctor";
 const stuckHint =
   "a full disk, a wrong clock, a used-up quota or an older version can cause this; on both machines run: coterie doctor";
+
+function failedHint(members: readonly OtherMember[]): string {
+  const removal = commandsFor("members remove", members);
+  const remover = members.find((member) => member.remover !== undefined)?.remover;
+  return remover === undefined
+    ? `start it again, or check its network; if it is gone for good: ${removal}`
+    : `on that machine, start the daemon or check the network; if it is gone for good, run on ${remover}: ${removal}`;
+}
 
 /** Returns the command for each of the first few members. */
 function commandsFor(words: string, members: readonly OtherMember[]): string {

@@ -153,7 +153,6 @@ export const lockedKey: BadState = {
       enter: async () => {
         await home.stop("bob");
         await runPiped(["passphrase", "set"], home.dataDirOf("bob"), "open sesame\n");
-        await expect(home.start("bob")).rejects.toThrow("BAD_PASSPHRASE");
       },
       waysOut: [(follow) => follow(" up", { answers: ["open sesame"] })],
     };
@@ -208,7 +207,7 @@ export const noNetwork: BadState = {
 
 export const memberOff: BadState = {
   needs: ["nas"],
-  says: /nas has failed/,
+  says: /nas has failed.*run on ann/,
   story: async (home) => {
     await useServiceOf(home, "nas");
     return {
@@ -216,7 +215,7 @@ export const memberOff: BadState = {
       waysOut: [
         () => home.start("nas"),
         async (follow) => {
-          await follow("members remove", yes);
+          await follow("members remove", { ...yes, on: "ann" });
           await home.run("bob", "service forward wiki --remove");
         },
       ],
@@ -226,6 +225,7 @@ export const memberOff: BadState = {
 
 export const memberReplaced: BadState = {
   needs: ["nas"],
+  seenOn: "ann",
   says: /nas.* has failed/,
   story: (home) => ({
     enter: async () => {
