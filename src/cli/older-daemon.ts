@@ -5,10 +5,12 @@ import { isVersionBefore, oldestRelease } from "../core/versions.ts";
 import { howToEnd } from "../host/platform/shell.ts";
 
 const restartHint = "to upgrade it, run: coterie restart";
+const startAnewHint = "to upgrade it, run: coterie down; then: coterie up --detach";
 
-export function upgradeHint({ version, process: { pid } }: Status): string {
-  if (!isVersionBefore(version, oldestRelease)) return restartHint;
-  return `to upgrade it, run: coterie down; then: coterie up --detach; if it does not stop, ${howToEnd(pid)}`;
+/** A restart runs the program in the daemon's own directory, which does not help if the new version `isElsewhere`. */
+export function upgradeHint({ version, process: { pid } }: Status, isElsewhere = false): string {
+  if (!isVersionBefore(version, oldestRelease)) return isElsewhere ? startAnewHint : restartHint;
+  return `${startAnewHint}; if it does not stop, ${howToEnd(pid)}`;
 }
 
 /** How every release refuses an option, or a value of one, that its schemas lack. */

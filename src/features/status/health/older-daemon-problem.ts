@@ -17,7 +17,7 @@ async function olderDaemonProblems(
   if (reported.some((message) => message.endsWith(ending))) return [];
   if (!(await isOlder(status.version))) return [];
   return [
-    warning("RESTART_NEEDED", `a newer version is installed, ${ending}`, upgradeHint(status)),
+    warning("RESTART_NEEDED", `a newer version is installed, ${ending}`, upgradeHint(status, true)),
   ];
 }
 

@@ -523,7 +523,7 @@ export const olderDaemon: BadState = {
         home.builds["bob"] = buildRelease(lastRelease);
         await home.start("bob");
       },
-      waysOut: [(follow) => follow("restart")],
+      waysOut: [(follow) => follow(" down").then(() => follow(" up"))],
     };
   },
 };
