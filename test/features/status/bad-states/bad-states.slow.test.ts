@@ -52,7 +52,6 @@ const rows: Record<string, readonly BadState[]> = {
 
 /** A folder whose disk was full retries every minute. */
 const patiently = { ...soon, timeout: 90_000 };
-if (process.env["SHOW"]) patiently.timeout = soon.timeout = 25_000; // DEBUG
 
 const names = ({ says }: BadState, problem: string): boolean =>
   new RegExp(says, "i").test(problem.replaceAll(/\s+/g, " "));
@@ -73,7 +72,6 @@ async function expectOnly(
   }, soon);
   await home.work(name);
   const { problems, text } = await statusOf(home, name);
-  if (process.env["SHOW"]) console.log(problems.join("")); // DEBUG
   const printed = causes.map((cause) => problems.find((problem) => names(cause, problem)) ?? "");
   expect(printed.toSorted(), text).toEqual(problems.toSorted());
   return printed;
