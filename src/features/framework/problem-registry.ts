@@ -245,9 +245,9 @@ export const problemRegistry = {
   FORWARD_UNUSABLE: {
     severity: "warning",
     meaning:
-      "A forward of this node leads to no provider that works. The provider may be away, refuse this member or have no running program, or the name may be ambiguous.",
+      "A forward of this node leads to no provider that works. The provider may be away, refuse this member or have no running program, or the name may be ambiguous. If all providers have failed, `MEMBER_FAILED` hides it.",
     fix: "Follow the advice of `coterie service status NAME`, or remove the forward.",
-    follows: [...cutOff, "MEMBER_FAILED"],
+    follows: cutOff,
   },
   GOSSIP_BROKEN: {
     severity: "either",

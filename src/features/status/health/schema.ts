@@ -21,7 +21,7 @@ const Severity = Type.Enum(["error", "warning"], {
   description: "an error makes a node unhealthy",
 });
 
-const causedBy = "the code of the error from which it follows, and which hides it from people";
+const causedBy = "the code of the cause from which it follows, and which hides it from people";
 
 export const HealthProblem = Type.Object(
   {
