@@ -84,6 +84,7 @@ export function testFlows(setup: () => Setup): void {
     await submit(page, "Save", { Value: "mine", Type: "Text" });
     await page.getByRole("alert").getByText("has changed meanwhile").waitFor();
     await page.getByRole("alert").getByText("theirs").waitFor();
+    expect(await page.locator(":focus").innerText()).toBe("Cancel");
     await submit(page, "Save anyway");
     await otherHas("a/b?#", "mine");
 

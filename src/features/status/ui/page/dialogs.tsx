@@ -57,6 +57,7 @@ type Progress = Problem & { readonly phase?: "checking" | "sent" };
 
 function FormDialog({ title, body, action: first }: Form): JSX.Element {
   const form = useRef<HTMLFormElement>(null);
+  const cancelButton = useRef<HTMLButtonElement>(null);
   const initialText = useRef("");
   const [cancelled] = useState(() => new AbortController());
   const [{ phase, ...failure }, setProgress] = useState<Progress>({});
@@ -92,6 +93,8 @@ function FormDialog({ title, body, action: first }: Form): JSX.Element {
       if (cancelled.signal.aborted) return;
       if (typeof outcome === "string" || "title" in outcome) return close(outcome);
       setQuestion(outcome);
+      // A second Enter must not answer the question unread.
+      cancelButton.current?.focus();
       setProgress({});
     } catch (error) {
       const isChanged = toCoterieError(error).code === "CHANGED";
@@ -118,7 +121,12 @@ function FormDialog({ title, body, action: first }: Form): JSX.Element {
         {question?.note}
         <Failure {...failure} />
         <div class="actions">
-          <button type="button" aria-disabled={phase === "sent" && !isStoppable} onClick={cancel}>
+          <button
+            ref={cancelButton}
+            type="button"
+            aria-disabled={phase === "sent" && !isStoppable}
+            onClick={cancel}
+          >
             {action === undefined ? "Close" : cancelText}
           </button>
           {action !== undefined && (
