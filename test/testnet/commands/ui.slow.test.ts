@@ -52,6 +52,8 @@ test(
       .getByRole("status")
       .getByText(/ pause .* 2$/)
       .waitFor();
+    // A refusal is dropped when the page learns of a node's new state.
+    await page.locator(".node").getByText("paused", { exact: true }).waitFor();
     await page.getByRole("checkbox", { name: "node-2" }).press("Space");
     await page.getByRole("button", { name: "start" }).click();
     await page.getByText("nothing to start: node-2 is paused").waitFor();

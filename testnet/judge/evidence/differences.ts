@@ -31,7 +31,7 @@ type DataSet = {
 };
 
 export const equalKeysLine =
-  "all keys have equal values, so the nodes differ in members, shares or past writes";
+  "all public keys are equal, so the public state differs in members, shares or past writes";
 
 /** Returns escaped lines that say why the nodes do not agree. Rejects only if the signal aborts. */
 export async function differenceLines(

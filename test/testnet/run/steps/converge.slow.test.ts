@@ -84,9 +84,10 @@ test("nodes with different values in a private namespace do not agree", patient,
   await net.client(1).put("@pay", "rate", "2");
 
   const difference = "@pay: 0 | 1 have different copies";
-  await expect(net.converge(once)).rejects.toThrow(
-    `${difference};\n  register "rate" in @pay: node 0 has "1", node 1 has "2"`,
-  );
+  // The public state may differ too, which adds lines between these two.
+  const failure = net.converge(once);
+  await expect(failure).rejects.toThrow(difference);
+  await expect(failure).rejects.toThrow('register "rate" in @pay: node 0 has "1", node 1 has "2"');
   expect((await runMain(["status", "--dir", dir])).err).toContain(difference);
   const { value: view } = await watchTestnet(dir, AbortSignal.abort()).next();
   expect(summarize(view).text).toContain("their data differs");
