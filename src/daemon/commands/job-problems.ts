@@ -32,8 +32,17 @@ export async function staleEntry(call: CommandContext): Promise<Advice | undefin
   return missingProgram(await loginJob(call), true);
 }
 
+/** Adds what only the command line can see to a report of health, such as why no daemon runs. */
+export async function amendHealth(call: CommandContext, health: Health): Promise<Health> {
+  const [first] = health.problems;
+  if (first?.code !== "NOT_RUNNING") return withStaleEntry(call, health);
+  const absent = new CoterieError(first.code, first.message, { hint: first.fix });
+  const { message, hint: fix = first.fix } = await explainNotRunning(call, absent);
+  return withStaleEntry(call, { ...health, problems: [{ ...first, message, fix }] });
+}
+
 /** The daemon does not know its entry, so its own advice to restart would leave autostart broken. */
-export async function withStaleEntry(call: CommandContext, health: Health): Promise<Health> {
+async function withStaleEntry(call: CommandContext, health: Health): Promise<Health> {
   const stale = await staleEntry(call);
   if (stale === undefined) return health;
   const [code, fix] = ["RESTART_NEEDED", stale.fix];

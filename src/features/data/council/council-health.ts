@@ -86,7 +86,8 @@ export class CouncilHealth {
     const byName = Map.groupBy(this.#deps.councils.all(), ({ name }) => name);
     const problems = [...byName].flatMap(([name, [council, another]]) => {
       if (another !== undefined) {
-        const fix = `an admin can merge them: coterie council recover ${name} --voters A,B,C`;
+        const voters = this.#listOf([council!, another].flatMap((each) => each.voters.voters));
+        const fix = `an admin can merge them: coterie council recover ${name} --voters ${voters}`;
         return independent(failure("COUNCIL_LACKS_VOTERS", `two councils are named ${name}`, fix));
       }
       const lack = this.#noMajority(council!, isThere) ?? this.#lostVoters(council!);

@@ -1,3 +1,5 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { testedBuild } from "../../../../harness/releases/build.ts";
 import { runOnTerminal, runPiped } from "../../../../harness/cli-terminal.ts";
@@ -52,4 +54,14 @@ test("a new name stays pending through reloads, until it is taken back", async (
   await piped("config unset node.name");
   expect(await pending()).toEqual([]);
   expect(await piped("doctor")).not.toContain("node.name");
+});
+
+test("a health check names the mistyped setting that keeps the daemon from starting", async () => {
+  const dataDir = temporaryFolder();
+  writeFileSync(join(dataDir, "config.toml"), "[network]\nmnds = false\n");
+  const { out } = await runPiped(["status", "--check", "--json"], dataDir);
+  expect(JSON.parse(out)).toMatchObject({
+    healthy: false,
+    problems: [{ code: "NOT_RUNNING", message: expect.stringMatching(/config\.toml.*mnds/) }],
+  });
 });
