@@ -17,13 +17,18 @@ export async function warnOfTakenName(call: CommandContext): Promise<void> {
   await waitUntil(hasSynced, { timeoutMs: namesKnownMs, everyMs: 50 });
   const { members } = await client.request("GET /v1/members");
   const own = members.find(({ self }) => self)?.name ?? "";
-  const other = members.find(({ self, name }) => !self && isSameText(name, own));
-  if (other === undefined) return;
-  const label = `${other.name} ${shortPeerId(other.peerId)}`;
-  out.noteUnlessJson(`warning: the name ${own} is taken, by ${label}`);
-  out.noteUnlessJson(
-    `if this machine replaces that one, an admin should run: coterie members remove ${memberArgument(label, other.peerId)}`,
-  );
+  const others = members
+    .filter(({ self, name }) => !self && isSameText(name, own))
+    .map(({ name, peerId }) => ({ peerId, label: `${name} ${shortPeerId(peerId)}` }));
+  if (others.length === 0) return;
+  const labels = others.map(({ label }) => label).join(", ");
+  out.noteUnlessJson(`warning: the name ${own} is taken, by ${labels}`);
+  // Only the user knows which machine is gone, so each one gets its own command.
+  for (const { label, peerId } of others) {
+    out.noteUnlessJson(
+      `if this machine replaces ${label}, an admin should run: coterie members remove ${memberArgument(label, peerId)}`,
+    );
+  }
   out.noteUnlessJson(
     call.runnable("otherwise choose another name: coterie down; coterie up --detach --name NEW"),
   );
