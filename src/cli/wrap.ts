@@ -8,6 +8,7 @@ const command =
 /** Text in quotes or backticks, such as a key or a path with spaces. */
 const quotation = /(["'`]).{1,70}?\1(?!\w)\S*/u;
 const unbreakable = new RegExp(`(?:${command.source}|${quotation.source}|\\S+) *`, "gu");
+const startsWithCommand = new RegExp(`^${command.source}`, "u");
 
 /** A column with less room than this moves to the next line. */
 const roomColumnsMin = 24;
@@ -19,8 +20,14 @@ function visibleWidth(text: string): number {
 export function wrap(text: string, columns: number): string[] {
   const lines: string[] = [];
   let line = "";
+  let endsCommand = false;
+  const isLong = visibleWidth(text) > columns;
   for (const word of text.match(unbreakable) ?? []) {
-    if (line !== "" && visibleWidth((line + word).trimEnd()) > columns) {
+    const isCommand = startsWithCommand.test(word);
+    // A shell would run the prose after a command's semicolon, if both were pasted as one line.
+    const isProseAfterCommand = isLong && endsCommand && !isCommand;
+    endsCommand = isCommand && word.trimEnd().endsWith(";");
+    if (isProseAfterCommand || (line !== "" && visibleWidth((line + word).trimEnd()) > columns)) {
       lines.push(line.trimEnd());
       line = "";
     }

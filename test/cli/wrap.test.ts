@@ -43,6 +43,14 @@ test.for([
   expect(fitLine(before + value, 40).join("\n")).toContain(value);
 });
 
+test("the next way out does not share a line with a command", () => {
+  const hint = "if it was moved, run: coterie folder join a DIR; to fetch it again, create it";
+  expect(fitLine(hint, 70)).toEqual([
+    "if it was moved, run: coterie folder join a DIR;",
+    "  to fetch it again, create it",
+  ]);
+});
+
 test("an error wraps on a terminal, and is one line when piped or in JSON", async () => {
   const command = ["kv", "put", "key", "--no-such-option"];
   const { err } = await runOnTerminal(command, "");
