@@ -104,7 +104,9 @@ export class CouncilHealth {
   ): Problem | undefined {
     const { name, voters } = council;
     const votes = (voter: Voter): boolean =>
-      isThere(council, voter) && !this.#refuses(council, voter);
+      isThere(council, voter) &&
+      !this.#refuses(council, voter) &&
+      !this.#deps.isRemoved(voter.peer);
     if (isMajority(voters, votes)) return undefined;
     const describe = (voter: Voter): string =>
       this.#deps.nameOf(voter.peer) + (this.#refuses(council, voter) ? " (restored or moved)" : "");

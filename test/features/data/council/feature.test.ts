@@ -10,6 +10,9 @@ import type { RunningFeature } from "../../../../src/features/framework/feature.
 import type { RunningNet } from "../../../../src/net/types.ts";
 import { systemClock } from "../../../../src/host/system.ts";
 import { multiValueWrite } from "../../../../src/crdt/multi-value.ts";
+import { publicKeyOf } from "../../../../src/core/ids.ts";
+import { signRemoval } from "../../../../src/trust/statement.ts";
+import { root } from "../../../../harness/trust.ts";
 import { otherMember } from "../../../support/other-member.ts";
 import { createFeatureContext, grantTo } from "../../../support/feature-context.ts";
 
@@ -84,6 +87,18 @@ test("a live voter that is no neighbour is missing only once a dial has failed",
   expect(status()).toMatchObject({ problems: [] });
   expect(await examine()).toMatchObject({ problems: [{ severity: "error" }] });
   expect(status()).toMatchObject(missing);
+});
+
+test("a removed voter does not count towards the majority, even if it was last seen alive", async () => {
+  const { context, put, status } = await startCouncils([], { connected: () => ["another"] });
+  const { admission, members } = context;
+  admission.roster.add([grantTo(otherMember)]);
+  const voters = { epoch: 1, voters: [{ peer: otherMember, store: "0".repeat(32) }] };
+  await put(JSON.stringify({ id: "1".repeat(32), voters }));
+  members.setStatus(otherMember, "alive");
+  const subject = publicKeyOf(otherMember);
+  admission.roster.add([signRemoval(root, { subject, signedAtMs: Date.now() + 1, keeps: [] })]);
+  expect(status()).toMatchObject({ problems: [expect.stringContaining("has no majority")] });
 });
 
 test("a member that is named twice has one vote", async () => {
