@@ -28,6 +28,7 @@ import { ls } from "./list-command.ts";
 import { remove } from "./remove-command.ts";
 import type { Placement, PolicyChange, PrivateNamespace, UndoRequest } from "./schema.ts";
 import { undo } from "./undo-command.ts";
+import { withDistinctNames } from "./distinct-names.ts";
 import { onlyCopyNote } from "../../../cli/only-copy.ts";
 
 const whoHelp = "names of members, tag:KEY, tag:KEY=VALUE or all";
@@ -382,13 +383,14 @@ async function print({ out }: CommandContext, found: PrivateNamespace): Promise<
     ? `; deletions take ${humanBytes(found.deletionBytes)}`
     : "";
   const used = bytes === null ? "" : `${humanBytes(bytes)} of `;
-  const unplaced = placement ? found.holders.filter(({ access }) => access !== "write") : [];
+  const { rules, holders } = withDistinctNames(found);
+  const unplaced = placement ? holders.filter(({ access }) => access !== "write") : [];
   const rows = [
     ["writers", list(found.writers)],
     ["readers", list(found.readers)],
     ["managers", list(found.managers)],
-    ["rules", list(found.rules.map((rule) => `${rule.name}: ${rule.access}`))],
-    ["copies", placement ? placementText(placement) : list(found.holders.map(holderText))],
+    ["rules", list(rules.map((rule) => `${rule.name}: ${rule.access}`))],
+    ["copies", placement ? placementText(placement) : list(holders.map(holderText))],
     ...(found.keepers ? [["keepers", list(found.keepers)]] : []),
     ...(unplaced.length > 0 ? [["also on", list(unplaced.map(holderText))]] : []),
     ...(placement ? [["moving", movesText(placement)]] : []),
