@@ -43,7 +43,9 @@ async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
   try {
     const { withOlderDaemonCheck } =
       await import("../../features/status/health/older-daemon-problem.ts");
-    return await withOlderDaemonCheck(await call.client.request("GET /v1/doctor"), call.client);
+    const found = await call.client.request("GET /v1/doctor");
+    const checks = [...found.checks, ...(await configChecks(call.dataDir))];
+    return await withOlderDaemonCheck({ ...found, checks }, call.client);
   } catch (thrown) {
     const error = toCoterieError(thrown);
     await unlockNode(call).catch(async (refusal: unknown) => {
@@ -62,6 +64,19 @@ async function requestDoctorReport(call: CommandContext): Promise<Doctor> {
       remedy: mayHang ? "stop it with: coterie down; then start it again" : (error.hint ?? null),
     };
     return { checks: [answering, ...checks] };
+  }
+}
+
+/** A running daemon keeps its settings, so a mistake in the file would otherwise show only when the next start fails. */
+async function configChecks(dataDir: string): Promise<DoctorCheck[]> {
+  const { readConfig } = await import("../setup.ts");
+  try {
+    await readConfig(dataDir);
+    return [];
+  } catch (error) {
+    const detail = `the next start will fail: ${toCoterieError(error).message}`;
+    const remedy = "correct that, and then run: coterie config reload";
+    return [{ name: "config", verdict: "warn", detail, remedy }];
   }
 }
 

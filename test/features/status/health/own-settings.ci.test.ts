@@ -14,7 +14,7 @@ async function startNode(words: string[] = []) {
     (await runPiped(line.split(" "), dataDir)).out;
   const screen = async (line: string): Promise<string> =>
     (await runOnTerminal(line.split(" "), dataDir)).out;
-  return { client, piped, screen };
+  return { client, dataDir, piped, screen };
 }
 
 test("fault injection is a note until a fault is injected", async () => {
@@ -64,4 +64,11 @@ test("a health check names the mistyped setting that keeps the daemon from start
     healthy: false,
     problems: [{ code: "NOT_RUNNING", message: expect.stringMatching(/config\.toml.*mnds/) }],
   });
+});
+
+test("doctor names a mistyped setting while the daemon still runs", async () => {
+  const { dataDir, piped } = await startNode();
+  expect(await piped("doctor")).not.toContain("next start");
+  writeFileSync(join(dataDir, "config.toml"), "[netwrok]\nlisten = []\n");
+  expect(await piped("doctor")).toMatch(/^warn\tconfig\tthe next start will fail: .*netwrok/m);
 });
