@@ -67,7 +67,7 @@ const rate = ({ burst, perSecond }: { burst: number; perSecond: number }): strin
 
 function setting(name: string, key: string): Row {
   const value = describeKeys().find((help) => help.key === key)?.default;
-  const bytes = parseByteSize(String(value));
+  const bytes = typeof value === "string" ? parseByteSize(value) : undefined;
   if (key.endsWith("Days") && typeof value === "number") return [name, time(value * dayMs), key];
   if (bytes === undefined) throw new Error(`${key} is not a setting of days or bytes`);
   return [name, size(bytes), key];

@@ -315,7 +315,7 @@ describe("labels", () => {
     return members;
   };
 
-  test("every label that output prints finds its member, at any width", () => {
+  test("every label that output prints finds its member, at any width", async () => {
     const name = fc.constantFrom(
       "pi",
       "Pi",
@@ -342,7 +342,7 @@ describe("labels", () => {
         }
       },
     );
-    fc.assert(property, { numRuns: scaled(200) });
+    await fc.assert(property, { numRuns: scaled(200) });
   });
 
   test("an ambiguous name lists its candidates, and each can be typed as it is listed", () => {

@@ -41,7 +41,7 @@ function readAway(job: object, follows = false): Promise<string> {
       sleep: async (ms: number) => void (nowMs += ms),
     },
     log: silentLog,
-    members: { name: () => "owl" },
+    members: { label: () => "owl" },
     net: { self: "self", bulk: { open: () => Promise.reject(new Error("it does not answer")) } },
     jobs: { get: () => ({ id: "1", endedAt: null, outcome: null, problem: null, ...job }) },
   } as unknown as OutputDeps;

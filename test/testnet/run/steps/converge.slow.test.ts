@@ -85,9 +85,9 @@ test("nodes with different values in a private namespace do not agree", patient,
 
   const difference = "@pay: 0 | 1 have different copies";
   // The public state may differ too, which adds lines between these two.
-  const failure = net.converge(once);
-  await expect(failure).rejects.toThrow(difference);
-  await expect(failure).rejects.toThrow('register "rate" in @pay: node 0 has "1", node 1 has "2"');
+  const message = await failure();
+  expect(message).toContain(difference);
+  expect(message).toContain('register "rate" in @pay: node 0 has "1", node 1 has "2"');
   expect((await runMain(["status", "--dir", dir])).err).toContain(difference);
   const { value: view } = await watchTestnet(dir, AbortSignal.abort()).next();
   expect(summarize(view).text).toContain("their data differs");
