@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { hostPath, withDistinctNames } from "../../../../src/features/status/ui/page/names.ts";
+import {
+  hostPath,
+  withDistinctNames,
+  nameOf,
+} from "../../../../src/features/status/ui/page/names.ts";
 
 test("names that look alike get the end of the peer id", () => {
   const names = ["laptop", "Laptop", "lap\u200btop", "server", ""];
@@ -22,4 +26,10 @@ test("only a leading ~ is the home directory", () => {
     "~ann/a",
     "/a/~",
   ]);
+});
+
+test("a removed member has its last name and the end of its id, never the whole id", () => {
+  const peerId = "12D3KooWoldaaaaaaaa";
+  expect(nameOf(peerId, new Map(), "nas")).toBe("nas …aaaaaaaa");
+  expect(nameOf(peerId, new Map(), peerId)).toBe("…aaaaaaaa");
 });

@@ -13,7 +13,7 @@ import { type Choice, ChoiceField, TextField } from "./fields.tsx";
 import { Keepers } from "./keeper-panels.tsx";
 import { saveUnlessRisky } from "./losses.tsx";
 import { tagTexts } from "./member-forms.tsx";
-import { byName } from "./names.ts";
+import { byName, nameOf } from "./names.ts";
 import { Button, List, Loaded, Row, Section } from "./parts.tsx";
 
 type Members = ViewProps["members"];
@@ -92,7 +92,7 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
             <>
               <List empty="There are no rules.">
                 {rules.map((rule) => {
-                  const who = whoText(rule.who, members);
+                  const who = whoText(rule.who, members, rule.name);
                   return (
                     <Row key={rule.who} title={who} detail={levels[rule.access]}>
                       {isManager && (
@@ -127,11 +127,9 @@ function Rules({ ns, network, node, members }: ViewProps & { readonly ns: string
   );
 }
 
-function whoText(who: string, members: Members): string {
+function whoText(who: string, members: Members, knownAs?: string): string {
   if (who === "all") return "Every member";
-  return who.startsWith("tag:")
-    ? `Members tagged ${who.slice(4)}`
-    : (members.get(who)?.name ?? who);
+  return who.startsWith("tag:") ? `Members tagged ${who.slice(4)}` : nameOf(who, members, knownAs);
 }
 
 function subjectsOf(members: Members): string[] {

@@ -7,9 +7,15 @@ export function memberName({ name, peerId }: Named): string {
   return name === "" ? shortPeerId(peerId) : name;
 }
 
-export function nameOf(peerId: string, members: ReadonlyMap<string, Named>): string {
+/** `knownAs` is the name of a peer that is no longer a member. Its successor may have that name, so the end of the id stays. */
+export function nameOf(
+  peerId: string,
+  members: ReadonlyMap<string, Named>,
+  knownAs = peerId,
+): string {
   const member = members.get(peerId);
-  return member === undefined ? shortPeerId(peerId) : memberName(member);
+  if (member !== undefined) return memberName(member);
+  return knownAs === peerId ? shortPeerId(peerId) : `${knownAs} ${shortPeerId(peerId)}`;
 }
 
 /** Adds the end of the peer id to names that look alike. */
