@@ -29,6 +29,7 @@ async function doctor(
   const report: Doctor = {
     checks: (await withAutostartChecks(call, checks)).map((check) => ({
       ...check,
+      detail: call.runnable(check.detail),
       remedy: check.remedy && runnableFix(check.remedy, (text) => call.runnable(text)),
     })),
   };

@@ -381,7 +381,7 @@ function describe(context: RanksContext, peer: PeerId): RankChange {
 }
 
 function nameOf({ members }: RanksContext, peer: PeerId): string {
-  return members.name(peer) ?? peer;
+  return members.name(peer) === undefined ? peer : members.label(peer);
 }
 
 export function promoteMember(context: RanksContext, member: string): Promise<RankChange> {

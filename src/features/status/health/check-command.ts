@@ -22,7 +22,7 @@ export async function checkHealth(call: CommandContext, amend: AmendHealth): Pro
     const { headline, others } = splitHeadline(health);
     for (const problem of headline === undefined ? others : [headline, ...others]) {
       const { message, fix } = problem;
-      const lead = problem === headline ? "" : `${message}; `;
+      const lead = problem === headline ? "" : `${call.runnable(message)}; `;
       await out.printWrapped(
         `- ${escapeText(lead + runnableFix(fix, (text) => call.runnable(text)))}`,
       );

@@ -208,6 +208,8 @@ test("a restored backup does not vote until it is made a voter again", async () 
   expect(council.problems).toContainEqual(
     expect.stringMatching(/restored .* council voters main a,b,c$/),
   );
+  for (const words of [["doctor"], ["status", "--check"]])
+    expect((await on("c", ...words)).out).toMatch(/--data-dir \S+ council voters main a,b,c/);
   expect(await on("a", "council", "voters", "main", "a,b,c")).toMatchObject({ code: 0, err: "" });
   expect((await problems()).map(([, problem]) => problem)).toEqual([null, null, null]);
   expect(await on("c", "cas", "get", "x")).toMatchObject({ out: "2\n" });

@@ -131,6 +131,17 @@ test("of two members with one name, the one that is left is meant", async () => 
   expect(isMember("mole")).toBe(false);
 });
 
+test("a removal tells apart the offline members that share a name", async () => {
+  const { context, members } = await ownersNode();
+  const peers = ["lena", "mole"].map((name) => testWriter(name).identity.peer);
+  for (const peer of peers) {
+    context.members.setMetadata(peer, { name: "pi", version: "1", offline: false });
+    context.members.setStatus(peer, "failed");
+  }
+  const { offline } = await members("remove", "owl");
+  expect(new Set(offline.map((label) => context.members.find(label)))).toEqual(new Set(peers));
+});
+
 test.each([
   [ranks.member, ["remove", "owl"], "this needs an admin or owner; this node is a member"],
   [ranks.admin, ["remove", "lena"], "this needs an owner; this node is an admin"],
