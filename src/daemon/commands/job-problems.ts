@@ -1,13 +1,13 @@
 /** Explains why the service manager does not run the daemon, in the same words for every command. */
-import { accessSync, constants, existsSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import type { CommandContext } from "../../cli/context.ts";
 import { escapeText } from "../../cli/format.ts";
 import { CoterieError, exitCodes, toCoterieError } from "../../core/errors.ts";
-import type { Health } from "../../features/status/health/schema.ts";
 import { dataDirPaths } from "../../host/data-dir/data-dir.ts";
 import { isLocked, lockHolder } from "../../host/data-dir/lock.ts";
 import { hasPassphrase } from "../../host/data-dir/passphrase.ts";
+import { unlessFailing } from "../../host/files.ts";
 import { availableManager, jobName, type LoginJob, loginJob, supervisedJob } from "./login-job.ts";
 import type { Advice } from "../../features/framework/problem.ts";
 
@@ -16,7 +16,10 @@ export const handOver = "run: coterie down; then: coterie up --detach";
 export const rewriteEntry = "run: coterie down; then: coterie autostart on";
 
 /** Version managers such as nvm delete the Node, and with it the Coterie, that the entry names. */
-function missingProgram(job: LoginJob, isRunning: boolean): Advice | undefined {
+function missingProgram(
+  job: Pick<LoginJob, "isEnabled" | "manager" | "text">,
+  isRunning: boolean,
+): Advice | undefined {
   const programs = job.isEnabled ? job.manager.commandIn(job.text).slice(0, 2) : [];
   const missing = programs.find((path) => isAbsolute(path) && !existsSync(path));
   if (missing === undefined) return undefined;
@@ -26,30 +29,14 @@ function missingProgram(job: LoginJob, isRunning: boolean): Advice | undefined {
   };
 }
 
-/** For a running daemon. It does not ask the service manager while autostart is off. */
+/** For a running daemon. It asks the service manager only if the entry's file names a program that is missing. */
 export async function staleEntry(call: CommandContext): Promise<Advice | undefined> {
-  if (availableManager(call)?.enabledFile(jobName(call)) === undefined) return undefined;
+  const manager = availableManager(call);
+  const file = manager?.enabledFile(jobName(call));
+  if (manager === undefined || file === undefined) return undefined;
+  const text = unlessFailing(() => readFileSync(file, "utf8")) ?? "";
+  if (missingProgram({ isEnabled: true, manager, text }, true) === undefined) return undefined;
   return missingProgram(await loginJob(call), true);
-}
-
-/** Adds what only the command line can see to a report of health, such as why no daemon runs. */
-export async function amendHealth(call: CommandContext, health: Health): Promise<Health> {
-  const [first] = health.problems;
-  if (first?.code !== "NOT_RUNNING") return withStaleEntry(call, health);
-  const absent = new CoterieError(first.code, first.message, { hint: first.fix });
-  const { message, hint: fix = first.fix } = await explainNotRunning(call, absent);
-  return withStaleEntry(call, { ...health, problems: [{ ...first, message, fix }] });
-}
-
-/** The daemon does not know its entry, so its own advice to restart would leave autostart broken. */
-async function withStaleEntry(call: CommandContext, health: Health): Promise<Health> {
-  const stale = await staleEntry(call);
-  if (stale === undefined) return health;
-  const [code, fix] = ["RESTART_NEEDED", stale.fix];
-  const problems = health.problems.map((each) => (each.code === code ? { ...each, fix } : each));
-  if (!problems.some((each) => each.code === code))
-    problems.push({ code, severity: "warning", message: stale.message, fix });
-  return { ...health, problems };
 }
 
 /** Finds what will prevent every start. */

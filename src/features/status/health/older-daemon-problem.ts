@@ -3,11 +3,10 @@
  * another directory.
  */
 import type { Client } from "../../../client/client.ts";
-import { isOlder, upgradeHint } from "../../../cli/older-daemon.ts";
+import { isOlder, stillRuns, upgradeHint } from "../../../cli/older-daemon.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
 import type { Doctor, Health, Status } from "./schema.ts";
 import { problemView } from "./status-problems.ts";
-import { stillRuns } from "./version-problems.ts";
 
 async function olderDaemonProblems(
   status: Status,

@@ -1,11 +1,10 @@
 /** Tells the user that the daemon is not the program that is installed. */
 import { closeSync, existsSync, openSync, readFileSync, readSync } from "node:fs";
+import { stillRuns } from "../../../cli/older-daemon.ts";
 import { unlessFailing } from "../../../host/files.ts";
 import { buildIdBytes, keptBuild } from "../../../host/process/late-files.ts";
 import { version } from "../../../host/system.ts";
 import { type Problem, published, warning } from "../../framework/problem.ts";
-
-export const stillRuns = (running: string): string => `and the daemon still runs ${running}`;
 
 /** Compares this process with the files that it was started from. A node inside another program cannot restart itself. */
 export function versionProblems(canRestart: boolean): Problem[] {

@@ -17,6 +17,7 @@ import {
   runTool,
   succeeds,
 } from "./manager.ts";
+import { launchdFolder } from "./entry-folders.ts";
 import { agentLogFile } from "./agent-log.ts";
 import { resolveLinks, unlessFailing } from "../../files.ts";
 import { logEndBytes, readLogEnd } from "../../observability/log-file.ts";
@@ -101,7 +102,7 @@ function prepareLog(name: string, dataDir: string): string {
 
 const domain = (): string => `gui/${userInfo().uid}`;
 const serviceOf = (name: string): string => `${domain()}/${name}`;
-const fileOf = (name: string): string => join(homedir(), "Library/LaunchAgents", `${name}.plist`);
+const fileOf = (name: string): string => join(launchdFolder(), `${name}.plist`);
 const enabledFile = (name: string): string | undefined =>
   existsSync(fileOf(name)) ? fileOf(name) : undefined;
 

@@ -3,9 +3,9 @@
  * Run key, the file can set variables and is not limited to 260 characters. Its console window closes when the daemon is ready.
  */
 import { existsSync, rmSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import type { Env } from "../os.ts";
+import { startupFolder } from "./entry-folders.ts";
 import { installFile, type Job, type JobManager, query, runTool } from "./manager.ts";
 import { windowsProgram } from "../windows-programs.ts";
 
@@ -47,8 +47,7 @@ async function isDisabled(name: string): Promise<boolean> {
 }
 
 export function startupFolderOf(env: Env): JobManager {
-  const appData = env["APPDATA"] || join(homedir(), "AppData/Roaming");
-  const folder = join(appData, "Microsoft/Windows/Start Menu/Programs/Startup");
+  const folder = startupFolder(env);
   const fileOf = (name: string): string => join(folder, `${name}.cmd`);
   const enabledFile = (name: string): string | undefined =>
     existsSync(fileOf(name)) ? fileOf(name) : undefined;

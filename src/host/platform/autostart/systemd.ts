@@ -1,9 +1,10 @@
 /** Starts the daemon by a systemd unit of the user. */
 import { existsSync, realpathSync, rmSync } from "node:fs";
-import { homedir, userInfo } from "node:os";
+import { userInfo } from "node:os";
 import { join } from "node:path";
 import { toCoterieError } from "../../../core/errors.ts";
 import type { Env } from "../os.ts";
+import { systemdFolder } from "./entry-folders.ts";
 import { installFile, type JobManager, type JobSupervisor, runTool, succeeds } from "./manager.ts";
 import { unitEnvironment, unitJournal, unitState } from "./systemd-state.ts";
 import { commandIn, systemdUnit } from "./systemd-unit.ts";
@@ -46,7 +47,7 @@ const supervisor: JobSupervisor = {
 };
 
 export function systemdOf(env: Env): JobManager {
-  const folder = join(env["XDG_CONFIG_HOME"] || join(homedir(), ".config"), "systemd/user");
+  const folder = systemdFolder(env);
   const fileOf = (name: string): string => join(folder, `${name}.service`);
   const enabledFile = (name: string): string | undefined => {
     const link = join(folder, "default.target.wants", `${name}.service`);
