@@ -7,8 +7,6 @@ import { howToEnd } from "../host/platform/shell.ts";
 const restartHint = "to upgrade it, run: coterie restart";
 const startAnewHint = "to upgrade it, run: coterie down; then: coterie up --detach";
 
-export const stillRuns = (running: string): string => `and the daemon still runs ${running}`;
-
 /** A restart runs the program in the daemon's own directory, which does not help if the new version `isElsewhere`. */
 export function upgradeHint({ version, process: { pid } }: Status, isElsewhere = false): string {
   if (!isVersionBefore(version, oldestRelease)) return isElsewhere ? startAnewHint : restartHint;

@@ -11,3 +11,6 @@ export function isVersionBefore(version: string, other: string): boolean {
 function numbersOf(version: string): number[] {
   return version.split(".").map((part) => Number.parseInt(part, 10));
 }
+
+/** Ends each warning of an outdated daemon, so that the command line can tell that the daemon has given one. */
+export const stillRuns = (running: string): string => `and the daemon still runs ${running}`;

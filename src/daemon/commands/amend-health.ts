@@ -23,7 +23,7 @@ async function withCauseOfAbsence(call: CommandContext, health: Health): Promise
 /** The daemon does not know its entry, so its own advice to restart would leave autostart broken. */
 async function withStaleEntry(call: CommandContext, health: Health): Promise<Health> {
   if (!hasEntries(call.io.env)) return health;
-  const stale = await (await import("./job-problems.ts")).staleEntry(call);
+  const stale = await (await import("./stale-entry.ts")).staleEntry(call);
   if (stale === undefined) return health;
   const [code, fix] = ["RESTART_NEEDED", stale.fix];
   const problems = health.problems.map((each) => (each.code === code ? { ...each, fix } : each));

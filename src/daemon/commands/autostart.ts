@@ -18,10 +18,10 @@ import {
   entryProblem,
   handOver,
   missingNodeError,
-  rewriteEntry,
   runProblem,
   unreachableProblem,
 } from "./job-problems.ts";
+import { rewriteEntry } from "./stale-entry.ts";
 import {
   cancelRetries,
   isNodeMissing,

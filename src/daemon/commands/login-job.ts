@@ -1,5 +1,4 @@
 /** Finds the job that the service manager has for a data directory, and cancels its retries. */
-import { hash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -27,6 +26,7 @@ const defaultName = "coterie";
 export function jobName({ io, dataDir }: CommandContext): string {
   const { COTERIE_DATA_DIR: _chosen, ...env } = io.env;
   if (dataDir === resolveDataDir(undefined, env)) return defaultName;
+  const { hash } = process.getBuiltinModule("node:crypto"); // It would slow down `status`.
   return `coterie-${hash("sha256", dataDir).slice(0, 8)}`;
 }
 

@@ -7,14 +7,8 @@ import { CoterieError, type ErrorCode, toCoterieError } from "../../core/errors.
 import { isLocked, lockHolder, unknownHolderError } from "../../host/data-dir/lock.ts";
 import { StartDeadline } from "../../host/data-dir/start-progress.ts";
 import { waitForExit } from "../../host/process/process-tree.ts";
-import {
-  handOver,
-  isLockedOut,
-  runProblem,
-  staleEntry,
-  unreachableProblem,
-  warnOf,
-} from "./job-problems.ts";
+import { handOver, isLockedOut, runProblem, unreachableProblem, warnOf } from "./job-problems.ts";
+import { staleEntry } from "./stale-entry.ts";
 import { cancelRetries, supervisedJob } from "./login-job.ts";
 import { keptVariables } from "../../features/status/admin/kept-variables.ts";
 import { adminLimits } from "../../features/status/admin/limits.ts";

@@ -3,7 +3,8 @@
  * another directory.
  */
 import type { Client } from "../../../client/client.ts";
-import { isOlder, stillRuns, upgradeHint } from "../../../cli/older-daemon.ts";
+import { isOlder, upgradeHint } from "../../../cli/older-daemon.ts";
+import { stillRuns } from "../../../core/versions.ts";
 import { type Problem, warning } from "../../framework/problem.ts";
 import type { Doctor, Health, Status } from "./schema.ts";
 import { problemView } from "./status-problems.ts";

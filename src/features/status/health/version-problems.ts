@@ -1,6 +1,6 @@
 /** Tells the user that the daemon is not the program that is installed. */
 import { closeSync, existsSync, openSync, readFileSync, readSync } from "node:fs";
-import { stillRuns } from "../../../cli/older-daemon.ts";
+import { stillRuns } from "../../../core/versions.ts";
 import { unlessFailing } from "../../../host/files.ts";
 import { buildIdBytes, keptBuild } from "../../../host/process/late-files.ts";
 import { version } from "../../../host/system.ts";
