@@ -64,7 +64,8 @@ export async function main(
   return code;
 }
 
-export function createProgram({ groups, mainUses = {}, synonyms }: CommandList, io: Io): Command {
+export function createProgram(commands: CommandList, io: Io): Command {
+  const { groups, mainUses = {}, synonyms } = commands;
   const root = createRoot()
     .summary("a peer-to-peer network of your own machines, with shared state and no server")
     .description(

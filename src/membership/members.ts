@@ -177,7 +177,8 @@ export class MemberList {
    * Finds a member by its name, its peer id, the end of that, or any label that output shows. Of several with a name, it takes the
    * preferred ones: by default those that are not offline. Throws `NOT_FOUND`, or `CONFLICT` if there is still more than one.
    */
-  find(nameOrId: string, { isAmong, isPreferred, ignoresCase = false }: FindOptions = {}): PeerId {
+  find(nameOrId: string, options: FindOptions = {}): PeerId {
+    const { isAmong, isPreferred, ignoresCase = false } = options;
     const among = isAmong ?? ((peer) => !this.#isStranger(peer));
     const preferred = isPreferred ?? ((peer) => this.isPresent(peer));
     const known = this.all().map((peer) => ({

@@ -291,7 +291,7 @@ export function memberRoutes(context: FeatureContext) {
       response: { as: "json", schema: Members },
       handle: ({ query }) => {
         const found = listMembers(context).filter(memberFilter(query));
-        return jsonReply({ members: found.map((each) => ({ ...each, etag: memberEtag(each) })) });
+        return jsonReply({ members: found.map(withEtag) });
       },
     }),
     defineRoute("GET /v1/members/names", {
@@ -305,7 +305,7 @@ export function memberRoutes(context: FeatureContext) {
       response: { as: "events", schema: Member },
       handle: ({ query, signal }) => {
         const changes = watchMembers(context, signal, memberFilter(query));
-        return eventStream(changes, (member) => ({ data: JSON.stringify(member) }));
+        return eventStream(changes, (member) => ({ data: JSON.stringify(withEtag(member)) }));
       },
     }),
     defineRoute("POST /v1/members/forget", {
@@ -328,4 +328,8 @@ export function memberFilter({ name, status, tag = [], label = [] }: MembersQuer
     (status === undefined || member.status === status) &&
     hasTags(member.tags) &&
     hasLabels(member.labels);
+}
+
+function withEtag(member: Member): Member {
+  return { ...member, etag: memberEtag(member) };
 }
