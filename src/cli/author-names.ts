@@ -17,7 +17,7 @@ export async function authorNames(
   return memberNames((await readForNote(call, () => requestAuthors(client))) ?? []);
 }
 
-/** As `authorNames`, but whole and also in a pipe, for output that is only meant for people. */
+/** Like `authorNames`, but returns untruncated names even if the output is piped. Use it for output that scripts do not parse. */
 export async function fullNames({ client }: CommandContext): Promise<NameOf> {
   return memberNames(await requestAuthors(client), Infinity);
 }

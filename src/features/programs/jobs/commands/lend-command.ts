@@ -110,13 +110,13 @@ function linesOf(
 ): string[][] {
   const offered =
     settings === null ? "nothing" : `${plural(cpus, "CPU")} and ${humanBytes(memoryBytes)}`;
-  const whom = listRules(nameOf, settings?.to ?? []) || "this node only";
+  const borrowers = listRules(nameOf, settings?.to ?? []) || "this node only";
   return [
     ["offers", offered],
     ...(settings === null
       ? []
       : [
-          ["to", whom],
+          ["to", borrowers],
           ["when", settings.when],
         ]),
     ...(problem === null ? [] : [["problem", problem]]),
