@@ -1,4 +1,4 @@
-/** No option of the library is ignored: it works, or is refused. unknown-options.test.ts tries every function. */
+/** No option of the library is ignored: it works, or is refused. unknown-options.ci.test.ts tries every function. */
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from "vitest";
 import * as Y from "yjs";

@@ -1,4 +1,4 @@
-/** What a node does about old entries, without sessions. recency.test.ts has those. */
+/** What a node does about old entries, without sessions. recency.ci.test.ts has those. */
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../sim/engine/prng.ts";
 import { ProcessClock, VirtualTime } from "../../sim/engine/virtual-clock.ts";
