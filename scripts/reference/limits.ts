@@ -6,6 +6,7 @@ import { followingMembers, freeingSpace } from "../../src/core/headroom.ts";
 import { limits } from "../../src/core/limits.ts";
 import { parseByteSize } from "../../src/core/units.ts";
 import { crdtLimits } from "../../src/crdt/limits.ts";
+import { patienceMs as copyPatienceMs } from "../../src/durability/copy-wait.ts";
 import { durabilityLimits } from "../../src/durability/limits.ts";
 import { councilLimits } from "../../src/features/data/council/limits.ts";
 import { roomLimits } from "../../src/features/data/doc-provider/rooms/limits.ts";
@@ -21,6 +22,7 @@ import { fileLimits } from "../../src/features/files/shares/limits.ts";
 import { waitMsMax as firstSyncMsMax } from "../../src/features/framework/first-sync.ts";
 import { eventLimits } from "../../src/features/network/events/limits.ts";
 import { expiresMsDefault as ticketMs } from "../../src/features/network/members/invitations.ts";
+import { neighbourWaitMsMax as labelsWaitMsMax } from "../../src/features/network/members/returns.ts";
 import { questionLimits } from "../../src/features/network/questions/limits.ts";
 import { traceLimits } from "../../src/features/network/trace/limits.ts";
 import { hookLimits } from "../../src/features/programs/hooks/limits.ts";
@@ -29,18 +31,28 @@ import { jobLimits } from "../../src/features/programs/jobs/limits.ts";
 import { calmMs as lenderCalmMs } from "../../src/features/programs/jobs/worker/owner-use.ts";
 import { scheduleLimits } from "../../src/features/programs/schedules/limits.ts";
 import { serviceLimits } from "../../src/features/programs/services/limits.ts";
-import { shownForMs as rollbackShownMs } from "../../src/features/status/health/fork-problems.ts";
+import { deliveryMs, searchMs } from "../../src/features/safety/deleted-text/offer.ts";
+import {
+  namesShownMax as rollbackNamesMax,
+  shownForMs as rollbackShownMs,
+} from "../../src/features/status/health/fork-problems.ts";
+import { healthLimits } from "../../src/features/status/health/limits.ts";
 import { usageLimits } from "../../src/features/status/usage/limits.ts";
 import { gapWaitMs } from "../../src/history/retention-clock.ts";
+import { knownBytesMax } from "../../src/host/disk/disk-meter.ts";
 import { hostLimits } from "../../src/host/limits.ts";
+import { keptLines } from "../../src/host/process/logged-command.ts";
 import { stopRecordBytesMin, validMs as verifiedMs } from "../../src/host/store/clean-stop.ts";
 import { intervalMs as verifyIntervalMs } from "../../src/host/store/verifier.ts";
+import { dialTimes } from "../../src/membership/dial-time.ts";
 import { netLimits } from "../../src/net/limits.ts";
 import { dhtLimits } from "../../src/net/public-dht/limits.ts";
+import { sessionsMax } from "../../src/pages/sessions.ts";
 import { scopeLimits } from "../../src/private-namespaces/limits.ts";
 import { stuckMsMax } from "../../src/reconciliation/agreement.ts";
 import { stateLimits } from "../../src/state/limits.ts";
 import { memberQuotaDivisor } from "../../src/state/quota.ts";
+import { bytesPerEntry } from "../../src/state/storage/usage.ts";
 import { code, table } from "./markdown.ts";
 
 /** `changedBy` names the setting, option or command of a value that is only a default. */
@@ -84,6 +96,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["Lifetime of a key", time(kvLimits.lifetimeMsMax)],
     setting("All public state", "state.quota"),
     ["Part of that quota that one member may use", `1/${memberQuotaDivisor}`],
+    ["Overhead of an entry, in quotas and in `usage`", size(bytesPerEntry)],
     ["Wait for a new member's first sync", time(firstSyncMsMax.connected)],
     ["The same wait while no member is connected", time(firstSyncMsMax.alone)],
     ["Clock error that causes a warning", time(limits.clockOffMs)],
@@ -94,7 +107,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     setting("Work that was erased unseen, in addition", "state.historySize"),
     ["Uptime before a node without neighbours counts a jump of its clock", time(gapWaitMs)],
     [
-      "Own writes to a key that postpone the warning of unseen work",
+      "Own writes to a key that postpone the warning of unseen work by that period",
       `${stateLimits.busyKey.ownVersionsMin} in ${time(stateLimits.busyKey.withinMs)}`,
     ],
     ["Lost writes that `explain` lists", count(kvLimits.explainLostMax)],
@@ -122,6 +135,8 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
       count(documentLimits.docSharedInsertionsMax),
     ],
     ["Such insertions since the last `doc refresh`", count(documentLimits.docSharedClientsMax)],
+    ["Granting access searches for deleted text for", time(searchMs)],
+    ["`--fresh-docs` waits for the holders that are online for", time(deliveryMs)],
   ],
   "Events and questions": [
     ["Event, question or answer", size(eventLimits.dataBytesMax)],
@@ -133,6 +148,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["Bundle", `${eventLimits.bundleEventsMax} events, ${size(eventLimits.dataBytesMax)}`],
     ["An event waits to share a bundle for", time(eventLimits.streamLingerMs)],
     ["An event waits for one that it has overtaken for", time(eventLimits.holdMs)],
+    ["A silent member that may run 0.9.0 prevents bundles for", time(eventLimits.silenceMs)],
     ["Events that wait for a slow subscriber or hook", size(eventLimits.queueBytesMax)],
     ["Time to answer a question", time(questionLimits.withinMs), "--timeout"],
     ["Longest time to answer", time(questionLimits.withinMsMax)],
@@ -254,6 +270,8 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["A command is killed after", time(hookLimits.timeoutMs), "--timeout"],
     ["Pause before a retry", `${time(hookLimits.retryMs)} to ${time(hookLimits.retryMsMax)}`],
     ["`health-changed` runs once a verdict has lasted", time(hookLimits.healthLastsMs)],
+    ["A returning member's event waits for its labels for", time(labelsWaitMsMax)],
+    ["Lines of a command's output that are logged each minute", `The first and last ${keptLines}`],
   ],
   Schedules: [
     ["Schedules of a node", count(scheduleLimits.schedulesMax)],
@@ -296,6 +314,11 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["Members with which a daemon exchanges a document's presence", count(roomLimits.membersMax)],
     ["The presence of a silent member vanishes after", time(roomLimits.expiryMs)],
   ],
+  "Web UI": [
+    ["Sessions of a node", count(sessionsMax)],
+    ["Start of a text file that **Compare** shows", size(folderLimits.comparedBytesMax)],
+    ["Files in a folder's **Recent changes**", count(folderLimits.recentChangesMax)],
+  ],
   Network: [
     ["A ticket is valid for", time(ticketMs), "invite --expires"],
     ["Addresses in a ticket", count(limits.ticketAddressesMax)],
@@ -315,6 +338,14 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["Recent batches whose arrival `trace` can show", count(stateLimits.recentBatches)],
     ["Members that `trace` asks", count(traceLimits.membersMax)],
     ["`trace` waits for connected members for", time(traceLimits.answersMs)],
+    ["`status --all` waits for connected members for", time(healthLimits.askMs), "--timeout"],
+    ["Longest wait of `status --all`", time(healthLimits.askMsMax)],
+    [
+      "Extra time of both commands if they must dial members",
+      `${time(dialTimes.firstMs)} to ${time(dialTimes.allMsMax)}`,
+    ],
+    ["Interval between probes of a member", time(limits.probeIntervalMs)],
+    ["The same interval on battery", time(limits.probeIntervalOnBatteryMs)],
   ],
   "Sync and rollbacks": [
     [
@@ -322,6 +353,8 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
       time(durabilityLimits.stalledMs),
       "--timeout",
     ],
+    ["`--copies` asks one more member after", time(copyPatienceMs)],
+    ["The check before this node's data is removed takes", time(durabilityLimits.checkMs)],
     ["Connected members may differ without progress for", time(stuckMsMax)],
     ["A file is assumed to be on disk once its age is", time(folderLimits.writeBackMs)],
     ["Pause after which a node first takes a new writer id", time(stateLimits.longPauseMs)],
@@ -334,6 +367,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
       count(folderLimits.blindSpotsMax),
     ],
     ["`status` reports a rollback for", time(rollbackShownMs)],
+    ["Keys and files that this report names", count(rollbackNamesMax)],
   ],
   "Disk space and storage": [
     ["Free disk space that writes need", size(limits.storeHeadroomBytes)],
@@ -348,6 +382,8 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["A start verifies it if its last verification is older than", time(verifiedMs)],
     ["Entries of a namespace that `usage` counts exactly", count(usageLimits.exactRowsMax)],
     ["History that `usage` counts exactly", size(usageLimits.exactHistoryBytesMax)],
+    ["Files of a folder that `usage` measures exactly", count(folderLimits.batchPaths)],
+    ["In a larger folder, `usage` takes the last known size of files up to", size(knownBytesMax)],
     ["Public namespaces that `usage` lists by name", count(usageLimits.namespacesMax)],
   ],
 };
@@ -360,7 +396,7 @@ export function limitsPage(): string {
   return [
     "# Limits and periods",
     "A size or a count is a maximum, unless its row says otherwise. A value that is followed by a [setting](settings.md), an option or a " +
-      "command is a default, which that changes.",
+      "command is a default, which you can change there.",
     ...Object.entries(areas).flatMap(([heading, rows]) => [
       `## ${heading}`,
       table(["What", "Value"], rows.map(cells)),

@@ -62,7 +62,8 @@ type Attempt = {
 
 const stepMs = 50;
 const pollMsMax = 500;
-const patienceMs = 250;
+/** A member that has not confirmed within this time counts as slow, and one more is asked. */
+export const patienceMs = 250;
 /** Once many members have not confirmed, the cause is probably here, and dials will not help. */
 const latePatienceMs = 2_000;
 

@@ -5,7 +5,7 @@ import type { MemberList } from "./members.ts";
 type Members = Pick<MemberList, "isConnected" | "status">;
 
 /** A lookup and a handshake at a round-trip time of one second. Further dials overlap. */
-const dialTimes = { firstMs: 6_000, furtherMs: 100, allMsMax: 15_000 } as const;
+export const dialTimes = { firstMs: 6_000, furtherMs: 100, allMsMax: 15_000 } as const;
 
 export function needsDial(members: Members, peer: PeerId): boolean {
   return !members.isConnected(peer) && members.status(peer) === "alive";

@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import type { Clock, Random } from "../core/ports.ts";
 import { Tokens } from "./tokens.ts";
 
-const sessionsMax = 16;
+export const sessionsMax = 16;
 
 const hashOf = (session: string): string => hash("sha256", session, "hex");
 

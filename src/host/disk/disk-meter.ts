@@ -11,7 +11,7 @@ const problemsMax = 20;
 const emptyDirectoryBytesMax = 4_096;
 
 /** A larger file is measured even if its size is known, since holes or other names would matter. */
-const knownBytesMax = 256 * 1024;
+export const knownBytesMax = 256 * 1024;
 const usualBlockBytes = 4_096;
 
 /** Returns a function that gives the size of a file in the directory, if that is known. */

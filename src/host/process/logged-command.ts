@@ -13,7 +13,7 @@ type LoggedCommand = Omit<CommandToRun, "onLine" | "environment"> & {
 };
 
 /** Of the output of a run, or of each minute of a longer one, the log gets this many first lines and as many last lines. */
-const keptLines = 100;
+export const keptLines = 100;
 const periodMs = 60_000;
 
 /** As `runCommand`. The environment is added to that of the daemon. */

@@ -7,7 +7,7 @@ import type { FeatureContext } from "../../framework/feature.ts";
 
 const pollMs = 50;
 /** A neighbour may never get in sync, as when a disk is full. */
-const neighbourWaitMsMax = 10_000;
+export const neighbourWaitMsMax = 10_000;
 /** Nothing tells when the metadata of any other member has arrived. Gossip takes less than this. */
 const gossipWaitMs = 2_000;
 

@@ -31,8 +31,8 @@ export type DeletedText = {
 };
 
 /** The search ends after this time, unless the user wants all documents copied. */
-const searchMs = 3_000;
-const deliveryMs = 15_000;
+export const searchMs = 3_000;
+export const deliveryMs = 15_000;
 /** As many as one request for a sync may name. */
 const awaitedMax = 64;
 const shownMax = 10;

@@ -26,7 +26,7 @@ import { forkWarning } from "./status-problems.ts";
 import { dismissalOf, isDismissed } from "../../framework/dismissals.ts";
 
 export const shownForMs = 30 * 86_400_000;
-const namesShownMax = 20;
+export const namesShownMax = 20;
 /** Every request for the status reads up to this many entries of each store. */
 const entriesReadMax = 1_000;
 
