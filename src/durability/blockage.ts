@@ -1,6 +1,6 @@
 /**
  * Decides whether waiting can still help a `sync`. In doubt it can: a member may come online, and
- * whatever is retried may succeed. The cases are in docs/internals/durability.md.
+ * whatever is retried may succeed. Design: docs/internals/durability.md.
  */
 import { isNothing, isSettled, type Lack, partsOf } from "./amount.ts";
 import type { DataProgress, MemberProgress } from "./data-sync.ts";
