@@ -341,7 +341,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["`status --all` waits for connected members for", time(healthLimits.askMs), "--timeout"],
     ["Longest wait of `status --all`", time(healthLimits.askMsMax)],
     [
-      "Extra time of both commands if they must dial members",
+      "Extra time if `trace` or `status --all` must dial members",
       `${time(dialTimes.firstMs)} to ${time(dialTimes.allMsMax)}`,
     ],
     ["Interval between probes of a member", time(limits.probeIntervalMs)],
@@ -382,7 +382,7 @@ const areas: Readonly<Record<string, readonly Row[]>> = {
     ["A start verifies it if its last verification is older than", time(verifiedMs)],
     ["Entries of a namespace that `usage` counts exactly", count(usageLimits.exactRowsMax)],
     ["History that `usage` counts exactly", size(usageLimits.exactHistoryBytesMax)],
-    ["Files of a folder that `usage` measures exactly", count(folderLimits.batchPaths)],
+    ["Largest folder that `usage` measures exactly, in files", count(folderLimits.batchPaths)],
     ["In a larger folder, `usage` takes the last known size of files up to", size(knownBytesMax)],
     ["Public namespaces that `usage` lists by name", count(usageLimits.namespacesMax)],
   ],
