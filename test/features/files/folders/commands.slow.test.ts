@@ -98,7 +98,7 @@ test("edits while it is paused merge, a hook hears of it, and explain says who",
   await json(other, "resume");
   await expect.poll(() => treeOf(at("b"))["plan.md"], soon).toBe("one\n2\nthree\n");
   expect((await run(other, "explain", at("b", "plan.md"))).out).toMatch(
-    /wins .* by one at .*\n.*merges/,
+    /wins .* by one and other at .*\n.*merges/,
   );
   await expect
     .poll(() => existsSync(at("events")) && readFileSync(at("events"), "utf8"), soon)
