@@ -185,7 +185,16 @@ test("a failed holder is replaced, and without any the answer is an error", asyn
     out: "",
     err: expect.stringContaining("no member with a complete copy of @m is reachable"),
   });
+  // The last member is alone, which the text of `status` gives as the cause.
   await expect
-    .poll(async () => (await run(others[0]!, "status")).out, soon)
-    .toContain("@m has 0 of 2 copies online");
+    .poll(
+      async () => JSON.parse((await run(others[0]!, "status --check --json")).out).problems,
+      soon,
+    )
+    .toContainEqual(
+      expect.objectContaining({
+        message: expect.stringContaining("@m has 0 of 2 copies online"),
+        causedBy: "NODE_ALONE",
+      }),
+    );
 });

@@ -192,7 +192,9 @@ test("machines of a council with different times for a schedule are named", asyn
   expect(await put({ everyMs: rarely.everyMs - everyMs }, "other")).toMatchObject({
     warning: null,
   });
-  const warning = expect.stringContaining(`different times on ${otherMember}`);
+  const warning = expect.stringContaining(
+    `different times on ${context.members.label(otherMember)}`,
+  );
   expect(await put({ everyMs: rarely.everyMs - everyMs }, "main")).toMatchObject({ warning });
   expect(schedules.problems).toMatchObject([{ severity: "warning", message: warning }]);
   const own = () => getRecord(context.state, "schedules", "rare")?.fields.map(({ name }) => name);
@@ -220,7 +222,9 @@ test.each([
   const times = { council: "main", when: { cron, timeZone: "Europe/Berlin" } };
   receiveField(context, "report", { ...times, offsets });
   const { warning } = await schedules.put("report", settings("exit 0", times));
-  const named = expect.stringContaining(`different rules for Europe/Berlin on ${otherMember}`);
+  const named = expect.stringContaining(
+    `different rules for Europe/Berlin on ${context.members.label(otherMember)}`,
+  );
   expect(warning).toEqual(isNamed ? named : null);
   const own = () =>
     getRecord(context.state, "schedules", "report")?.fields.find(
