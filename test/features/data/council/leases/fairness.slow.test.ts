@@ -17,7 +17,7 @@ async function contend(
   for (const name of names) await untilPrints(name, "--json lease ls", '"leases"');
   const holders: string[] = [];
   let isHeld = false;
-  const endMs = performance.now() + forMs;
+  let endMs = Infinity;
   const takeTurns = async (name: string): Promise<void> => {
     const node = await connect(join(folder, name));
     const job = async (): Promise<void> => {
@@ -29,7 +29,18 @@ async function contend(
     };
     while (performance.now() < endMs) await node.withLease("db", job);
   };
-  await Promise.all(names.map(takeTurns));
+  // Members that ask at the same moment reach the queue at different times, so the lease is held until all are in it.
+  const queuing = names.filter((name) => !(name in builds));
+  const { turns } = await (
+    await connect(join(folder, names[0]!))
+  ).withLease("db", async () => {
+    for (const name of queuing) await run(name, "logs --set-level debug");
+    const started = Promise.all(names.map(takeTurns));
+    for (const name of queuing) await untilPrints(name, "logs", "/waiters/");
+    endMs = performance.now() + forMs;
+    return { turns: started };
+  });
+  await turns;
   return holders;
 }
 
