@@ -94,7 +94,7 @@ export class Group {
   async #perform(step: Exclude<Step, { 0: "wait" }>): Promise<unknown> {
     const machine = this.machines.find(({ name }) => name === step[1]) ?? this.ann;
     const context = machine.daemon?.context;
-    if (step[0] === "disk") return (machine.disk = step[2]);
+    if (step[0] === "disk") return this.#setDisk(machine, step[2]);
     if (step[0] === "folder") return this.#changeFolder(step[1]);
     if (step[0] === "tag") return this.#grant(machine, step[2]);
     if (step[0] === "remove") return machine === this.ann || this.#remove(machine);
@@ -131,12 +131,16 @@ export class Group {
     this.#connect();
   }
 
+  /** Once ann's disk has room again, its hooks get the time to retry saving their positions. */
+  async #setDisk(machine: Machine, disk: Disk): Promise<void> {
+    const wasFull = machine.disk === "full";
+    machine.disk = disk;
+    if (machine === this.ann && wasFull && disk !== "full") await this.pass(2_000);
+  }
+
   async #end(machine: Machine, how: "stop" | "crash"): Promise<void> {
     // A hook that cannot save its position at all does not know, after a restart, what it has reported.
-    if (machine === this.ann && machine.disk === "full") {
-      machine.disk = "low";
-      await this.pass(2_000);
-    }
+    if (machine === this.ann && machine.disk === "full") await this.#setDisk(machine, "low");
     await machine.end(how);
     const unsure = ["offline", "failed"];
     const sure = [how === "stop" ? "offline" : "failed"];

@@ -142,6 +142,8 @@ const stories = {
   "a failing hook of a topic is added again": "pace failing event, publish nas 3, add event",
   "readers of a topic stall": "stall, pace slow event, publish nas 7, publish bob 3",
   "messages wait for a hook at a crash": "pace failing event, publish nas 3, crash ann",
+  "a message arrives on a full disk, which is emptied before a crash":
+    "pace failing event, disk ann full, publish ann 1, disk ann free, crash ann",
   "a member fails and recovers while the hook for recoveries is busy with another":
     "pace slow member-recovered, crash bob, wait 12000, start bob, wait 1000, crash nas, wait 12000, start nas",
   "a member fails again while its first alert still runs":
